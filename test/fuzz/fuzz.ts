@@ -87,7 +87,12 @@ export async function fuzz(t: Pick<TestContext, "after">, options: FuzzOptions):
       } else {
         usage.get(name)?.push(found);
         if (found.longestTurnMs > longestTurnMs)
-          findings.push(`${name}: a turn of ${Math.round(found.longestTurnMs)} ms within ${since}`);
+          findings.push(
+            [
+              `${name}: a turn of ${Math.round(found.longestTurnMs)} ms within ${since}`,
+              ...found.stacks,
+            ].join("\n  "),
+          );
       }
     }
     onLook([describe(usage), ...findings.slice(told)].join("\n"));

@@ -1,9 +1,10 @@
 /**
  * Loaded into a program before its own code (`--import`): tells whoever asks at the socket $DUCK_FUZZ_WATCH/PID how much of
- * the processor's time its longest turn took since the last question, and how much memory is in use after a collection.
+ * the processor's time its longest turn took since the last question, what ran in it, and how much memory is in use after a collection.
  */
 import { createHook, executionAsyncResource } from "node:async_hooks";
 import { readFileSync } from "node:fs";
+import { Session } from "node:inspector";
 import { createServer } from "node:net";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
@@ -12,6 +13,8 @@ import { isMainThread } from "node:worker_threads";
 /** Processor time is read this often at most, milliseconds: it costs a hundredth of that. */
 const READ_EVERY_MS = 2;
 const LONG_MS = 20;
+const SAMPLE_EVERY_US = 10_000;
+const FRAMES = 8;
 const folder = process.env["DUCK_FUZZ_WATCH"];
 
 /** Processor time of this thread alone: others collect garbage and compile, and the machine may be busy. */
@@ -25,6 +28,8 @@ function threadMs() {
  */
 class Turns {
   longestMs = 0;
+  /** When that one began and ended, as `performance.now()` tells. */
+  longestSpanMs = [0, 0];
   #depth = 0;
   #beganAtMs = 0;
   #readAtMs = 0;
@@ -42,7 +47,10 @@ class Turns {
     const nowMs = performance.now();
     if (nowMs - this.#beganAtMs > LONG_MS || nowMs - this.#readAtMs > READ_EVERY_MS) {
       const usedMs = threadMs();
-      this.longestMs = Math.max(this.longestMs, usedMs - this.#usedMs);
+      if (usedMs - this.#usedMs > this.longestMs) {
+        this.longestMs = usedMs - this.#usedMs;
+        this.longestSpanMs = [this.#beganAtMs, nowMs];
+      }
       this.#usedMs = usedMs;
       this.#readAtMs = nowMs;
     }
@@ -54,17 +62,53 @@ function isContinuation(resource) {
   return resource instanceof Promise || ("callback" in resource && "args" in resource);
 }
 
+/** A long turn seldom comes again with its seed, for it depends on all that came before: so it is seen when it happens. */
+class Samples {
+  #session = new Session();
+
+  constructor() {
+    this.#session.connect();
+    this.#session.post("Profiler.enable");
+    this.#session.post("Profiler.setSamplingInterval", { interval: SAMPLE_EVERY_US });
+    this.#session.post("Profiler.start");
+  }
+
+  /** The stacks that were seen most often in that time, in words. Forgets all so far. */
+  take([fromMs, toMs]) {
+    let profile;
+    this.#session.post("Profiler.stop", (_error, result) => ({ profile } = result));
+    const nodes = new Map(profile.nodes.map((node) => [node.id, node]));
+    for (const node of profile.nodes) for (const id of node.children ?? []) nodes.get(id).parent = node;
+    const counts = new Map();
+    let atMs = profile.startTime / 1e3 - (Number(process.hrtime.bigint()) / 1e6 - performance.now());
+    for (const [at, id] of profile.samples.entries()) {
+      atMs += profile.timeDeltas[at] / 1e3;
+      if (atMs >= fromMs && atMs <= toMs) counts.set(id, (counts.get(id) ?? 0) + 1);
+    }
+    this.#session.post("Profiler.start");
+    const most = [...counts].sort(([, left], [, right]) => right - left).slice(0, 4);
+    return most.map(([id, count]) => `${count} times in ${stackOf(nodes.get(id), FRAMES).join(" < ")}`);
+  }
+}
+
+function stackOf({ callFrame: { functionName, lineNumber, columnNumber }, parent }, frames) {
+  if (parent === undefined || frames === 0) return [];
+  return [functionName || `${lineNumber + 1}:${columnNumber + 1}`, ...stackOf(parent, frames - 1)];
+}
+
 if (folder !== undefined && isMainThread && /duck-(agent|coordinator)\.js$/.test(process.argv[1] ?? "")) {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc");
   const turns = new Turns();
+  const samples = new Samples();
   turns.watch();
   createServer((socket) => {
     socket.on("error", () => undefined);
     const longestTurnMs = turns.longestMs;
+    const stacks = samples.take(turns.longestSpanMs);
     collect();
     const { heapUsed, external, rss } = process.memoryUsage();
-    socket.end(JSON.stringify({ longestTurnMs, heldBytes: heapUsed + external, rssBytes: rss }));
+    socket.end(JSON.stringify({ longestTurnMs, stacks, heldBytes: heapUsed + external, rssBytes: rss }));
     turns.next();
     turns.longestMs = 0;
   })

@@ -6,6 +6,8 @@ import type { RunningProgram } from "../support/program.js";
 export type Usage = {
   /** Processor time of the longest turn of its event loop since it was asked last, milliseconds. */
   readonly longestTurnMs: number;
+  /** What ran in that turn, in words. */
+  readonly stacks: readonly string[];
   /** After a collection. */
   readonly heldBytes: number;
   readonly rssBytes: number;
