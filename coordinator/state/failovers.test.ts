@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { parseConfigText } from "../../common/config/load.js";
-import { MAX_FAILOVER_STEPS } from "./bounds.js";
+import { MAX_FAILOVERS, MAX_FAILOVER_STEPS } from "./bounds.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
+import { chosenPrimary } from "./failovers.js";
 import { FEATURE_LEVEL } from "./features.js";
 import { StateMachine } from "./machine.js";
 import type { FailoverStep } from "./model.js";
@@ -25,6 +26,18 @@ test("steps and cost are added to a change of the primary, also after it is over
   assert.deepEqual(record.steps[0], step("one"));
   assert.equal(record.lostBytes, 53);
   assert.match(events.map(({ message }) => message).join(), /^53 bytes of writes never reached b:1/);
+});
+
+test("who leads is not forgotten, however many failovers are told of afterwards", () => {
+  const { machine, apply } = cacheOf("a:1", "b:1");
+
+  for (let at = 0; at < 2 * MAX_FAILOVERS; at++) {
+    apply({ type: "beginFailover", cluster: "cache", from: null, to: at === 0 ? "a:1" : "b:1" });
+    apply({ type: "endFailover", id: String(machine.view.index), isDone: at === 0, note: "", pauseMs: null });
+  }
+
+  assert.equal(chosenPrimary(machine.view, "cache"), "a:1");
+  assert.equal(machine.view.failovers.size, MAX_FAILOVERS + 2);
 });
 
 test("a second primary gets no traffic while the chosen one leads, and a new one none before anybody is chosen", () => {

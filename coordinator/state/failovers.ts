@@ -58,15 +58,24 @@ export function beginFailover(
   }
   const id = String(index);
   state.failovers.set(id, { id, cluster, from, to, by, beganAtMs: atMs, end: null });
-  const over = [...state.failovers.values()].filter(({ end }) => end !== null);
-  for (const { id: oldest } of over.slice(0, Math.max(0, over.length - MAX_FAILOVERS)))
-    state.failovers.delete(oldest);
+  forgetOldest(state);
   if (allows(state, "conditions")) {
     const place = from === null ? "" : `, in place of ${from}`;
     const message = `${to} is to become the primary of "${cluster}"${place}`;
     context.emit({ type: "failover.started", cluster, addr: to, message, data: { id, from, to, by } });
   }
   return ACCEPTED;
+}
+
+/** The newest that was done in a cluster is no history: it says who leads. */
+function forgetOldest(state: Context["state"]): void {
+  const over = [...state.failovers.values()].filter(({ end }) => end !== null);
+  const inForce = new Map<string, string>();
+  if (allows(state, "keptPrimaries"))
+    for (const { id, cluster, end } of over)
+      if (end?.isDone === true && clusterConfig(state, cluster) !== undefined) inForce.set(cluster, id);
+  const history = over.filter(({ id, cluster }) => inForce.get(cluster) !== id);
+  for (const { id } of history.slice(0, -MAX_FAILOVERS)) state.failovers.delete(id);
 }
 
 export function endFailover(

@@ -9,7 +9,7 @@ import type { CommandResult, FeatureLevel, MemberRecord, StateView } from "./mod
  * say below from which level on that is put there. Programs of two levels then form one tier: nobody proposes what is
  * new before all of them know it.
  */
-export const FEATURE_LEVEL: number = 12;
+export const FEATURE_LEVEL: number = 13;
 
 /** From which level on something may stand in the log. */
 export const SINCE = {
@@ -69,6 +69,8 @@ export const SINCE = {
   incidentNames: 12,
   /** Triggers may wait for another primary. */
   primaryTriggers: 12,
+  /** The failover that made a cluster's primary stays, however many others have followed elsewhere. */
+  keptPrimaries: 13,
 } as const;
 
 export type Feature = keyof typeof SINCE;
