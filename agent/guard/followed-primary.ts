@@ -1,6 +1,6 @@
-import { ConnectionError } from "../../checks/redis/connection-error.js";
+import { isHangUp, isRefused } from "../../checks/redis/connection-error.js";
 import type { RedisLine } from "../../checks/redis/connection.js";
-import { parseInfo } from "../../checks/redis/info-text.js";
+import { askRun } from "../../checks/redis/redis-server.js";
 
 /** @param onLoss The server has hung up while it was asked nothing. */
 export type Connect = (addr: string, onLoss: () => void) => RedisLine;
@@ -51,11 +51,6 @@ export class FollowedPrimary {
   }
 }
 
-/** Another one after each start of the server. Empty: it does not say. */
-export async function askRun(line: RedisLine): Promise<string> {
-  return parseInfo(String(await line.send("INFO", ["server"]))).get("run_id") ?? "";
-}
-
 /** Null: it cannot be reached now, and may be as it was. */
 async function runOf(line: RedisLine): Promise<string | null> {
   try {
@@ -63,12 +58,7 @@ async function runOf(line: RedisLine): Promise<string | null> {
     return (await askRun(line)) || null;
   } catch (thrown) {
     line.destroy();
-    return thrown instanceof ConnectionError && isEnd(thrown) ? ENDED : null;
+    // Somebody may listen in its place who hangs up at once, such as a container's proxy.
+    return isRefused(thrown) || isHangUp(thrown) ? ENDED : null;
   }
-}
-
-/** Nobody listens there; or somebody does who hangs up at once, such as a container's proxy. */
-function isEnd({ kind, cause }: ConnectionError): boolean {
-  const { code = "" } = (cause ?? {}) as NodeJS.ErrnoException;
-  return kind === "closed" || code === "ECONNREFUSED" || code === "ECONNRESET";
 }

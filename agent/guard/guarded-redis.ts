@@ -1,4 +1,4 @@
-import { NOBODY, NOBODY_ADDR, endpointAs } from "../../checks/redis/redis-server.js";
+import { NOBODY, NOBODY_ADDR, askRun, endpointAs } from "../../checks/redis/redis-server.js";
 import { RedisConnection } from "../../checks/redis/connection.js";
 import type { RedisLine } from "../../checks/redis/connection.js";
 import { parseInfo } from "../../checks/redis/info-text.js";
@@ -6,7 +6,7 @@ import type { InfoFields } from "../../checks/redis/info-text.js";
 import { joinAddress } from "../../checks/redis/role.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { CheckConfig } from "../../common/config/model.js";
-import { FollowedPrimary, askRun } from "./followed-primary.js";
+import { FollowedPrimary } from "./followed-primary.js";
 import type { Connect } from "./followed-primary.js";
 
 export type Seen = {

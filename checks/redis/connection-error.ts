@@ -18,3 +18,18 @@ export function toConnectionError(thrown: unknown): ConnectionError {
   const message = thrown instanceof AggregateError ? "cannot connect" : messageOf(thrown);
   return new ConnectionError("socket", message, thrown);
 }
+
+/** The other side had taken the connection, and has ended it. */
+export function isHangUp(thrown: unknown): boolean {
+  if (!(thrown instanceof ConnectionError)) return false;
+  return thrown.kind === "closed" || ["ECONNRESET", "EPIPE"].includes(codeOf(thrown));
+}
+
+/** Nobody listens there. */
+export function isRefused(thrown: unknown): boolean {
+  return thrown instanceof ConnectionError && codeOf(thrown) === "ECONNREFUSED";
+}
+
+function codeOf({ cause }: ConnectionError): string {
+  return (cause as NodeJS.ErrnoException | undefined)?.code ?? "";
+}

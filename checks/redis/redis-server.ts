@@ -4,7 +4,7 @@ import { infoOptions } from "../../common/config/checks/info.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { parseAddress } from "../../common/model/address.js";
 import type { Facts } from "../../common/model/observation.js";
-import { ConnectionError } from "./connection-error.js";
+import { ConnectionError, isHangUp } from "./connection-error.js";
 import { RedisConnection } from "./connection.js";
 import type { RedisEndpoint, RedisLine } from "./connection.js";
 import { numberOf, parseInfo } from "./info-text.js";
@@ -19,6 +19,12 @@ import { endpointOf } from "./session.js";
 const ANSWER_MS = 2_000;
 /** One that does not seem to live gets a chance. */
 const LAST_WORD_MS = 100;
+
+/** They change nothing, and may be asked twice. */
+const QUESTIONS: ReadonlySet<string> = new Set(["ROLE", "INFO", "PING"]);
+
+/** In a row. An agent fences once by itself, and once more when the leader says so. */
+const HANG_UPS_MAX = 2;
 
 /** Refuses at once whoever connects to it. */
 export const NOBODY = ["127.0.0.1", "0"] as const;
@@ -60,6 +66,11 @@ export function endpointAs(checks: readonly CheckConfig[], addr: string): () => 
   });
 }
 
+/** Another one after each start of the server. Empty: it does not say. */
+export async function askRun(line: RedisLine): Promise<string> {
+  return parseInfo(String(await line.send("INFO", ["server"]))).get("run_id") ?? "";
+}
+
 export type RedisServerOptions = {
   /** Those of its cluster. */
   readonly checks: readonly CheckConfig[];
@@ -72,16 +83,22 @@ export type RedisServerOptions = {
 };
 
 /**
- * One Redis whose role is changed: over one connection, with nothing sent twice, for a command that may have been done
- * must not be done again unseen. Every method throws ClusterduckError UNREACHABLE, or CONFLICT
- * where it refuses.
+ * One start of one Redis whose role is changed. No command is sent twice, for one that may have been done must not be done
+ * again unseen. A question is, where the server hangs up: each that is fenced does, and it may have the newest data.
+ * Every method throws ClusterduckError UNREACHABLE, or CONFLICT where it refuses.
  */
 export class RedisServer {
   readonly addr: string;
   readonly #checks: readonly CheckConfig[];
   readonly #endpoint: () => Promise<RedisEndpoint>;
   readonly #connect: RedisServerOptions["connect"];
-  readonly #connection: RedisLine;
+  #connection: RedisLine;
+  /** Resolves when the connection is open, and leads to the start of the server that was met first. */
+  #met: Promise<void> | null = null;
+  /** Of that start; null: none was met yet, empty: it does not say. */
+  #run: string | null = null;
+  /** It did not answer in time, or nobody needs it any more. */
+  #isGivenUp = false;
   readonly #clock: Clock;
   /** How long it has for an answer. Milliseconds. */
   #answerMs: number;
@@ -95,7 +112,7 @@ export class RedisServer {
     this.#answerMs = isSilent ? LAST_WORD_MS : ANSWER_MS;
     this.#endpoint = endpointAs(checks, addr);
     this.#connect = connect;
-    this.#connection = connect?.(addr) ?? new RedisConnection(this.#endpoint, () => undefined);
+    this.#connection = this.#newConnection();
   }
 
   /** It seems to live, whatever the checks say. */
@@ -229,17 +246,18 @@ export class RedisServer {
   }
 
   close(): void {
+    this.#isGivenUp = true;
     this.#connection.destroy();
   }
 
   async #ask(name: string, ...args: readonly string[]): Promise<Reply> {
     const answerMs = this.#answerMs;
-    const cancel = this.#clock.after(answerMs, () =>
-      this.#connection.destroy(new ConnectionError("closed", `no answer to ${name} within ${answerMs} ms`)),
-    );
+    const cancel = this.#clock.after(answerMs, () => {
+      this.#isGivenUp = true;
+      this.#connection.destroy(new ConnectionError("closed", `no answer to ${name} within ${answerMs} ms`));
+    });
     try {
-      await this.#connection.open();
-      const reply = await this.#connection.send(name, args);
+      const reply = await this.#send(name, args, QUESTIONS.has(name) ? HANG_UPS_MAX : 0);
       this.#answerMs = ANSWER_MS;
       return reply;
     } catch (thrown) {
@@ -247,6 +265,38 @@ export class RedisServer {
     } finally {
       cancel();
     }
+  }
+
+  async #send(name: string, args: readonly string[], hangUpsMax: number): Promise<Reply> {
+    const connection = this.#connection;
+    try {
+      await (this.#met ??= this.#meet(connection));
+      return await connection.send(name, args);
+    } catch (thrown) {
+      if (hangUpsMax === 0 || this.#isGivenUp || !isHangUp(thrown)) throw thrown;
+      // Another question may have met the same end.
+      if (connection === this.#connection) {
+        this.#connection = this.#newConnection();
+        this.#met = null;
+      }
+      return this.#send(name, args, hangUpsMax - 1);
+    }
+  }
+
+  /** What was found out about a server says nothing of its next start, which may have no data. */
+  async #meet(connection: RedisLine): Promise<void> {
+    await connection.open();
+    const run = await askRun(connection).catch((thrown: unknown) => {
+      if (thrown instanceof ReplyError) return "";
+      throw thrown;
+    });
+    if (this.#run === "") throw new Error("it has closed the connection");
+    if (this.#run !== null && this.#run !== run) throw new Error("it has started anew");
+    this.#run = run;
+  }
+
+  #newConnection(): RedisLine {
+    return this.#connect?.(this.addr) ?? new RedisConnection(this.#endpoint, () => undefined);
   }
 
   #explain(thrown: unknown, command: string): ClusterduckError {

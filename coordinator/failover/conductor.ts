@@ -11,6 +11,7 @@ import { chosenPrimary, failoverUnderWay, newestFailover } from "../state/failov
 import { allows } from "../state/features.js";
 import type { FailoverRecord } from "../state/model.js";
 import type { Asker } from "../state/requests.js";
+import { clusterNodes } from "../state/state.js";
 import { align } from "./align.js";
 import { bestCandidate, judgeCandidate } from "./choose.js";
 import type { Told } from "./choose.js";
@@ -268,10 +269,15 @@ export class Failovers {
       );
   }
 
-  /** Whether a guarded primary is another start of its server than the one that was chosen. */
+  /**
+   * Whether a primary is another start of its server than the one that was chosen, where agents keep replicas from copying
+   * that. Its own agent need not be there: on a host that boots, Redis may come first.
+   */
   async #hasStartedSince(cluster: string, primary: RedisServer): Promise<boolean> {
-    const chosen = newestFailover(this.#options.replica.state, cluster);
-    if (chosen?.run === undefined || !this.#leases.isGuarded({ cluster, addr: primary.addr })) return false;
+    const { state } = this.#options.replica;
+    const chosen = newestFailover(state, cluster);
+    const isGuarded = clusterNodes(state, cluster).some((node) => this.#leases.isGuarded(node));
+    if (chosen?.run === undefined || !isGuarded) return false;
     return (await primary.run()) !== chosen.run;
   }
 

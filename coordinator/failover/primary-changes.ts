@@ -259,7 +259,14 @@ export class PrimaryChanges {
       from === null
         ? this.#takeOver(begun, next, servers, this.#options.clock.monotonicMs())
         : this.#confirm(id);
-    return isReady.then(() => "", messageOf);
+    return isReady.then(
+      () => "",
+      (thrown: unknown) => {
+        // It has just answered, and may have writes that nobody else has: the next attempt shows whether it is gone.
+        if (thrown instanceof ClusterduckError && thrown.code === "UNREACHABLE") throw thrown;
+        return messageOf(thrown);
+      },
+    );
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * What Redis Sentinel's own suite plays, with clusterduck in Sentinel's place; and all of it again with a leader that dies when
- * it has chosen the next primary, and when it has promoted it. Source: https://github.com/redis/redis/tree/7.0/tests/sentinel/tests (names of scenarios).
+ * What Redis Sentinel's own suite plays, with clusterduck in Sentinel's place; and all of it again with a leader that dies at
+ * each step of the failover. Source: https://github.com/redis/redis/tree/7.0/tests/sentinel/tests (names of scenarios).
  */
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
@@ -18,6 +18,8 @@ import { runProgram } from "../support/program.js";
 import { startRedis } from "../support/redis-server.js";
 import type { RedisServer, RedisServerOptions } from "../support/redis-server.js";
 import { until } from "../support/until.js";
+
+const LAST_STEPS_MS = 1_000;
 
 type Stage = {
   readonly tier: CoordinatorTier;
@@ -221,10 +223,18 @@ const SCENARIOS: readonly Scenario[] = [
   },
 ];
 
-/** When the leader of the coordinators dies; null: it does not. */
-type Moment = "election" | "promotion" | null;
+/** Resolves when a step is done, or with false when `signal` aborts. */
+type Step = (stage: Stage, leader: string, signal: AbortSignal) => Promise<boolean>;
 
-for (const moment of [null, "election", "promotion"] satisfies Moment[]) {
+/** After which the leader of the coordinators dies, and so in the middle of the next one: the first is while it fences. */
+const STEPS = {
+  election: committed("failover.started"),
+  promotion: seenInRoles((roles) => roles.some(([role]) => role === "master")),
+  "the switch of clients": committed("failover"),
+  "re-pointing": seenInRoles((roles, ports) => roles.some(([, , port]) => ports.includes(Number(port)))),
+} satisfies Readonly<Record<string, Step>>;
+
+for (const [moment, step] of [[null, null] as const, ...Object.entries(STEPS)]) {
   describe(moment === null ? "as Redis Sentinel's suite has it" : `crash after ${moment}`, () => {
     const endings: (() => unknown)[] = [];
     const stages = new Map<Scenario, Stage>();
@@ -266,7 +276,7 @@ for (const moment of [null, "election", "promotion"] satisfies Moment[]) {
         const first = `${scenario.host ?? "127.0.0.1"}:${stage.servers[0].port}`;
         const { err } = await stage.tier.duckctl("nodes", "promote", stage.cluster, first);
         assert.equal(err, "");
-        const hasStruck = moment === null ? null : await killAt(moment, stage);
+        const hasStruck = step === null ? null : await killAfter(step, stage);
         await scenario.play(stage);
         if ((await hasStruck?.()) === true) killed++;
       });
@@ -337,66 +347,63 @@ async function follow(
 ): Promise<void> {
   for (const server of servers) {
     if (server.port === primary.port) continue;
-    const roleOf = (of: RedisServer): Promise<string> =>
-      client(of)
-        .role()
-        .then(String)
-        .catch(() => "");
     const isFollowing = async (): Promise<boolean> => {
-      const [own = "", theirs = ""] = await Promise.all([server, primary].map(roleOf));
-      // Whoever had promoted it died before that was confirmed, and the next leader has chosen another one.
-      if (theirs.startsWith("slave")) return /^(master|slave,[^,]*,\d+,connected)/.test(own);
-      return new RegExp(`^slave,[^,]*,${primary.port},connected`).test(own);
+      const role = String(
+        await client(server)
+          .role()
+          .catch(() => ""),
+      );
+      return new RegExp(`^slave,[^,]*,${primary.port},connected`).test(role);
     };
     await until(isFollowing, () => `${server.addr} follows ${primary.addr}`);
   }
 }
 
 /** SIGKILL to the leader. Returns what waits until it is back, and tells whether it came to that. */
-async function killAt(moment: "election" | "promotion", stage: Stage): Promise<() => Promise<boolean>> {
+async function killAfter(step: Step, stage: Stage): Promise<() => Promise<boolean>> {
   const leader = await stage.tier.leader();
   const ending = new AbortController();
-  const isDue =
-    moment === "election" ? isElected(stage, leader.grpc, ending.signal) : isPromoted(stage, ending.signal);
-  const struck = isDue.then(async (isSo) => {
+  const struck = step(stage, leader.grpc, ending.signal).then(async (isSo) => {
     if (!isSo) return false;
     await leader.program().kill();
     await leader.start();
     return true;
   });
   return () => {
-    ending.abort();
-    return struck;
+    // A scenario may be over before the last steps are, and in some there is nobody to re-point.
+    const timer = setTimeout(() => ending.abort(), LAST_STEPS_MS);
+    return struck.finally(() => clearTimeout(timer));
   };
 }
 
-/** Resolves when the next primary is committed, or with false when `signal` aborts. */
-async function isElected({ cluster }: Stage, leader: string, signal: AbortSignal): Promise<boolean> {
-  const control = createGrpcClient(ControlService, leader);
-  const request = { follow: true, cluster, types: ["failover.started"], sinceTime: timestampNow() };
-  try {
-    for await (const { event } of control.call.watchEvents(request, { signal }))
-      if (event !== undefined) return true;
-  } catch {
-    // The scenario has killed it, or is over.
-  } finally {
-    control.close();
-  }
-  return false;
+function committed(type: string): Step {
+  return async ({ cluster }, leader, signal) => {
+    const control = createGrpcClient(ControlService, leader);
+    const request = { follow: true, cluster, types: [type], sinceTime: timestampNow() };
+    try {
+      for await (const { event } of control.call.watchEvents(request, { signal }))
+        if (event?.type === type) return true;
+    } catch {
+      // The scenario has killed it, or is over.
+    } finally {
+      control.close();
+    }
+    return false;
+  };
 }
 
-/** The same when another one leads. */
-async function isPromoted({ servers: [, ...others], client }: Stage, signal: AbortSignal): Promise<boolean> {
-  while (!signal.aborted) {
-    const roles = await Promise.all(
-      others.map((server) =>
-        client(server)
-          .role()
-          .catch(() => []),
-      ),
-    );
-    if (roles.some(([role]) => role === "master")) return true;
-    await delay(1);
-  }
-  return false;
+/** @param isDone Gets what those that were replicas answer to ROLE, and their ports. */
+function seenInRoles(isDone: (roles: readonly unknown[][], ports: readonly number[]) => boolean): Step {
+  return async ({ servers: [, ...others], client }, _leader, signal) => {
+    const ports = others.map(({ port }) => port);
+    const roleOf = (server: RedisServer): Promise<unknown[]> =>
+      client(server)
+        .role()
+        .catch(() => []);
+    while (!signal.aborted) {
+      if (isDone(await Promise.all(others.map(roleOf)), ports)) return true;
+      await delay(1);
+    }
+    return false;
+  };
 }

@@ -113,6 +113,12 @@ export const FAULTS = {
     });
     return member.id;
   },
+  /** A server closes the connections of its clients. */
+  hangUp: (world) => {
+    const redis = pick(world.random, world.servers);
+    world.asStranger(redis, "CLIENT", "KILL", "TYPE", "normal");
+    return redis.addr;
+  },
   /** Somebody gives a server another role by hand. */
   stranger: (world) => {
     const { random, servers } = world;

@@ -16,7 +16,7 @@ const MUTANTS: readonly (readonly [name: string, file: string, from: string, to:
   [
     "a server that has started gives its data away",
     "agent/guard/guarded-redis.ts",
-    `drop("replica")`,
+    `tell("KILL", "TYPE", "replica")`,
     "null",
   ],
   [
@@ -40,9 +40,10 @@ const MUTANTS: readonly (readonly [name: string, file: string, from: string, to:
   [
     "a failover is taken up without a look at the candidate",
     CHANGES,
-    `choice.kind === "possible"\n`,
-    `choice.kind !== "unchanged"\n`,
+    `if (choice.kind === "refused") return choice.problem;`,
+    "",
   ],
+  ["who hangs up is taken for gone", "checks/redis/redis-server.ts", "HANG_UPS_MAX = 2", "HANG_UPS_MAX = 0"],
   ["nobody is fenced before another one leads", CHANGES, "if (guarded.length > 0) {", "if (false) {"],
   [
     "a failover that was broken off is left at that",

@@ -166,7 +166,7 @@ export class SimulatedRedis {
   /** A command has arrived. */
   receive(session: Session, name: string, args: readonly string[]): void {
     this.process.run(() => {
-      if (session.run !== this.run) return;
+      if (!this.#sessions.has(session)) return;
       const execute = (): void => this.#execute(session, name, args);
       if (session.isBlocked) session.queue.push(execute);
       else execute();
@@ -208,7 +208,7 @@ export class SimulatedRedis {
         return "OK";
       case "CLIENT KILL":
         if (args[2] === "replica") this.#dropFollowers();
-        else this.#waiting = [];
+        else if (args[2] === "normal") this.#dropClients(session);
         return 1;
       case "CONFIG REWRITE":
         this.#keptPrimary = this.primary;
@@ -216,6 +216,17 @@ export class SimulatedRedis {
       default:
         if (name === "REPLICAOF") this.#follow(args.join(":"));
         return name === "ROLE" ? this.#role() : name === "INFO" ? this.#info() : "OK";
+    }
+  }
+
+  /** Coordinators and agents are clients, too. */
+  #dropClients(asking: Session): void {
+    this.#waiting = [];
+    for (const session of this.#sessions) {
+      if (session === asking) continue;
+      this.#sessions.delete(session);
+      session.queue.length = 0;
+      session.hangUp();
     }
   }
 

@@ -6,6 +6,8 @@ import { NOBODY_ADDR } from "../../../checks/redis/redis-server.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { encodeCommand } from "../../../coordinator/state/codec.js";
 import { UNATTENDED } from "../../../coordinator/failover/due.js";
+import { failoverUnderWay } from "../../../coordinator/state/failovers.js";
+import { effort } from "../../support/effort.js";
 import { begin, settled } from "./run.js";
 import type { SimulatedRedis } from "./redis.js";
 import type { Member } from "./tier.js";
@@ -464,3 +466,92 @@ test("a change that is asked for while the next unattended one has to wait comes
   world.tier.append(encodeCommand({ atMs: world.clock.wallMs(), by: "operator", command }));
   await until(world, 20, () => to?.takesWrites === true);
 });
+
+test("one that was promoted by a leader that died keeps its writes, whenever it hangs up on the next leader", async () => {
+  for (let afterMs = 0; afterMs < 20; afterMs++) {
+    const { world, servers } = await start();
+    const [old, ...others] = servers;
+
+    old.crash();
+    await until(world, 0.1, () => others.some(({ takesWrites }) => takesWrites));
+    const next = others.find(({ takesWrites }) => takesWrites) as SimulatedRedis;
+    next.write(-1);
+    world.tier.leader?.process.kill();
+    await until(world, 1, () => world.tier.leader !== null);
+    await world.run(afterMs);
+    // As the agent beside it does when nobody confirms it.
+    world.asStranger(next, "CLIENT", "KILL", "TYPE", "normal");
+    await settled(world, `after a hang-up at ${afterMs} ms`);
+
+    mustHave(-1, others);
+    const givenUp = [...(world.tier.leader?.state.failovers.values() ?? [])].filter(
+      ({ end }) => end?.isDone !== true,
+    );
+    assert.deepEqual(givenUp, [], `after a hang-up at ${afterMs} ms`);
+  }
+});
+
+test("the replica that has most is not passed over because it hangs up when it is asked", async () => {
+  for (let afterMs = 0; afterMs < 12; afterMs++) {
+    const { world, servers } = await start();
+    const [old, behind, ahead] = servers;
+    world.network.cut(old.host, behind.host);
+    old.write(-1);
+    await world.run(10);
+
+    old.crash();
+    const key = nodeKey({ cluster: "cache", addr: old.addr });
+    await until(world, 0.5, () => world.tier.leader?.state.nodes.get(key)?.state === "down");
+    await world.run(afterMs / 2);
+    world.asStranger(ahead, "CLIENT", "KILL", "TYPE", "normal");
+    await settled(world, `after a hang-up at ${afterMs / 2} ms`);
+
+    mustHave(-1, [behind, ahead]);
+  }
+});
+
+test("an empty primary gives nothing to its replicas, though it is back before the agent beside it", async () => {
+  const { world, servers, first } = await start();
+  const [old] = servers;
+  world.agentOf(old).kill();
+  await world.run(1_000);
+
+  old.crash();
+  old.start(0, 0);
+  await world.run(3_000);
+  await settled(world, "after its start");
+
+  mustHave(first, servers);
+});
+
+const CAUSES: Readonly<Record<string, (world: World, servers: Three) => void>> = {
+  "a primary that died": (_world, [old]) => old.crash(),
+  "a primary that stands still": (_world, [old]) => old.process.freeze(),
+  "a planned change": (world, [, next]) => world.promote(next.addr),
+};
+/** From the choice until the last of its steps is recorded. Milliseconds. */
+const STEPS_MS = 60;
+
+for (const [name, cause] of Object.entries(CAUSES)) {
+  test(`${name}: at whichever step the leader dies, the next one ends it and no write is lost`, async () => {
+    const rounds = effort("ROUNDS", { usual: 6, all: STEPS_MS });
+    for (let afterMs = 0; afterMs < STEPS_MS; afterMs += STEPS_MS / rounds) {
+      const { world, servers } = await start();
+      const leader = world.tier.leader as Member;
+      const last = servers[1].entries.at(-1)?.write ?? 0;
+
+      cause(world, servers);
+      await until(world, 1, () => failoverUnderWay(leader.state, "cache") !== undefined);
+      await world.run(afterMs);
+      leader.process.kill();
+      const taking = servers.find(({ takesWrites }) => takesWrites);
+      taking?.write(-1);
+      await world.run(6_000);
+      servers[0].process.wake();
+      await settled(world, `after ${afterMs} ms`);
+
+      const living = servers.filter(({ process }) => !process.isDead);
+      mustHave(taking === undefined ? last : -1, living);
+    }
+  });
+}

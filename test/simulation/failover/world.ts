@@ -152,7 +152,8 @@ export class World {
       isAbandoned: () => false,
     };
     redis.process.run(() => {
-      this.#strangerMs.set(redis, this.clock.monotonicMs());
+      if (name === "REPLICAOF") this.#strangerMs.set(redis, this.clock.monotonicMs());
+      redis.connected(session);
       redis.receive(session, name, args);
     });
   }
