@@ -43,7 +43,7 @@ export type Connect = (
  */
 export function connectGrpc(tls: TlsSource | null): Connect {
   return async function* (address, requests, signal) {
-    const client = createGrpcClient(AgentService, address, { messageBytesMax: RESPONSE_BYTES_MAX, tls });
+    const client = createGrpcClient(AgentService, address, { ...STREAM_LIMITS, tls });
     try {
       yield* client.call.connect(requests, { signal });
     } finally {
@@ -51,8 +51,13 @@ export function connectGrpc(tls: TlsSource | null): Connect {
     }
   };
 }
-/** An assignment of 10,000 nodes has about 5 MB. */
-const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
+
+export const STREAM_LIMITS = {
+  /** An assignment of 10,000 nodes has about 5 MB. */
+  messageBytesMax: 64 * 1024 * 1024,
+  /** Thousands queue at a coordinator that has started. If they left before their turn, it would shake hands only with those who are gone. */
+  handshakeMs: 20_000,
+};
 
 export type StreamHandlers = {
   /** Who this agent is now; the stream adds what concerns it alone. */

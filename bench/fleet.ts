@@ -1,127 +1,190 @@
 /**
- * How many agents one tier bears: over TLS, with a stream of each to each of three coordinators, added step by step. Then the
- * leader is killed and started again, and all come back. How long more of them would take, a model says that is compared with this.
- * Run: node --import tsx bench/fleet.ts [--agents 200] [--steps 2] [--seconds 15] [--modelled 10000] [--json]
- * The programs come from dist/: `npm run build` first. Most of the time goes into a certificate for each agent.
+ * How many agents one tier bears: over TLS, with a stream of each to each coordinator, added step by step. Then a real agent
+ * joins them, and servers beside it die: from the cut to its DNS answer. Then the leader is killed and started again, and all
+ * come back.
+ * Run: node --import tsx bench/fleet.ts [--agents 2000] [--nodes 1] [--members 3] [--steps 2] [--seconds 10] [--kills 9] [--json]
+ * `--nodes`: of each agent, reported on every second; with 0 it sends a heartbeat every second.
+ * The programs come from dist/: `npm run build` first. Needs twice as many open files as there are agents.
  */
 import { fork } from "node:child_process";
+import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { startCoordinatorTier } from "../test/support/coordinator-tier.js";
 import type { CoordinatorTier } from "../test/support/coordinator-tier.js";
+import { succeed } from "../test/support/duckctl.js";
+import { freePorts } from "../test/support/free-port.js";
+import { runProgram } from "../test/support/program.js";
 import { createTlsTier } from "../test/support/tls.js";
 import { until } from "../test/support/until.js";
-import type { PlayersOrder, PlayersTold } from "./support/agent-players.js";
-import { readOptions, rounded, textTable } from "./support/figures.js";
+import { startWebServer } from "../test/support/web-server.js";
+import type { Player, PlayersOrder, PlayersTold } from "./support/agent-players.js";
+import { median, readOptions, rounded, textTable } from "./support/figures.js";
+import { certificatesLike } from "./support/many-certificates.js";
 import { loadAverage, usageOf } from "./support/process-usage.js";
-import { returnSeconds } from "./support/return-model.js";
 
 const { numbers, isJson } = readOptions(process.argv.slice(2), {
-  agents: 200,
-  steps: 2,
-  seconds: 15,
-  modelled: 10_000,
+  ...{ agents: 2_000, nodes: 1, members: 3 },
+  ...{ steps: 2, seconds: 10, kills: 9 },
 });
 const PLAYERS = fileURLToPath(new URL("support/agent-players.ts", import.meta.url));
-const PATIENCE_MS = 600_000;
+const PATIENCE_MS = 180_000;
 /** What connecting has left behind is not what agents cost. */
-const SETTLE_MS = 5_000;
+const SETTLE_MS = 10_000;
+const AGENTS_PER_CLUSTER = 100;
 
 const endings: (() => Promise<void> | void)[] = [];
 const owner = { after: (ending: () => Promise<void> | void) => void endings.push(ending) };
+const players: (() => PlayersTold)[] = [];
+const tls = await createTlsTier();
+endings.push(() => tls.remove());
+const certificateOf = await certificatesLike(tls, "host-000000");
 
 try {
-  const tls = await createTlsTier();
-  endings.push(() => tls.remove());
-  const tier = await startCoordinatorTier(owner, { yaml: "clusters: {}\n", tls });
+  const names = Array.from({ length: Math.ceil(numbers.agents / AGENTS_PER_CLUSTER) }, (_, at) => `c${at}`);
+  const cluster = "{type: tcp, health_checks: [{type: tcp, every: 1s}]}";
+  const yaml = `clusters:\n${["web", ...names].map((name) => `  ${name}: ${cluster}\n`).join("")}`;
+  const fleet = Array.from({ length: numbers.agents }, (_, at) => playerOf(at));
+  const tier = await startCoordinatorTier(owner, { yaml, tls, size: numbers.members });
   await tier.settled();
-  const coordinators = tier.members.map(({ grpc }) => grpc);
-  const players: (() => PlayersTold)[] = [];
-  const connectedTo = (at: number): number => players.reduce((sum, told) => sum + (told()[at] ?? 0), 0);
-  const connected = (): number => Math.min(...coordinators.map((_, at) => connectedTo(at)));
 
-  const rows = [{ agents: 0, "all there after s": 0, ...(await costs(tier)) }];
-  for (let agents = 0; players.length < numbers.steps;) {
-    const more = Math.ceil((numbers.agents * (players.length + 1)) / numbers.steps) - agents;
-    const names = Array.from({ length: more }, (_, at) => `host-${agents + at}`);
-    const certified = await Promise.all(names.map(async (id) => ({ id, tls: await tls.issue("agent", id) })));
-    agents += more;
-    const beganMs = performance.now();
-    players.push(startPlayers({ coordinators, agents: certified }));
-    await until(
-      () => connected() === agents,
-      () => `${agents} agents, not ${connected()}`,
-      PATIENCE_MS,
-    );
-    const thereAfterMs = performance.now() - beganMs;
-    await sleep(SETTLE_MS);
-    rows.push({ agents, "all there after s": rounded(thereAfterMs / 1_000, 1), ...(await costs(tier)) });
+  const tables = [];
+  for (const measure of [() => grow(tier, fleet), () => askRealAgent(tier), () => killLeader(tier)]) {
+    const rows: readonly object[] = await measure();
+    tables.push(rows);
+    const cells = rows.map((row) => Object.values(row).map(String));
+    if (!isJson) console.log(textTable(Object.keys(rows[0] ?? {}), cells));
   }
-
-  const leader = await tier.leader();
-  const at = tier.members.indexOf(leader);
-  await leader.program().kill();
-  await until(() => connectedTo(at) === 0, "they notice", PATIENCE_MS);
-  await leader.start();
-  const { pid } = leader.program();
-  const [beganMs, before] = [performance.now(), usageOf(pid)];
-  await until(
-    () => connectedTo(at) === numbers.agents,
-    () => `back: ${connectedTo(at)}`,
-    PATIENCE_MS,
-  );
-  const backAfterMs = performance.now() - beganMs;
-  const attemptMs = (usageOf(pid).cpuMs - before.cpuMs) / numbers.agents;
-  const returns = [
-    { agents: numbers.agents, "back after s": rounded(backAfterMs / 1_000, 1), by: "measured" },
-    ...(await Promise.all(
-      [numbers.agents, numbers.modelled].map(async (agents) => ({
-        ...{ agents, "back after s": await returnSeconds(agents, attemptMs) },
-        by: `model, ${rounded(attemptMs, 1)} ms of CPU for each`,
-      })),
-    )),
-  ];
-
-  if (isJson) console.log(JSON.stringify({ rows, returns, load: loadAverage() }, null, 2));
-  else for (const table of [rows, returns]) print(table);
+  if (isJson) console.log(JSON.stringify(tables, null, 2));
 } finally {
   for (const ending of endings.reverse()) await ending();
 }
 
-function print(rows: readonly object[]): void {
-  const cells = rows.map((row) => Object.values(row).map(String));
-  console.log(textTable(Object.keys(rows[0] ?? {}), cells));
+function playerOf(at: number): Player {
+  const [id, host] = [`host-${String(at).padStart(6, "0")}`, `127.1.${at >> 8}.${at & 255}`];
+  const cluster = `c${Math.floor(at / AGENTS_PER_CLUSTER)}`;
+  const nodes = Array.from({ length: numbers.nodes }, (_, port) => ({
+    cluster,
+    addr: `${host}:${1 + port}`,
+  }));
+  return { id, host, nodes, tls: certificateOf(id) };
 }
 
-/** Of a coordinator that leads, and of one that follows. */
-async function costs(tier: CoordinatorTier) {
-  const leader = await tier.leader();
-  const follower = tier.members.find((member) => member !== leader) ?? leader;
-  const pids = [leader, follower].map((member) => member.program().pid);
-  const before = pids.map(usageOf);
-  await sleep(numbers.seconds * 1_000);
-  const after = pids.map(usageOf);
-  const cpu = after.map(({ cpuMs }, at) =>
-    rounded((cpuMs - (before[at]?.cpuMs ?? 0)) / numbers.seconds / 10, 1),
-  );
-  return {
-    "leader % CPU": cpu[0],
-    "follower % CPU": cpu[1],
-    "leader MB": rounded(after[0]?.rssMb ?? 0, 0),
-    "follower MB": rounded(after[1]?.rssMb ?? 0, 0),
+async function grow(tier: CoordinatorTier, fleet: readonly Player[]) {
+  const coordinators = tier.members.map(({ grpc }) => grpc);
+  const { pid } = (await tier.leader()).program();
+  const idle = await costOf(pid);
+  const rows = [];
+  for (let agents = 0; players.length < numbers.steps;) {
+    const more = fleet.slice(agents, Math.ceil((fleet.length * (players.length + 1)) / numbers.steps));
+    agents += more.length;
+    players.push(startPlayers({ coordinators, agents: more }));
+    for (const at of coordinators.keys()) await connected(at, agents);
+    await sleep(SETTLE_MS);
+    const { cpuPercent, rssMb } = await costOf(pid);
+    rows.push({
+      agents,
+      "leader % CPU": rounded(cpuPercent, 0),
+      "leader MB": rounded(rssMb, 0),
+      "µs a second for each": rounded(((cpuPercent - idle.cpuPercent) * 10_000) / agents, 0),
+      "KB for each": rounded(((rssMb - idle.rssMb) * 1_024) / agents, 0),
+      ...(await harmTo(tier)),
+    });
+  }
+  return rows;
+}
+
+/** It has come last, and so is the last to be told. */
+async function askRealAgent(tier: CoordinatorTier) {
+  const servers = await Promise.all(Array.from({ length: 2 * numbers.kills + 1 }, () => startWebServer()));
+  for (const server of servers) endings.push(() => server.stop());
+  const [dns, http] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const agent = {
+    ...{ id: "real", state_dir: "agent", dns, http, tls: await tls.issue("agent", "real") },
+    coordinators: tier.members.map(({ grpc }) => grpc),
+    nodes: servers.map(({ addr }) => ({ cluster: "web", addr })),
   };
+  const file = join(tier.folder, "agent.yaml");
+  await writeFile(file, JSON.stringify({ agent }));
+  const program = runProgram("duck-agent", ["-c", file]);
+  endings.push(() => program.kill());
+  const resolver = new Resolver();
+  resolver.setServers([dns ?? ""]);
+  const ports = async (): Promise<readonly number[]> =>
+    (await resolver.resolveSrv("web.service.duck")).map(({ port }) => port);
+  const isAll = async (): Promise<boolean> => (await ports().catch(() => [])).length === servers.length;
+  await until(isAll, () => `all servers are found ${program.text()}`, PATIENCE_MS);
+  const { cpuPercent, rssMb } = await costOf(program.pid);
+  const delays = [];
+  for (const server of servers.slice(0, numbers.kills)) {
+    await server.stop();
+    while ((await ports()).includes(server.port)) await sleep(5);
+    const goneMs = Date.now();
+    const { since } = JSON.parse(await succeed(tier, "nodes", "get", "web", server.addr, "-o", "json")) as {
+      readonly since: string;
+    };
+    delays.push(goneMs - Date.parse(since));
+  }
+  const usage = { "agent % CPU": rounded(cpuPercent), "agent MB": rounded(rssMb, 0) };
+  return [{ ...usage, "cut to DNS, p50 ms": median(delays), "worst ms": Math.max(...delays) }];
+}
+
+async function killLeader(tier: CoordinatorTier) {
+  const leader = await tier.leader();
+  const at = tier.members.indexOf(leader);
+  const killedMs = performance.now();
+  await leader.program().kill();
+  await connected(at, 0);
+  await leader.start();
+  await connected(at, numbers.agents);
+  const backMs = performance.now() - killedMs;
+  const { cpuMs } = usageOf(leader.program().pid);
+  await sleep(SETTLE_MS);
+  const times = { "all back after s": rounded(backMs / 1_000), "its CPU s": rounded(cpuMs / 1_000) };
+  return [{ ...times, ...(await harmTo(tier)), load: loadAverage() }];
+}
+
+/** Figures of a tier that does not keep up would look good otherwise. */
+async function harmTo({ members }: CoordinatorTier) {
+  const lost = members.flatMap(({ program }) =>
+    program().events.filter(({ event }) => event === "agent.lost"),
+  );
+  const metrics = await (await fetch(`http://${members[0]?.http}/metrics`)).text();
+  const healthy = [...metrics.matchAll(/^clusterduck_nodes\{cluster="c\d+",state="healthy"\} (\d+)/gm)];
+  return {
+    "streams lost": lost.length,
+    "healthy nodes": healthy.reduce((sum, [, count]) => sum + Number(count), 0),
+  };
+}
+
+async function connected(member: number, agents: number): Promise<void> {
+  const count = (): number => players.reduce((sum, told) => sum + (told()[member] ?? 0), 0);
+  await until(
+    () => count() === agents,
+    () => `${agents} agents, not ${count()}`,
+    PATIENCE_MS,
+  );
+}
+
+async function costOf(pid: number) {
+  const before = usageOf(pid);
+  await sleep(numbers.seconds * 1_000);
+  const { cpuMs, rssMb } = usageOf(pid);
+  return { cpuPercent: (cpuMs - before.cpuMs) / numbers.seconds / 10, rssMb };
 }
 
 /** A process that plays some of the agents. Returns what it told last. */
 function startPlayers(order: PlayersOrder): () => PlayersTold {
-  const child = fork(PLAYERS, [], { execArgv: ["--import", "tsx"] });
+  const child = fork(PLAYERS, [], { execArgv: ["--import", "tsx", "--max-semi-space-size=128"] });
+  const ended = once(child, "exit");
   let told: PlayersTold = [];
   child.on("message", (news: PlayersTold) => (told = news));
   child.send(order);
   endings.push(async () => {
-    const ended = once(child, "exit");
     child.kill("SIGKILL");
     await ended;
   });

@@ -1,6 +1,6 @@
 /**
  * How long a coordinator's event loop stands still when much fails at once: `node --import tsx bench/turns.ts [--nodes 10000]
- * [--agents 1000] [--failures 1000]`. Target: no turn over 50 ms. Processor time of each piece that runs without a break, so
+ * [--agents 1000] [--failures 1000] [--clusters 1]`. Target: no turn over 50 ms. Processor time of each piece that runs without a break, so
  * that a busy machine does not count; three coordinators vote, and five agents look at each node that fails.
  */
 import { readFileSync } from "node:fs";
@@ -11,7 +11,9 @@ import { Decider } from "../coordinator/decide/decider.js";
 import { nodeChores } from "../coordinator/decide/housekeeping.js";
 import type { DeciderWorld, MemberVote } from "../coordinator/decide/world.js";
 import { packPayload, unpackPayload } from "../coordinator/log/replica/replica-over-log.js";
-import { chooseObservers, planAssignments } from "../coordinator/observe/assignment.js";
+import { Plan } from "../coordinator/observe/assignment.js";
+import { ObserverRing, chooseObservers } from "../coordinator/observe/observers.js";
+import type { ObserverCandidate } from "../coordinator/observe/observers.js";
 import { encodeCommand } from "../coordinator/state/codec.js";
 import type { Command } from "../coordinator/state/commands.js";
 import { FEATURE_LEVEL } from "../coordinator/state/features.js";
@@ -20,7 +22,12 @@ import { aReport, PASSED, REFUSED } from "../test/support/decision-fixtures.js";
 import { clusterOf, nodeOf, triggerOf } from "../test/support/cluster-config.js";
 import { readOptions, rounded, textTable } from "./support/figures.js";
 
-const { numbers } = readOptions(process.argv.slice(2), { nodes: 10_000, agents: 1_000, failures: 1_000 });
+const { numbers } = readOptions(process.argv.slice(2), {
+  nodes: 10_000,
+  agents: 1_000,
+  failures: 1_000,
+  clusters: 1,
+});
 const MEMBERS = ["c1", "c2", "c3"];
 const PEERS = 5;
 const START_MS = 1_000_000;
@@ -29,8 +36,10 @@ const agents = Array.from({ length: numbers.agents }, (_, at) => ({
   id: `host-${at}`,
   zone: `zone-${at % 3}`,
 }));
+const ring = new ObserverRing<ObserverCandidate>();
+for (const agent of agents) ring.set(agent.id, agent);
 const nodes = Array.from({ length: numbers.nodes }, (_, at): NodeRef => ({
-  cluster: "web",
+  cluster: `web${Math.floor((at * numbers.clusters) / numbers.nodes)}`,
   addr: `10.${at >> 16}.${(at >> 8) & 255}.${at & 255}:80`,
 }));
 const agentOf = new Map(nodes.map((node, at) => [nodeKey(node), agents[at % agents.length]?.id ?? ""]));
@@ -75,16 +84,18 @@ const world: DeciderWorld = {
 };
 
 commit({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "bench" });
-const web = clusterOf({
-  name: "web",
-  nodes: nodes.map(({ addr }) => nodeOf(addr)),
-  triggers: [triggerOf("set", ["active"]), triggerOf("each", ["state"])],
-});
-const check = web.checks[0]?.id ?? "";
+const clusters = [...new Set(nodes.map(({ cluster }) => cluster))].map((name) =>
+  clusterOf({
+    name,
+    nodes: nodes.filter(({ cluster }) => cluster === name).map(({ addr }) => nodeOf(addr)),
+    triggers: [triggerOf("set", ["active"]), triggerOf("each", ["state"])],
+  }),
+);
+const check = clusters[0]?.checks[0]?.id ?? "";
 commit(
   {
     type: "applyConfig",
-    config: { clusters: { web }, balancers: {} },
+    config: { clusters: Object.fromEntries(clusters.map((each) => [each.name, each])), balancers: {} },
     yaml: "",
     source: "file",
     fileHash: "",
@@ -115,11 +126,15 @@ function see(seen: readonly NodeRef[], isWell: boolean): void {
 /** Ticks as often as the decider asks for it until nothing is left to commit. */
 function decide(name: string): void {
   let waiting: readonly Transition[] = [];
-  for (let round = 0; round < 200; round++) {
+  for (let round = 0; round < 200 + numbers.nodes / 50; round++) {
     const step = turn(`${name}: decide`, () => decider.tick({ nowMs, leaderNowMs: nowMs }));
     if (step.probes.length > 0)
       turn(`${name}: choose who looks`, () => {
-        for (const { node } of step.probes) chooseObservers(node.node, agents);
+        for (const { node } of step.probes)
+          chooseObservers(
+            node.node,
+            ring.near(node.node, () => true),
+          );
       });
     waiting = step.cut ?? [];
     if (waiting.length > 0) {
@@ -139,22 +154,13 @@ decide("quiet");
 see(failing, false);
 decide("many fail");
 
-for (const name of ["plan who checks what, at first", "plan who checks what, again"])
-  turn(name, () =>
-    planAssignments({
-      state: machine.view,
-      agents: agents.map(({ id }, at) => ({
-        id,
-        host: id,
-        addresses: [`10.0.${at >> 8}.${at & 255}`],
-        networkIdentity: id,
-        unshown: [],
-        isCertified: true,
-        isConnected: true,
-      })),
-      networkIdentity: "here",
-    }),
-  );
+const plan = new Plan({ state: machine.view }, "here");
+for (const [at, { id }] of agents.entries())
+  turn("an agent comes, and is told its work", () => {
+    const where = { host: id, addresses: [`10.0.${at >> 8}.${at & 255}`], networkIdentity: id, unshown: [] };
+    plan.place(id, { id, ...where, isCertified: true, isConnected: true });
+    plan.workOf(id);
+  });
 turn("chores", () => nodeChores(machine.view, nowMs));
 for (
   const steps = machine.capture()[Symbol.iterator]();

@@ -1,67 +1,144 @@
 /**
- * Agents as far as their coordinators can tell: each with a certificate and the real stream to every coordinator, and with
- * nothing to check. Told over IPC which they are; tells every second how many are connected to each coordinator.
+ * Agents as far as their coordinators can tell: each with a certificate and the real stream to every coordinator. Every second
+ * each says that its nodes are well, or sends a heartbeat where it has none. Told over IPC which they are; tells how many are
+ * connected to each coordinator.
  */
 import { randomUUID } from "node:crypto";
+import { connect as connectTls, createSecureContext } from "node:tls";
 
-import { connectGrpc, CoordinatorStream } from "../../agent/stream.js";
+import { CoordinatorStream, STREAM_LIMITS } from "../../agent/stream.js";
+import type { Connect, StreamHandlers } from "../../agent/stream.js";
 import { systemClock } from "../../common/clock.js";
-import type { TlsConfig } from "../../common/config/model.js";
+import { createGrpcClient } from "../../common/grpc/client.js";
 import { silentLogger } from "../../common/logger.js";
-import { networkIdentity } from "../../common/net/host-identity.js";
+import type { Address } from "../../common/model/address.js";
+import type { NodeRef } from "../../common/model/node.js";
 import { systemRandom } from "../../common/random.js";
-import { openTlsSource } from "../../common/tls/source.js";
+import type { KeyPair } from "../../common/tls/issue.js";
 import { VERSION } from "../../common/version.js";
+import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import { PASSED, aReport } from "../../test/support/decision-fixtures.js";
 
-export type PlayersOrder = {
-  readonly coordinators: readonly string[];
-  readonly agents: readonly { readonly id: string; readonly tls: TlsConfig }[];
+export type Player = {
+  readonly id: string;
+  readonly tls: KeyPair;
+  /** A loopback address of its own, which its connections come from. */
+  readonly host: string;
+  readonly nodes: readonly NodeRef[];
 };
+
+export type PlayersOrder = { readonly coordinators: readonly string[]; readonly agents: readonly Player[] };
 
 /** By coordinator, in the order that was given. */
 export type PlayersTold = readonly number[];
 
 const TELL_EVERY_MS = 200;
+/** Of a second: each agent speaks in one of them. */
+const SLOTS = 100;
+/** One process cannot shake thousands of hands at once, as thousands of hosts would: those that are connected would fall silent. */
+const HANDSHAKES_MAX = 128;
+let handshakes = 0;
+const waiting: (() => void)[] = [];
 
+/** All are told where services are, and leave it unread: thousands of copies do not fit into one process. */
+const SERVICE = {
+  ...AgentService,
+  methods: AgentService.methods.map(({ output, ...method }) => ({
+    ...method,
+    output: { ...output, fields: output.fields.filter(({ name }) => name !== "services") },
+  })),
+};
+
+// Each stream that ends makes errors, whose stacks would cost more than all else.
+Error.stackTraceLimit = 0;
+process.once("disconnect", () => process.exit());
 process.once("message", ({ coordinators, agents }: PlayersOrder) => {
-  const streams = coordinators.map((): CoordinatorStream[] => []);
-  const play = async ({ id, tls: config }: PlayersOrder["agents"][number]): Promise<void> => {
+  const players = agents.map((agent) => {
     const options = { clock: systemClock, random: systemRandom, logger: silentLogger };
-    const tls = await openTlsSource({ config, expected: { role: "agent", name: id }, ...options });
-    const bootId = randomUUID();
-    for (const [at, address] of coordinators.entries()) {
-      const stream = new CoordinatorStream({
-        ...{ ...options, address, connect: connectGrpc(tls) },
-        handlers: {
-          hello: () => ({
-            ...{ agentId: id, bootId, host: id, zone: "", labels: {}, version: VERSION },
-            ...{ nodes: [], proxies: [], addresses: [], networkIdentity: `${networkIdentity()}-${id}` },
-            ...{ execChecks: [], clusterId: "", commands: [], serverCommands: [] },
-            ...{ answersSentinel: false, answersDiscovery: false },
-          }),
-          heartbeat: () => ({
-            ...{
-              selfDoubt: { level: 0, cause: "", loopDelayP99Ms: 0, cpuPressure: 0 },
-              checks: 0,
-              latenessP99Ms: 0,
-            },
-            ...{ fileTrouble: null, proxies: new Map(), poolWords: null },
-          }),
-          ...{ latest: () => [], services: () => null, leaseRequest: () => null },
-          ...{ onWelcome: ignore, onMembers: ignore, onPrimaries: ignore, onPoolOrders: ignore },
-          ...{ onServices: ignore, onAssignment: ignore, onProbe: ignore, onBundle: ignore },
-          ...{ onLease: ignore, onRun: ignore },
-        },
-      });
-      streams[at]?.push(stream);
-      void stream.run(new AbortController().signal);
-    }
-  };
-  for (const agent of agents) void play(agent);
+    const own = { connect: connectAs(agent), handlers: handlersOf(agent) };
+    const streams = coordinators.map((address) => new CoordinatorStream({ ...options, ...own, address }));
+    return { nodes: agent.nodes, streams };
+  });
+  for (const { streams } of players)
+    for (const stream of streams) void stream.run(new AbortController().signal);
+  const beganMs = performance.now();
+  let slot = 0;
   setInterval(() => {
-    const told: PlayersTold = streams.map((each) => each.filter(({ isConnected }) => isConnected).length);
+    for (const due = ((performance.now() - beganMs) * SLOTS) / 1_000; slot < due; slot++)
+      for (let at = slot % SLOTS; at < players.length; at += SLOTS) {
+        const { nodes = [], streams = [] } = players[at] ?? {};
+        for (const stream of streams)
+          if (stream.isConnected) speak(stream, nodes, 1 + Math.floor(slot / SLOTS));
+      }
+  }, 1_000 / SLOTS);
+  setInterval(() => {
+    const told: PlayersTold = coordinators.map(
+      (_, at) => players.filter(({ streams }) => streams[at]?.isConnected === true).length,
+    );
     process.send?.(told);
   }, TELL_EVERY_MS);
 });
+
+function speak(stream: CoordinatorStream, nodes: readonly NodeRef[], consecutive: number): void {
+  if (nodes.length === 0) return stream.beatNow();
+  const nowMs = systemClock.monotonicMs();
+  stream.report(
+    nodes.map((node) => aReport(node, PASSED, nowMs, { check: "tcp", consecutive })),
+    true,
+  );
+}
+
+function connectAs({ tls, host }: Player): Connect {
+  const secureContext = createSecureContext({ ...tls, ca: [] });
+  const options = { secureContext, localAddress: host, ALPNProtocols: ["h2"], rejectUnauthorized: false };
+  return async function* (address, requests, signal) {
+    const leave = await takePlace();
+    const open = (to: Address) => connectTls({ ...to, ...options }).once("secureConnect", leave);
+    const client = createGrpcClient(SERVICE, address, { ...STREAM_LIMITS, open, headers: () => ({}) });
+    try {
+      yield* client.call.connect(requests, { signal });
+    } finally {
+      leave();
+      client.close();
+    }
+  };
+}
+
+/** Resolves when one more may shake hands, with what ends that. */
+async function takePlace(): Promise<() => void> {
+  if (++handshakes > HANDSHAKES_MAX) await new Promise<void>((resolve) => void waiting.push(resolve));
+  let hasLeft = false;
+  return () => {
+    if (hasLeft) return;
+    hasLeft = true;
+    handshakes--;
+    waiting.shift()?.();
+  };
+}
+
+function handlersOf({ id, nodes }: Player): StreamHandlers {
+  const bootId = randomUUID();
+  const selfDoubt = { level: 0, cause: "", loopDelayP99Ms: 0, cpuPressure: 0 };
+  return {
+    hello: () => ({
+      ...{ agentId: id, bootId, host: id, zone: "", labels: {}, version: VERSION, networkIdentity: id },
+      nodes: nodes.map((node) => ({ node, attributes: {} })),
+      ...{ proxies: [], addresses: [], execChecks: [], clusterId: "", commands: [], serverCommands: [] },
+      ...{ answersSentinel: false, answersDiscovery: true },
+    }),
+    heartbeat: () => ({
+      selfDoubt,
+      checks: nodes.length,
+      latenessP99Ms: 0,
+      fileTrouble: null,
+      proxies: new Map(),
+      poolWords: null,
+    }),
+    ...{ latest: () => [], services: () => null, leaseRequest: () => null },
+    ...{ onWelcome: ignore, onMembers: ignore, onPrimaries: ignore, onPoolOrders: ignore },
+    ...{ onServices: ignore, onAssignment: ignore, onProbe: ignore, onBundle: ignore },
+    ...{ onLease: ignore, onRun: ignore },
+  };
+}
 
 function ignore(): void {}

@@ -1,6 +1,5 @@
-import { X509Certificate } from "node:crypto";
 import type { PeerCertificate } from "node:tls";
-import { readCertificate } from "../tls/certificate.js";
+import { shownCertificate } from "../tls/certificate.js";
 import type { Certificate } from "../tls/certificate.js";
 
 /** The part of grpc-js's calls that tells who is there. */
@@ -11,5 +10,5 @@ type AuthenticatedCall = {
 /** What a call comes with, verified; null without TLS. */
 export function callerCertificate(call: AuthenticatedCall): Certificate | null {
   const raw = call.getAuthContext().sslPeerCertificate?.raw;
-  return raw === undefined ? null : readCertificate(new X509Certificate(raw));
+  return raw === undefined ? null : shownCertificate(raw);
 }

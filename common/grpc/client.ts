@@ -35,6 +35,8 @@ export type GrpcClientOptions = {
   readonly keepaliveMs?: number;
   /** Calls that have waited this long for a connection fail, and the next one begins anew, milliseconds. Default: 5 s. */
   readonly connectMs?: number;
+  /** The same from when the server's host has taken the connection. Left out: `connectMs` is for all of it. */
+  readonly handshakeMs?: number;
   /** Null or left out: without TLS. */
   readonly tls?: TlsSource | null;
   /** With TLS: the one member that the server may be, by its certificate's name. Left out: any member of the tier. */
@@ -88,6 +90,7 @@ export function createGrpcClient<S extends DescService>(
   const open = connector?.open ?? options.open;
   const connection = new Connection(address, {
     connectMs: options.connectMs ?? CONNECT_MS,
+    handshakeMs: options.handshakeMs,
     keepaliveMs: options.keepaliveMs ?? KEEPALIVE_MS,
     ...(open === undefined ? {} : { open }),
   });

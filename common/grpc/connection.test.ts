@@ -8,6 +8,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { socketPathsFor } from "../net/local-socket.js";
 import { Connection } from "./connection.js";
+import { noConnectionWithin } from "./unsent.js";
 
 test("a connection that ended is not asked whether it lives, also while it has yet to say that it closed", async (t) => {
   const server = createServer().listen(0, "127.0.0.1");
@@ -82,4 +83,21 @@ test("the socket that stands for a port is taken as soon as it is there, though 
   const next = await connection.session();
   assert.notEqual(next, first);
   assert.equal(await connection.session(), next);
+});
+
+test("whoever waits in a busy server's queue keeps the place for longer than it may take to get there", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const queue = createTcpServer({ pauseOnConnect: true }).listen(0, "127.0.0.1");
+  await once(queue, "listening");
+  t.after(() => queue.close());
+  const socket = connect((queue.address() as AddressInfo).port, "127.0.0.1");
+  const limits = { connectMs: 5_000, handshakeMs: 20_000, keepaliveMs: 10_000 };
+  const session = new Connection("127.0.0.1:1", { ...limits, open: () => socket }).session();
+  const [[taken]] = await Promise.all([once(queue, "connection"), once(socket, "connect")]);
+  t.after(() => (taken as Socket).destroy());
+
+  t.mock.timers.tick(20_000);
+  (taken as Socket).resume();
+
+  await assert.rejects(session, { message: noConnectionWithin(20_000) });
 });

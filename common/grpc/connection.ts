@@ -11,6 +11,8 @@ import { noConnectionWithin } from "./unsent.js";
 export type ConnectionOptions = {
   /** A connection that takes longer to come about is given up, milliseconds. */
   readonly connectMs: number;
+  /** From when the other host has taken it, it has this long instead, milliseconds. Left out: no longer. */
+  readonly handshakeMs?: number | undefined;
   /** How often the other end is asked whether it lives, milliseconds. Whoever still owes the last answer is gone. */
   readonly keepaliveMs: number;
   /** Begins to connect. Left out: without TLS, over the socket that stands for the port, where this user may open it. */
@@ -54,7 +56,7 @@ export class Connection {
   }
 
   #begin(): Promise<ClientHttp2Session> {
-    const { open, connectMs, keepaliveMs } = this.#options;
+    const { open, connectMs, handshakeMs, keepaliveMs } = this.#options;
     // The zone of an IPv6 address is a matter of this host.
     const host =
       this.#address.kind === "tcp" ? formatAddress(this.#address).replace(/%[^\]]*/, "") : "localhost";
@@ -68,7 +70,14 @@ export class Connection {
     });
     this.#session = session;
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => session.destroy(new Error(noConnectionWithin(connectMs))), connectMs);
+      const giveUpIn = (limitMs: number) =>
+        setTimeout(() => session.destroy(new Error(noConnectionWithin(limitMs))), limitMs);
+      let timer = giveUpIn(connectMs);
+      socket.once("connect", () => {
+        if (handshakeMs === undefined || session.destroyed) return;
+        clearTimeout(timer);
+        timer = giveUpIn(handshakeMs);
+      });
       // Calls hear by themselves of what comes later.
       session.on("error", reject);
       session.once("close", () => {

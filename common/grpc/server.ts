@@ -23,7 +23,6 @@ import type {
   sendUnaryData,
 } from "@grpc/grpc-js";
 import type { DescMessage, DescMethod, DescService, Message } from "@bufbuild/protobuf";
-import { create, toBinary } from "@bufbuild/protobuf";
 import type { ListenConfig } from "../config/model.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import type { Logger } from "../logger.js";
@@ -34,6 +33,7 @@ import type { TlsSource } from "../tls/source.js";
 import { LOOKING, describeCaller } from "../access.js";
 import type { Caller } from "../access.js";
 import { socketHint, socketPathsFor } from "../net/local-socket.js";
+import { encodeAnswer } from "./answers.js";
 import { authorise } from "./authorise.js";
 import { USER_KEY, callerWithout, tokenOf } from "./caller.js";
 import type { ReadToken, Way } from "./caller.js";
@@ -64,6 +64,8 @@ export type GrpcServerOptions = {
   readonly hasSocket?: boolean;
   /** Whether a certificate that no authority has signed is as good as if one had. Left out: none is. */
   readonly vouchFor?: Vouch;
+  /** Every agent has a connection here: with TLS, most of the files that the process may open are for this port. Default: no. */
+  readonly isForFleet?: boolean;
   /** Left out: tokens are nothing here. */
   readonly readToken?: ReadToken;
   /** Told of every answer to a caller, in bytes. */
@@ -118,8 +120,8 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
   const local = options.hasSocket !== true ? null : makeServer(options, stopping.signal, "socket", gates);
 
   if (tls !== null) {
-    const { vouchFor = () => false } = options;
-    listener = await startTls(server, { listen, tls, logger, vouchFor });
+    const { vouchFor = () => false, isForFleet = false } = options;
+    listener = await startTls(server, { listen, tls, logger, vouchFor, isForFleet });
   }
   const port = listener?.port ?? (await bind(server, listen));
   const address = hostPort(listen.host, port);
@@ -496,7 +498,7 @@ function grpcStatus(error: ClusterduckError): StatusObject {
 }
 
 function encode(desc: DescMessage, init: Init): Buffer {
-  return asBuffer(toBinary(desc, create(desc, init)));
+  return asBuffer(encodeAnswer(desc, init));
 }
 
 /**

@@ -1,10 +1,9 @@
-import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { checkServerIdentity, connect } from "node:tls";
 import type { PeerCertificate, SecureContextOptions, TLSSocket } from "node:tls";
 import { ClusterduckError } from "../errors.js";
 import type { Address } from "../model/address.js";
-import { readCertificate } from "../tls/certificate.js";
+import { shownCertificate } from "../tls/certificate.js";
 import { describeIdentity } from "../tls/identity.js";
 import { contextOptions, nameOf } from "../tls/material.js";
 import { endWithCertificate } from "../tls/peer-watch.js";
@@ -67,7 +66,7 @@ function connectorWith(
         // SNI knows no IP addresses (RFC 6066), and Node warns of them: any name will do, we compare names ourselves.
         servername: isIP(host) === 0 ? host : "clusterduck",
         checkServerIdentity: (_name, certificate) => {
-          seen = readCertificate(new X509Certificate(certificate.raw)).fingerprint;
+          seen = shownCertificate(certificate.raw).fingerprint;
           return serverProblem({ address, host, member }, certificate, tier());
         },
       });
@@ -90,7 +89,7 @@ function serverProblem(
   given: PeerCertificate,
   cluster: string | null,
 ): ClusterduckError | undefined {
-  const { identity, commonName, hosts } = readCertificate(new X509Certificate(given.raw));
+  const { identity, commonName, hosts } = shownCertificate(given.raw);
   const distrust = (why: string, hint: string): ClusterduckError =>
     new ClusterduckError("UNAUTHENTICATED", `Cannot trust ${address}: ${why}`, { hint });
   if (identity?.role !== "member") {

@@ -1,4 +1,3 @@
-import { X509Certificate } from "node:crypto";
 import { createServer } from "node:tls";
 import type { TLSSocket } from "node:tls";
 import { ServerCredentials } from "@grpc/grpc-js";
@@ -7,7 +6,7 @@ import type { ListenConfig } from "../config/model.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import type { Logger } from "../logger.js";
 import { limitConnections } from "../net/connection-limit.js";
-import { describeCertificate, readCertificate } from "../tls/certificate.js";
+import { describeCertificate, shownCertificate } from "../tls/certificate.js";
 import type { Certificate } from "../tls/certificate.js";
 import { nameOf, serverOptions } from "../tls/material.js";
 import { endWithCertificate } from "../tls/peer-watch.js";
@@ -32,6 +31,7 @@ export type Vouch = (certificate: Certificate) => boolean;
 
 export type TlsListenOptions = {
   readonly vouchFor: Vouch;
+  readonly isForFleet: boolean;
   readonly listen: ListenConfig;
   readonly tls: TlsSource;
   readonly logger: Logger;
@@ -65,7 +65,13 @@ export async function listenTls(server: Server, options: TlsListenOptions): Prom
     ALPNProtocols: ["h2"],
   });
 
-  limitConnections(acceptor);
+  limitConnections(acceptor, {
+    isForFleet: options.isForFleet,
+    onFull: (message) => {
+      const hint = "If these are agents, raise the limit of open files: LimitNOFILE, or ulimit -n";
+      refusalLog.tell("full", "grpc.connection_refused", { port: listen.port, message, hint });
+    },
+  });
 
   const tell = (
     socket: { readonly remoteAddress?: string | undefined },
@@ -196,7 +202,7 @@ function refusalFor(
 function certificateOf(socket: TLSSocket): Certificate | null {
   // Node gives an empty object where there is no certificate.
   const { raw } = socket.getPeerCertificate() as { readonly raw?: Buffer };
-  return raw === undefined ? null : readCertificate(new X509Certificate(raw));
+  return raw === undefined ? null : shownCertificate(raw);
 }
 
 function wordsFor(error: Error): string {

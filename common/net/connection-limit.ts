@@ -4,11 +4,16 @@ import type { Server, Socket } from "node:net";
 /** Where the system does not tell. */
 const OPEN_FILES_MAX = 4_096;
 /** Share of the files that a process may open that the connections of one listener take. */
-const LISTENER_SHARE = 0.2;
+const LISTENER_SHARE = 0.1;
+/** Of the one to which all agents come. */
+const FLEET_SHARE = 0.55;
 /** Share of a listener's connections that one address takes: many agents may stand behind it. */
 const ADDRESS_SHARE = 0.25;
 
 type Limits = {
+  readonly isForFleet?: boolean;
+  /** Told of each that is cut off, in words. */
+  readonly onFull?: (message: string) => void;
   /** In all. */
   readonly connectionsMax?: number;
   /** On loopback one address is everybody on this host, or a proxy that many come through. */
@@ -21,7 +26,12 @@ type Limits = {
  */
 export function limitConnections(
   server: Server,
-  { connectionsMax = Math.floor(openFilesMax() * LISTENER_SHARE), isLoopback = false }: Limits = {},
+  {
+    isForFleet = false,
+    connectionsMax = Math.floor(openFilesMax() * (isForFleet ? FLEET_SHARE : LISTENER_SHARE)),
+    isLoopback = false,
+    onFull,
+  }: Limits = {},
 ): void {
   const perAddressMax = isLoopback ? connectionsMax : Math.ceil(connectionsMax * ADDRESS_SHARE);
   const counts = new Map<string, number>();
@@ -35,8 +45,11 @@ export function limitConnections(
       if (left === 0) counts.delete(from);
       else counts.set(from, left);
     });
-    if (count > perAddressMax) socket.destroy();
+    if (count <= perAddressMax) return;
+    socket.destroy();
+    onFull?.(`${from} has ${perAddressMax} connections, and one address gets no more`);
   });
+  server.on("drop", () => onFull?.(`There are ${connectionsMax} connections, and no more are taken`));
 }
 
 function openFilesMax(): number {

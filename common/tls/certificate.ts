@@ -1,4 +1,4 @@
-import { X509Certificate } from "node:crypto";
+import { X509Certificate, hash } from "node:crypto";
 import ipaddr from "ipaddr.js";
 import { ClusterduckError } from "../errors.js";
 import { describeIdentity, identityOfUris } from "./identity.js";
@@ -50,6 +50,19 @@ export function parseCertificates(pem: string, source: string): readonly [Certif
     }
   };
   return [parse(first), ...others.map(parse)];
+}
+
+/** Those that were shown lately: one connection asks for the same five times, and OpenSSL 3 is slow to read one. */
+const shown = new Map<string, Certificate>();
+const SHOWN_MAX = 256;
+
+/** The one that the other end of a connection has shown. @param raw DER. */
+export function shownCertificate(raw: Buffer): Certificate {
+  const key = hash("sha256", raw);
+  const certificate = shown.get(key) ?? readCertificate(new X509Certificate(raw));
+  if (shown.size >= SHOWN_MAX) shown.clear();
+  shown.set(key, certificate);
+  return certificate;
 }
 
 export function readCertificate(x509: X509Certificate): Certificate {

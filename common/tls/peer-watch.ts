@@ -1,6 +1,5 @@
-import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
-import { isSignedBy, readCertificate, validityAt } from "./certificate.js";
+import { isSignedBy, shownCertificate, validityAt } from "./certificate.js";
 import type { Certificate } from "./certificate.js";
 import type { TlsSource } from "./source.js";
 
@@ -92,7 +91,7 @@ function chainOf(socket: TLSSocket): readonly Certificate[] {
   // Node gives an empty object where there is none, and the last one is its own issuer.
   let shown: Partial<DetailedPeerCertificate> | undefined = socket.getPeerCertificate(true);
   while (shown?.raw !== undefined) {
-    const certificate = readCertificate(new X509Certificate(shown.raw));
+    const certificate = shownCertificate(shown.raw);
     if (chain.has(certificate.fingerprint)) break;
     chain.set(certificate.fingerprint, certificate);
     shown = shown.issuerCertificate;

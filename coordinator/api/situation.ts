@@ -2,7 +2,7 @@ import type { ClusterConfig } from "../../common/config/model.js";
 import type { EventType } from "../../common/events/catalogue.js";
 import type { LedgerLine } from "../deliver/ledger.js";
 import type { NodeRecord } from "../state/model.js";
-import { heldStateOf, isJudged, nodesByCluster } from "../state/state.js";
+import { heldStateOf, isJudged, clusterNodes } from "../state/state.js";
 import { wholeSecond } from "../../common/time-words.js";
 import { consequenceOfLag, proxyName, trafficWords } from "./consequences.js";
 import type { MemberHealth } from "../members/tier-health.js";
@@ -18,7 +18,6 @@ export function situationOf(context: ControlContext, problems: readonly Problem[
   const { clock, log, replica, tier, balancers } = context;
   const nowMs = clock.wallMs();
   const { config, events } = replica.state;
-  const byCluster = nodesByCluster(replica.state);
   const members = tier.members();
   const missing = missingOf(members, nowMs);
   const lastChange = events.findLast(({ type }) => CHANGES.has(type)) ?? events[0];
@@ -30,7 +29,7 @@ export function situationOf(context: ControlContext, problems: readonly Problem[
         : null,
     missing,
     clusters: Object.values(config.value.clusters).map((cluster) => {
-      const nodes = byCluster.get(cluster.name) ?? [];
+      const nodes = clusterNodes(replica.state, cluster.name);
       return { ...standingOf(cluster, nodes, nowMs), loss: lossOf(nodes, context) };
     }),
     lateProxies: balancers.balancers().flatMap(({ name, proxies }) =>

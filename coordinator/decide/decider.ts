@@ -178,7 +178,9 @@ export class Decider {
   committed(command: Command | null): void {
     if (command === null) return;
     if (command.type === "cut") this.#settle(command.transitions);
-    else if (command.type === "applyConfig" || command.type === "declareNodes") this.#touchAll();
+    else if (command.type === "applyConfig") this.#touchAll();
+    else if (command.type === "declareNodes")
+      for (const node of command.nodes) this.#dirty.add(nodeKey(node));
     else if (command.type === "removeAgent") this.#knowledge.forgetObserver(command.agentId);
     else if ("node" in command) this.#dirty.add(nodeKey(command.node));
   }

@@ -103,10 +103,13 @@ export function nodeChores(
     return [{ key: `drain ${agentId}`, command: { type: "undrainAgent", agentId, ifUntilMs } }];
   });
   const reason = "down for longer than purge_unavailable";
-  const purged = [...state.nodes]
-    .filter(([, record]) => isPurgeDue(record, state, leaderNowMs) && !isMostlyDown(state, record.cluster))
-    .map(([key, { cluster, addr }]): Chore => ({
-      key: `purge ${key}`,
+  const purged = Object.values(state.config.value.clusters)
+    .flatMap(({ name, purgeUnavailableMs }) =>
+      purgeUnavailableMs === null || isMostlyDown(state, name) ? [] : clusterNodes(state, name),
+    )
+    .filter((record) => isPurgeDue(record, state, leaderNowMs))
+    .map(({ cluster, addr }): Chore => ({
+      key: `purge ${nodeKey({ cluster, addr })}`,
       command: { type: "removeNode", node: { cluster, addr }, reason },
     }));
   const forgotten = goneAgents(state, leaderNowMs).map((agentId): Chore => ({
@@ -165,15 +168,24 @@ function isRecorded(state: Pick<StateView, "agents" | "featureLevel">, agent: Se
     record.zone === agent.zone &&
     record.version === agent.version &&
     record.networkIdentity === agent.networkIdentity &&
-    sameEntries(Object.entries(record.labels), Object.entries(agent.labels)) &&
+    sameLabels(record.labels, agent.labels) &&
     sameEntries(record.proxies, agent.proxies) &&
     sameEntries(record.commands ?? [], agent.commands ?? []) &&
     (!allows(state, "knownGuards") || sameEntries(record.guards ?? [], agent.guards ?? record.guards ?? []))
   );
 }
 
+function sameLabels(one: SeenAgent["labels"], other: SeenAgent["labels"]): boolean {
+  const keys = Object.keys(one);
+  return keys.length === Object.keys(other).length && keys.every((key) => one[key] === other[key]);
+}
+
 function sameEntries(one: readonly unknown[], other: readonly unknown[]): boolean {
-  return one.length === other.length && JSON.stringify([...one].sort()) === JSON.stringify([...other].sort());
+  if (one.length !== other.length) return false;
+  return (
+    one.every((entry, at) => entry === other[at]) ||
+    JSON.stringify([...one].sort()) === JSON.stringify([...other].sort())
+  );
 }
 
 /** A node that an operator set aside may stay down as long as it likes. */

@@ -2,6 +2,7 @@
  * What this coordinator heard, and from whom: the last report per node, observer and check. It judges
  * nothing. All times are this coordinator's monotonic milliseconds.
  */
+import { Grouped } from "../../common/grouped.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { Facts, ObservationReport } from "../../common/model/observation.js";
@@ -54,6 +55,8 @@ type ByObserver = Map<string, Map<string, CheckMemory>>;
 export class Knowledge {
   readonly #observers = new Map<string, ObserverMemory>();
   readonly #nodes = new Map<NodeKey, ByObserver>();
+  /** The same by observer and node. */
+  readonly #said = new Grouped<NodeKey, Map<string, CheckMemory>>();
   readonly #doubtedAtMs = new Map<NodeKey, number>();
 
   /** Takes in one report. False: it is older than what is known, and changed nothing. */
@@ -66,6 +69,7 @@ export class Knowledge {
     const byObserver = getOrAdd(this.#nodes, key, () => new Map<string, Map<string, CheckMemory>>());
     const byCheck = getOrAdd(byObserver, observer, () => new Map<string, CheckMemory>());
     const before = byCheck.get(report.check);
+    if (before === undefined) this.#said.set(observer, key, byCheck);
     const isOld = before !== undefined && report.takenAtMs < before.report.takenAtMs - TRAVEL_SLACK_MS;
     if (isOld) return false;
     byCheck.set(report.check, remember(before, report));
@@ -109,11 +113,12 @@ export class Knowledge {
   }
 
   nodesOf(observer: string): readonly NodeKey[] {
-    return [...this.#nodes].filter(([, byObserver]) => byObserver.has(observer)).map(([key]) => key);
+    return [...this.#said.of(observer).keys()];
   }
 
   /** The node left, or came back as another one. */
   forget(key: NodeKey): void {
+    for (const observer of this.of(key).keys()) this.#drop(observer, key);
     this.#nodes.delete(key);
     this.#doubtedAtMs.delete(key);
   }
@@ -128,20 +133,23 @@ export class Knowledge {
     const limitMs = Math.min(beforeMs, lastMs);
     for (const [observer, byCheck] of byObserver) {
       for (const [check, { report }] of byCheck) if (report.takenAtMs < limitMs) byCheck.delete(check);
-      if (byCheck.size === 0) byObserver.delete(observer);
+      if (byCheck.size === 0) this.#drop(observer, key);
     }
   }
 
   /** It was removed: what it said no longer counts. */
   forgetObserver(observer: string): void {
     this.#observers.delete(observer);
-    for (const byObserver of this.#nodes.values()) byObserver.delete(observer);
+    for (const key of this.nodesOf(observer)) this.#drop(observer, key);
+  }
+
+  #drop(observer: string, key: NodeKey): void {
+    this.#nodes.get(key)?.delete(observer);
+    this.#said.delete(observer, key);
   }
 
   #distrust(observer: string): void {
-    for (const byObserver of this.#nodes.values()) {
-      const byCheck = byObserver.get(observer);
-      if (byCheck === undefined) continue;
+    for (const byCheck of this.#said.of(observer).values()) {
       for (const [check, memory] of byCheck) byCheck.set(check, { ...memory, isVerified: false });
     }
   }

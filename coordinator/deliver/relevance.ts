@@ -32,8 +32,10 @@ export function clustersTouched(applied: AppliedEntry): ReadonlySet<string> | "a
       for (const cluster of command.clusters) clusters.add(cluster);
       break;
     case "declareNodes":
+      // Of those that left there are events.
+      for (const { cluster } of command.nodes) clusters.add(cluster);
+      break;
     case "removeAgent":
-      // Those that left are not in the command, and attributes may have changed without an event.
       return "all";
     case "initialise":
     case "agentFound":

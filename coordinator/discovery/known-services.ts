@@ -6,7 +6,7 @@ import { clustersTouched } from "../deliver/relevance.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { AppliedEntry, Replica } from "../log/replica/replica.js";
 import type { ServicesSource } from "../observe/services-told.js";
-import { nodesByCluster } from "../state/state.js";
+import { clusterNodes } from "../state/state.js";
 import { serviceNodesOf } from "./services-of.js";
 
 type Options = {
@@ -67,7 +67,6 @@ export class KnownServices implements ServicesSource {
     const { replica, clock, networkIdentity } = this.#options;
     const { state } = replica;
     const around = { state, networkIdentity, nowMs: clock.wallMs() };
-    const records = nodesByCluster(state);
     const services = new Map<string, ServiceNodes>();
     for (const cluster of Object.values(state.config.value.clusters)) {
       const { name } = cluster;
@@ -76,7 +75,7 @@ export class KnownServices implements ServicesSource {
         services.set(name, before);
         continue;
       }
-      const { nodes, isWaiting } = serviceNodesOf(cluster, records.get(name) ?? [], around);
+      const { nodes, isWaiting } = serviceNodesOf(cluster, clusterNodes(state, name), around);
       services.set(name, before !== undefined && isSameNodes(before, nodes) ? before : nodes);
       if (isWaiting) this.#waiting.add(name);
       else this.#waiting.delete(name);

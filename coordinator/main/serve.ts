@@ -119,6 +119,7 @@ export async function serve(parts: ServeParts, closers: Closers): Promise<Served
     tls,
     vouchFor: (certificate) => isJoinedAgent(replica.state, certificate, clock.wallMs()),
     hasSocket: true,
+    isForFleet: true,
     readToken: tokenReader({ replica, notes, clock }),
     onSent: (who, bytes) => allowances.sent(who, bytes),
     // What a file may say, duckctl may apply.

@@ -1,3 +1,4 @@
+import { isIPv4 } from "node:net";
 import ipaddr from "ipaddr.js";
 import type { CallContext } from "../../common/grpc/service.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
@@ -51,5 +52,7 @@ export function shownPlace(
 
 /** One text for the spellings of an address; names in lower case. */
 export function canonicalHost(host: string): string {
+  // The library finds out by an exception that a name is no address, which takes long.
+  if (isIPv4(host) || /^[a-z][^:]*$/.test(host)) return host;
   return ipaddr.isValid(host) ? ipaddr.process(host).toString() : host.toLowerCase();
 }

@@ -36,12 +36,14 @@ import type { AgentHello, DeclaredNode } from "./agent-hello.js";
 import { FleetAgent, introductionOf } from "./agent.js";
 import { shownPlace } from "./agent-place.js";
 import type { ShownPlace } from "./agent-place.js";
-import { changesWork, planAssignments } from "./assignment.js";
-import type { ObserverCandidate, Plan } from "./assignment.js";
-import { FLEET_TUNING } from "./fleet.js";
+import { Plan } from "./assignment.js";
+import { Broadcast } from "./broadcast.js";
+import { FLEET_TUNING, restMs } from "./fleet.js";
 import type { AgentSession, Fleet, FleetListener, FleetTuning } from "./fleet.js";
 import { mayKnow } from "./may-declare.js";
 import type { Declarer } from "./may-declare.js";
+import { ObserverRing } from "./observers.js";
+import type { ObserverCandidate } from "./observers.js";
 import { ServicesTold } from "./services-told.js";
 import type { ServicesSource } from "./services-told.js";
 import { SilenceWatch } from "./silence.js";
@@ -104,8 +106,13 @@ class StreamFleet implements FleetServer {
   readonly #unshownLog: RefusalLog;
   readonly #subscriptions: readonly (() => void)[];
   readonly #stopping = new AbortController();
-  /** Null after a change: made again when somebody asks. */
-  #plan: Plan | null = null;
+  readonly #plan: Plan;
+  /** Those that are connected. */
+  readonly #observers = new ObserverRing<FleetAgent>();
+  readonly #news: Readonly<
+    Record<"work" | "members" | "poolOrders" | "primaries" | "services", Broadcast<FleetAgent>>
+  >;
+  readonly #newcomers: AgentConnection[] = [];
   /** Null until an agent asks. */
   #hearPrimaries: (() => void) | null = null;
   #hearServices: (() => void) | null = null;
@@ -116,13 +123,20 @@ class StreamFleet implements FleetServer {
     this.#clock = options.clock;
     this.#logger = options.logger;
     this.#unshownLog = new RefusalLog(options.logger);
+    this.#plan = new Plan(options.replica, options.networkIdentity);
+    const toAll = (tell: (agent: FleetAgent) => unknown) =>
+      new Broadcast(this.#clock, () => this.#agents.values(), tell);
+    this.#news = {
+      work: toAll(({ connection }) => connection?.reassign()),
+      members: toAll(({ connection }) => connection?.tellMembers()),
+      poolOrders: toAll(({ connection }) => connection?.tellPoolOrders()),
+      primaries: toAll(({ hello, connection }) => hello.answersSentinel && connection?.tellPrimaries()),
+      services: toAll(({ hello, connection }) => hello.answersDiscovery && connection?.tellServices()),
+    };
     this.#door = new AgentDoor({ ...options, tuning: this.#tuning, stopping: this.#stopping.signal });
     this.#silence = new SilenceWatch(this.#clock, this.#tuning, () => this.#agents.values(), {
       onSilent: (agent, cause) => agent.connection?.end(new ClusterduckError("TIMED_OUT", cause)),
-      onForgotten: (agent) => {
-        this.#agents.delete(agent.hello.id);
-        this.#replan();
-      },
+      onForgotten: (agent) => this.#forget(agent.hello.id),
     });
     const { replica } = options;
     this.#subscriptions = [
@@ -131,19 +145,20 @@ class StreamFleet implements FleetServer {
           if (applied.command.isConnectedToo === true) this.#dismiss(applied.command.agentId);
           this.#forget(applied.command.agentId);
         }
-        if (changesWork(applied)) this.#replan();
+        this.#reassign(this.#plan.follow(applied));
         const { command, result } = applied;
-        if (result.isAccepted && command !== null && CHANGE_POOLS.has(command.type)) this.#tellPoolOrders();
+        if (result.isAccepted && command !== null && CHANGE_POOLS.has(command.type))
+          this.#news.poolOrders.send();
         if (result.isAccepted && (command?.type === "setMember" || command?.type === "removeMember")) {
-          this.#tellMembers();
+          this.#news.members.send();
         }
       }),
       replica.onReplaced(() => {
         // Removed while this coordinator was away, which then hears of the result only.
         for (const id of this.#agents.keys()) if (!replica.state.agents.has(id)) this.#forget(id);
-        this.#replan();
-        this.#tellMembers();
-        this.#tellPoolOrders();
+        this.#reassign(this.#plan.follow(null));
+        this.#news.members.send();
+        this.#news.poolOrders.send();
       }),
     ];
     this.service = bindService(
@@ -158,26 +173,27 @@ class StreamFleet implements FleetServer {
   }
 
   agentBeside(node: NodeRef): string | null {
-    return this.#currentPlan().beside.get(nodeKey(node)) ?? null;
+    return this.#plan.beside(node);
   }
 
   canReach(node: NodeRef): boolean {
-    const home = this.#currentPlan().homes.get(nodeKey(node));
+    const home = this.#plan.networkOf(node);
     return home === undefined || home === this.#options.networkIdentity;
   }
 
   observersElsewhere(node: NodeRef): readonly ObserverCandidate[] {
-    const { beside, homes } = this.#currentPlan();
-    const home = homes.get(nodeKey(node));
-    const neighbour = beside.get(nodeKey(node));
-    const found: ObserverCandidate[] = [];
-    for (const agent of this.#agents.values()) {
-      const { connection, hello } = agent;
-      const isElsewhere =
-        connection !== null && hello.id !== neighbour && mayKnow(agent.place(), node.cluster);
-      if (isElsewhere && (home === undefined || home === hello.networkIdentity)) found.push(hello);
-    }
-    return found;
+    const home = this.#plan.networkOf(node);
+    const neighbour = this.#plan.beside(node);
+    const isFit = (agent: FleetAgent): boolean =>
+      agent.connection !== null && agent.hello.id !== neighbour && mayKnow(agent.shown, node.cluster);
+    const found =
+      home === undefined
+        ? this.#observers.near(node, isFit)
+        : this.#plan
+            .agentsIn(home)
+            .flatMap((id) => this.#agents.get(id) ?? [])
+            .filter(isFit);
+    return found.map(({ hello }) => hello);
   }
 
   probe(agentId: string, node: ScheduledNode, durationMs: number): void {
@@ -221,6 +237,7 @@ class StreamFleet implements FleetServer {
     );
     this.#stopping.abort(stopping);
     this.#silence.close();
+    for (const news of Object.values(this.#news)) news.close();
     this.#hearPrimaries?.();
     this.#hearServices?.();
     for (const unsubscribe of this.#subscriptions) unsubscribe();
@@ -276,7 +293,8 @@ class StreamFleet implements FleetServer {
     connection.ended.addEventListener("abort", () => this.#disconnect(agent, connection), { once: true });
     this.#agents.set(hello.id, agent);
     agent.heartbeatIntervalMs = this.#heartbeatIntervalMs();
-    this.#replan();
+    this.#observers.set(hello.id, agent);
+    this.#reassign(this.#plan.place(hello.id, agent.place()));
     this.#logger.info("agent.connected", {
       agent: hello.id,
       host: hello.host,
@@ -284,19 +302,27 @@ class StreamFleet implements FleetServer {
       version: hello.version,
     });
     connection.acknowledge(lastSequence);
-    connection.reassign();
     if (hello.serverCommands.length > 0 || this.#poolOrdersOf(hello.id).length > 0)
       connection.tellPoolOrders();
     if (hello.answersSentinel) {
-      this.#hearPrimaries ??= this.#options.primaries.onChange(() => this.#tellPrimaries());
+      this.#hearPrimaries ??= this.#options.primaries.onChange(() => this.#news.primaries.send());
       connection.tellPrimaries();
     }
     if (hello.answersDiscovery) {
-      this.#hearServices ??= this.#options.services.onChange(() => this.#tellServices());
-      connection.tellServices();
+      this.#hearServices ??= this.#options.services.onChange(() => this.#news.services.send());
+      this.#tellAllServices(connection);
     }
     this.#announce(agent, isNews);
     return agent;
+  }
+
+  /** All of a large state takes long to encode: who come at about the same time get the same message. */
+  #tellAllServices(connection: AgentConnection): void {
+    if (this.#newcomers.push(connection) > 1) return;
+    const waitMs = restMs(this.#options.replica.state.nodes.size);
+    void this.#clock.sleep(waitMs, this.#stopping.signal).then(() => {
+      for (const each of this.#newcomers.splice(0)) each.tellServices();
+    });
   }
 
   #announce(agent: FleetAgent, isNews: boolean): void {
@@ -321,7 +347,8 @@ class StreamFleet implements FleetServer {
     agent.hasGoneSilent = connection.endedBy?.code === "TIMED_OUT";
     agent.isFound = false;
     if (this.#stopping.signal.aborted) return;
-    this.#replan();
+    this.#observers.delete(agent.hello.id);
+    this.#reassign(this.#plan.place(agent.hello.id, agent.place()));
     this.#logger.warn("agent.lost", { agent: agent.hello.id, cause: agent.lostCause });
     const session = agent.session();
     for (const listener of this.#listeners) listener.onLost?.(session, agent.lostCause);
@@ -396,15 +423,13 @@ class StreamFleet implements FleetServer {
 
   /** A doubt is no reason to tell passwords to those who have nothing to do with the cluster. */
   #mayRun(agent: FleetAgent, { cluster }: NodeRef, { options }: CheckConfig): boolean {
-    if (!agent.place().isCertified || !hasSecrets(options)) return true;
-    const work = this.#currentPlan().work.get(agent.hello.id)?.values() ?? [];
-    return [...work].some(({ node }) => node.cluster === cluster);
+    if (!agent.shown.isCertified || !hasSecrets(options)) return true;
+    return agent.checksIn(cluster);
   }
 
   /** Anybody can say anything of a node: only those count who were asked to look. */
   #isAsked(agent: FleetAgent, { node, takenAtMs }: ObservationReport): boolean {
-    const key = nodeKey(node);
-    return this.#currentPlan().work.get(agent.hello.id)?.has(key) === true || agent.isProbing(key, takenAtMs);
+    return this.#plan.isWorkOf(agent.hello.id, node) || agent.isProbing(nodeKey(node), takenAtMs);
   }
 
   #welcome(agent: FleetAgent): Response {
@@ -430,23 +455,16 @@ class StreamFleet implements FleetServer {
   /** Grows with the fleet, so that all heartbeats together stay a small share of a core. */
   #heartbeatIntervalMs(): number {
     const { heartbeatMinMs, heartbeatMaxMs, heartbeatPerAgentMs } = this.#tuning;
-    return Math.min(heartbeatMaxMs, Math.max(heartbeatMinMs, this.#agents.size * heartbeatPerAgentMs));
+    // After a start, those that are about to come count too.
+    const agents = Math.max(this.#agents.size, this.#options.replica.state.agents.size);
+    return Math.min(heartbeatMaxMs, Math.max(heartbeatMinMs, agents * heartbeatPerAgentMs));
   }
 
   #nextAssignment(agent: FleetAgent): Response | null {
-    const work = this.#currentPlan().work.get(agent.hello.id) ?? new Map<NodeKey, ScheduledNode>();
-    return agent.nextAssignment(work, this.#options.replica.state.index);
-  }
-
-  #currentPlan(): Plan {
-    if (this.#plan !== null) return this.#plan;
-    this.#plan = planAssignments({
-      state: this.#options.replica.state,
-      agents: [...this.#agents.values()].map((agent) => agent.place()),
-      networkIdentity: this.#options.networkIdentity,
-    });
-    for (const [agent, nodes] of this.#plan.unshown) this.#tellUnshown(agent, nodes);
-    return this.#plan;
+    const { id } = agent.hello;
+    const unshown = this.#plan.unshownOf(id);
+    if (unshown.length > 0) this.#tellUnshown(id, unshown);
+    return agent.nextAssignment(this.#plan.workOf(id), this.#options.replica.state.index);
   }
 
   /** Its nodes are looked at from elsewhere, which is slower, and impossible where only its host can. */
@@ -464,9 +482,11 @@ class StreamFleet implements FleetServer {
     this.#agents.get(agentId)?.connection?.end(removed);
   }
 
-  /** Removed by an operator. Should it have connected just now, it is a new agent. */
+  /** Removed by an operator, or lost for long. Should it have connected just now, it is a new agent. */
   #forget(agentId: string): void {
-    if (this.#agents.get(agentId)?.connection === null) this.#agents.delete(agentId);
+    if (this.#agents.get(agentId)?.connection !== null) return;
+    this.#agents.delete(agentId);
+    this.#reassign(this.#plan.place(agentId, null));
   }
 
   /** One that was cut off may know less than the agent: without a leader it tells nothing. */
@@ -485,16 +505,6 @@ class StreamFleet implements FleetServer {
     return isLed() ? told.next(replica.state, services.current()) : null;
   }
 
-  #tellServices(): void {
-    for (const { hello, connection } of this.#agents.values())
-      if (hello.answersDiscovery) connection?.tellServices();
-  }
-
-  #tellPrimaries(): void {
-    for (const { hello, connection } of this.#agents.values())
-      if (hello.answersSentinel) connection?.tellPrimaries();
-  }
-
   /** Everybody's entries are the same: the newest position has the last word, whoever tells it. */
   #poolOrders(agentId: string): Response {
     const { index } = this.#options.replica.state;
@@ -511,16 +521,8 @@ class StreamFleet implements FleetServer {
       }));
   }
 
-  #tellPoolOrders(): void {
-    for (const agent of this.#agents.values()) agent.connection?.tellPoolOrders();
-  }
-
-  #tellMembers(): void {
-    for (const agent of this.#agents.values()) agent.connection?.tellMembers();
-  }
-
-  #replan(): void {
-    this.#plan = null;
-    for (const agent of this.#agents.values()) agent.connection?.reassign();
+  #reassign(agentIds: ReadonlySet<string> | readonly string[] | "all"): void {
+    if (agentIds === "all") this.#news.work.send();
+    else for (const id of agentIds) this.#agents.get(id)?.connection?.reassign();
   }
 }

@@ -55,11 +55,11 @@ export class FleetAgent {
 
   /** Until when it was asked to look at nodes that it does not stand beside. */
   readonly #probesUntilMs = new Map<NodeKey, number>();
-  #place: ShownPlace;
+  shown: ShownPlace;
 
   constructor(hello: AgentHello, place: ShownPlace, nowMs: number) {
     this.hello = hello;
-    this.#place = place;
+    this.shown = place;
     this.lastHeardMs = nowMs;
   }
 
@@ -83,7 +83,7 @@ export class FleetAgent {
       this.#sent = new Map();
     }
     this.hello = hello;
-    this.#place = place;
+    this.shown = place;
     this.connection = connection;
     this.lostCause = "";
     this.hasGoneSilent = false;
@@ -164,6 +164,12 @@ export class FleetAgent {
     };
   }
 
+  /** Whether it was told to check some node of a cluster. */
+  checksIn(cluster: string): boolean {
+    for (const { node } of this.#sent.values()) if (node.cluster === cluster) return true;
+    return false;
+  }
+
   probe(node: ScheduledNode, durationMs: number, nowMs: number): void {
     if (this.connection === null) return;
     for (const [key, untilMs] of this.#probesUntilMs) if (untilMs < nowMs) this.#probesUntilMs.delete(key);
@@ -177,12 +183,12 @@ export class FleetAgent {
   }
 
   place(): AgentPlace {
-    return { ...this.#place, id: this.hello.id, isConnected: this.connection !== null };
+    return { ...this.shown, id: this.hello.id, isConnected: this.connection !== null };
   }
 
   session(): AgentSession {
     const { id, bootId, zone, host, labels, version, proxies, commands } = this.hello;
-    const { networkIdentity } = this.#place;
+    const { networkIdentity } = this.shown;
     return {
       id,
       bootId,

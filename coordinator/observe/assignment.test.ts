@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
+import { seededRandom } from "../../common/random.js";
+import { aRecord } from "../../test/support/decision-fixtures.js";
 import { HandState, TCP_CHECK } from "../../test/support/fleet-harness.js";
 import type { MemberRecord } from "../state/model.js";
-import { chooseObservers, diffAssignments, planAssignments } from "./assignment.js";
+import { Plan, diffAssignments } from "./assignment.js";
 import type { AgentPlace } from "./assignment.js";
 
 function place(id: string, more: Partial<AgentPlace> = {}): AgentPlace {
@@ -19,8 +22,22 @@ function place(id: string, more: Partial<AgentPlace> = {}): AgentPlace {
   };
 }
 
-function plan(state: HandState, agents: readonly AgentPlace[], networkIdentity = "net-here") {
-  return planAssignments({ state: state.state, agents, networkIdentity });
+/** All that a plan says. */
+function plan({ state }: Pick<HandState, "state">, agents: readonly AgentPlace[]) {
+  const made = new Plan({ state }, "net-here");
+  for (const agent of agents) made.place(agent.id, agent);
+  const nodes = [...state.nodes];
+  return {
+    beside: new Map(
+      nodes.map(([key, node]) => [key, made.beside(node)] as const).filter(([, id]) => id !== null),
+    ),
+    homes: new Map(
+      nodes
+        .map(([key, node]) => [key, made.networkOf(node)] as const)
+        .filter(([, home]) => home !== undefined),
+    ),
+    work: new Map(agents.map(({ id }) => [id, made.workOf(id)] as const).filter(([, { size }]) => size > 0)),
+  };
 }
 
 const ref = (addr: string): NodeRef => ({ cluster: "web", addr });
@@ -122,14 +139,8 @@ test("a loopback address is at home where it was declared; that of the configura
   const agents = [place("a1"), place("here", { networkIdentity: "net-here" })];
 
   const together = plan(state, agents);
-  const apart = planAssignments({
-    state: {
-      ...state.state,
-      members: new Map([["c2", { networkIdentity: "there", removedAtMs: null } as MemberRecord]]),
-    },
-    agents,
-    networkIdentity: "net-here",
-  });
+  const members = new Map([["c2", { networkIdentity: "there", removedAtMs: null } as MemberRecord]]);
+  const apart = plan({ state: { ...state.state, members } }, agents);
 
   assert.deepEqual(Object.fromEntries(together.homes), {
     "web/127.0.0.1:80": "net-here",
@@ -141,50 +152,34 @@ test("a loopback address is at home where it was declared; that of the configura
   assert.equal(apart.homes.get("web/127.0.0.1:90"), "net-a1");
 });
 
-const NODE = { cluster: "web", addr: "10.0.0.1:80" };
-const agents = (count: number, zones: number): { id: string; zone: string }[] =>
-  Array.from({ length: count }, (_, at) => ({ id: `a${at}`, zone: zones === 0 ? "" : `z${at % zones}` }));
+test("as agents come, move and go, work is as if they had always been so, and just those whose work changes are told", () => {
+  const hosts = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
+  const ids = ["a", "b", "c", "d"];
+  const state = new HandState();
+  state.add([...hosts.map((host) => `${host}:80`), "127.0.0.1:80"]);
+  state.add(["10.0.0.1:81"], "b");
+  const named = aRecord(ref("a.example:80"), { ip: "10.0.0.2" });
+  state.nodes.set(nodeKey(named), named);
+  const random = seededRandom(1);
+  const living = new Plan(state, "net-here");
+  const places = new Map<string, AgentPlace>();
+  living.place("far", place("far"));
 
-test("five peers are chosen, at most two of a zone, in whatever order the agents come", () => {
-  const candidates = agents(40, 4);
+  for (let round = 0; round < 500; round++) {
+    const before = ids.map((each) => living.workOf(each));
+    const id = ids[Math.floor(random() * ids.length)] ?? "";
+    const addresses = hosts.filter(() => random() < 0.4);
+    const networkIdentity = random() < 0.4 ? "net-here" : "there";
+    if (random() < 0.2) places.delete(id);
+    else places.set(id, place(id, { addresses, networkIdentity, isConnected: random() < 0.7 }));
 
-  const chosen = chooseObservers(NODE, candidates);
+    const told = living.place(id, places.get(id) ?? null);
 
-  assert.equal(chosen.length, 5);
-  const zones = chosen.map((id) => candidates.find((each) => each.id === id)?.zone);
-  for (const zone of new Set(zones)) assert.ok(zones.filter((each) => each === zone).length <= 2);
-  assert.deepEqual(chooseObservers(NODE, [...candidates].reverse()), chosen);
-});
-
-test("one zone gives two peers; agents that name no zone share none", () => {
-  assert.equal(chooseObservers(NODE, agents(10, 1)).length, 2);
-  assert.equal(chooseObservers(NODE, agents(10, 0)).length, 5);
-});
-
-test("an agent that goes changes only its own place", () => {
-  const candidates = agents(20, 0);
-  const before = chooseObservers(NODE, candidates);
-  const [gone] = before;
-
-  const after = chooseObservers(
-    NODE,
-    candidates.filter(({ id }) => id !== gone),
-  );
-
-  assert.deepEqual(
-    before.filter((id) => !after.includes(id)),
-    [gone],
-  );
-});
-
-test("nodes spread over the agents", () => {
-  const candidates = agents(50, 0);
-  const load = new Map<string, number>();
-  for (let at = 0; at < 1_000; at++) {
-    for (const id of chooseObservers({ cluster: "web", addr: `10.0.${at >> 8}.${at & 255}:80` }, candidates))
-      load.set(id, (load.get(id) ?? 0) + 1);
+    const { work } = plan(state, [...places.values()]);
+    assert.ok(!told.has("far"));
+    for (const [at, each] of ids.entries()) {
+      if (places.has(each)) assert.deepEqual(living.workOf(each), work.get(each) ?? new Map());
+      if (!told.has(each)) assert.deepEqual(living.workOf(each), before[at]);
+    }
   }
-
-  assert.equal(load.size, 50);
-  assert.ok(Math.max(...load.values()) < 200, "100 on average");
 });

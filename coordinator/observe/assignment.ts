@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { ScheduledNode } from "../../checks/schedule.js";
+import { Grouped } from "../../common/grouped.js";
 import { formatAddress, parseAddress } from "../../common/model/address.js";
 import type { Guard } from "../../common/model/assignment.js";
 import { nodeKey } from "../../common/model/node.js";
@@ -12,91 +13,192 @@ import type { AppliedEntry } from "../log/replica/replica.js";
 import { chosenPrimary } from "../state/failovers.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
-import { nodesByCluster } from "../state/state.js";
+import { clusterConfig, clusterNodes, declaredNodes } from "../state/state.js";
 
 /** Where an agent stands. */
 export type AgentPlace = ShownPlace & { readonly id: string; readonly isConnected: boolean };
 
-/** Who stands beside which node, and what each agent has to check. */
-export type Plan = {
-  readonly beside: ReadonlyMap<NodeKey, string>;
-  /** Loopback and unix addresses, with the network in which they mean something; null: nobody knows which. */
-  readonly homes: ReadonlyMap<NodeKey, string | null>;
-  readonly work: ReadonlyMap<string, ReadonlyMap<NodeKey, ScheduledNode>>;
-  /** Nodes that have nobody beside them, though an agent says that it is there; by agent. */
-  readonly unshown: ReadonlyMap<string, readonly NodeKey[]>;
-};
+type PlanState = Pick<StateView, "config" | "nodes" | "agents" | "members" | "failovers" | "featureLevel">;
 
-type PlanInput = {
-  readonly state: Pick<StateView, "config" | "nodes" | "agents" | "members" | "failovers" | "featureLevel">;
-  readonly agents: readonly AgentPlace[];
-  /** This coordinator's: loopback and unix addresses in the configuration are meant from where it stands. */
-  readonly networkIdentity: string;
-};
+/** Stands for the host of loopback and unix addresses. */
+const LOCAL = "";
 
 /**
- * Gives each node to the agent beside it: the one that declared it, else one whose host has the node's
- * address. Of several the connected one, then the first by name, so that every coordinator decides alike.
+ * Who stands beside which node, and what each agent has to check. A node belongs to the agent that declared it, else to one
+ * whose host has the node's address. Of several the connected one, then the first by name, so that every coordinator decides
+ * alike. What one agent costs, when it comes or goes, does not depend on how many there are.
  */
-export function planAssignments(input: PlanInput): Plan {
-  const agents = [...input.agents].sort(byConnectionThenId);
-  const limited = new Map(
-    agents.filter(({ clusters }) => clusters !== undefined).map((each) => [each.id, each]),
-  );
-  const byHost = indexByHost(agents, ({ addresses, host }) => [...addresses, host]);
-  const bySaying = indexByHost(agents, ({ unshown: said }) => said);
-  const networks = new Map(agents.map(({ id, networkIdentity }) => [id, networkIdentity]));
-  const ours = commonNetwork(input);
-  const onOurHost = agents.find((agent) => agent.networkIdentity === ours)?.id ?? null;
-  const beside = new Map<NodeKey, string>();
-  const homes = new Map<NodeKey, string | null>();
-  const work = new Map<string, Map<NodeKey, ScheduledNode>>();
-  const unshown = new Map<string, NodeKey[]>();
-  const guards = guardsOf(input.state);
-  for (const record of input.state.nodes.values()) {
-    const found = record.declaredBy ?? agentAt(record, byHost, onOurHost);
-    // The checks of a cluster tell of it, and may hold passwords.
-    const agentId = found !== null && mayKnow(limited.get(found) ?? {}, record.cluster) ? found : null;
-    const key = nodeKey(record);
-    if (hostOf(record.addr) === null) {
-      homes.set(key, record.declaredBy === null ? ours : networkOf(record.declaredBy, networks, input, ours));
-    }
-    if (agentId === null) {
-      const saying = bySaying.size === 0 ? null : agentAt(record, bySaying, null);
-      if (saying !== null) {
-        const nodes = unshown.get(saying) ?? [];
-        unshown.set(saying, nodes);
-        nodes.push(key);
-      }
-      continue;
-    }
-    beside.set(key, agentId);
-    const scheduled = scheduledNode(input.state, record);
-    if (scheduled === null) continue;
-    const nodes = work.get(agentId) ?? new Map<NodeKey, ScheduledNode>();
-    // One that never joined has its own data, and perhaps its own clients: nothing is done to it.
-    const guard = record.hasJoined === true ? guards.get(record.cluster)?.(record) : undefined;
-    work.set(agentId, nodes.set(key, guard === undefined ? scheduled : { ...scheduled, guard }));
+export class Plan {
+  readonly #replica: { readonly state: PlanState };
+  readonly #networkIdentity: string;
+  readonly #agents = new Map<string, AgentPlace>();
+  readonly #byHost = new Grouped<string, AgentPlace>();
+  readonly #byNetwork = new Grouped<string, AgentPlace>();
+  /** Nodes that no agent has declared, by their hosts. Null after a change: made again when somebody asks. */
+  #undeclared: Map<string, NodeKey[]> | null = null;
+
+  /** @param networkIdentity This coordinator's: loopback and unix addresses in the configuration are meant from there. */
+  constructor(replica: { readonly state: PlanState }, networkIdentity: string) {
+    this.#replica = replica;
+    this.#networkIdentity = networkIdentity;
   }
-  return { beside, homes, work, unshown };
+
+  /** An agent has come, moved or lost its stream; null: it is forgotten. Returns those whose work may have changed. */
+  place(id: string, place: AgentPlace | null): ReadonlySet<string> {
+    const before = this.#agents.get(id) ?? null;
+    const nodes = this.#nodesAt(
+      [before, place].flatMap((each) => (each === null ? [] : this.#hostsOf(each))),
+    );
+    const chosen = (): readonly string[] => nodes.flatMap((record) => this.#beside(record) ?? []);
+    const former = chosen();
+    if (before !== null) {
+      this.#agents.delete(id);
+      this.#byNetwork.delete(before.networkIdentity, id);
+      for (const host of shownHosts(before)) this.#byHost.delete(host, id);
+    }
+    if (place !== null) {
+      this.#agents.set(id, place);
+      this.#byNetwork.set(place.networkIdentity, id, place);
+      for (const host of shownHosts(place)) this.#byHost.set(host, id, place);
+    }
+    return new Set([id, ...former, ...chosen()]);
+  }
+
+  /** The state has changed by an entry; null: by a snapshot. Returns those whose work may have changed. */
+  follow(applied: Pick<AppliedEntry, "command" | "events"> | null): readonly string[] | "all" {
+    const { command, events = [] } = applied ?? {};
+    if (command != null && LEAVE_WORK.has(command.type)) return [];
+    // While it counted as lost, another one may have declared its nodes.
+    if (command?.type === "agentFound") return [command.agent.id];
+    if (command?.type === "declareNodes") return [command.agentId, ...this.#guardsOf(events)];
+    if (command?.type === "endFailover") return this.#guardsOf(events);
+    // Where a node's name leads tells who is beside it, and replicas are guarded from when they have joined.
+    if (command?.type === "cut" && command.transitions.every(({ ip }) => ip === undefined))
+      return this.#guardsOf(
+        command.transitions.flatMap(({ node, role }) => (role === "replica" ? node : [])),
+      );
+    this.#undeclared = null;
+    return "all";
+  }
+
+  /** Connected or not; null: nobody. */
+  beside(node: NodeRef): string | null {
+    const record = this.#replica.state.nodes.get(nodeKey(node));
+    return record === undefined ? null : this.#beside(record);
+  }
+
+  /** Whether an agent has to check a node. */
+  isWorkOf(agentId: string, node: NodeRef): boolean {
+    const { state } = this.#replica;
+    const record = state.nodes.get(nodeKey(node));
+    return record !== undefined && this.#beside(record) === agentId && scheduledNode(state, record) !== null;
+  }
+
+  workOf(agentId: string): ReadonlyMap<NodeKey, ScheduledNode> {
+    const { state } = this.#replica;
+    const agent = this.#agents.get(agentId);
+    const hosts = agent === undefined ? [] : this.#hostsOf(agent);
+    const work = new Map<NodeKey, ScheduledNode>();
+    for (const record of [...declaredNodes(state, agentId), ...this.#nodesAt(hosts)]) {
+      const scheduled = this.#beside(record) === agentId ? scheduledNode(state, record) : null;
+      if (scheduled === null) continue;
+      const guard = guardOf(state, record);
+      work.set(nodeKey(record), guard === null ? scheduled : { ...scheduled, guard });
+    }
+    return work;
+  }
+
+  /** Nodes that have nobody beside them, though an agent says that it is there. */
+  unshownOf(agentId: string): readonly NodeKey[] {
+    const said = this.#nodesAt(hostsAmong(this.#agents.get(agentId)?.unshown ?? []));
+    return said.filter((record) => this.#beside(record) === null).map(nodeKey);
+  }
+
+  /** The network in which a loopback or unix address means something. Null: nobody knows which; undefined: it is none such. */
+  networkOf(node: NodeRef): string | null | undefined {
+    const { state } = this.#replica;
+    const record = state.nodes.get(nodeKey(node));
+    if (record === undefined || hostOf(record) !== LOCAL) return undefined;
+    const declarer = record.declaredBy === null ? undefined : this.#agents.get(record.declaredBy);
+    // Of an agent that has not come since this coordinator's start, the state knows it.
+    return declarer?.networkIdentity ?? homeOf(record, { state, networkIdentity: this.#networkIdentity });
+  }
+
+  agentsIn(network: string | null): readonly string[] {
+    return network === null ? [] : [...this.#byNetwork.of(network).keys()];
+  }
+
+  #beside(record: NodeRecord): string | null {
+    let found = record.declaredBy;
+    if (found === null) for (const host of hostsOfNode(record)) found ??= this.#agentAt(host);
+    // The checks of a cluster tell of it, and may hold passwords.
+    return found !== null && mayKnow(this.#agents.get(found) ?? {}, record.cluster) ? found : null;
+  }
+
+  #agentAt(host: string): string | null {
+    if (host === LOCAL && commonNetwork(this.#replica.state, this.#networkIdentity) === null) return null;
+    const there = host === LOCAL ? this.#byNetwork.of(this.#networkIdentity) : this.#byHost.of(host);
+    let first: AgentPlace | null = null;
+    for (const agent of there.values()) if (first === null || comesBefore(agent, first)) first = agent;
+    return first?.id ?? null;
+  }
+
+  #hostsOf(agent: AgentPlace): readonly string[] {
+    return [...shownHosts(agent), ...(agent.networkIdentity === this.#networkIdentity ? [LOCAL] : [])];
+  }
+
+  #nodesAt(hosts: readonly string[]): readonly NodeRecord[] {
+    const { nodes } = this.#replica.state;
+    const keys = hosts.flatMap((host) => (this.#undeclared ??= undeclaredByHost(nodes)).get(host) ?? []);
+    return [...new Set(keys)].flatMap((key) => nodes.get(key) ?? []);
+  }
+
+  /** Who guards one Redis is told of all others of its cluster. */
+  #guardsOf(changes: readonly { readonly cluster: string }[]): readonly string[] {
+    const { state } = this.#replica;
+    return [...new Set(changes.map(({ cluster }) => cluster))]
+      .filter((cluster) => clusterConfig(state, cluster)?.failover === "auto")
+      .flatMap((cluster) => clusterNodes(state, cluster).flatMap((record) => this.#beside(record) ?? []));
+  }
 }
 
-/** By cluster whose primary is known and replaced unattended: with nobody to take over, there is nothing to guard against. */
-function guardsOf(state: PlanInput["state"]): ReadonlyMap<string, (node: NodeRecord) => Guard> {
-  const clusters = Object.values(state.config.value.clusters).filter(
-    ({ name, failover }) => failover === "auto" && chosenPrimary(state, name) !== null,
-  );
-  if (clusters.length === 0 || !allows(state, "leases")) return new Map();
-  const nodes = nodesByCluster(state);
-  return new Map(
-    clusters.flatMap(({ name, failsafe }) => {
-      const all = nodes.get(name) ?? [];
-      const others = (node: NodeRecord): Guard => ({
-        others: failsafe === false ? [] : all.filter((other) => other !== node).map(placeOf),
-      });
-      return all.length < 2 ? [] : [[name, others]];
-    }),
-  );
+/** Frequent entries that cannot change who checks what. */
+const LEAVE_WORK: ReadonlySet<NonNullable<AppliedEntry["command"]>["type"]> = new Set([
+  "setOverlay",
+  "rotate",
+  "agentLost",
+  "certifyAgent",
+  "startRun",
+  "finishRun",
+  "runTrigger",
+  "recordDelivery",
+  "beginFailover",
+  "noteFailover",
+  "noteAccess",
+  "noteCondition",
+]);
+
+function undeclaredByHost(nodes: PlanState["nodes"]): Map<string, NodeKey[]> {
+  const byHost = new Map<string, NodeKey[]>();
+  for (const [key, record] of nodes) {
+    if (record.declaredBy !== null) continue;
+    for (const host of hostsOfNode(record)) {
+      const known = byHost.get(host);
+      if (known === undefined) byHost.set(host, [key]);
+      else known.push(key);
+    }
+  }
+  return byHost;
+}
+
+/** Where the primary is known and replaced unattended: with nobody to take over, there is nothing to guard against. */
+function guardOf(state: PlanState, record: NodeRecord): Guard | null {
+  const cluster = clusterConfig(state, record.cluster);
+  // One that never joined has its own data, and perhaps its own clients: nothing is done to it.
+  if (record.hasJoined !== true || cluster?.failover !== "auto") return null;
+  if (!allows(state, "leases") || chosenPrimary(state, cluster.name) === null) return null;
+  const others = clusterNodes(state, cluster.name).filter((other) => other !== record);
+  return others.length === 0 ? null : { others: cluster.failsafe === false ? [] : others.map(placeOf) };
 }
 
 /** As Redis names its replicas. */
@@ -107,35 +209,25 @@ function placeOf({ addr, ip }: NodeRecord): string {
 
 /**
  * Of the host on which a node's address means something; empty: it leads to the same place from everywhere; null: nobody
- * knows which. For one node at a time; `planAssignments` finds out for all.
+ * knows which.
  */
 export function homeOf(
   record: NodeRecord,
-  input: Pick<PlanInput, "networkIdentity"> & { readonly state: Pick<StateView, "members" | "agents"> },
+  {
+    state,
+    networkIdentity,
+  }: { readonly state: Pick<StateView, "members" | "agents">; readonly networkIdentity: string },
 ): string | null {
-  if (hostOf(record.addr) !== null) return "";
-  const ours = commonNetwork(input);
-  return record.declaredBy === null ? ours : networkOf(record.declaredBy, new Map(), input, ours);
+  if (hostOf(record) !== LOCAL) return "";
+  const declarer = record.declaredBy === null ? undefined : state.agents.get(record.declaredBy);
+  return declarer?.networkIdentity ?? commonNetwork(state, networkIdentity);
 }
 
 /** Where the configuration's loopback addresses are meant; null: the coordinators stand in several networks. */
-function commonNetwork({
-  state,
-  networkIdentity,
-}: Pick<PlanInput, "networkIdentity"> & { readonly state: Pick<StateView, "members"> }): string | null {
-  const members = [...state.members.values()].filter(({ removedAtMs }) => removedAtMs === null);
-  const isCommon = members.every((member) => member.networkIdentity === networkIdentity);
-  return isCommon ? networkIdentity : null;
-}
-
-/** Of an agent that has not come since this coordinator's start, the state knows it. */
-function networkOf(
-  agentId: string,
-  networks: ReadonlyMap<string, string>,
-  { state }: { readonly state: Pick<StateView, "agents"> },
-  ours: string | null,
-): string | null {
-  return networks.get(agentId) ?? state.agents.get(agentId)?.networkIdentity ?? ours;
+function commonNetwork({ members }: Pick<StateView, "members">, own: string): string | null {
+  for (const { removedAtMs, networkIdentity } of members.values())
+    if (removedAtMs === null && networkIdentity !== own) return null;
+  return own;
 }
 
 type AssignmentDiff = {
@@ -160,18 +252,16 @@ function isSame(before: ScheduledNode | undefined, after: ScheduledNode): boolea
   return before.checks === after.checks || isDeepStrictEqual(before.checks, after.checks);
 }
 
-function byConnectionThenId(one: AgentPlace, other: AgentPlace): number {
-  if (one.isConnected !== other.isConnected) return one.isConnected ? -1 : 1;
-  return one.id < other.id ? -1 : 1;
+function comesBefore(one: AgentPlace, other: AgentPlace): boolean {
+  return one.isConnected === other.isConnected ? one.id < other.id : one.isConnected;
 }
 
 /**
  * Null for a node whose cluster has left the configuration, or has no checks. Who declared one is told of it all the same:
  * by that it knows whether a server of its host is still a node, and may not be stopped yet.
  */
-function scheduledNode(state: PlanInput["state"], record: NodeRecord): ScheduledNode | null {
-  const clusters = state.config.value.clusters;
-  const cluster = Object.hasOwn(clusters, record.cluster) ? clusters[record.cluster] : undefined;
+function scheduledNode(state: PlanState, record: NodeRecord): ScheduledNode | null {
+  const cluster = clusterConfig(state, record.cluster);
   if (cluster === undefined || (cluster.checks.length === 0 && record.declaredBy === null)) return null;
   return {
     node: { cluster: record.cluster, addr: record.addr },
@@ -181,133 +271,31 @@ function scheduledNode(state: PlanInput["state"], record: NodeRecord): Scheduled
   };
 }
 
-function agentAt(
-  record: NodeRecord,
-  byHost: ReadonlyMap<string, string>,
-  onOurHost: string | null,
-): string | null {
-  const host = hostOf(record.addr);
-  if (host === null) return onOurHost;
-  return (
-    byHost.get(host) ?? (record.ip === undefined ? null : (byHost.get(canonicalHost(record.ip)) ?? null))
-  );
-}
+/** Reading an address takes longer than all the rest, and is asked for with every report. */
+const hostsOfRecords = new WeakMap<NodeRecord, readonly [string, ...string[]]>();
 
-/** Reading ten thousand addresses takes longer than all the rest, and a thousand agents that come back make as many plans. */
-const hosts = new Map<string, string | null>();
-const HOSTS_MAX = 50_000;
-
-/** Of a node's address, in one spelling; null: it leads to another place on each host. */
-function hostOf(addr: string): string | null {
-  const known = hosts.get(addr);
+/** The host of its address, then where that name leads; each in one spelling. */
+function hostsOfNode(record: NodeRecord): readonly [string, ...string[]] {
+  const known = hostsOfRecords.get(record);
   if (known !== undefined) return known;
-  if (hosts.size >= HOSTS_MAX) hosts.clear();
-  const address = parseAddress(addr);
-  const isLocal = address.kind === "unix" || isLoopbackHost(address.host);
-  const host = isLocal ? null : canonicalHost(address.host);
-  hosts.set(addr, host);
-  return host;
+  const address = parseAddress(record.addr);
+  const hosts =
+    address.kind === "unix" || isLoopbackHost(address.host)
+      ? ([LOCAL] as const)
+      : ([canonicalHost(address.host), ...hostsAmong([record.ip ?? ""])] as const);
+  hostsOfRecords.set(record, hosts);
+  return hosts;
 }
 
-/** The first agent of each address and host name. */
-function indexByHost(
-  agents: readonly AgentPlace[],
-  hostsOf: (agent: AgentPlace) => readonly string[],
-): ReadonlyMap<string, string> {
-  const byHost = new Map<string, string>();
-  for (const agent of agents) {
-    for (const host of hostsOf(agent)) {
-      const key = canonicalHost(host);
-      // An agent that claims a loopback address would draw in nodes that mean another machine.
-      if (host !== "" && !isLoopbackHost(host) && !byHost.has(key)) byHost.set(key, agent.id);
-    }
-  }
-  return byHost;
+function hostOf(record: NodeRecord): string {
+  return hostsOfNode(record)[0];
 }
 
-/** An agent that could look at a node from elsewhere. */
-export type ObserverCandidate = {
-  readonly id: string;
-  /** Empty: not known, and then it shares its zone with nobody. */
-  readonly zone: string;
-};
-
-/** Enough to outvote one observer that cannot reach a node, few enough to be no load on it. */
-const OBSERVERS_MAX = 5;
-/** What fails together must not be a majority of them. */
-const PER_ZONE_MAX = 2;
-
-/**
- * The agents that are asked to look at a node when somebody doubts it: the same for every coordinator that
- * sees the same agents, others for other nodes, and mostly the same when an agent comes or goes.
- * Source: rendezvous hashing (Thaler and Ravishankar, 1998).
- */
-export function chooseObservers(node: NodeRef, candidates: readonly ObserverCandidate[]): readonly string[] {
-  const key = hashOf(nodeKey(node));
-  // The best of each zone, without sorting all: a thousand nodes may be doubted at once, and a thousand agents be there.
-  const byZone = new Map<string, Ranked[]>();
-  for (const { id, zone } of candidates) {
-    const rank = mixed(key ^ hashOf(id));
-    const best = byZone.get(zone);
-    if (best === undefined) {
-      byZone.set(zone, [{ id, rank }]);
-      continue;
-    }
-    const isFull = best.length === (zone === "" ? OBSERVERS_MAX : PER_ZONE_MAX);
-    const last = best[best.length - 1];
-    if (isFull && last !== undefined && rank < last.rank) continue;
-    best.push({ id, rank });
-    best.sort(byRank);
-    if (isFull) best.pop();
-  }
-  return [...byZone.values()]
-    .flat()
-    .sort(byRank)
-    .slice(0, OBSERVERS_MAX)
-    .map(({ id }) => id);
+function shownHosts({ addresses, host }: AgentPlace): readonly string[] {
+  return hostsAmong([...addresses, host]);
 }
 
-type Ranked = { readonly id: string; readonly rank: number };
-
-function byRank(left: Ranked, right: Ranked): number {
-  return right.rank - left.rank || compare(left.id, right.id);
-}
-
-/** Source: FNV-1a, 32 bits (RFC 9923). */
-function hashOf(text: string): number {
-  let hash = 0x811c9dc5;
-  for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
-  return hash;
-}
-
-/** Every bit depends on all others. Source: the finaliser of MurmurHash3 (Appleby). */
-function mixed(value: number): number {
-  let hash = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
-  return (hash ^ (hash >>> 16)) >>> 0;
-}
-
-function compare(left: string, right: string): number {
-  return left < right ? -1 : left > right ? 1 : 0;
-}
-
-/** Whether an entry can change who checks what. */
-export function changesWork({ command }: Pick<AppliedEntry, "command">): boolean {
-  switch (command?.type) {
-    case "cut":
-      // Where a node's name leads tells who is beside it, and replicas are guarded from when they have joined.
-      return command.transitions.some(({ ip, role }) => ip !== undefined || role === "replica");
-    case "setOverlay":
-    case "agentFound":
-    case "agentLost":
-    case "startRun":
-    case "finishRun":
-    case "runTrigger":
-    case "recordDelivery":
-    case "setJoinSecret":
-    case "noteCondition":
-      return false;
-    default:
-      return true;
-  }
+/** An agent that claims a loopback address would draw in nodes that mean another machine. */
+function hostsAmong(said: readonly string[]): readonly string[] {
+  return said.filter((host) => host !== "" && !isLoopbackHost(host)).map(canonicalHost);
 }

@@ -12,6 +12,7 @@ import type { EventRecord, StateView } from "../state/model.js";
 import { adviceOn, obstacleTo } from "./may-declare.js";
 import type { Declarer, Obstacle } from "./may-declare.js";
 import { readWish } from "../state/nodes.js";
+import { declaredNodes } from "../state/state.js";
 
 export type DeclarationsOptions = {
   readonly replica: Replica;
@@ -161,7 +162,7 @@ function namesIn(list: unknown): readonly string[] {
 
 function isCommitted(state: StateView, agentId: string, nodes: readonly DeclaredNode[]): boolean {
   const words = (each: DeclaredNode): readonly unknown[] => [each.cluster, each.addr, each.attributes];
-  const committed = [...state.nodes.values()].filter((node) => node.declaredBy === agentId).map(words);
+  const committed = declaredNodes(state, agentId).map(words);
   const declared = nodes
     // What the file or the API says of a node stands above it.
     .filter((node) => (state.nodes.get(nodeKey(node))?.source ?? "agent") === "agent")

@@ -8,7 +8,7 @@ import type { ObservationReport } from "../../common/model/observation.js";
 import type { Certificate } from "../../common/tls/certificate.js";
 import type { RunEnd, RunOrder } from "../../triggers/order.js";
 import type { PoolWord } from "../../common/model/pool.js";
-import type { ObserverCandidate } from "./assignment.js";
+import type { ObserverCandidate } from "./observers.js";
 
 /** An agent as this coordinator sees it now; what is committed of it stands in the replicated state. */
 export type AgentSession = {
@@ -69,7 +69,7 @@ export interface Fleet {
    * that was declared on another host does not.
    */
   canReach(node: NodeRef): boolean;
-  /** Connected agents that could look at a node from another place than beside it. */
+  /** Connected agents that could look at a node from another place than beside it; of thousands, some dozens. */
   observersElsewhere(node: NodeRef): readonly ObserverCandidate[];
   /** Asks an agent to look at a node at once. Does nothing when it is not connected. */
   probe(agentId: string, node: ScheduledNode, durationMs: number): void;
@@ -95,7 +95,7 @@ export type FleetTuning = {
   readonly helloTimeoutMs: number;
   /** Observations after which a receipt is sent before its time. */
   readonly acknowledgeEvery: number;
-  /** Streams opened per second after the burst: a TLS handshake costs about 4 ms. */
+  /** Streams let in per second after the burst: each is told its work, and tells all that it knows. */
   readonly admitPerSecond: number;
   readonly admitBurst: number;
   /** An agent that would have to wait longer for its turn is sent away, milliseconds. */
@@ -111,8 +111,21 @@ export const FLEET_TUNING: FleetTuning = {
   heartbeatsMissed: 3,
   helloTimeoutMs: 5_000,
   acknowledgeEvery: 1_024,
-  admitPerSecond: 200,
+  admitPerSecond: 500,
   admitBurst: 100,
   admitWaitMaxMs: 10_000,
   forgetAfterMs: 3_600_000,
 };
+
+/**
+ * How long work that looks at so many nodes or agents rests before it is done again, milliseconds: it takes the same small
+ * share of the time, however large the fleet is and however much happens in it.
+ */
+export function restMs(records: number): number {
+  return Math.floor(records / 20);
+}
+
+/** How long so many agents may need to come to a coordinator that has started, milliseconds: a minute for 10,000. */
+export function arrivalMs(agents: number): number {
+  return 6 * Math.max(0, agents - FLEET_TUNING.admitBurst);
+}

@@ -3,7 +3,7 @@ import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { matchesName } from "../../common/name-pattern.js";
 import type { StateView } from "../state/model.js";
-import { clusterConfig, listed } from "../state/state.js";
+import { clusterConfig, clusterNodes, listed } from "../state/state.js";
 
 /** Who declares nodes. */
 export type Declarer = {
@@ -54,9 +54,7 @@ function letsIn(
   const { agents, nodes = [] } = clusterConfig(state, cluster) ?? {};
   if (agents !== undefined) return agents.some((pattern) => matchesName(pattern, agentId));
   if (nodes.length === 0) return true;
-  for (const node of state.nodes.values())
-    if (node.cluster === cluster && node.source === "agent") return true;
-  return false;
+  return clusterNodes(state, cluster).some(({ source }) => source === "agent");
 }
 
 /** What people are told of nodes that wait for one reason. */

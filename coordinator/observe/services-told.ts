@@ -1,3 +1,4 @@
+import { forMany } from "../../common/grpc/answers.js";
 import type { Fencing } from "../../common/model/delivery.js";
 import type { Services } from "../../common/model/services.js";
 import { digestOf, encodeServices, saysSomething } from "../../common/wire/services.js";
@@ -37,13 +38,31 @@ export class ServicesTold {
     // After a coordinator's end thousands of agents come, and know all there is.
     if (this.#before === undefined)
       this.#before = this.#knownDigest !== "" && digestOf(services) === this.#knownDigest ? services : null;
-    const message = encodeServices(position, this.#before, services);
+    const response = responseOf(position, this.#before, services);
     this.#before = services;
-    return saysSomething(message) ? { message: { case: "services", value: message } } : null;
+    return response;
   }
 
   #visible(all: Services): Services {
     if (this.#agent.clusters === undefined) return all;
     return new Map([...all].filter(([cluster]) => mayKnow(this.#agent, cluster)));
   }
+}
+
+/** Thousands of agents know the same, and are told the same. By what they are to know, and what they know. */
+const responses = new WeakMap<
+  Services,
+  WeakMap<object, { readonly index: number; readonly response: Response | null }>
+>();
+const NOTHING = {};
+
+function responseOf(position: Fencing, before: Services | null, after: Services): Response | null {
+  const made = responses.get(after) ?? new WeakMap();
+  responses.set(after, made);
+  const known = made.get(before ?? NOTHING);
+  if (known?.index === position.index) return known.response;
+  const value = encodeServices(position, before, after);
+  const response = saysSomething(value) ? forMany<Response>({ message: { case: "services", value } }) : null;
+  made.set(before ?? NOTHING, { index: position.index, response });
+  return response;
 }

@@ -3,7 +3,7 @@ import { nameOf } from "../../sentinel/known-clusters.js";
 import type { Instance, Watched } from "../../sentinel/known-clusters.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { failoverUnderWay, newestFailover } from "../state/failovers.js";
-import { heldStateOf, nodesByCluster } from "../state/state.js";
+import { heldStateOf, clusterNodes } from "../state/state.js";
 
 /** The checks of a cluster have seen its new roles by then. Milliseconds. */
 const SEEN_MS = 5_000;
@@ -18,10 +18,9 @@ export function watch(
 ): readonly Watched[] {
   const clusters = Object.values(state.config.value.clusters).filter(({ type }) => type === "redis");
   if (clusters.length === 0) return [];
-  const nodes = nodesByCluster(state);
   const known = new Map(before.map((each) => [each.name, each]));
   return clusters.flatMap(
-    ({ name }) => watchOne({ name, nodes: nodes.get(name) ?? [], last: known.get(name) }, state) ?? [],
+    ({ name }) => watchOne({ name, nodes: clusterNodes(state, name), last: known.get(name) }, state) ?? [],
   );
 }
 

@@ -83,8 +83,12 @@ type Place = {
 };
 type Places = ReadonlyMap<string, Place>;
 
-/** All triggers on all of their hosts. */
-export function placesOf(state: StateView): Places {
+/** All triggers on all of their hosts. @param agentId Of the agents, only this one. */
+export function placesOf(state: StateView, agentId?: string): Places {
+  if (agentId !== undefined) {
+    const agent = state.agents.get(agentId);
+    return placesOf({ ...state, agents: new Map(agent === undefined ? [] : [[agentId, agent]]) });
+  }
   const places = new Map<string, Place>();
   for (const { name: cluster, triggers } of Object.values(state.config.value.clusters)) {
     for (const trigger of triggers) {
@@ -124,15 +128,16 @@ function isGone({ agents, members }: StateView, { kind, id }: RunHost): boolean 
 /**
  * An entry may have changed which hosts a trigger runs on. One that is new to it is told how things are, for it has
  * missed all that was said before; what waits for one that is no longer among them will never begin.
+ * @param agentId As `before` was made with.
  */
-export function settlePlaces(context: Context, before: Places): void {
+export function settlePlaces(context: Context, before: Places, agentId?: string): void {
   const { state, index, atMs } = context;
-  const after = placesOf(state);
+  const after = placesOf(state, agentId);
   for (const run of [...state.runs.open.values()]) {
     if (run.host === undefined) continue;
     const isOver =
       run.outcome === "pending"
-        ? !after.has(placeOf(run))
+        ? !after.has(placeOf(run)) && !placesOf(state, run.host.id).has(placeOf(run))
         : run.outcome === "started" && isGone(state, run.host);
     if (isOver) failRun(context, run, `The trigger no longer runs on ${hostName(run.host)}`);
   }

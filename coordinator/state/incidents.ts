@@ -12,7 +12,7 @@ import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { allows } from "./features.js";
 import type { CommandResult, IncidentRecord, NodeRecord, StateView } from "./model.js";
-import { clusterConfig, heldStateOf, nodesByCluster, stableJson } from "./state.js";
+import { clusterConfig, heldStateOf, clusterNodes, stableJson } from "./state.js";
 import { createIncidentRuns } from "./triggers.js";
 
 /** What happens to other clusters within this time belongs to the same incident, where the same people are told. */
@@ -40,9 +40,8 @@ export function followIncidents(context: Context): void {
       incident.clusters.some(({ name }) => touched.has(name)) || nextStepMs(state, incident) <= atMs,
   );
   if (touched.size === 0 && changed.length === 0) return;
-  const byCluster = nodesByCluster(state);
   const lookAt: LookAt = (name) =>
-    casualtyOf(name, clusterConfig(state, name) === undefined ? [] : (byCluster.get(name) ?? []));
+    casualtyOf(name, clusterConfig(state, name) === undefined ? [] : clusterNodes(state, name));
   for (const incident of changed) {
     advance(context, incident, lookAt);
     for (const { name } of incident.clusters) touched.delete(name);
@@ -66,8 +65,7 @@ export function acknowledgeIncident(
   if (incident === undefined) return refused("NOT_FOUND", `There is no incident ${id} (any more)`);
   if (incident.closedAtMs !== null) return refused("CONFLICT", `Incident ${id} is over`);
   // Who looks after it knows how it is.
-  const byCluster = nodesByCluster(state);
-  const now = incident.clusters.map(({ name }) => casualtyOf(name, byCluster.get(name) ?? []));
+  const now = incident.clusters.map(({ name }) => casualtyOf(name, clusterNodes(state, name)));
   tell(context, { ...incident, acknowledged: { by, atMs, untilMs } }, "acknowledged", now);
   return ACCEPTED;
 }

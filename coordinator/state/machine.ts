@@ -20,6 +20,7 @@ import { noteLeader, noteOutage } from "./leaders.js";
 import { removeMember, setMember } from "./members.js";
 import type { CommandResult, EventRecord, StateView } from "./model.js";
 import { raiseFeatureLevel } from "./raise-level.js";
+import { NodeRecords } from "./node-records.js";
 import { addNode, declareNodes, removeNode, setOverlay } from "./nodes.js";
 import { endServer, missServer, noteServer, startServer, stopServer } from "./pool-servers.js";
 import { answerOfRepeat, rememberRequest } from "./requests.js";
@@ -101,7 +102,9 @@ export class StateMachine {
     if (repeated !== null) return { position, command: null, result: repeated, events: [] };
     const context = new Context(state, { index, term, atMs, by });
     const configured = state.config.value.clusters;
-    const places = MOVES_RUNS.has(command.type) ? placesOf(state) : null;
+    // Thousands of agents may come at once, and each moves only its own.
+    const agentId = command.type === "agentFound" ? command.agent.id : undefined;
+    const places = MOVES_RUNS.has(command.type) ? placesOf(state, agentId) : null;
     const result = execute(context, command);
     // Where nothing happens, nothing grows either.
     if (isNewHour) dropRunsOfGone(context);
@@ -110,7 +113,7 @@ export class StateMachine {
       (name) => !Object.hasOwn(configured, name),
     );
     settle(context, new Set(newClusters));
-    if (places !== null) settlePlaces(context, places);
+    if (places !== null) settlePlaces(context, places, agentId);
     if (requestId !== undefined) rememberRequest(context, requestId, { command, result });
     return { position, command, result, events: context.events };
   }
@@ -135,7 +138,7 @@ export class StateMachine {
 /** What a command would make of a state, which stays as it is. */
 export function preview(state: StateView, command: Command): StateView {
   const machine = new StateMachine();
-  Object.assign(machine.view, copyOf(state));
+  Object.assign(machine.view, copyOf(state), { nodes: NodeRecords.from(state.nodes) });
   const { index, term, atMs } = state;
   machine.apply({ index: index + 1, term, payload: encodeCommand({ atMs, by: "preview", command }) });
   return machine.view;

@@ -8,7 +8,7 @@ import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import type { AgentRecord, CommandResult, NodeRecord } from "./model.js";
 import { firstRotation } from "./rotation.js";
-import { clusterConfig, listed, stableJson } from "./state.js";
+import { clusterConfig, declaredNodes, listed, stableJson } from "./state.js";
 import type { State } from "./state.js";
 
 type Of<T extends Command["type"]> = Extract<Command, { type: T }>;
@@ -116,10 +116,8 @@ export function declareNodes(context: Context, command: Of<"declareNodes">): Com
     if (problem !== null) return refused("INVALID_ARGUMENT", `Agent "${agentId}": ${problem}`);
   }
   const declared = new Set(command.nodes.map(nodeKey));
-  for (const node of [...state.nodes.values()]) {
-    const isTheirs = node.source === "agent" && node.declaredBy === agentId;
-    if (isTheirs && !declared.has(nodeKey(node))) context.removeNode(node);
-  }
+  for (const node of declaredNodes(state, agentId))
+    if (node.source === "agent" && !declared.has(nodeKey(node))) context.removeNode(node);
   for (const node of command.nodes) declareNode(context, agentId, node);
   return ACCEPTED;
 }

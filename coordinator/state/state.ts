@@ -24,6 +24,7 @@ import type {
   RolloutRecord,
   StateView,
 } from "./model.js";
+import { NodeRecords } from "./node-records.js";
 import { RunRecords } from "./run-records.js";
 
 /** What `StateView` shows, for those who apply commands. Records are replaced, never changed. */
@@ -68,7 +69,7 @@ export function emptyState(): State {
     atMs: 0,
     config: { revision: 0, source: "none", fileHash: "", yaml: "", value: { clusters: {}, balancers: {} } },
     formerConfigs: [],
-    nodes: new Map(),
+    nodes: new NodeRecords(),
     agents: new Map(),
     panics: new Map(),
     events: [],
@@ -101,23 +102,15 @@ export function clusterConfig(state: Pick<StateView, "config">, name: string): C
   return Object.hasOwn(clusters, name) ? clusters[name] : undefined;
 }
 
-export function clusterNodes(state: Pick<StateView, "nodes">, cluster: string): readonly NodeRecord[] {
-  const nodes: NodeRecord[] = [];
-  for (const node of state.nodes.values()) if (node.cluster === cluster) nodes.push(node);
-  return nodes;
+export function clusterNodes({ nodes }: Pick<StateView, "nodes">, cluster: string): readonly NodeRecord[] {
+  if (nodes instanceof NodeRecords) return nodes.ofCluster(cluster);
+  return [...nodes.values()].filter((node) => node.cluster === cluster);
 }
 
-/** The nodes of all clusters in one pass: for those who need more than one of them. */
-export function nodesByCluster({
-  nodes,
-}: Pick<StateView, "nodes">): ReadonlyMap<string, readonly NodeRecord[]> {
-  const byCluster = new Map<string, NodeRecord[]>();
-  for (const node of nodes.values()) {
-    const known = byCluster.get(node.cluster);
-    if (known === undefined) byCluster.set(node.cluster, [node]);
-    else known.push(node);
-  }
-  return byCluster;
+/** In no order that members agree on. */
+export function declaredNodes({ nodes }: Pick<StateView, "nodes">, agentId: string): readonly NodeRecord[] {
+  if (nodes instanceof NodeRecords) return nodes.declaredBy(agentId);
+  return [...nodes.values()].filter((node) => node.declaredBy === agentId);
 }
 
 /** The last state that was a verdict: not knowing changes nothing. */

@@ -25,6 +25,7 @@ type Options = {
 export type TestTlsTier = {
   readonly folder: string;
   readonly ca: string;
+  readonly caKey: string;
   readonly issue: (role: TlsRole, name: string, options?: Options) => Promise<TlsConfig>;
   /** Writes another certificate and key to where the first ones are. */
   readonly replace: (files: TlsConfig, identity: TlsIdentity, options?: Options) => Promise<void>;
@@ -55,6 +56,7 @@ export async function createTlsTier(cluster = "test"): Promise<TestTlsTier> {
   return {
     folder,
     ca: authority.cert,
+    caKey: authority.key,
     issue: async (role, name, options = {}) => {
       const place = join(folder, `${role}-${name}-${++issued}`);
       const files = { ca: `${place}.ca`, cert: `${place}.crt`, key: `${place}.key` };

@@ -1,4 +1,5 @@
 import type { Grant } from "../../../common/access.js";
+import { NodeRecords } from "../../state/node-records.js";
 import type { ControlContext } from "../context.js";
 import { hearsOf } from "./hears-of.js";
 
@@ -25,7 +26,7 @@ export function seenBy({ clusters }: Pick<Grant, "clusters">, context: ControlCo
       state: {
         ...state,
         config: { ...config, value },
-        nodes: new Map([...nodes].filter(([, node]) => isOwn(node))),
+        nodes: NodeRecords.from([...nodes].filter(([, node]) => isOwn(node))),
         runs: new Map([...runs].filter(([, run]) => isOwn(run))),
         events: events.filter((event) => hearsOf({ clusters }, event, state)),
         rollouts: new Map([...rollouts].filter(([, { balancer }]) => Object.hasOwn(ownBalancers, balancer))),

@@ -2,19 +2,13 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { ClusterConfig } from "../../../common/config/model.js";
 import type { ClusterSummarySchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { isActive } from "../../state/state.js";
+import { clusterNodes, isActive } from "../../state/state.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
 
-/** Every cluster with its nodes counted, in one pass over them. */
+/** Every cluster with its nodes counted. */
 export function clusterViews(state: StateView): MessageInitShape<typeof ClusterSummarySchema>[] {
-  const nodes = new Map<string, NodeRecord[]>();
-  for (const node of state.nodes.values()) {
-    const known = nodes.get(node.cluster);
-    if (known === undefined) nodes.set(node.cluster, [node]);
-    else known.push(node);
-  }
   return Object.values(state.config.value.clusters).map((cluster) =>
-    clusterView(cluster, nodes.get(cluster.name) ?? [], state),
+    clusterView(cluster, clusterNodes(state, cluster.name), state),
   );
 }
 

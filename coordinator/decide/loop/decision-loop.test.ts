@@ -312,3 +312,26 @@ test("the log names the nodes of a cut, and counts those that are too many to na
   assert.deepEqual(rest, { cluster: "web", from: "unknown", to: "healthy" });
   bench.loop.close();
 });
+
+test("after a start a large fleet has the time to come back, before its agents are lost and its nodes looked at", async () => {
+  const bench = new Bench();
+  const agent = {
+    bootId: "boot1",
+    host: "h",
+    zone: "",
+    labels: {},
+    version: "1",
+    proxies: [],
+    networkIdentity: "",
+  };
+  for (let at = 0; at < 1_100; at++) bench.commit({ type: "agentFound", agent: { ...agent, id: `a${at}` } });
+  bench.beside = "a1";
+  const lost = (): number => bench.commands.filter(({ type }) => type === "agentLost").length;
+
+  await bench.clock.advance(5_000);
+  assert.deepEqual([lost(), bench.assigned.length], [0, 0]);
+  await bench.clock.advance(5_000);
+
+  assert.deepEqual([lost(), bench.assigned.length], [1_100, 1]);
+  bench.loop.close();
+});

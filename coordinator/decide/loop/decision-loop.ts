@@ -10,8 +10,9 @@ import type { Ballot, BallotEvidence, Transition } from "../../../common/model/c
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { Facts, ObservationReport } from "../../../common/model/observation.js";
+import { arrivalMs, restMs } from "../../observe/fleet.js";
 import type { Fleet } from "../../observe/fleet.js";
-import { chooseObservers } from "../../observe/assignment.js";
+import { chooseObservers } from "../../observe/observers.js";
 import { Decider, scheduledNode } from "../decider.js";
 import type { NodeJudgement, ProbeWish } from "../decider.js";
 import type { Evidence } from "../evidence.js";
@@ -85,6 +86,8 @@ const NODES_NAMED = 20;
 const FIRST_MEETING_MS = 60_000;
 /** Overlays and purges are looked for this often. Milliseconds. */
 const NODE_CHORES_MS = 1_000;
+/** While nothing is committed and no agent comes or goes, chores rest so many times as long. */
+const CALM_RESTS = 4;
 
 export function startDecisionLoop(options: DecisionLoopOptions): DecisionLoop {
   return new RunningLoop(options);
@@ -101,6 +104,10 @@ class RunningLoop implements DecisionLoop {
   readonly #choresNotBeforeMs = new Map<string, number>();
   readonly #unsubscribe: readonly (() => void)[];
   #isAssignmentDue = true;
+  #assignAtMs = Number.NEGATIVE_INFINITY;
+  /** Since the chores were last done, more has happened than that time passed. */
+  #hasNews = true;
+  #choresDoneMs = Number.NEGATIVE_INFINITY;
   #nodeChoresAtMs = Number.NEGATIVE_INFINITY;
   #wakeAtMs = Infinity;
   #cancelWake: () => void = () => undefined;
@@ -248,7 +255,7 @@ class RunningLoop implements DecisionLoop {
   }
 
   #reassign(): void {
-    this.#isAssignmentDue = true;
+    this.#isAssignmentDue = this.#hasNews = true;
     this.#wakeAt(this.#nowMs());
   }
 
@@ -285,15 +292,21 @@ class RunningLoop implements DecisionLoop {
   }
 
   #assign(): void {
-    this.#isAssignmentDue = false;
+    const nowMs = this.#nowMs();
+    if (nowMs < this.#assignAtMs) return this.#wakeAt(this.#assignAtMs);
     const { replica, schedule, fleet } = this.#options;
-    const { nodes, config } = replica.state;
+    const { nodes, agents, config } = replica.state;
+    this.#assignAtMs = nowMs + restMs(nodes.size + agents.size);
+    const areArriving = nowMs < this.#arrivedAtMs();
+    this.#isAssignmentDue = areArriving;
     const connected = this.#connectedAgents();
+    const isThere = (id: string): boolean =>
+      connected.has(id) || (areArriving && agents.get(id)?.state === "connected" && !this.#lostAtMs.has(id));
     const mine = [...nodes.values()].flatMap((record) => {
       const cluster = config.value.clusters[record.cluster];
+      if (cluster === undefined || cluster.checks.length === 0) return [];
       const agent = fleet.agentBeside(record);
-      const isMine = isOwnDuty(record, agent !== null && connected.has(agent)) && fleet.canReach(record);
-      if (cluster === undefined || !isMine) return [];
+      if (!isOwnDuty(record, agent !== null && isThere(agent)) || !fleet.canReach(record)) return [];
       const zone = this.#zoneOf(record);
       // A zone that is lost as a whole is not this observer's own fault.
       return [{ ...scheduledNode(record, cluster), ...(zone === "" ? {} : { zone }) }];
@@ -325,7 +338,11 @@ class RunningLoop implements DecisionLoop {
   #doChores(): void {
     const { replica, fleet } = this.#options;
     const { nowMs, leaderNowMs } = this.#now();
-    const awaySinceMs = (agentId: string): number => this.#lostAtMs.get(agentId) ?? this.#startedAtMs;
+    const dueMs = this.#choresDoneMs + restMs(replica.state.agents.size) * (this.#hasNews ? 1 : CALM_RESTS);
+    if (nowMs < dueMs) return this.#wakeAt(dueMs);
+    this.#choresDoneMs = nowMs;
+    this.#hasNews = false;
+    const awaySinceMs = (agentId: string): number => this.#lostAtMs.get(agentId) ?? this.#arrivedAtMs();
     const sessions = fleet.sessions();
     const chores = [
       ...agentChores(replica.state, sessions, awaySinceMs, nowMs),
@@ -375,6 +392,11 @@ class RunningLoop implements DecisionLoop {
     const { replica, fleet } = this.#options;
     const agent = fleet.agentBeside(node);
     return agent === null ? "" : (replica.state.agents.get(agent)?.zone ?? "");
+  }
+
+  /** By when all agents can have found this coordinator after its start. */
+  #arrivedAtMs(): number {
+    return this.#startedAtMs + arrivalMs(this.#options.replica.state.agents.size);
   }
 
   #connectedAgents(): ReadonlySet<string> {

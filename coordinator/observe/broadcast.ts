@@ -1,0 +1,44 @@
+import type { Clock } from "../../common/clock.js";
+
+/** Told without a break, which takes some milliseconds. */
+const AT_ONCE = 200;
+
+/**
+ * Tells everybody that something has changed: a few at once, thousands in turns. What changes meanwhile is told in one more
+ * round, after a rest as long as the last one took, so that a fleet in which much happens leaves time for deciding.
+ */
+export class Broadcast<Listener> {
+  readonly #clock: Clock;
+  readonly #everybody: () => Iterable<Listener>;
+  readonly #tell: (listener: Listener) => void;
+  #cancel: (() => void) | null = null;
+  #hasNews = false;
+
+  constructor(clock: Clock, everybody: () => Iterable<Listener>, tell: (listener: Listener) => void) {
+    this.#clock = clock;
+    this.#everybody = everybody;
+    this.#tell = tell;
+  }
+
+  send(): void {
+    this.#hasNews = this.#cancel !== null;
+    if (!this.#hasNews) this.#goOn([...this.#everybody()], this.#clock.monotonicMs());
+  }
+
+  close(): void {
+    this.#cancel?.();
+  }
+
+  #goOn(waiting: Listener[], beganMs: number): void {
+    for (const listener of waiting.splice(0, AT_ONCE)) this.#tell(listener);
+    if (waiting.length > 0) this.#after(0, () => this.#goOn(waiting, beganMs));
+    else if (this.#hasNews) this.#after(this.#clock.monotonicMs() - beganMs, () => this.send());
+  }
+
+  #after(restMs: number, then: () => void): void {
+    this.#cancel = this.#clock.after(restMs, () => {
+      this.#cancel = null;
+      then();
+    });
+  }
+}
