@@ -60,7 +60,7 @@ export function subtree(
   path: readonly string[],
 ): { readonly tree: Plain; readonly at: readonly string[] } {
   let rest = path
-    .map((part) => part.replace(/^\/+|\/+$/g, ""))
+    .map((part) => part.replace(/^\/+|(?<!\/)\/+$/g, ""))
     .filter((part) => part !== "")
     .join("/");
   let here: Plain = tree;

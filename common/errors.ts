@@ -48,7 +48,7 @@ export class ClusterduckError extends Error {
 /** The message of anything thrown, on one line. */
 export function messageOf(thrown: unknown): string {
   const message = thrown instanceof Error ? thrown.message || thrown.name : wordsOf(thrown);
-  return message.replaceAll(/\s*\n\s*/g, " ");
+  return message.replaceAll(/\s+/g, (blanks) => (blanks.includes("\n") ? " " : blanks));
 }
 
 /** What gRPC throws is no Error: its words are its `details`, or else its code. */

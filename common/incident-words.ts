@@ -23,7 +23,7 @@ export function toldWords(news: IncidentNews, nowMs: number): IncidentWords {
 /** `http: timed out` of `http: timedOut`, and `http: refused` of `http: refused (connect ECONNREFUSED 10.0.0.1:80)`. */
 export function spokenCause(cause: string): string {
   return cause
-    .replace(/ \((?:connect|read|write|getaddrinfo) E[A-Z_]+[^()]*\)$/, "")
+    .replace(/ \((?:connect|read|write|getaddrinfo) E[A-Z_][^()]*\)$/, "")
     .replace(
       /^(\S+: [a-z]+)([A-Z])/,
       (_, start: string, letter: string) => `${start} ${letter.toLowerCase()}`,

@@ -21,7 +21,7 @@ export function isMatch(pattern: string, text: string): boolean {
 }
 
 function partsOf(pattern: string): readonly Part[] {
-  const found = pattern.matchAll(/\\(.)|(\*)|(\?)|\[(\^?)([^\]]*)\]|(.)/gs);
+  const found = pattern.matchAll(/\\(.)|(\*)|(\?)|\[(\^?)([^\]]{0,200})\]|(.)/gs);
   return [...found].map(([, escaped, star, one, not, set, plain]): Part => {
     if (star !== undefined) return "any";
     if (one !== undefined) return () => true;

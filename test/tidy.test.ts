@@ -4,7 +4,8 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { parseSync } from "oxc-parser";
+import { Visitor, parseSync } from "oxc-parser";
+import { analyse } from "scslre";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 
@@ -121,6 +122,22 @@ test("files are named in kebab-case", () => {
   const wrong = sources.filter(
     (file) => !/^[a-z0-9-]+(\.[a-z-]+)?\.tsx?$/.test(file.split("/").at(-1) ?? ""),
   );
+
+  assert.deepEqual(wrong, []);
+});
+
+test("no pattern takes longer than its text is long: whose text it meets, nobody can tell from where it stands", () => {
+  const wrong: string[] = [];
+  for (const file of sources.filter((each) => folderOf(each) !== "" && !isTest(each))) {
+    const visitor = new Visitor({
+      Literal: (node) => {
+        if (!("regex" in node)) return;
+        const { pattern: source, flags } = node.regex;
+        if (analyse({ source, flags }).reports.length > 0) wrong.push(`${file}: ${node.raw}`);
+      },
+    });
+    visitor.visit(parseSync(file, readFileSync(join(ROOT, file), "utf8")).program);
+  }
 
   assert.deepEqual(wrong, []);
 });

@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import type { Endpoint } from "./driver.js";
 
 /** Columns 2 to 4 of the kernel's table: local address, remote address, state. Source: proc_net_tcp in Linux's documentation. */
-const ROW = /^\s*\d+: [0-9A-F]+:([0-9A-F]{4}) [0-9A-F]+:[0-9A-F]{4} ([0-9A-F]{2}) /gm;
+const ROW = /^[ \t]*\d+: [0-9A-F]+:([0-9A-F]{4}) [0-9A-F]+:[0-9A-F]{4} ([0-9A-F]{2}) /gm;
 const ESTABLISHED = "01";
 const LISTEN = "0A";
 

@@ -16,7 +16,7 @@ import { unansweredWatch } from "./unanswered.js";
 import { validateConfiguration } from "./validate.js";
 
 /** Ends where the next section begins. */
-const BACKEND = /^(?:backend|listen)[ \t]+(\S+).*\n(?:(?![a-z]|[ \t]*(?:backend|listen)\b).*\n)*/gm;
+const BACKEND = /^(?:backend|listen)[ \t]+(\S+)(?:[ \t].*)?\n(?:(?![a-z]|[ \t]*(?:backend|listen)\b).*\n)*/gm;
 
 /** Applies bundles to one HAProxy: what its runtime API can change needs no reload. */
 export function createHaproxyApplier(options: ApplierOptions): Applier {

@@ -4,7 +4,7 @@ import type { Endpoint } from "../file/driver.js";
 export function endpointsOf(text: string): readonly Endpoint[] {
   const endpoints: Endpoint[] = [];
   for (const line of text.split("\n")) {
-    const match = /^\s*bind\s+(\S+)(.*)$/.exec(line);
+    const match = /^\s*bind\s+(\S+)(\s.*|)$/.exec(line);
     if (match === null || /\b(transparent|interface|namespace)\b/.test(match[2] ?? "")) continue;
     for (const address of (match[1] ?? "").split(",")) {
       const endpoint = endpointOf(address);

@@ -130,7 +130,7 @@ function linkOver(use: Use, cutOff: CutOff): ProxyLink {
         if (commands.length === 0) return first;
         const complaint = (await use((channel) => channel.run(commands))).result;
         const told = leaving.length + commands.length;
-        return await look(wanted, removed, told, complaint.trim().replaceAll(/\s*\n\s*/g, " "));
+        return await look(wanted, removed, told, messageOf(complaint.trim()));
       } catch (thrown) {
         return unseen(thrown);
       }

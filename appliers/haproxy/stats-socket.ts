@@ -12,7 +12,7 @@ const GENERATION_LINE = new RegExp(`^([ \\t]*)setenv ${GENERATION_VARIABLE} .*\\
 export function withStatsSocket(text: string, socket: string | null): string {
   // An include file stands beside the user's own, whose business this is: only whole files have defaults.
   const isWhole = /^defaults\b/m.test(text);
-  const isDeclared = /^\s*stats\s+socket\s/m.test(text);
+  const isDeclared = /^[ \t]*stats\s+socket\s/m.test(text);
   if (socket === null || !isWhole || isDeclared) return text;
   // Admin level: state changes go through it. expose-fd: a reload by signal takes the listeners over.
   return text.replace(

@@ -12,7 +12,7 @@ const TIMEOUT_MS = 30_000;
 /** Thousands of servers may be wrong, each in its own line. */
 const OUTPUT_BYTES = 4 * 1024 * 1024;
 /** `[/etc/haproxy/haproxy.cfg:12]` */
-const HAS_PLACE = /\[[^\]]+:\d+\]/;
+const HAS_PLACE = /\[[^[\]]+:\d+\]/;
 /** Exit code for a configuration without an error and without a listener. */
 const NO_LISTENER = 2;
 

@@ -11,7 +11,7 @@ const TEMPORARY = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
 
 /** Only a whole file has it. */
 export function isWhole(text: string): boolean {
-  return /^\s*events\b/m.test(text);
+  return /^[ \t]*events\b/m.test(text);
 }
 
 export function hostLines({
@@ -24,7 +24,7 @@ export function hostLines({
       // The places that nginx was built with are root's.
       const isRoot = process.getuid?.() === 0;
       const pidFile = reload.kind === "pidFile" ? reload.path : isRoot ? null : `${path}.pid`;
-      const hasPid = pidFile === null || /^\s*pid\s/m.test(text);
+      const hasPid = pidFile === null || /^[ \t]*pid\s/m.test(text);
       const pid = hasPid ? "" : `pid ${quoted(pidFile)}; ${HOST_MARK}\n`;
       const folder = quoted(join(dirname(path), `.${basename(path)}.temporary`));
       const folders = TEMPORARY.map((each) => `${each}_temp_path ${folder};`).join(" ");

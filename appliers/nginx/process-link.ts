@@ -88,7 +88,7 @@ export async function askAlive(target: PidSource): Promise<null> {
 async function pidFileOf({ reload, path, extraFiles }: PidSource): Promise<string> {
   if (reload.kind === "pidFile") return reload.path;
   const text = await readFile(extraFiles[0] ?? path, "utf8").catch(() => "");
-  return /^\s*pid\s+"?([^\s";]+)/m.exec(text)?.[1] ?? PID_FILE;
+  return /^[ \t]*pid\s+"?([^\s";]+)/m.exec(text)?.[1] ?? PID_FILE;
 }
 
 /**

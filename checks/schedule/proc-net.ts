@@ -115,6 +115,6 @@ export function isMatch(listener: Listener, match: ListenerMatch): boolean {
 
 /** The kernel prints addresses as 32-bit words in its own byte order. */
 function kernelHex(ip: string): string {
-  const bytes = Buffer.from(ipaddr.parse(ip.replace(/%.*$/, "")).toByteArray());
+  const bytes = Buffer.from(ipaddr.parse(ip.replace(/%.*/, "")).toByteArray());
   return (endianness() === "LE" ? bytes.swap32() : bytes).toString("hex").toUpperCase();
 }

@@ -175,7 +175,7 @@ function byPort(listeners: readonly Listener[]): ReadonlyMap<number, readonly Li
 }
 
 async function resolve(host: string): Promise<readonly string[]> {
-  if (isIP(host.replace(/%.*$/, "")) !== 0) return [host];
+  if (isIP(host.replace(/%.*/, "")) !== 0) return [host];
   try {
     return (await lookup(host, { all: true })).map(({ address }) => address);
   } catch {

@@ -47,7 +47,7 @@ async function assertWritablePlace(file: string): Promise<void> {
   };
   if (file.endsWith("/") || (await isFolder(file))) {
     throw new ClusterduckError("INVALID_ARGUMENT", `Cannot write "${file}": it is a directory`, {
-      hint: `name a file in it, such as ${file.replace(/\/+$/, "")}/tier.snapshot`,
+      hint: `name a file in it, such as ${file.replace(/(?<!\/)\/+$/, "")}/tier.snapshot`,
     });
   }
   const irregular = irregularFile(file);

@@ -98,7 +98,7 @@ export function isSecret(path: readonly PathSegment[]): boolean {
   const action = path.findLastIndex((segment) => segment === "do" || segment === "actions");
   if (action >= 0 && path.slice(action).some((segment) => /\burl\b/.test(String(segment)))) return true;
   // An environment, or an address with a name and a password in it.
-  if (path.includes("env") || /:\/\/[^/\s]*:[^/\s]*@/.test(String(path.at(-1)) + String(path.at(-2))))
+  if (path.includes("env") || /:\/\/[^/\s:]*:[^/\s]*@/.test(String(path.at(-1)) + String(path.at(-2))))
     return true;
   return path.some(
     (segment) =>

@@ -18,7 +18,7 @@ const MASK = /masked-secret-([0-9a-f]{16})/g;
 /** A variable tells nothing, with the scheme of a header before it or not. One with a default does. */
 const HARMLESS = /^\s*(?:[A-Za-z]+\s+)?\$\{\w+\}\s*$/;
 const IN_COMMENT =
-  /((?:pass(?:word|wd|phrase)?|secret|token|credential|authorization|api_?key|key)\w*["']?\s*[:=]\s*|https:\/\/(?:hooks\.slack|[\w.-]+\.(?:logic\.azure|webhook\.office|powerplatform))\.com[:\d]*\/).+$/i;
+  /((?:pass(?:word|wd|phrase)?|secret|token|credential|authorization|api_?key|key)\w{0,100}["']?\s*[:=]\s*|https:\/\/(?:hooks\.slack|[\w.-]+\.(?:logic\.azure|webhook\.office|powerplatform))\.com[:\d]*\/)\S.*/i;
 
 /** The text without its secrets. `key` is the tier's own; the same secret always gets the same word. */
 export function maskSecrets(text: string, key: string): string {

@@ -59,7 +59,7 @@ function shortestIpv6(text: string): string | null {
  * something on this host only, and without a name's closing dot.
  */
 export function publicHost(host: string): string {
-  return host.replace(/%.*$|\.$/, "");
+  return host.replace(/%.*|\.$/, "");
 }
 
 /** The canonical text of an address: what nodes are keyed by. */

@@ -16,7 +16,7 @@ export function generationOf(text: string): string {
 
 /** The text with the marker of another generation, where it has one. */
 export function withMarker(text: string, generation: string): string {
-  return text.replace(MARKER_LINE, (line) => line.replace(/\S+\n$/, `${markerOf(generation)}\n`));
+  return text.replace(MARKER_LINE, (line) => line.replace(/(?<!\S)\S+\n$/, `${markerOf(generation)}\n`));
 }
 
 /** The generation as the marker in the proxy's environment shows it. */

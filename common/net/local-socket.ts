@@ -79,7 +79,7 @@ function othersFolders(port: number, names: readonly string[]): readonly string[
 }
 
 /** The port and the user of those that listen. Source: proc_net_tcp in Linux's documentation. */
-const LISTENER = /^\s*\d+: [0-9A-F]+:([0-9A-F]{4}) \S+ 0A \S+ \S+ \S+\s+(\d+) /gm;
+const LISTENER = /^[ \t]*\d+: [0-9A-F]+:([0-9A-F]{4}) \S+ 0A \S+ \S+ \S+\s+(\d+) /gm;
 
 /**
  * Several loopback addresses may have the same port, and each is another place. So is the same one in another network

@@ -36,7 +36,7 @@ export function balancerChanges(
 }
 
 /** What HAProxy and nginx call the time that their old workers have. */
-const PATIENCE = /^\s*(?:hard-stop-after|worker_shutdown_timeout)\s+([^\s;]+)/m;
+const PATIENCE = /^[ \t]*(?:hard-stop-after|worker_shutdown_timeout)\s+([^\s;]+)/m;
 
 function textOf(rendering: Rendering): string {
   return rendering.kind === "refused" ? "" : shownText(rendering.files);

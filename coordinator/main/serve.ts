@@ -149,7 +149,7 @@ export async function serve(parts: ServeParts, closers: Closers): Promise<Served
   if (http !== null && config.http !== null) {
     const { address, publicName } = http;
     identity.httpAddress = pageAddress({
-      ...{ listen: config.http, port: Number(/\d+$/.exec(address)?.[0]), publicName },
+      ...{ listen: config.http, port: Number(/(?<=:)\d+$/.exec(address)?.[0]), publicName },
       agentAddress: identity.agentAddress,
     });
   }
@@ -203,7 +203,9 @@ async function answerSentinel(
   return advertisedAddress({
     ...{ listen: config.listen, port, hostAddresses: localAddresses() },
     // By the name that others know this host by: a certificate may be for that alone.
-    advertise: isLoopbackHost(config.listen.host) ? null : (advertise?.replace(/\d+$/, String(port)) ?? null),
+    advertise: isLoopbackHost(config.listen.host)
+      ? null
+      : (advertise?.replace(/(?<=:)\d+$/, String(port)) ?? null),
   });
 }
 

@@ -50,5 +50,7 @@ function signatureOf(text: string, secret: string): string {
 function keyOf(secret: string): Buffer {
   const encoded = secret.replace(/^whsec_/, "");
   const key = Buffer.from(encoded, "base64");
-  return key.toString("base64").replace(/=+$/, "") === encoded.replace(/=+$/, "") ? key : Buffer.from(secret);
+  return key.toString("base64").replace(/(?<!=)=+$/, "") === encoded.replace(/(?<!=)=+$/, "")
+    ? key
+    : Buffer.from(secret);
 }

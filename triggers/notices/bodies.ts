@@ -29,7 +29,7 @@ export function postingFor(
       return { url: action.url, body: pagerdutyBody(secret, notice) };
     case "alertmanager":
       return {
-        url: `${secret.replace(/\/+$/, "")}/api/v2/alerts`,
+        url: `${secret.replace(/(?<!\/)\/+$/, "")}/api/v2/alerts`,
         body: [alertOf(notice, action.labels)],
       };
     case "url":

@@ -108,7 +108,7 @@ function operationOf(route: Route, schemas: Map<string, JsonObject>): JsonObject
   const answer = output.fields.find(({ localName }) => localName === route.answer);
   const whole = answer === undefined ? refTo(output, schemas) : fieldSchema(answer, schemas);
   return {
-    operationId: `${route.verb.toLowerCase()}${route.path.replaceAll(/[^\w]+(\w)/g, (_, letter: string) => letter.toUpperCase()).replaceAll(/\W/g, "")}`,
+    operationId: `${route.verb.toLowerCase()}${route.path.replaceAll(/\W(\w)/g, (_, letter: string) => letter.toUpperCase()).replaceAll(/\W/g, "")}`,
     summary: route.summary,
     parameters: [...parameters, ...(isRead && mayBeStale(route) ? [consistency] : [])],
     ...(isRead ? {} : { requestBody: { required: true, content: { "application/json": { schema: body } } } }),
