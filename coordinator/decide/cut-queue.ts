@@ -41,7 +41,7 @@ export class CutQueue {
     }
     const before = this.#pending.get(key);
     if (before === undefined || !isSameChange(before, change))
-      this.#pending.set(key, { ...change, atMs: nowMs });
+      this.#pending.set(key, { atMs: nowMs, ...change });
   }
 
   accuse(key: NodeKey, isAccused: boolean, nowMs: number): void {

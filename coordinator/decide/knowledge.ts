@@ -94,6 +94,7 @@ export class Knowledge {
   /** True when the change of its self-doubt can change a verdict. */
   doubts(observer: string, level: number, cause: string): boolean {
     const before = this.#observers.get(observer) ?? STRANGER;
+    if (before.doubtLevel === level && before.doubtCause === cause) return false;
     this.#observers.set(observer, { ...before, doubtLevel: level, doubtCause: cause });
     return before.doubtLevel !== level;
   }

@@ -183,7 +183,7 @@ export class FleetAgent {
   }
 
   place(): AgentPlace {
-    return { ...this.shown, id: this.hello.id, isConnected: this.connection !== null };
+    return { id: this.hello.id, isConnected: this.connection !== null, ...this.shown };
   }
 
   session(): AgentSession {

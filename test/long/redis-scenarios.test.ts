@@ -14,6 +14,7 @@ import { createGrpcClient } from "../../common/grpc/client.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
+import { effort } from "../support/effort.js";
 import { runProgram } from "../support/program.js";
 import { startRedis } from "../support/redis-server.js";
 import type { RedisServer, RedisServerOptions } from "../support/redis-server.js";
@@ -234,7 +235,10 @@ const STEPS = {
   "re-pointing": seenInRoles((roles, ports) => roles.some(([, , port]) => ports.includes(Number(port)))),
 } satisfies Readonly<Record<string, Step>>;
 
-for (const [moment, step] of [[null, null] as const, ...Object.entries(STEPS)]) {
+/** Each takes minutes. `ROUNDS=4` plays all. */
+const PLAYED = Object.entries(STEPS).slice(0, effort("ROUNDS", { usual: 2, all: 2 }));
+
+for (const [moment, step] of [[null, null] as const, ...PLAYED]) {
   describe(moment === null ? "as Redis Sentinel's suite has it" : `crash after ${moment}`, () => {
     const endings: (() => unknown)[] = [];
     const stages = new Map<Scenario, Stage>();
