@@ -1,10 +1,8 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 
+import { FIRST_CHOICE } from "../common/model/failover.js";
 import { spanWords } from "../common/time-words.js";
 import type { Failover } from "../proto/gen/clusterduck/v1/control_pb.js";
-
-/** So is a change recorded before which nobody had chosen a primary: nobody has waited for it. */
-const FIRST_CHOICE = "first choice";
 
 /** What became of one, what it cost, and each step with its time. */
 export function describeFailover(failover: Failover): string {

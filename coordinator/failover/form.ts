@@ -1,6 +1,7 @@
 import type { Clock } from "../../common/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
+import { FIRST_CHOICE } from "../../common/model/failover.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
@@ -14,9 +15,6 @@ import { startOf } from "./cluster-servers.js";
 import { firstPrimary, seenFrom, unseen } from "./first-primary.js";
 import type { Seen } from "./first-primary.js";
 import type { RedisServer } from "../../checks/redis/redis-server.js";
-
-/** Who is put into the record of a first choice. Not those that count as failovers, which are kept apart in time. */
-const CHOOSER = "first choice";
 
 /** A person may have done what was asked for, of which nothing else tells. Milliseconds. */
 const AGAIN_MS = 2_000;
@@ -93,7 +91,7 @@ async function choose(cluster: string, servers: Servers, replica: Replica): Prom
   if (left !== undefined && (choice.kind === "open" || choice.addr !== left.to)) {
     const note = "the servers have changed meanwhile";
     const undone = { type: "endFailover", id: left.id, isDone: false, note, pauseMs: null } as const;
-    await replica.propose(undone, CHOOSER);
+    await replica.propose(undone, FIRST_CHOICE);
   }
   if (choice.kind === "open") return `${choice.problem}. ${choice.remedy}`;
   // It may be dead: then one of its replicas takes over.
@@ -116,12 +114,12 @@ async function commitChoice(
   let id = choice.begun;
   if (id === null) {
     const begin = { type: "beginFailover", cluster, from: null, to: addr } as const;
-    const { result, position } = await replica.propose(begin, CHOOSER);
+    const { result, position } = await replica.propose(begin, FIRST_CHOICE);
     assertAccepted(result);
     id = String(position.index);
   }
   const end = { type: "endFailover", id, isDone: true, note: why, pauseMs: null, ...start } as const;
-  await replica.propose(end, CHOOSER);
+  await replica.propose(end, FIRST_CHOICE);
 }
 
 /**
@@ -135,7 +133,7 @@ export async function giveWay(
   owner: RedisServer,
 ): Promise<boolean> {
   const isEmpty = async (): Promise<boolean> => !(Number((await primary.facts()).keys) > 0);
-  const isFirst = newestFailover(replica.state, cluster)?.by === CHOOSER;
+  const isFirst = newestFailover(replica.state, cluster)?.by === FIRST_CHOICE;
   if (!isFirst || !(await isEmpty())) return false;
   await primary.fence();
   // Somebody may have written to it meanwhile.
@@ -161,7 +159,7 @@ export function isChoiceOpen(state: StateView, cluster: string): boolean {
   const config = clusterConfig(state, cluster);
   if (config?.type !== "redis" || config.failover !== "auto" || !allows(state, "formation")) return false;
   const underWay = failoverUnderWay(state, cluster);
-  if (underWay !== undefined) return underWay.by === CHOOSER;
+  if (underWay !== undefined) return underWay.by === FIRST_CHOICE;
   const chosen = chosenPrimary(state, cluster);
   return chosen === null || !state.nodes.has(nodeKey({ cluster, addr: chosen }));
 }

@@ -1,0 +1,5 @@
+/**
+ * Who is recorded as having asked for a primary where nobody had chosen one before. That is no failover: nobody has
+ * waited for it, and the next one need not wait.
+ */
+export const FIRST_CHOICE = "first choice";
