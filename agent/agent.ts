@@ -163,6 +163,7 @@ class Agent {
     this.#servers = new HostServers({
       ...{ clock, logger: logger.child("servers"), stateDir: config.stateDir },
       onChange: () => this.#introduceAgain(),
+      onReports: (reports) => this.#onKeepersWord(reports),
     });
     this.#triggerRuns = new TriggerRuns({
       ...{ clock, logger: logger.child("triggers"), env: process.env },
@@ -379,6 +380,15 @@ class Agent {
   #onReports(reports: readonly ObservationReport[]): void {
     const isUrgent = reports.some(isNews);
     for (const stream of this.#coordinators.streams()) stream.report(reports, isUrgent);
+  }
+
+  /** Checks know more than a keeper, and see an exit themselves. */
+  #onKeepersWord(reports: readonly ObservationReport[]): void {
+    const unchecked = new Set(
+      this.#nodes.flatMap(({ node, checks }) => (checks.length === 0 ? nodeKey(node) : [])),
+    );
+    const wanted = reports.filter(({ node }) => unchecked.has(nodeKey(node)));
+    if (wanted.length > 0) this.#onReports(wanted);
   }
 
   #onOutcome(outcome: ApplyOutcome): void {

@@ -5,6 +5,8 @@ import type { AgentConfig } from "../../common/config/model.js";
 import { isRunning } from "../../common/daemon/processes.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
+import { KEEPER_CHECK } from "../../common/model/assignment.js";
+import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import type { ServerNote } from "./server-notes.js";
 import { ServerNotes } from "./server-notes.js";
 
@@ -14,16 +16,25 @@ export type HostServersOptions = {
   readonly logger: Logger;
   /** Other servers than before are nodes of their clusters. */
   readonly onChange: () => void;
+  /** Whether each of those runs, after every look. */
+  readonly onReports: (reports: readonly ObservationReport[]) => void;
 };
 
-/** What no change of a file tells is noticed after so long: that both a server and its keeper have ended. Milliseconds. */
-const LOOK_EVERY_MS = 1_000;
+const RUNS: Observation = { outcome: "passed", latencyMs: 0 };
+const EXITED: Observation = {
+  outcome: "failed",
+  reason: "closed",
+  detail: "its process has exited",
+  latencyMs: 0,
+};
 
 /** The servers that `duck-agent run` keeps alive on this host, as the agent declares them. */
 export class HostServers {
   readonly #options: HostServersOptions;
   readonly #notes: ServerNotes;
   #serving: readonly ServerNote[];
+  /** Key: the server's name. */
+  #reports: ReadonlyMap<string, ObservationReport> = new Map();
 
   constructor(options: HostServersOptions) {
     this.#options = options;
@@ -54,12 +65,13 @@ export class HostServers {
     }
     while (!signal.aborted) {
       this.#look();
-      await clock.sleep(LOOK_EVERY_MS, signal);
+      // No change of a file tells that a server has ended whose keeper is gone, or stands still.
+      await clock.sleep(KEEPER_CHECK.everyMs, signal);
     }
   }
 
   #nowServing(): readonly ServerNote[] {
-    return this.all().filter(({ phase }) => phase === "serving");
+    return this.all().filter(({ phase }) => phase === "serving" || phase === "restarting");
   }
 
   #look(): void {
@@ -68,6 +80,23 @@ export class HostServers {
     const isNews = !isDeepStrictEqual(places(serving), places(this.#serving));
     this.#serving = serving;
     if (isNews) this.#options.onChange();
+    this.#reports = new Map(serving.map((note) => [note.name, this.#reportOn(note)]));
+    if (serving.length > 0) this.#options.onReports([...this.#reports.values()]);
+  }
+
+  #reportOn({ name, cluster, addr, phase, server }: ServerNote): ObservationReport {
+    const hasProcessExited = phase === "restarting" || server === null || !isRunning(server);
+    const before = this.#reports.get(name);
+    return {
+      node: { cluster, addr },
+      check: KEEPER_CHECK.id,
+      observation: hasProcessExited ? EXITED : RUNS,
+      consecutive: before?.hasProcessExited === hasProcessExited ? before.consecutive + 1 : 1,
+      refusals: 0,
+      hasProcessExited,
+      isDoubt: false,
+      takenAtMs: this.#options.clock.monotonicMs(),
+    };
   }
 }
 

@@ -85,7 +85,7 @@ export class KeptServer {
     // Its cluster knows it by its old address, where that is still free.
     const { port, claim } = await claimPort(notes, options.ports, known === null ? null : portOf(known.addr));
     const addr = formatAddress({ kind: "tcp", host, port });
-    const phase = known?.addr === addr && known.cluster === cluster ? known.phase : "starting";
+    const phase = known?.addr === addr && known.cluster === cluster ? afterExit(known.phase) : "starting";
     const note = { name, cluster, addr, keeper, server: null, phase };
     return new KeptServer(options, order === undefined ? note : { ...note, order }, claim);
   }
@@ -114,7 +114,7 @@ export class KeptServer {
       if (signal.aborted) return;
       // What it started itself may still hold its port.
       signalGroup(server, "SIGKILL");
-      this.#write({ server: null });
+      this.#write({ server: null, phase: afterExit(this.#note.phase) });
       const livedMs = clock.monotonicMs() - startedMs;
       ends = livedMs >= WELL_AFTER_MS ? 1 : ends + 1;
       const againMs = Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** Math.max(0, ends - PATIENT_ENDS));
@@ -223,6 +223,10 @@ export class KeptServer {
       this.#options.logger.error("server.note_failed", { server: this.#note.name, error: thrown });
     }
   }
+}
+
+function afterExit(phase: ServerNote["phase"]): ServerNote["phase"] {
+  return phase === "serving" ? "restarting" : phase;
 }
 
 function portOf(addr: string): number {

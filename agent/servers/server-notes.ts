@@ -18,8 +18,8 @@ export type ServerNote = {
   readonly keeper: ProcessId;
   /** Null: between two starts. */
   readonly server: ProcessId | null;
-  /** Only one that serves is a node of its cluster. */
-  readonly phase: "starting" | "serving" | "leaving";
+  /** It is a node of its cluster while it serves, and while it restarts: it has exited, and not answered since. */
+  readonly phase: "starting" | "serving" | "restarting" | "leaving";
   /** The tier wants it for a pool; left out: somebody has started it by hand. */
   readonly order?: PoolOrder;
 };

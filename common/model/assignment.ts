@@ -14,6 +14,20 @@ export type ScheduledNode = {
   readonly guard?: Guard;
 };
 
+/**
+ * Stands in where a cluster has no checks. No schedule runs it: the agent tells what the keeper of a server knows, that
+ * the process runs and has taken a connection, or that it has exited.
+ */
+export const KEEPER_CHECK: CheckConfig = {
+  id: "process",
+  type: "tcp",
+  options: {},
+  everyMs: 1_000,
+  timeoutMs: 1_000,
+  fall: 1,
+  rise: 1,
+};
+
 export type Guard = {
   /** Addresses of the other nodes of its cluster: while all follow it, it needs no lease. Empty: it always does. */
   readonly others: readonly string[];

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { KEEPER_CHECK } from "../../common/model/assignment.js";
 import type { Transition } from "../../common/model/cut.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeState } from "../../common/model/node.js";
@@ -39,11 +40,12 @@ type Setup = {
   agent?: string | null;
   record?: Partial<NodeRecord>;
   startMs?: number;
+  cluster?: Parameters<typeof aCluster>[0];
 };
 
 function bench(setup: Setup = {}): Bench {
   const startMs = setup.startMs ?? 0;
-  const state = aState([aCluster()], [aRecord(NODE, setup.record)]);
+  const state = aState([aCluster(setup.cluster)], [aRecord(NODE, setup.record)]);
   const world = {
     coordinatorId: "c1",
     state,
@@ -304,4 +306,30 @@ test("a thousand nodes that die at once are judged and cut in pieces, and all of
   assert.deepEqual(cuts, [250, 250, 250, 250]);
   assert.equal(gone.size, 1_000);
   assert.equal(mostVoted, 250);
+});
+
+test("without checks, a server is down from its exit until its agent says that it runs", () => {
+  const record = { source: "agent", declaredBy: "a1" } as const;
+  const it = bench({ agent: "a1", record, cluster: { checks: [], passWithoutChecks: true } });
+  const tell = (hasProcessExited: boolean, atMs: number): void => {
+    const word = { check: KEEPER_CHECK.id, hasProcessExited };
+    it.decider.reports("a1", [aReport(NODE, hasProcessExited ? REFUSED : PASSED, atMs, word)], atMs);
+  };
+
+  tell(true, 0);
+  const cut = it.until(1_000) ?? [];
+  assert.deepEqual(
+    cut.map(({ to, cause }) => [to, cause]),
+    [["down", "its process has exited"]],
+  );
+  it.set({ ...record, state: "down", isConclusive: true });
+  it.decider.committed({ type: "cut", transitions: cut });
+
+  it.decider.observerLost("a1", 1_000);
+  assert.equal(it.until(60_000), null);
+  it.decider.observerFound("a1", "boot2", 60_000);
+  assert.equal(it.until(62_000), null);
+
+  tell(false, 62_000);
+  assert.equal(it.until(63_000)?.[0]?.to, "healthy");
 });

@@ -1,12 +1,12 @@
 /** Puts together what was heard of one node, and judges it. */
 import type { CheckConfig, ClusterConfig } from "../../common/config/model.js";
-import { freshnessMs } from "../../common/model/assignment.js";
+import { KEEPER_CHECK, freshnessMs } from "../../common/model/assignment.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRecord } from "../state/model.js";
 import { toBallotEvidence, weigh } from "./evidence.js";
 import type { Evidence, Role } from "./evidence.js";
 import type { Knowledge } from "./knowledge.js";
-import { judge } from "./verdict.js";
+import { judge, judgeUnchecked } from "./verdict.js";
 import type { Verdict } from "./verdict.js";
 import { ownObserver } from "./world.js";
 import type { DeciderWorld, MemberVote } from "./world.js";
@@ -29,6 +29,16 @@ export class NodeJudge {
   judge(record: NodeRecord, cluster: ClusterConfig, knownSinceMs: number, nowMs: number): Judged {
     const agent = this.#world.agentBeside(record);
     const evidence = this.evidenceOf(record, cluster, nowMs, agent);
+    if (cluster.checks.length === 0) {
+      const { declaredBy } = record;
+      const isReturnAwaited =
+        record.state === "down" &&
+        declaredBy !== null &&
+        (!this.#knowledge.observer(declaredBy).isConnected ||
+          this.#isExpected(declaredBy, KEEPER_CHECK, evidence, knownSinceMs, nowMs));
+      const isPassing = cluster.passWithoutChecks;
+      return { evidence, verdict: judgeUnchecked(evidence, { isPassing, isReturnAwaited }) };
+    }
     const verdict = judge(evidence, {
       cluster,
       memberCount: this.#world.members().length,
@@ -63,11 +73,12 @@ export class NodeJudge {
     agent = this.#world.agentBeside(record),
   ): readonly Evidence[] {
     const heard = this.#knowledge.of(nodeKey(record));
+    const checks = cluster.checks.length > 0 ? cluster.checks : [KEEPER_CHECK];
     const found: Evidence[] = [];
     for (const [id, byCheck] of heard) {
       const role = this.#roleOf(id, agent);
       const observer = this.#knowledge.observer(id);
-      for (const check of cluster.checks) {
+      for (const check of checks) {
         const memory = byCheck.get(check.id);
         if (memory !== undefined) found.push(weigh({ observer: id, role, memory }, check, observer, nowMs));
       }

@@ -18,7 +18,7 @@ import {
 import { weigh } from "./evidence.js";
 import type { Evidence, Role } from "./evidence.js";
 import { Knowledge } from "./knowledge.js";
-import { judge } from "./verdict.js";
+import { judge, judgeUnchecked } from "./verdict.js";
 import type { Verdict } from "./verdict.js";
 
 const NOW_MS = 100_000;
@@ -65,7 +65,7 @@ type Around = { checks?: readonly CheckConfig[]; isLocalExpected?: boolean; memb
 function judged(words: readonly Word[], around: Around = {}): Verdict {
   const hasLocal = words.some((word) => word.role === "local" && word.isAway !== true);
   return judge(evidence(words), {
-    cluster: { checks: around.checks ?? [aCheck()], passWithoutChecks: false },
+    cluster: { checks: around.checks ?? [aCheck()] },
     isLocalExpected: () => around.isLocalExpected ?? hasLocal,
     memberCount: around.memberCount ?? 1,
     mayProbe: true,
@@ -317,10 +317,8 @@ test("alive but not for every use is degraded, after as many looks as a failure 
 });
 
 test("a cluster without checks counts its nodes as healthy only when told so", () => {
-  const around = { isLocalExpected: () => false, memberCount: 1, mayProbe: true };
-
-  assert.equal(judge([], { ...around, cluster: { checks: [], passWithoutChecks: true } }).state, "healthy");
-  assert.equal(judge([], { ...around, cluster: { checks: [], passWithoutChecks: false } }).state, "unknown");
+  assert.equal(judgeUnchecked([], { isPassing: true, isReturnAwaited: false }).state, "healthy");
+  assert.equal(judgeUnchecked([], { isPassing: false, isReturnAwaited: false }).state, "unknown");
 });
 
 test("a rule never says that nobody has looked at what has answered", () => {

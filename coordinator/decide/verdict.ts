@@ -23,7 +23,7 @@ export type Verdict = {
 };
 
 export type NodeSurroundings = {
-  readonly cluster: Pick<ClusterConfig, "checks" | "passWithoutChecks">;
+  readonly cluster: Pick<ClusterConfig, "checks">;
   readonly isLocalExpected: (check: CheckConfig) => boolean;
   readonly memberCount: number;
   /** This coordinator's own probe can reach the node. */
@@ -35,23 +35,20 @@ const REMOTE_REFUSALS = 3;
 
 const SEVERITY: readonly CheckState[] = ["down", "hold", "silent", "degraded", "healthy"];
 
+const DEAD = {
+  state: "down",
+  isConclusive: true,
+  isInformed: true,
+  isAccused: true,
+  isProbeWanted: false,
+} as const;
+
+/** Of a node whose cluster has checks. */
 export function judge(evidence: readonly Evidence[], around: NodeSurroundings): Verdict {
   const { checks } = around.cluster;
-  if (checks.length === 0) return withoutChecks(around.cluster.passWithoutChecks);
   const isInformed = evidence.some(isCounted);
   const death = conclusiveDeath(evidence);
-  if (death !== null) {
-    const { rule, cause } = death;
-    return {
-      state: "down",
-      rule,
-      cause,
-      isConclusive: true,
-      isInformed: true,
-      isAccused: true,
-      isProbeWanted: false,
-    };
-  }
+  if (death !== null) return { ...DEAD, ...death };
   const verdicts = checks.map((check) =>
     judgeCheck(
       check,
@@ -126,12 +123,28 @@ function stateOf(state: CheckState): NodeState {
   return state === "hold" || state === "silent" || state === "mute" ? "unknown" : state;
 }
 
-function withoutChecks(isPassing: boolean): Verdict {
+/**
+ * In a cluster without checks, only the keeper of a server has a word. `isReturnAwaited`: the node is down, and its agent
+ * is away or yet to speak; that silence brings no dead server back.
+ */
+export function judgeUnchecked(
+  evidence: readonly Evidence[],
+  around: { readonly isPassing: boolean; readonly isReturnAwaited: boolean },
+): Verdict {
+  const death = conclusiveDeath(evidence);
+  if (death !== null) return { ...DEAD, ...death };
+  const keeper = evidence.find(isAnswering);
+  if (keeper !== undefined) return unchecked("healthy", `, and its process runs, seen by ${keeper.observer}`);
+  if (around.isReturnAwaited) return unchecked("unknown", ", and its agent has not said that it runs again");
+  return around.isPassing
+    ? unchecked("healthy", " and counts nodes as healthy (pass_without_checks)")
+    : unchecked("unknown", "");
+}
+
+function unchecked(state: NodeState, more: string): Verdict {
   return {
-    state: isPassing ? "healthy" : "unknown",
-    rule: isPassing
-      ? "its cluster has no checks and counts nodes as healthy (pass_without_checks)"
-      : "its cluster has no checks",
+    state,
+    rule: `its cluster has no checks${more}`,
     cause: "",
     isConclusive: false,
     isInformed: true,

@@ -66,3 +66,12 @@ function reckon(
     { state: state as never, networkIdentity: "ours", nowMs },
   );
 }
+
+test("without checks, a server that has exited takes no traffic from those that nobody can judge", () => {
+  const nodes = [
+    nodeRecord("web", "a:80", { state: "unknown" }),
+    nodeRecord("web", "b:80", { state: "down" }),
+  ];
+
+  assert.deepEqual([...reckon(nodes, { cluster: { checks: [] } }).nodes.keys()], ["a:80"]);
+});

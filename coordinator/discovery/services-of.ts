@@ -29,7 +29,7 @@ export function serviceNodesOf(
   const newestMs = Math.max(...records.map(({ sinceMs }) => sinceMs));
   const isWaiting = isUnjudged && cluster.checks.length > 0 && around.nowMs - newestMs < UNJUDGED_GRACE_MS;
   const placed = records.map((record) => {
-    const isTaken = isUnjudged && !isWaiting && record.overlay === null;
+    const isTaken = !isJudged(record) && (cluster.checks.length === 0 || (isUnjudged && !isWaiting));
     return {
       addr: record.addr,
       attributes: record.attributes,

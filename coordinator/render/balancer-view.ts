@@ -50,12 +50,14 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
   const isOneHost = networksOf(state).size <= 1;
   const judged = judgedClusters(state);
   for (const record of state.nodes.values()) {
-    const { cluster, rotation, ip, overlay } = record;
+    const { cluster, rotation, ip } = record;
     const nodes = nodesOf.get(cluster);
     if (nodes === undefined) continue;
     // Another host's loopback address leads a proxy to itself.
     const isMeant = ip !== undefined && (isOneHost || !isLoopbackHost(ip));
-    const place = overlay === null && !judged.has(cluster) ? "in" : rotation.place;
+    // Without checks, a keeper's word on its server says nothing against the others.
+    const isBeyondJudging = !judged.has(cluster) || clusters[cluster]?.checks.length === 0;
+    const place = isBeyondJudging && !isJudged(record) ? "in" : rotation.place;
     nodes.push(sliceOf(record, place, isMeant ? ip : undefined));
   }
 

@@ -1,6 +1,6 @@
 /** `duck-agent run`, with a real redis-server, a real agent and a real coordinator. */
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ServerNotes } from "../../agent/servers/server-notes.js";
@@ -71,6 +71,35 @@ test("a server is a node of its cluster until it is stopped, whoever is killed m
   assert.equal(await heir.ended, 0, heir.text());
   assert.equal(identify(second), null);
   assert.deepEqual(notes.all(), []);
+});
+
+longTest("a server that keeps crashing is down though its cluster has no checks", async (t) => {
+  const folder = temporaryFolder(t);
+  const clusters = "clusters: {cache: {type: redis, pass_without_checks: true}}";
+  const { control, grpc } = await startCoordinatorProgram(t, coordinatorYaml(clusters));
+  const [file, broken] = [join(folder, "agent.yaml"), join(folder, "broken")];
+  writeFileSync(file, `agent: {id: a1, coordinators: ["${grpc}"], state_dir: ${folder}}\n`);
+  const killServer = (): void => {
+    const pid = new ServerNotes(folder).read("sh")?.server?.pid ?? 0;
+    if (pid > 1 && identify(pid) !== null) process.kill(pid, "SIGKILL");
+  };
+  atEnd(t, killServer);
+  const agent = runProgram("duck-agent", ["-c", file]);
+  const keeper = runProgram("duck-agent", [
+    ...["run", "-c", file, "--cluster", "cache", "--ports", String(await freePort()), "--"],
+    ...["sh", "-c", `test ! -e ${broken} && exec redis-server --bind {host} --port {port}`],
+  ]);
+  atEnd(t, () => Promise.all([agent.kill(), keeper.kill()]));
+  const isNow = (state: NodeState) => async () =>
+    (await control.listNodes({ cluster: "cache" })).nodes[0]?.state === state;
+  await until(isNow(NodeState.HEALTHY), "it joins its cluster");
+
+  writeFileSync(broken, "");
+  killServer();
+  await until(isNow(NodeState.DOWN), "it is seen to be dead");
+
+  rmSync(broken);
+  await until(isNow(NodeState.HEALTHY), "it is there again");
 });
 
 longTest("whoever starts a server that nobody has join its cluster is told so", async (t) => {
