@@ -22,8 +22,8 @@ export type KeptServerOptions = {
   /** Claimed by the caller. */
   readonly name: string;
   readonly cluster: string;
-  /** The tier's, which wants it for a pool. */
-  readonly order?: PoolOrder;
+  /** The tier wants it for a pool, of this agent. */
+  readonly pooled?: { readonly order: PoolOrder; readonly agentId: string };
   /** Left out: always. */
   readonly mayStart?: () => boolean;
   /** Where others reach it. */
@@ -73,21 +73,21 @@ export class KeptServer {
 
   /** Finds the server of this name that still runs, or a port for a new one. @throws ClusterduckError LISTEN_FAILED, DISK_FAILED */
   static async open(options: KeptServerOptions): Promise<KeptServer> {
-    const { name, cluster, order, host, notes } = options;
+    const { name, cluster, pooled, host, notes } = options;
     const keeper = identify(process.pid);
     if (keeper === null) throw new Error("this process is not there");
     const known = notes.read(name);
     if (known !== null && known.cluster === cluster && known.server !== null && isRunning(known.server)) {
       options.logger.info("server.found", { server: name, addr: known.addr, pid: known.server.pid });
       const claim = notes.claim(`port-${portOf(known.addr)}`);
-      return new KeptServer(options, { ...known, keeper, phase: "starting" }, claim);
+      return new KeptServer(options, { ...known, ...pooled, keeper, phase: "starting" }, claim);
     }
     // Its cluster knows it by its old address, where that is still free.
     const { port, claim } = await claimPort(notes, options.ports, known === null ? null : portOf(known.addr));
     const addr = formatAddress({ kind: "tcp", host, port });
     const phase = known?.addr === addr && known.cluster === cluster ? afterExit(known.phase) : "starting";
     const note = { name, cluster, addr, keeper, server: null, phase };
-    return new KeptServer(options, order === undefined ? note : { ...note, order }, claim);
+    return new KeptServer(options, { ...note, ...pooled }, claim);
   }
 
   get addr(): string {

@@ -9,6 +9,8 @@ import type { AgentConfig } from "../../common/config/model.js";
 import { identify } from "../../common/daemon/processes.js";
 import { silentLogger } from "../../common/logger.js";
 import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
+import { freePort } from "../../test/support/free-port.js";
+import { until } from "../../test/support/until.js";
 import { PoolServers } from "./pool-servers.js";
 import { ServerNotes } from "./server-notes.js";
 
@@ -42,4 +44,32 @@ test("a server whose agent was killed before it had noted it is found by the nex
   assert.deepEqual(await ended, [null, "SIGTERM"]);
   await pool.close();
   assert.deepEqual(notes.all(), []);
+});
+
+test("an agent whose host was renamed does not start, rather than stop the servers that it ran", async (t) => {
+  const stateDir = await temporaryFolder(t);
+  const port = await freePort();
+  const sleep = {
+    command: ["sleep", "60"],
+    cwd: null,
+    env: {},
+    user: null,
+    ports: { first: port, last: port },
+  };
+  const poolOf = (id: string) =>
+    new PoolServers({
+      ...{ stateDir, clock, logger: silentLogger },
+      config: () => ({ id, commands: { sleep }, coordinators: ["127.0.0.1:1"] }) as unknown as AgentConfig,
+      isRegistered: () => false,
+      onWord: () => undefined,
+    });
+  const [before, after] = [poolOf("old"), poolOf("new")];
+  atEnd(t, () => after.close());
+  const order = { id: "7", cluster: "cache", command: "sleep", isSpare: false, isReplaced: false };
+  before.take({ index: 7, servers: [order] });
+  const { pid } = await until(() => new ServerNotes(stateDir).all()[0]?.server ?? null, "it runs");
+  atEnd(t, () => process.kill(pid, "SIGKILL"));
+  await before.close();
+
+  assert.throws(() => after.start(), /Cannot start as agent "new": .* belongs to agent "old"/);
 });

@@ -9,6 +9,7 @@ import { underEither } from "../../common/under-either.js";
 import { addressTowards } from "./address-towards.js";
 import { KeptServer } from "./kept-server.js";
 import { ServerNotes } from "./server-notes.js";
+import type { ServerNote } from "./server-notes.js";
 
 export type PoolServersOptions = {
   readonly stateDir: string;
@@ -52,12 +53,16 @@ export class PoolServers {
     this.#index = Math.max(0, ...this.#notes.all().map(({ order }) => Number(order?.id ?? 0)));
   }
 
-  /** Finds the servers that an earlier agent has left. */
+  /**
+   * Finds the servers that an earlier agent has left.
+   * @throws ClusterduckError CONFLICT where that one had another id: nobody wants them of this one, which would stop them all.
+   */
   start(): void {
     for (const note of this.#notes.all()) {
       if (note.order === undefined) continue;
       const server = note.server ?? leaderIn(resolve(this.#notes.dataDir(note.name)));
       if (server === null || !isRunning(server)) continue;
+      assertOwn(note, this.#options.config().id);
       if (note.server === null) this.#notes.write({ ...note, server });
       this.#keep(note.order);
     }
@@ -133,7 +138,7 @@ export class PoolServers {
     const { config, clock, logger, isRegistered, onWord } = this.#options;
     const { order } = kept;
     const name = nameOf(order);
-    const { commands, coordinators } = config();
+    const { id, commands, coordinators } = config();
     const known = this.#notes.read(name)?.server ?? null;
     // What runs is kept, whatever the file says by now.
     const isThere = known !== null && isRunning(known);
@@ -146,7 +151,8 @@ export class PoolServers {
       );
     this.#notes.makeFolder();
     return KeptServer.open({
-      ...{ name, cluster: order.cluster, order, notes: this.#notes, clock, logger },
+      ...{ name, cluster: order.cluster, notes: this.#notes, clock, logger },
+      pooled: { order, agentId: id },
       mayStart: () => !kept.order.isReplaced,
       command: command ?? { command: [order.command], cwd: null, env: {}, user: null },
       ports: ports ?? { first: 1, last: 0 },
@@ -166,6 +172,15 @@ export class PoolServers {
       logger.warn("server.not_forgotten", { server: name, error: thrown });
     });
   }
+}
+
+function assertOwn({ agentId, addr, cluster }: ServerNote, id: string): void {
+  if (agentId === undefined || agentId === id) return;
+  throw new ClusterduckError(
+    "CONFLICT",
+    `Cannot start as agent "${id}": ${addr} runs here for the pool of "${cluster}", and belongs to agent "${agentId}"`,
+    { hint: `Set agent.id to ${agentId}; or end that agent's servers first, if nobody needs their data` },
+  );
 }
 
 function nameOf({ cluster, id }: PoolOrder): string {

@@ -22,6 +22,8 @@ export type ServerNote = {
   readonly phase: "starting" | "serving" | "restarting" | "leaving";
   /** The tier wants it for a pool; left out: somebody has started it by hand. */
   readonly order?: PoolOrder;
+  /** Whom that order was given. */
+  readonly agentId?: string;
 };
 
 const LEFT = ".left";
