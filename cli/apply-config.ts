@@ -51,7 +51,7 @@ export async function applyWish(session: Session, wish: Wish, options: Choices):
 }
 
 /**
- * Asks before clusters go, or most of the nodes of one.
+ * Asks before clusters go, most of the nodes of one, or its primary.
  * @returns The revision that was agreed on: nobody may have changed it since.
  * @throws ClusterduckError COMMAND_FAILED when the answer is not yes, INVALID_ARGUMENT where nobody can be asked.
  */

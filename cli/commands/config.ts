@@ -107,7 +107,7 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
     .option("--dry-run", "show the plan only")
     .addOption(ifRevisionOption())
     .option("--reason <text>", REASON)
-    .option("-y, --yes", "also when clusters go, or most of the nodes of one")
+    .option("-y, --yes", "also when clusters go, most of the nodes of one, or its primary")
     .description("replace the replicated configuration, at once and as a whole")
     .action((file: string, options: ApplyOptions, command: Command) =>
       inSession(context, command, async (session) => {

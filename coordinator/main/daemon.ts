@@ -37,7 +37,7 @@ export const coordinatorDaemon: DaemonProgram = {
       warnings: [],
     };
   },
-  reloadOptions: [new Option("-y, --yes", "also when clusters go, or most of the nodes of one")],
+  reloadOptions: [new Option("-y, --yes", "also when clusters go, most of the nodes of one, or its primary")],
   runOptions: [
     new Option("--dev", "with an agent in the same process; without -c also with an example to look at"),
   ],

@@ -16,7 +16,7 @@ import {
 } from "./nodes.js";
 import { beginRollouts } from "./rollouts.js";
 import { cancelOrphanedRuns } from "./runs.js";
-import { clusterConfig, clusterNodes, stableJson } from "./state.js";
+import { clusterConfig, clusterNodes, heldStateOf, stableJson } from "./state.js";
 
 /**
  * Makes a configuration the tier's. Nodes follow the *difference* between the old text and the new one:
@@ -80,8 +80,8 @@ function wordOf(by: string, source: "file" | "api"): string {
 }
 
 /**
- * What users lose when a configuration is applied: clusters that go, and those that are left with less than half of
- * their nodes. For whoever asks before.
+ * What users lose when a configuration is applied: clusters that go, those that are left with less than half of
+ * their nodes, and a living primary whose replicas stay. For whoever asks before.
  */
 export function lossesOf(
   state: Pick<StateView, "config" | "nodes">,
@@ -99,14 +99,23 @@ export function lossesOf(
     const listed = new Set(wanted.nodes.map(({ addr }) => addr));
     const gone = former.nodes.filter(
       ({ addr }) => !listed.has(addr) && state.nodes.get(nodeKey({ cluster: name, addr }))?.source === "file",
-    ).length;
+    );
     const formerly = new Set(former.nodes.map(({ addr }) => addr));
     const added = wanted.nodes.filter(
       ({ addr }) => !formerly.has(addr) && !state.nodes.has(nodeKey({ cluster: name, addr })),
     ).length;
-    const isMost = (nodes.length - gone + added) * 2 < nodes.length;
-    return isMost ? [`${gone} of ${nodes.length} nodes of cluster "${name}"`] : [];
+    const isMost = (nodes.length - gone.length + added) * 2 < nodes.length;
+    if (isMost) return [`${gone.length} of ${nodes.length} nodes of cluster "${name}"`];
+    const primary = missedPrimary(nodes, new Set(gone.map(({ addr }) => addr)));
+    return primary === undefined ? [] : [`the primary ${primary.addr} of cluster "${name}"`];
   });
+}
+
+/** No text says who leads by now, and nobody replaces a primary that lives. */
+function missedPrimary(nodes: readonly NodeRecord[], gone: ReadonlySet<string>): NodeRecord | undefined {
+  const primaries = nodes.filter((node) => node.role === "primary" && heldStateOf(node) !== "down");
+  const isFollowed = nodes.some(({ role, addr }) => role === "replica" && !gone.has(addr));
+  return isFollowed && primaries.every(({ addr }) => gone.has(addr)) ? primaries[0] : undefined;
 }
 
 function touchAll(context: Context, ...names: readonly (readonly string[])[]): void {

@@ -3,6 +3,7 @@ import { test } from "node:test";
 
 import { parseConfigText } from "../../common/config/load.js";
 import { MAX_FAILOVERS, MAX_FAILOVER_STEPS } from "./bounds.js";
+import { lossesOf } from "./apply-config.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
 import { chosenPrimary } from "./failovers.js";
@@ -81,6 +82,29 @@ test("a trigger waits for another primary, whoever has asked for it, and hears o
     ],
   );
 });
+
+test("a configuration without the primary is a loss, one without a replica is none", () => {
+  const { machine } = ledBy("a:1", "b:1", "c:1");
+  const lossesWith = (...nodes: readonly string[]) =>
+    lossesOf(machine.view, cacheOf(...nodes).machine.view.config.value);
+
+  assert.deepEqual(lossesWith("b:1", "c:1"), ['the primary a:1 of cluster "cache"']);
+  assert.deepEqual(lossesWith("a:1", "b:1"), []);
+});
+
+/** As checks have found it that ask for the primary. */
+function ledBy(primary: string, ...replicas: readonly string[]) {
+  const { machine, apply } = cacheOf(primary, ...replicas);
+  const transitions = [...machine.view.nodes.values()].map(({ cluster, addr, epoch }) => ({
+    ...({ node: { cluster, addr }, epoch, from: "unknown", to: "healthy", cause: "" } as const),
+    ...(addr === primary
+      ? ({ role: "primary" } as const)
+      : ({ role: "replica", standby: "a replica" } as const)),
+    ...{ isConclusive: false, ballots: [] },
+  }));
+  apply({ type: "cut", transitions });
+  return { machine, apply };
+}
 
 /** A cluster with `failover: auto`. */
 function cacheOf(...nodes: readonly string[]) {
