@@ -92,6 +92,20 @@ test("a configuration without the primary is a loss, one without a replica is no
   assert.deepEqual(lossesWith("a:1", "b:1"), []);
 });
 
+test("who is told of another primary finds it among the active addresses, and not the old one", () => {
+  const { machine, apply } = ledBy("a:1", "b:1");
+
+  for (const to of ["a:1", "b:1"]) {
+    apply({ type: "beginFailover", cluster: "cache", from: null, to });
+    apply({ type: "endFailover", id: String(machine.view.index), isDone: true, note: "", pauseMs: null });
+  }
+
+  assert.deepEqual(
+    [...machine.view.runs.values()].map(({ event }) => event.activeAddrs),
+    [["a:1"], ["b:1"]],
+  );
+});
+
 /** As checks have found it that ask for the primary. */
 function ledBy(primary: string, ...replicas: readonly string[]) {
   const { machine, apply } = cacheOf(primary, ...replicas);

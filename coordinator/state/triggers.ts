@@ -1,5 +1,7 @@
 import type { TriggerConfig } from "../../common/config/model.js";
 import type { IncidentNews } from "../../common/model/incident.js";
+import { nodeKey } from "../../common/model/node.js";
+import type { NodeRef } from "../../common/model/node.js";
 import { MAX_WAITING_RUNS } from "./bounds.js";
 import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
@@ -8,7 +10,7 @@ import { allows } from "./features.js";
 import { createHostRuns, hostsOf } from "./host-runs.js";
 import type { CommandResult, RunRecord, TriggerEventData } from "./model.js";
 import { addrsOf, newRun, runIds } from "./new-run.js";
-import { clusterConfig, clusterNodes } from "./state.js";
+import { clusterConfig, clusterNodes, isActive } from "./state.js";
 import type { State } from "./state.js";
 
 /** What can fire triggers, as `settle` has found it in one entry. */
@@ -31,8 +33,10 @@ export function createRuns(context: Context, firings: readonly Firing[]): void {
     const cluster = clusterConfig(context.state, name);
     if (cluster === undefined) continue;
     const inCluster = firings.filter((firing) => firing.cluster === name);
+    const [first] = inCluster;
     // The same for all: thousands of nodes may have changed in this entry, and each run names all of them.
-    const addrs = addrsOf(context.state, name);
+    const addrs =
+      first?.type === "primary" ? addrsLedBy(context.state, first.node) : addrsOf(context.state, name);
     for (const trigger of cluster.triggers) {
       const fired = firingsOf(trigger, inCluster);
       if (fired.length === 0) continue;
@@ -202,4 +206,16 @@ function eventData(
 ): TriggerEventData {
   const node = "node" in firing ? firing.node : null;
   return { type: firing.type, cluster: firing.cluster, index, atMs, ...addrs, node };
+}
+
+/** Where traffic goes with a new primary. Until checks have seen it lead, the rotation has the old one, or nobody. */
+function addrsLedBy(state: State, primary: NodeRef): ReturnType<typeof addrsOf> {
+  const addrs = addrsOf(state, primary.cluster);
+  const leader = state.nodes.get(nodeKey(primary));
+  const isAhead = leader?.rotation.rule === "standby" && (leader.role !== "primary" || leader.standby === "");
+  if (!isAhead) return addrs;
+  const others = clusterNodes(state, primary.cluster).filter(
+    (each) => isActive(each) && each.role !== "primary",
+  );
+  return { ...addrs, activeAddrs: [leader, ...others].map(({ addr }) => addr).sort() };
 }
