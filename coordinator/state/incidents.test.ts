@@ -62,6 +62,24 @@ test("what comes back and goes again is one incident, and told of at its next fa
   assert.equal(tier.machine.view.incidents.size, 1);
 });
 
+test("a death is told with its own time and cause, not with those of a moment's trouble before it", () => {
+  const tier = new Tier(cluster("web", 3));
+  tier.judge("web", "degraded", ["10.0.0.2:80"]);
+  tier.judge("web", "healthy", ["10.0.0.2:80"]);
+  tier.pass(20_000);
+
+  tier.judge("web", "down", addrs(1));
+  assert.deepEqual(tier.told("people"), []);
+  tier.pass(MINUTE_MS);
+  tier.judge("web", "healthy", addrs(1));
+  tier.pass(MINUTE_MS);
+
+  assert.deepEqual(tier.told("people"), [
+    "10.0.0.0:80 of web has been down since 03:07:20 UTC (refused). 2 of 3 are left.",
+    "web is healthy again after 1 min. 10.0.0.0:80 was down (refused).",
+  ]);
+});
+
 test("clusters that fail together are one message to those who are told of all of them", () => {
   const others = [trigger("others")];
   const tier = new Tier(

@@ -108,9 +108,17 @@ function advance(context: Context, before: IncidentRecord, lookAt: LookAt): void
   const toldOf = ({ name }: Casualty): number => before.told[name] ?? 0;
   const worse = now.filter((each) => gravityOf(each) > toldOf(each)).map(gravityOf);
   const [first = before.clusters[0], ...others] = before.clusters.map((worst, at) => worseOf(worst, now[at]));
+  // Every planned change of a primary leaves replicas unwell for a moment: a death soon after that did not begin then.
+  const isAnew =
+    allows(state, "incidentDeaths") &&
+    before.news.length === 0 &&
+    before.wellSinceMs !== null &&
+    !before.clusters.some(hasDead) &&
+    now.some(hasDead);
   const incident: IncidentRecord = {
     ...before,
-    clusters: [first, ...others],
+    openedAtMs: isAnew ? atMs : before.openedAtMs,
+    clusters: isAnew ? [now[0] ?? first, ...now.slice(1)] : [first, ...others],
     wellSinceMs: isWell ? (before.wellSinceMs ?? atMs) : null,
     worse:
       worse.length === 0
@@ -297,6 +305,10 @@ function isLost(node: NodeRecord): boolean {
 
 function isHurt({ lost, lacksPrimary }: Casualty): boolean {
   return lost > 0 || lacksPrimary;
+}
+
+function hasDead({ examples }: Casualty): boolean {
+  return examples.some(({ state }) => state === "down");
 }
 
 const NOBODY_LEFT = 3;
