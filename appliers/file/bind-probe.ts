@@ -1,5 +1,6 @@
 import { createServer } from "node:net";
 
+import { formatAddress } from "../../common/model/address.js";
 import type { Endpoint } from "./driver.js";
 
 /*
@@ -28,7 +29,7 @@ function tryListen({ host, port }: Endpoint): Promise<string | null> {
   return new Promise((resolve) => {
     const server = createServer();
     server.once("error", (error: NodeJS.ErrnoException) => {
-      const where = `${host}:${port}`;
+      const where = formatAddress({ kind: "tcp", host, port });
       if (error.code === "EADDRINUSE") {
         resolve(`Cannot bind ${where}: another process listens there; choose another port or stop it`);
       } else if (error.code === "EADDRNOTAVAIL") {

@@ -15,7 +15,7 @@ export function endpointsOf(text: string): readonly Endpoint[] {
 }
 
 function endpointOf(address: string): Endpoint | null {
-  const match = /^(?:ipv[46]@)?(\[[0-9A-Fa-f:.]+\]|[0-9.]+|\*|::|)?:(\d{1,5})$/.exec(address);
+  const match = /^(?:ipv[46]@)?(\[[0-9A-Fa-f:.]+\]|[\w.:-]+|\*)?:(\d{1,5})$/.exec(address);
   const port = Number(match?.[2]);
   if (match === null || port < 1 || port > 65_535) return null;
   const host = (match[1] ?? "").replace(/^\[|\]$/g, "");

@@ -77,7 +77,7 @@ function readConfiguration(text: string): ConfigurationFacts {
 
 /** TCP endpoints of the `listen` lines of a file. */
 function endpointsOf(text: string): readonly Endpoint[] {
-  return [...text.matchAll(/^[ \t]*listen\s+(?:(\[[0-9A-Fa-f:.]+\]|[0-9.]+|\*):)?(\d{1,5})[\s;]/gm)].map(
+  return [...text.matchAll(/^[ \t]*listen\s+(?:(\[[0-9A-Fa-f:.]+\]|[\w.-]+|\*):)?(\d{1,5})[\s;]/gm)].map(
     ([, host = "*", port]) => ({
       host: host === "*" ? "0.0.0.0" : host.replace(/^\[|\]$/g, ""),
       port: Number(port),
