@@ -30,6 +30,7 @@ function costWords({ from, pauseMs, lostBytes }: Failover): string {
     pauseMs === undefined
       ? "nobody knows for how long no writes were taken"
       : `no writes for ${atLeast}${pauseMs < 1_000 ? `${Math.round(pauseMs)} ms` : spanWords(pauseMs)}`;
-  if (lostBytes === undefined) return `${pause}; whether writes were lost shows when the old primary is back`;
+  if (lostBytes === undefined)
+    return `${pause}; whether writes were lost shows only if the old primary comes back with its data`;
   return lostBytes === 0n ? `${pause}; none was lost` : `${pause}; ${lostBytes} bytes of them were lost`;
 }

@@ -185,3 +185,15 @@ test("error replies have the meaning of their first word", () => {
     assert.equal(`${outcome}/${reason}`, expected, message);
   }
 });
+
+test("one that was told to follow nobody is not said to have a primary", () => {
+  const role = parseRole(["slave", "127.0.0.1", 0, "connect", -1]);
+  const fields = parseInfo("db0:keys=1\r\nmaster_link_status:down\r\n");
+
+  const found = judgeInfo(
+    { role, fields, minReplicasToWrite: null, pingSeconds: null },
+    infoOptions.parse({}),
+  );
+
+  assert.match(found.outcome === "passed" ? "" : found.detail, /^waits to be told whether it leads/);
+});

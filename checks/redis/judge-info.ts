@@ -94,10 +94,14 @@ function lostPrimary({ role, fields }: InfoAnswers, rules: Rules): Problem | nul
   if (fields.get("master_link_status") !== "down") return null;
   const seconds = linkDownSeconds(fields);
   const since = seconds === undefined ? "" : ` for ${seconds} s`;
+  // No server has port 0: it was told to follow nobody.
+  const trouble = role.primary.endsWith(":0")
+    ? "waits to be told whether it leads or follows"
+    : `has no link to its primary ${role.primary}${since} (${role.link})`;
   return {
     outcome: rules.stale_replica,
     reason: "staleReplica",
-    detail: `has no link to its primary ${role.primary}${since} (${role.link}): reads find old data`,
+    detail: `${trouble}: reads find old data`,
   };
 }
 

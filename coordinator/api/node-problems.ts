@@ -72,7 +72,7 @@ function outageProblems(
   const isMissed = successor === undefined ? "Nobody serves" : "Nobody takes writes";
   const message = isSetAside
     ? `Nobody serves: ${nodes.length === 1 ? "its only node was" : `all ${nodes.length} nodes were`} taken out of rotation`
-    : `${isMissed}: none of its ${counted(nodes.length)} can`;
+    : `${isMissed}: ${nodes.length === 1 ? "its only node cannot" : `none of its ${nodes.length} nodes can`}`;
   const heir = failover === "off" ? undefined : successor;
   const hint =
     heir === undefined ? `duckctl nodes list ${name}` : `duckctl nodes promote ${name} ${heir.addr}`;

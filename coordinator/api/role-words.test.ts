@@ -64,4 +64,6 @@ test("a replica of a stranger or of another replica is named, with the command t
 test("a second primary is told with what mends it, and a silent one as what it was", () => {
   assert.equal(wordsOf(PRIMARY), "beside a:1, which leads: redis-cli -h b -p 1 REPLICAOF a 1");
   assert.equal(wordsOf(PRIMARY, PRIMARY, { state: "down" }), "until it fell silent; a:1 leads");
+  const dead = { state: "down", isConclusive: true, role: "primary" } as const;
+  assert.equal(wordsOf(PRIMARY, PRIMARY, dead), "until it died; a:1 leads");
 });

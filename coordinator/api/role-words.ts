@@ -1,7 +1,7 @@
 /** What a Redis server is beyond "primary" or "replica", for somebody who has just been woken. */
 import { NOBODY_ADDR } from "../../checks/redis/redis-server.js";
 import { spanWords } from "../../common/time-words.js";
-import { parseAddress } from "../../common/model/address.js";
+import { formatAddress, parseAddress } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
 import { chosenPrimary, isStranger } from "../state/failovers.js";
@@ -23,7 +23,8 @@ type Around = Pick<ControlContext, "replica" | "knowledge">;
 
 /** Null: it is what it should be, or nobody can tell. */
 export function oddityOf(node: NodeRecord, context: Around): Oddity | null {
-  if (heldStateOf(node) === "down" && node.isConclusive) return null;
+  if (heldStateOf(node) === "down" && node.isConclusive)
+    return node.role === "primary" ? besideAnother(node, context) : null;
   const facts = context.knowledge.factsOf(node);
   if (facts["role"] === "primary") {
     if (isStranger(context.replica.state, node)) return { words: "a primary with its own data", remedy: "" };
@@ -43,7 +44,10 @@ function besideAnother(node: NodeRecord, { replica: { state } }: Around): Oddity
   if (leader === undefined || leader.addr === addr || leader.role !== "primary") return null;
   // Nobody knows what a silent one is by now: it follows as soon as it is heard of.
   if (heldStateOf(node) === "down")
-    return { words: `until it fell silent; ${leader.addr} leads`, remedy: "" };
+    return {
+      words: `until it ${node.isConclusive ? "died" : "fell silent"}; ${leader.addr} leads`,
+      remedy: "",
+    };
   return { words: `beside ${leader.addr}, which leads`, remedy: follow(addr, leader.addr) };
 }
 
@@ -100,7 +104,7 @@ function lackedBytes(node: NodeRecord, facts: Facts, primary: Facts): number {
 function isAt({ addr, ip }: NodeRecord, place: string): boolean {
   if (addr === place) return true;
   const address = parseAddress(addr);
-  return ip !== undefined && address.kind === "tcp" && place === `${ip}:${address.port}`;
+  return ip !== undefined && address.kind === "tcp" && place === formatAddress({ ...address, host: ip });
 }
 
 function sizeWords(bytes: number): string {

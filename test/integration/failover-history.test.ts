@@ -47,7 +47,7 @@ clusters:
   const unplanned = await succeed(tier, "failovers", "show");
   assert.match(
     unplanned,
-    /no writes for at least .*; whether writes were lost shows when the old primary is back/,
+    /no writes for at least .*; whether writes were lost shows only if the old primary comes back with its data/,
   );
   assert.match(unplanned, new RegExp(`${next.addr} is down: .*ms  ${old.addr} leads\n`, "s"));
   await next.kill("SIGCONT");
