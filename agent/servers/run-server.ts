@@ -4,6 +4,7 @@ import { readFileConfig } from "../../common/config/load.js";
 import type { AgentCommandConfig, AgentConfig, FileConfig, PortRange } from "../../common/config/model.js";
 import { portRange } from "../../common/config/schema/values.js";
 import type { PidFile } from "../../common/daemon/pid-file.js";
+import { isRunning } from "../../common/daemon/processes.js";
 import { handleSignals } from "../../common/daemon/signals.js";
 import { createServiceManager } from "../../common/daemon/systemd.js";
 import { parseDuration } from "../../common/duration.js";
@@ -51,11 +52,11 @@ export async function runServer(words: readonly string[], request: RunServerRequ
   const cluster = options.cluster ?? onlyCluster(config);
   const notes = new ServerNotes(stateDir);
   notes.makeFolder();
-  const { name, claim } = claimName(
-    notes,
-    options.name ?? basename(words[0] ?? ""),
-    options.name === undefined,
-  );
+  const { name, claim } = claimName(notes, {
+    cluster,
+    wish: options.name ?? basename(words[0] ?? ""),
+    mayCount: options.name === undefined,
+  });
   const stopping = new AbortController();
   const hurry = new AbortController();
   const manager = createServiceManager({ logger });
@@ -123,10 +124,13 @@ function onlyCluster({ replicated }: FileConfig): string {
 }
 
 /** The same name finds the same server again. Where nobody has chosen it, a second server gets a number behind it. */
-function claimName(
+export function claimName(
   notes: ServerNotes,
-  wish: string,
-  mayCount: boolean,
+  {
+    cluster,
+    wish,
+    mayCount,
+  }: { readonly cluster: string; readonly wish: string; readonly mayCount: boolean },
 ): { readonly name: string; readonly claim: PidFile } {
   if (!/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}$/.test(wish))
     throw new ClusterduckError(
@@ -135,11 +139,14 @@ function claimName(
     );
   for (let number = 1; number <= (mayCount ? NAMES_MAX : 1); number++) {
     const name = number === 1 ? wish : `${wish}-${number}`;
+    const known = notes.read(name);
+    // Its keeper may have been killed: with its note, it would leave its cluster and never be found again.
+    if (known?.server != null && known.cluster !== cluster && isRunning(known.server)) continue;
     const claim = notes.claim(name);
     if (claim !== null) return { name, claim };
   }
   throw new ClusterduckError("ALREADY_RUNNING", `Server "${wish}" runs already on this host`, {
-    hint: "Give another --name, or stop the duck-agent run that keeps it",
+    hint: "Give another --name, or stop it; duck-agent status shows its cluster and address",
   });
 }
 
