@@ -11,7 +11,7 @@ import { adviceOn } from "../observe/may-declare.js";
 import { quorumOf } from "../members/tier-health.js";
 import type { RunRecord } from "../state/model.js";
 import { currentRuns } from "../state/host-runs.js";
-import { hostName } from "../state/run-records.js";
+import { hostName, openRuns } from "../state/run-records.js";
 import { listed } from "../state/state.js";
 import type { BalancerLine, LedgerLine } from "../deliver/ledger.js";
 import { consequenceOfLag } from "./consequences.js";
@@ -262,11 +262,19 @@ function waitingProblems({ replica, declarations }: ControlContext): Problem[] {
   });
 }
 
-/** One for each trigger, on however many hosts its newest run has failed. */
-function runProblems({ replica }: ControlContext): Problem[] {
+/** Fewer are a hiccup. To wait for the last one would hide for a quarter of an hour that nobody is told anything. */
+const FAILED_ATTEMPTS_TOLD = 3;
+
+/** One for each trigger, on however many hosts its newest run has failed, or one keeps failing. */
+export function runProblems({ replica }: Pick<ControlContext, "replica">): Problem[] {
   const byTrigger = new Map<string, { readonly run: RunRecord; readonly hosts: string[] }>();
-  for (const run of currentRuns(replica.state)) {
-    if (run.outcome !== "failed") continue;
+  const failed = currentRuns(replica.state).filter(({ outcome }) => outcome === "failed");
+  const failing = [...openRuns(replica.state.runs)].filter(
+    ({ outcome, attempts }) =>
+      (outcome === "pending" && attempts >= FAILED_ATTEMPTS_TOLD) ||
+      (outcome === "started" && attempts > FAILED_ATTEMPTS_TOLD),
+  );
+  for (const run of [...failed, ...failing]) {
     const subject = `trigger ${run.cluster}/${run.trigger}`;
     const known = byTrigger.get(subject) ?? { run, hosts: [] };
     if (run.host !== undefined) known.hosts.push(hostName(run.host));
@@ -275,7 +283,11 @@ function runProblems({ replica }: ControlContext): Problem[] {
   return [...byTrigger].map(([subject, { run, hosts }]) => ({
     severity: "warning",
     subject,
-    message: `Run ${run.id} failed${hosts.length === 0 ? "" : ` on ${listed(hosts)}`}: ${run.error}`,
+    message: [
+      `Run ${run.id} ${run.outcome === "failed" ? "failed" : "keeps failing"}`,
+      hosts.length === 0 ? "" : ` on ${listed(hosts)}`,
+      run.error === "" ? "" : `: ${run.error}`,
+    ].join(""),
     hint: `duckctl triggers runs ${run.cluster} ${run.trigger}`,
     ...sinceOf(run.finishedAtMs),
   }));
