@@ -67,12 +67,14 @@ export const SINCE = {
   failoverEnds: 12,
   /** Incidents tell with which cluster they began, by which receivers know them. */
   incidentNames: 12,
-  /** An incident begins with a death, not with a lesser trouble that had passed before it. */
-  incidentDeaths: 12,
   /** Triggers may wait for another primary. */
   primaryTriggers: 12,
   /** The failover that made a cluster's primary stays, however many others have followed elsewhere. */
   keptPrimaries: 13,
+  /** An incident begins with a death, not with a lesser trouble that had passed before it. */
+  incidentDeaths: 13,
+  /** Triggers that wait for another primary find it among the active addresses. */
+  primaryAddrs: 13,
 } as const;
 
 export type Feature = keyof typeof SINCE;

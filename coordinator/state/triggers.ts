@@ -213,7 +213,7 @@ function addrsLedBy(state: State, primary: NodeRef): ReturnType<typeof addrsOf> 
   const addrs = addrsOf(state, primary.cluster);
   const leader = state.nodes.get(nodeKey(primary));
   const isAhead = leader?.rotation.rule === "standby" && (leader.role !== "primary" || leader.standby === "");
-  if (!isAhead) return addrs;
+  if (!isAhead || !allows(state, "primaryAddrs")) return addrs;
   const others = clusterNodes(state, primary.cluster).filter(
     (each) => isActive(each) && each.role !== "primary",
   );
