@@ -82,7 +82,7 @@ export class FleetLife {
       try {
         return await question(client.call);
       } catch (thrown) {
-        if (performance.now() > untilMs) throw thrown;
+        if (isGone(thrown) || performance.now() > untilMs) throw thrown;
         await sleep(200);
       }
     }
@@ -177,13 +177,17 @@ export class FleetLife {
     try {
       return await work;
     } catch (thrown) {
-      // It was removed, and the answer to that was lost.
-      if (thrown instanceof ClusterduckError && thrown.code === "NOT_FOUND") return null;
+      if (isGone(thrown)) return null;
       const words = String(thrown);
       this.failures.set(words, (this.failures.get(words) ?? 0) + 1);
       return null;
     }
   }
+}
+
+/** It was removed, and the answer to that was lost. */
+function isGone(thrown: unknown): boolean {
+  return thrown instanceof ClusterduckError && thrown.code === "NOT_FOUND";
 }
 
 async function drain(messages: AsyncIterable<unknown>): Promise<void> {
