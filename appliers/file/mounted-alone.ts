@@ -22,11 +22,11 @@ export async function isMountedAlone(path: string): Promise<boolean> {
 /** A process for each different view of the file system; none where there is no /proc. */
 async function viewers(): Promise<Iterable<string>> {
   const byView = new Map<string, string>();
-  for (const pid of await readdir("/proc").catch(() => [])) {
-    if (!/^\d+$/.test(pid)) continue;
+  const pids = (await readdir("/proc").catch(() => [])).filter((name) => /^\d+$/.test(name));
+  for (const pid of ["self", ...pids.sort((left, right) => Number(left) - Number(right))]) {
     try {
       const view = readlinkSync(`/proc/${pid}/ns/mnt`);
-      // The oldest, which stays.
+      // This one or the oldest, which stays.
       byView.set(view, byView.get(view) ?? pid);
     } catch {
       // It has ended, or is somebody else's.
