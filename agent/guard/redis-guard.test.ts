@@ -30,7 +30,7 @@ async function guarded({ others, followers, place = "leading" }: Server) {
   });
   const stopping = new AbortController();
   void guard.run(stopping.signal);
-  return { clock, guard, stop: () => stopping.abort() };
+  return { clock, guard, redis, stop: () => stopping.abort() };
 }
 
 test("a primary goes on while it has a lease, and then while all others follow it", async () => {
@@ -66,4 +66,24 @@ test("a replica goes on following when its agent starts, whoever is the primary"
 
   assert.equal(guard.state, "following");
   stop();
+});
+
+test("a primary that is replaced is fenced, also where it stands still, unless it has just handed over", async () => {
+  const looks: readonly (readonly [look: GuardedRedis["look"], isFenced: boolean])[] = [
+    [async () => ({ run: "first", promotion: "", place: "following" }), false],
+    [async () => ({ run: "first", promotion: "", place: "leading" }), true],
+    [() => new Promise(() => undefined), true],
+  ];
+  for (const [look, isFenced] of looks) {
+    const { clock, guard, redis, stop } = await guarded({ others: ["b:1"], followers: [] });
+    await clock.advance(10);
+    let fences = 0;
+    Object.assign(redis, { look, fence: async () => void fences++ });
+
+    guard.refused();
+    await clock.advance(100);
+
+    assert.equal(fences > 0, isFenced);
+    stop();
+  }
 });

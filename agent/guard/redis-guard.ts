@@ -17,6 +17,8 @@ const STARTED = "it has just started";
 const REPLACED = "another one is the primary";
 /** Somebody has just promoted it: the leader has so long to say that it was the one. Milliseconds. */
 const PROMOTED_MS = 300;
+/** One that is replaced, and does not say within this time that it follows, is fenced unseen. Milliseconds. */
+const LAST_LOOK_MS = 50;
 
 export type RedisGuardOptions = {
   readonly redis: GuardedRedis;
@@ -58,6 +60,7 @@ export class RedisGuard {
   /** As long as nothing is known of it, it may be the one. */
   #state: GuardState = "leading";
   #rest = new AbortController();
+  #cancelFence = (): void => undefined;
 
   constructor(options: RedisGuardOptions) {
     this.#options = options;
@@ -90,7 +93,14 @@ export class RedisGuard {
     const isNews = !this.#isRefused;
     this.#isRefused = true;
     // Before the first look it may well be a replica, which would lose its primary. One that stands still is met when it wakes.
-    if (isNews && this.#isKnown && this.#state !== "following") void this.#fence(REPLACED);
+    if (!isNews || !this.#isKnown || this.#state === "following") return;
+    if (this.#state !== "leading") return void this.#fence(REPLACED);
+    // After a planned change it follows the new one already, and a fence would part it from that.
+    this.#rest.abort();
+    this.#cancelFence();
+    this.#cancelFence = this.#options.clock.after(LAST_LOOK_MS, () => {
+      if (this.#isRefused && this.#state === "leading") void this.#fence(REPLACED);
+    });
   }
 
   /** Until `signal` aborts. Never throws. */
@@ -100,6 +110,7 @@ export class RedisGuard {
       "abort",
       () => {
         redis.close();
+        this.#cancelFence();
         this.#rest.abort();
       },
       { once: true },
