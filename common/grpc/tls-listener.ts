@@ -82,7 +82,7 @@ export async function listenTls(server: Server, options: TlsListenOptions): Prom
   };
 
   const sockets = new Set<TLSSocket>();
-  acceptor.on("secureConnection", (socket) => {
+  const take = (socket: TLSSocket): void => {
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket)).on("error", () => undefined);
     const certificate = certificateOf(socket);
@@ -127,6 +127,15 @@ export async function listenTls(server: Server, options: TlsListenOptions): Prom
       if (waiting.length > REFUSED_MAX) longestOfMost(waiting)?.cut();
     }
     injector.injectConnection(socket);
+  };
+  acceptor.on("secureConnection", (socket) => {
+    try {
+      take(socket);
+    } catch (thrown) {
+      // Anybody gets this far, with any certificate: it may cost the connection, and no more.
+      tell(socket, { reason: messageOf(thrown) });
+      socket.destroy();
+    }
   });
   acceptor.on("tlsClientError", (error, socket) => tell(socket, { reason: wordsFor(error) }));
   const unsubscribe = tls.onChange((material) => acceptor.setSecureContext(serverOptions(material)));

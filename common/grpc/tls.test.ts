@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { appendFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
@@ -116,6 +117,22 @@ test("a client of the tier is let in, and the handler knows who it is", async (t
 
   // By name as well: that is what its certificate is for.
   await callWith(t, server.address.replace("127.0.0.1", "localhost"), { files });
+});
+
+test("a stranger whose certificate has no name, or an address that is none, is refused like any other", async (t) => {
+  const { server } = await start(t, await tier.issue("member", "c1"));
+  const make = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout -";
+
+  for (const oddity of ["-subj /", "-subj /CN=x -addext subjectAltName=DER:30058703010203"]) {
+    const pem = execFileSync("openssl", `${make} ${oddity}`.split(" "), { stdio: "pipe" });
+    const session = connectHttp2(`https://${server.address}`, { ca: tier.ca, cert: pem, key: pem });
+    t.after(() => session.destroy());
+    const path = "/clusterduck.v1.ControlService/GetConfig";
+    const call = session.request({ ":method": "POST", ":path": path, "content-type": "application/grpc" });
+    const [headers] = (await once(call.end(Buffer.alloc(5)), "response")) as [IncomingHttpHeaders];
+
+    assert.equal(headers["grpc-status"], String(status.UNAUTHENTICATED), oddity);
+  }
 });
 
 test("each kind of wrong certificate of a caller is refused with what is wrong and what helps", async (t) => {

@@ -65,22 +65,29 @@ export function shownCertificate(raw: Buffer): Certificate {
   return certificate;
 }
 
+/** Strangers show what they like, and OpenSSL passes it on: names that are empty, addresses and dates that are none. */
 export function readCertificate(x509: X509Certificate): Certificate {
+  const { subject = "", issuer = "" } = x509 as Partial<X509Certificate>;
   const names = splitAltNames(x509.subjectAltName ?? "");
   const of = (kind: string): readonly string[] =>
     names.filter((each) => each.kind === kind).map(({ value }) => value);
   const uris = of("URI");
   return {
     identity: x509.ca ? null : identityOfUris(uris),
-    commonName: /^CN=(.*)$/m.exec(x509.subject)?.[1] ?? "",
+    commonName: /^CN=(.*)$/m.exec(subject)?.[1] ?? "",
     hosts: names.flatMap(({ kind, value }) =>
-      kind === "DNS" ? [value] : kind === "IP Address" ? [ipaddr.parse(value).toString()] : [],
+      kind === "DNS"
+        ? [value]
+        : kind === "IP Address" && ipaddr.isValid(value)
+          ? [ipaddr.parse(value).toString()]
+          : [],
     ),
     uris,
-    notBeforeMs: Date.parse(x509.validFrom),
-    notAfterMs: Date.parse(x509.validTo),
+    notBeforeMs: Date.parse(x509.validFrom) || 0,
+    // NaN would never be over.
+    notAfterMs: Date.parse(x509.validTo) || 0,
     fingerprint: x509.fingerprint256.replaceAll(":", "").toLowerCase(),
-    issuer: /^CN=(.*)$/m.exec(x509.issuer)?.[1] ?? x509.issuer.replaceAll("\n", ", "),
+    issuer: /^CN=(.*)$/m.exec(issuer)?.[1] ?? issuer.replaceAll("\n", ", "),
     isAuthority: x509.ca,
     x509,
   };
@@ -115,8 +122,13 @@ export function isSignedBy(
 
 /** Its holder made it: it proves nothing, but that who shows it has its key. */
 export function isOwnMade({ x509 }: Pick<Certificate, "x509">): boolean {
-  // Not checkIssued(), which also asks whether it may sign others.
-  return x509.issuer === x509.subject && x509.verify(x509.publicKey);
+  try {
+    // Not checkIssued(), which also asks whether it may sign others.
+    return x509.issuer === x509.subject && x509.verify(x509.publicKey);
+  } catch {
+    // Its key is none.
+    return false;
+  }
 }
 
 export type Validity = "valid" | "notYetValid" | "expired";
