@@ -40,6 +40,11 @@ export function malformed(id: number): Packet {
   return { type: "response", id, flags: RCODES.malformed };
 }
 
+/** To a question whose answer cannot be made. */
+export function failed({ id = 0, questions = [] }: DecodedPacket): Packet {
+  return { type: "response", id, flags: RCODES.later, questions: questions.slice(0, 1) };
+}
+
 export async function answerTo(query: DecodedPacket, around: Around): Promise<Packet> {
   const [question, ...others] = query.questions ?? [];
   const extension = extensionIn(query);
@@ -64,7 +69,8 @@ export async function answerTo(query: DecodedPacket, around: Around): Promise<Pa
       (isOurs ? AUTHORITATIVE_ANSWER : 0) |
       (query.flag_rd ? RECURSION_DESIRED : 0) |
       opcodeBits(query),
-    questions: query.questions ?? [],
+    // Many that point to one name would come back at full length, to whoever the sender claims to be.
+    questions: question === undefined || others.length > 0 ? [] : [question],
     answers: [...answers],
     authorities: isOurs && isKnownVersion && answers.length === 0 ? [authority(around.services)] : [],
     additionals: [

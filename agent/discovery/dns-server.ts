@@ -7,7 +7,8 @@ import type { DecodedPacket } from "dns-packet";
 import type { ListenConfig } from "../../common/config/model.js";
 import { limitConnections } from "../../common/net/connection-limit.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
-import { answerTo, bytesFor, encodeWithin, malformed } from "./dns-answers.js";
+import { nextTurn } from "../../common/next-turn.js";
+import { answerTo, bytesFor, encodeWithin, failed, malformed } from "./dns-answers.js";
 import type { Around } from "./dns-answers.js";
 
 /** Of a question; ours have a few dozen. */
@@ -28,6 +29,8 @@ export async function serveDns(
 ): Promise<{ close(): Promise<void> }> {
   const datagrams = createSocket(isIPv6(host) ? "udp6" : "udp4");
   datagrams.on("message", (data, from) => {
+    // Nothing can be sent to port 0, and Node throws at whoever tries.
+    if (from.port === 0 || data.length > QUESTION_BYTES_MAX) return;
     void answer(data, around, bytesFor).then((response) => {
       if (response === null || isClosed) return;
       // Whoever has gone meanwhile needs no answer.
@@ -83,7 +86,10 @@ async function converse(socket: Socket, around: Around): Promise<void> {
       if (response === null) return void socket.destroy();
       const head = Buffer.alloc(LENGTH_BYTES);
       head.writeUInt16BE(response.length);
-      socket.write(Buffer.concat([head, response]));
+      // Who does not read gets no more, and who asks thousands at once keeps no check waiting.
+      await new Promise((resolve) => socket.write(Buffer.concat([head, response]), resolve));
+      await nextTurn();
+      if (socket.destroyed) return;
     }
   }
   socket.end();
@@ -103,5 +109,10 @@ async function answer(
   } catch {
     return encode(malformed(data.readUInt16BE(0)));
   }
-  return encodeWithin(await answerTo(query, around), bytesMax(query));
+  try {
+    return encodeWithin(await answerTo(query, around), bytesMax(query));
+  } catch {
+    // Questions and nodes' addresses are others' words: neither ends the agent.
+    return encode(failed(query));
+  }
 }

@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import type { Clock } from "../../common/clock.js";
 import type { ListenConfig } from "../../common/config/model.js";
 import { parseDuration } from "../../common/duration.js";
@@ -15,6 +16,8 @@ const WAIT_DEFAULT_MS = 300_000;
 const WAIT_MAX_MS = 600_000;
 /** Which state of a cluster's nodes an answer shows. */
 const INDEX_HEADER = "clusterduck-index";
+/** On one connection. Node takes any number while the first one waits. */
+const UNANSWERED_MAX = 4;
 
 type Around = { readonly services: KnownServices; readonly clock: Clock };
 type Answer = { readonly status: number; readonly body: unknown; readonly index?: number };
@@ -24,8 +27,14 @@ export async function serveHttp(
   { host, port }: ListenConfig,
   around: Around,
 ): Promise<{ close(): Promise<void> }> {
+  const unanswered = new WeakMap<Socket, number>();
   const server = createServer((request, response) => {
-    void answerTo(request, response, around).then((answer) => {
+    const { socket } = request;
+    const count = (): number => unanswered.get(socket) ?? 0;
+    if (count() >= UNANSWERED_MAX) return void socket.destroy();
+    unanswered.set(socket, count() + 1);
+    response.once("finish", () => unanswered.set(socket, count() - 1));
+    void answerTo(request, around).then((answer) => {
       if (answer !== null) send(response, answer);
     });
   });
@@ -43,11 +52,7 @@ export async function serveHttp(
 }
 
 /** Null: whoever asked has gone. */
-async function answerTo(
-  request: IncomingMessage,
-  response: ServerResponse,
-  { services, clock }: Around,
-): Promise<Answer | null> {
+async function answerTo(request: IncomingMessage, { services, clock }: Around): Promise<Answer | null> {
   const { host = "" } = request.headers;
   if (!isNamedByAddress(host))
     return problem(
@@ -73,8 +78,8 @@ async function answerTo(
   }
   const { index, waitMs, role } = question;
   if (index !== 0 && services.indexOf(cluster) === index)
-    await change(cluster, { services, clock, waitMs, response });
-  if (response.destroyed) return null;
+    await change(cluster, { services, clock, waitMs, socket: request.socket });
+  if (request.socket.destroyed) return null;
   if (!services.isTold) return notTold();
   if (!services.all.has(cluster))
     return problem(404, `No cluster "${cluster}"`, "GET /v1/clusters has those that there are");
@@ -109,26 +114,22 @@ function questionOf(query: URLSearchParams): Question {
 /** Resolves when the cluster's nodes are others, the time is over, or nobody waits any more. */
 function change(
   cluster: string,
-  {
-    services,
-    clock,
-    waitMs,
-    response,
-  }: Around & { readonly waitMs: number; readonly response: ServerResponse },
+  { services, clock, waitMs, socket }: Around & { readonly waitMs: number; readonly socket: Socket },
 ): Promise<void> {
   const before = services.indexOf(cluster);
   return new Promise((resolve) => {
     const end = (): void => {
       unsubscribe();
       cancel();
-      response.off("close", end);
+      socket.off("close", end);
       resolve();
     };
     const unsubscribe = services.onChange(() => {
       if (services.indexOf(cluster) !== before) end();
     });
     const cancel = clock.after(waitMs, end);
-    response.once("close", end);
+    // An answer that stands behind another one is not told that its connection has ended.
+    socket.once("close", end);
   });
 }
 

@@ -66,5 +66,6 @@ export function nameOfAddress(ip: string): string {
 function addressOfLabel(label: string): string | null {
   const [four, six] = [label.replaceAll("-", "."), label.replaceAll("-", ":")];
   if (isIPv4(four)) return four;
-  return isIPv6(six) ? ipaddr.parse(six).toString() : null;
+  // A record has no place for a zone.
+  return isIPv6(six) && !six.includes("%") ? ipaddr.parse(six).toString() : null;
 }

@@ -1,0 +1,113 @@
+/** Everybody on a host may talk to these ports. */
+import assert from "node:assert/strict";
+import { Socket as DatagramSocket, createSocket } from "node:dgram";
+import { once } from "node:events";
+import { connect } from "node:net";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { decode, encode, streamEncode } from "dns-packet";
+import type { Packet } from "dns-packet";
+import { systemClock } from "../../common/clock.js";
+import type { Clock } from "../../common/clock.js";
+import { silentLogger } from "../../common/logger.js";
+import { seededRandom } from "../../common/random.js";
+import { atEnd } from "../../test/support/at-end.js";
+import { freeDnsPort, freePort } from "../../test/support/free-port.js";
+import { until } from "../../test/support/until.js";
+import { KnownServices } from "./known-services.js";
+import { serveDiscovery } from "./serve.js";
+
+const HOST = "127.0.0.1";
+const WEB = "web.service.duck";
+
+test("an address with a zone is no name of ours, and a record that cannot be written is a failure", async (t) => {
+  const { ask } = await serve(t, 2 ** 20);
+
+  assert.equal(rcodeOf(await ask(queryFor("fe80--1%a-b.addr.duck"))), 3);
+  assert.equal(rcodeOf(await ask(queryFor(WEB))), 2);
+});
+
+test("many questions in one datagram are not sent back", async (t) => {
+  const { ask } = await serve(t);
+
+  const answer = await ask(queryFor(WEB, WEB, WEB));
+
+  assert.deepEqual([rcodeOf(answer), answer.questions], [1, []]);
+});
+
+test("a datagram from port 0 is passed over", async (t) => {
+  const bind = t.mock.method(DatagramSocket.prototype, "bind");
+  const { ask } = await serve(t);
+
+  // Only a raw socket sends one.
+  const listener = bind.mock.calls.at(-1)?.this as DatagramSocket;
+  assert.ok(listener.emit("message", encode(queryFor(WEB)), { address: HOST, port: 0 }));
+
+  assert.equal(rcodeOf(await ask(queryFor(WEB))), 0);
+});
+
+test("a thousand questions on one connection are answered in turns", async (t) => {
+  const { dns, services } = await serve(t);
+  const answered = t.mock.method(services, "nodesOf").mock;
+  const socket = connect(dns, HOST).on("error", () => undefined);
+  atEnd(t, () => socket.destroy());
+
+  socket.write(Buffer.concat(Array.from({ length: 1_000 }, () => streamEncode(queryFor(WEB)))));
+  await once(socket, "data");
+
+  assert.ok(answered.callCount() < 500, `${answered.callCount()} in one turn`);
+  await until(() => answered.callCount() === 1_000, "all answers");
+});
+
+test("whoever piles up waiting requests on one connection loses it, and nothing waits on", async (t) => {
+  const { http, waits } = await serve(t);
+  const socket = connect(http, HOST).on("error", () => undefined);
+  atEnd(t, () => socket.destroy());
+
+  socket.resume().write("GET /v1/clusters/web/nodes?index=1 HTTP/1.1\r\nHost: localhost\r\n\r\n".repeat(100));
+
+  await until(() => socket.destroyed && waits.size === 0, "the end of connection and waits");
+});
+
+async function serve(t: TestContext, weight = 1) {
+  const [dns, http] = [await freeDnsPort(), await freePort()];
+  const roles = { isActive: true, isBackup: false, isPrimary: false, isReplica: false };
+  const node = { addr: "10.0.0.1:80", ip: "", networkIdentity: "", weight, ...roles };
+  const services = new KnownServices("", null);
+  services.take({
+    position: { term: 1, index: 1 },
+    services: new Map([["web", new Map([[node.addr, node]])]]),
+  });
+  const waits = new Set<() => void>();
+  const clock: Clock = {
+    ...systemClock,
+    after: (_, end) => {
+      waits.add(end);
+      return () => void waits.delete(end);
+    },
+  };
+  const config = { dns: { host: HOST, port: dns }, http: { host: HOST, port: http } };
+  const served = await serveDiscovery({
+    config,
+    services,
+    clock,
+    random: seededRandom(1),
+    logger: silentLogger,
+  });
+  const client = createSocket("udp4");
+  atEnd(t, () => Promise.all([...served, client].map(async (each) => each.close())));
+  const ask = async (query: Packet): Promise<Packet> => {
+    client.send(encode(query), dns, HOST);
+    const [answer] = (await once(client, "message")) as [Buffer];
+    return decode(answer);
+  };
+  return { dns, http, services, waits, ask };
+}
+
+function queryFor(...names: readonly string[]): Packet {
+  return { type: "query", id: 1, questions: names.map((name) => ({ name, type: "SRV" })) };
+}
+
+function rcodeOf({ flags = 0 }: Packet): number {
+  return flags & 0xf;
+}
