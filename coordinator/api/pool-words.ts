@@ -58,9 +58,9 @@ function obstacle(
 ): string {
   if (!allows(replica.state, "pools")) return "agents start none before all coordinators know pools";
   const servers = poolServersOf(replica.state, cluster);
-  const able = ableAgents(replica.state, fleet.sessions(), start);
+  const able = ableAgents(replica.state, fleet.sessions(), cluster);
   if (able.length === 0)
-    return `no agent that is here, and not drained, has a command "${start}" with ports in its file`;
+    return `no agent that is here, and not drained, has a command "${start}" with ports in its file and may add nodes to this cluster`;
   const countOn = (id: string): number => servers.filter(({ agentId }) => agentId === id).length;
   if (able.every(({ id }) => countOn(id) >= maxPerAgent))
     return `${listed(able.map(({ id }) => id))} run as many as they may (max_per_agent: ${maxPerAgent})`;

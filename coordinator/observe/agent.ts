@@ -188,7 +188,7 @@ export class FleetAgent {
 
   session(): AgentSession {
     const { id, bootId, zone, host, labels, version, proxies, commands } = this.hello;
-    const { networkIdentity } = this.shown;
+    const { networkIdentity, isCertified, clusters } = this.shown;
     return {
       id,
       bootId,
@@ -197,6 +197,8 @@ export class FleetAgent {
       labels,
       version,
       networkIdentity,
+      isCertified,
+      ...(clusters === undefined ? {} : { clusters }),
       isConnected: this.connection !== null,
       lostCause: this.lostCause,
       hasGoneSilent: this.hasGoneSilent,

@@ -32,6 +32,9 @@ export type AgentSession = {
   readonly fileTrouble?: FileTrouble | null;
   /** That it is connected with; left out: it shows none. */
   readonly certificate?: Pick<Certificate, "notBeforeMs" | "notAfterMs">;
+  /** As in `Declarer`. */
+  readonly isCertified?: boolean;
+  readonly clusters?: readonly string[];
   readonly proxies: readonly string[];
   /** Names of what triggers may run on its host; left out: nothing. */
   readonly commands?: readonly string[];

@@ -48,11 +48,11 @@ function letsIn(
   agentId: string,
   cluster: string,
 ): boolean {
+  const { agents, nodes = [] } = clusterConfig(state, cluster) ?? {};
+  if (agents !== undefined) return agents.some((pattern) => matchesName(pattern, agentId));
   // It was told to start a node there.
   for (const server of state.poolServers.values())
     if (server.cluster === cluster && server.agentId === agentId) return true;
-  const { agents, nodes = [] } = clusterConfig(state, cluster) ?? {};
-  if (agents !== undefined) return agents.some((pattern) => matchesName(pattern, agentId));
   if (nodes.length === 0) return true;
   return clusterNodes(state, cluster).some(({ source }) => source === "agent");
 }

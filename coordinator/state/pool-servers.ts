@@ -1,4 +1,5 @@
 import type { ClusterConfig } from "../../common/config/model.js";
+import { matchesName } from "../../common/name-pattern.js";
 import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
@@ -26,18 +27,33 @@ export function failedServersOf(
   return [...poolServers.values()].filter((each) => each.cluster === cluster && each.phase === "failed");
 }
 
-/** Those that may start servers by a command now. */
+/**
+ * Those that may start servers for a cluster now. Any agent can say that it has the command, and would get the cluster's
+ * traffic and passwords for it: so it has to be one that may add nodes there.
+ */
 export function ableAgents<
   Agent extends {
     readonly id: string;
     readonly isConnected: boolean;
+    readonly isCertified?: boolean;
+    readonly clusters?: readonly string[];
     readonly serverCommands?: readonly string[];
   },
->({ agents }: Pick<StateView, "agents">, connected: readonly Agent[], command: string): readonly Agent[] {
-  return connected.filter(
-    ({ id, isConnected, serverCommands = [] }) =>
-      isConnected && serverCommands.includes(command) && agents.get(id)?.drain === undefined,
-  );
+>(
+  state: Pick<StateView, "agents" | "config">,
+  connected: readonly Agent[],
+  cluster: string,
+): readonly Agent[] {
+  const { pool, agents: names = ["*"] } = clusterConfig(state, cluster) ?? {};
+  if (pool === undefined) return [];
+  const isLetIn = ({ id, isCertified = false, clusters = [cluster] }: Agent): boolean =>
+    !isCertified || (clusters.includes(cluster) && names.some((pattern) => matchesName(pattern, id)));
+  return connected
+    .filter(isLetIn)
+    .filter(
+      ({ id, isConnected, serverCommands = [] }) =>
+        isConnected && serverCommands.includes(pool.start) && state.agents.get(id)?.drain === undefined,
+    );
 }
 
 /** How many nodes a cluster has, and how many it wants. */

@@ -65,7 +65,18 @@ test("an agent that does not have the command is not asked, and the run says wha
   assert.match(run?.error ?? "", /^Agent "a1" has no command "other": add it to agent\.commands/);
 });
 
-async function benchOf(t: TestContext, command = "note") {
+test("an agent whose certificate is for some clusters hears of no others, by runs or by the headline", async (t) => {
+  const [foreign, own] = [await benchOf(t, "note", ["shop"]), await benchOf(t, "note", ["web"])];
+
+  for (const bench of [foreign, own]) await bench.add("10.0.0.1:80");
+  await until(() => own.orders.length === 1, "the order");
+
+  assert.deepEqual(foreign.orders, []);
+  await until(() => foreign.outcomes()[0] === "failed", "the record");
+  assert.equal(own.orders[0]?.env["HEADLINE"], "");
+});
+
+async function benchOf(t: TestContext, command = "note", clusters?: readonly string[]) {
   const replica = machineReplica(systemClock);
   const orders: RunOrder[] = [];
   const bench = {
@@ -92,8 +103,9 @@ async function benchOf(t: TestContext, command = "note") {
   const runs = new AgentRuns({
     ...{ replica, clock: systemClock, logger: silentLogger, owner: "coordinator:c1#b1" },
     isLeader: () => bench.isLeader,
+    headline: () => "A node of db is down",
     fleet: {
-      sessions: () => [{ ...agent, isConnected: bench.isConnected } as unknown as AgentSession],
+      sessions: () => [{ ...agent, clusters, isConnected: bench.isConnected } as unknown as AgentSession],
       run: (_agent, order) => {
         orders.push(order);
         return true;

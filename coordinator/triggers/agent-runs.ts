@@ -7,6 +7,7 @@ import { compareStarts } from "../../triggers/order.js";
 import type { RunEnd, RunStart } from "../../triggers/order.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { AgentSession, Fleet } from "../observe/fleet.js";
+import { mayKnow } from "../observe/may-declare.js";
 import type { RunRecord } from "../state/model.js";
 import { hostName, openRuns, placeOf } from "../state/run-records.js";
 import { eventJson, eventVariables } from "./environment.js";
@@ -105,17 +106,16 @@ export class AgentRuns {
     const { replica, fleet, headline } = this.#options;
     const runOn = triggerOf(replica, run)?.runOn;
     const commands = runOn?.kind === "agents" ? runOn.commands.map(({ name }) => name) : [];
-    // Older agents would not even answer.
-    const unknown = commands.find((name) => session.commands?.includes(name) !== true);
-    if (unknown !== undefined) {
-      const error = `Agent "${session.id}" has no command "${unknown}": add it to agent.commands in that host's own file`;
+    const error = obstacleTo(run, session, commands);
+    if (error !== null) {
       void this.#finish(run, { ...NOTHING_DONE, isSuccess: false, error });
       return;
     }
     const isTold = fleet.run(session.id, {
       start: startOf(run),
       commands,
-      env: eventVariables(run, headline?.(run.event.index)),
+      // The headline is about all clusters.
+      env: eventVariables(run, session.clusters === undefined ? headline?.(run.event.index) : ""),
       input: eventJson(run),
     });
     if (isTold && run.startIndex !== undefined) this.#told.set(run.id, run.startIndex);
@@ -178,6 +178,21 @@ export class AgentRuns {
       ? null
       : this.#options.clock.after(Math.max(1, durationMs), () => this.wake());
   }
+}
+
+/** Why an agent is not told of a run; null: it is. */
+function obstacleTo(
+  { cluster }: RunRecord,
+  session: AgentSession,
+  commands: readonly string[],
+): string | null {
+  // Its labels are its own word, and an event tells where the nodes are.
+  if (!mayKnow(session, cluster))
+    return `The certificate of agent "${session.id}" is not for cluster "${cluster}": give it one that is, or leave it out by the labels in run_on`;
+  // Older agents would not even answer.
+  const unknown = commands.find((name) => session.commands?.includes(name) !== true);
+  if (unknown === undefined) return null;
+  return `Agent "${session.id}" has no command "${unknown}": add it to agent.commands in that host's own file`;
 }
 
 function startOf(run: RunRecord): RunStart {

@@ -21,10 +21,10 @@ class Tier {
   });
   atMs = 1_000_000;
 
-  constructor(minActiveNodes: number, maxPerAgent = 3, minSpareNodes = 0) {
+  constructor(minActiveNodes: number, maxPerAgent = 3, minSpareNodes = 0, agents = ["*"]) {
     this.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "1" });
     const pool = { start: "redis", maxPerAgent };
-    const cache = clusterOf({ name: "cache", minActiveNodes, minSpareNodes, pool });
+    const cache = clusterOf({ name: "cache", minActiveNodes, minSpareNodes, pool, agents });
     this.propose({
       type: "applyConfig",
       config: { clusters: { cache }, balancers: {} },
@@ -295,4 +295,16 @@ test("two leaders that see the same gap fill it once", () => {
 
   assert.ok(tier.propose({ ...order, reason: "", besides: [] }));
   assert.ok(!tier.propose({ ...order, reason: "", besides: [] }));
+});
+
+test("to say that it has the command gets no agent into a cluster that its name or its certificate keeps it out of", () => {
+  const { machine, atMs } = new Tier(1, 1, 0, ["b", "c"]);
+  const agents = [{ id: "a" }, { id: "b", clusters: ["web"] }, { id: "c" }].map((agent) => ({
+    ...agent,
+    ...{ zone: "", isConnected: true, isCertified: true, serverCommands: ["redis"] },
+  }));
+
+  const [chore] = poolChores({ state: machine.view, agents, awayMs: () => 0, nowMs: atMs });
+
+  assert.equal(chore?.command.type === "startServer" && chore.command.agentId, "c");
 });

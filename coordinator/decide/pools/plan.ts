@@ -17,6 +17,9 @@ export type PoolAgent = {
   readonly id: string;
   readonly zone: string;
   readonly isConnected: boolean;
+  /** It has shown a certificate, which may be for some `clusters` only. */
+  readonly isCertified?: boolean;
+  readonly clusters?: readonly string[];
   /** Names of the commands that it may start servers with. */
   readonly serverCommands?: readonly string[];
   /** What became of those that it was to start. Key: id. */
@@ -171,7 +174,7 @@ function chooseAgent(cluster: string, pool: Pool, world: World): string | null {
   const zoneOf = new Map(agents.map(({ id, zone }) => [id, zone]));
   const countOn = (id: string, list: readonly PoolServerRecord[]): number =>
     list.filter(({ agentId }) => agentId === id).length;
-  const ranked = ableAgents(state, agents, pool.start)
+  const ranked = ableAgents(state, agents, cluster)
     .filter(({ id }) => countOn(id, servers) < pool.maxPerAgent && countOn(id, starting) < STARTING_MAX)
     .map(({ id, zone }) => ({
       id,
