@@ -10,6 +10,7 @@ import type { PidFile } from "../../common/daemon/pid-file.js";
 import { identify, isRunning } from "../../common/daemon/processes.js";
 import type { ProcessId } from "../../common/daemon/processes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { inheritedEnvironment } from "../../common/inherited-environment.js";
 import type { Logger } from "../../common/logger.js";
 import { formatAddress, parseAddress } from "../../common/model/address.js";
 import type { PoolOrder } from "../../common/model/pool.js";
@@ -147,7 +148,7 @@ export class KeptServer {
   }
 
   async #start(): Promise<ProcessId> {
-    const { command, notes, name, output } = this.#options;
+    const { command, notes, name, output, order } = this.#options;
     const { cwd, env, user } = command;
     const address = parseAddress(this.addr);
     const host = address.kind === "tcp" ? address.host : "";
@@ -159,9 +160,11 @@ export class KeptServer {
     // Should we be killed before we know its pid, it is found by this note and its folder.
     this.#write({ server: null });
     const [file = "", ...words] = serverCommand(command.command, { host, port, dir });
+    // The environment of `duck-agent run` is meant for its server. The agent's is not, and may hold a join token.
+    const inherited = order === undefined ? process.env : inheritedEnvironment();
     const child = spawn(file, words, {
       // It does not speak to the service manager in our place.
-      env: { ...process.env, NOTIFY_SOCKET: undefined, PORT: String(port), ...env },
+      env: { ...inherited, NOTIFY_SOCKET: undefined, PORT: String(port), ...env },
       // A session of its own: Ctrl-C in our terminal is not meant for it, and it outlives us.
       detached: true,
       stdio: ["ignore", output, output],
@@ -190,6 +193,8 @@ export class KeptServer {
   async #causeOfEnd(): Promise<string> {
     const child = this.#child;
     if (child === null) return "unknown, for an earlier keeper had started it";
+    // Its end may be all that this process waits for.
+    child.ref();
     if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
     return child.signalCode ?? `exit code ${child.exitCode}`;
   }

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "../../common/clock.js";
 import type { Clock } from "../../common/clock.js";
@@ -72,4 +73,33 @@ test("an agent whose host was renamed does not start, rather than stop the serve
   await before.close();
 
   assert.throws(() => after.start(), /Cannot start as agent "new": .* belongs to agent "old"/);
+});
+
+test("a pool's server gets its command's environment, and not the agent's", async (t) => {
+  const [stateDir, port] = [await temporaryFolder(t), await freePort()];
+  process.env["DUCK_JOIN_TOKEN"] = "hunter2";
+  atEnd(t, () => delete process.env["DUCK_JOIN_TOKEN"]);
+  const command = ["sh", "-c", 'echo "$OWN,$DUCK_JOIN_TOKEN" > draft; mv draft seen'];
+  const tell = {
+    command,
+    cwd: stateDir,
+    env: { OWN: "own" },
+    user: null,
+    ports: { first: port, last: port },
+  };
+  const pool = new PoolServers({
+    ...{ stateDir, clock, logger: silentLogger },
+    config: () => ({ commands: { tell }, coordinators: ["127.0.0.1:1"] }) as unknown as AgentConfig,
+    isRegistered: () => false,
+    onWord: () => undefined,
+  });
+  atEnd(t, () => pool.close());
+
+  pool.take({
+    index: 8,
+    servers: [{ id: "7", cluster: "cache", command: "tell", isSpare: false, isReplaced: false }],
+  });
+
+  await until(() => existsSync(join(stateDir, "seen")), "the server");
+  assert.equal(readFileSync(join(stateDir, "seen"), "utf8"), "own,\n");
 });

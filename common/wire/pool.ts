@@ -6,7 +6,7 @@ import type {
   PoolWordsSchema,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { PoolOrders, PoolWord } from "../model/pool.js";
-import { fromName, fromText, fromUint64, toUint64 } from "./values.js";
+import { fromName, fromText, fromUint64, invalid, toUint64 } from "./values.js";
 
 export function encodePoolOrders({ index, servers }: PoolOrders): MessageInitShape<typeof PoolOrdersSchema> {
   return { index: toUint64(index), servers: servers.map((server) => ({ ...server })) };
@@ -17,13 +17,19 @@ export function decodePoolOrders({ index, servers }: WireOrders): PoolOrders {
   return {
     index: fromUint64(index, "the index of orders"),
     servers: servers.map(({ id, cluster, command, isSpare, isReplaced }) => ({
-      id: fromName(id, "a server's id"),
-      cluster: fromName(cluster, "a server's cluster"),
+      id: fromFileName(id, "a server's id"),
+      cluster: fromFileName(cluster, "a server's cluster"),
       command: fromName(command, "a server's command"),
       isSpare,
       isReplaced,
     })),
   };
+}
+
+/** The agent names a server's files by it, often as root. */
+function fromFileName(value: string, what: string): string {
+  if (value.includes("/") || value.includes("\0")) throw invalid(`${what} cannot be part of a file's name`);
+  return fromName(value, what);
 }
 
 export function encodePoolWords(
