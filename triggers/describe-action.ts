@@ -1,11 +1,12 @@
 import type { ActionConfig, AgentCommand } from "../common/config/model.js";
+import { hasSecrets } from "../common/config/secrets.js";
 import { originOf } from "./actions/without-secrets.js";
 
 /** What an action does, on one line, for whoever may see the cluster. */
 export function describeAction(action: ActionConfig): string {
   switch (action.type) {
     case "shell":
-      return `shell: ${action.commands.join("; ")}`;
+      return `shell: ${action.commands.map((command) => (hasSecrets(command) ? "(secret)" : command)).join("; ")}`;
     case "module":
       return `module: ${action.path}`;
     case "webhook":

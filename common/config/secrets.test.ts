@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseDocument } from "yaml";
 
-import { describeWithoutSecrets, maskSecrets, unmaskSecrets } from "./secrets.js";
+import { describeWithoutSecrets, hasSecrets, maskSecrets, unmaskSecrets } from "./secrets.js";
 
 const TEXT = `clusters:
   shop: # the shop
@@ -98,4 +98,13 @@ test("where notifications go is a secret, also in a comment and as a part of the
   assert.deepEqual(describeWithoutSecrets([action], ["clusters", "web", "triggers", "people", "actions"]), [
     { ...action, url: "(secret)" },
   ]);
+});
+
+test("what calls itself a secret inside of a text is one", () => {
+  for (const text of ["/health?access_token=hunter", '{"password": "hunter"}', "PGPASSWORD='hunter' psql"]) {
+    assert.ok(hasSecrets({ text }), text);
+    assert.doesNotMatch(maskSecrets(`text: ${JSON.stringify(text)}`, "key"), /hunter/);
+  }
+  for (const text of ["/tokens?page=1", "/health?token=${TOKEN}", 'PGPASSWORD="$PW" psql'])
+    assert.ok(!hasSecrets({ text }), text);
 });

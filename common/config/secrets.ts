@@ -82,8 +82,9 @@ export function hasSecrets(value: JsonValue): boolean {
 
 /** All that environments and headers hold counts: who can say which of it is harmless? */
 const HOLDERS = ["env", "headers", "metadata"];
-/** In an address, or in a command that a shell reads; `$VAR` there tells nothing. */
-const SECRET_INSIDE = /:\/\/[^/\s:@]*:[^/\s@$]+@|authorization["']?\s*:\s*(?!(?:\w+\s+)?\$)[^\s"']/i;
+/** In an address, a body, or a command that a shell reads; `$VAR` there tells nothing. */
+const SECRET_INSIDE =
+  /:\/\/[^/\s:@]*:[^/\s@$]+@|authorization["']?\s*:\s*(?!(?:\w+\s+)?\$)[^\s"']|(?:passw(?:or)?d|secret|token|api[_-]?key)(?:=["']?|"\s*:\s*")[^\s"'$&]/i;
 
 /** By the last names alone: a cluster may be called "tokens". */
 function isSecretPlace(path: readonly PathSegment[]): boolean {

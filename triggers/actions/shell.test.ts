@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { systemClock } from "../../common/clock.js";
 import type { Clock } from "../../common/clock.js";
 import type { ShellAction } from "../../common/config/model.js";
+import { describeAction } from "../describe-action.js";
 import { OUTPUT_TAIL_BYTES } from "./action.js";
 import { runShell } from "./shell.js";
 
@@ -61,5 +62,16 @@ test("the time limit covers all commands together and counts by the clock that i
   const { isSuccess, error } = await run({ commands: ["true", "sleep 30"], timeoutMs: 60_000 }, clock);
 
   assert.equal(isSuccess, false);
-  assert.match(error, /Command "sleep 30" was stopped: the action's timeout of 60000 ms has passed/);
+  assert.match(error, /Command 2 \(sleep\) was stopped: the action's timeout of 60000 ms has passed/);
+});
+
+test("an error names a command without its arguments", async () => {
+  assert.equal((await run({ commands: ["false -a hunter2"] })).error, "Command 1 (false) exited with code 1");
+  assert.equal((await run({ commands: ["true", "PW=hunter2 false"] })).error, "Command 2 exited with code 1");
+});
+
+test("a command that the configuration's text hides is hidden where actions are listed", () => {
+  const commands = ["date", "curl http://a:hunter2@b/"];
+
+  assert.equal(describeAction(action({ commands })), "shell: date; (secret)");
 });

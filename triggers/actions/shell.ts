@@ -21,7 +21,7 @@ export async function runShell(action: ShellAction, context: ActionContext): Pro
   }
   const deadlineMs = context.clock.monotonicMs() + action.timeoutMs;
   let output = "";
-  for (const command of action.commands) {
+  for (const [at, command] of action.commands.entries()) {
     const outcome = await runCommand({
       file: "/bin/sh",
       args: ["-c", command],
@@ -35,7 +35,7 @@ export async function runShell(action: ShellAction, context: ActionContext): Pro
       ...(identity ?? {}),
     });
     output = (output + outcome.output).slice(-OUTPUT_TAIL_BYTES);
-    const error = (await missingDirectory(outcome, action)) ?? errorOf(outcome, command, action);
+    const error = (await missingDirectory(outcome, action)) ?? errorOf(outcome, nameOf(command, at), action);
     if (error !== null) {
       return {
         isSuccess: false,
@@ -61,8 +61,13 @@ async function missingDirectory(outcome: CommandOutcome, { cwd }: ShellAction): 
     : `Cannot run in cwd ${JSON.stringify(cwd)}: there is no such directory; make it, or change the action's cwd`;
 }
 
-function errorOf(outcome: CommandOutcome, command: string, action: ShellAction): string | null {
-  const shown = JSON.stringify(command.length > 80 ? `${command.slice(0, 77)}...` : command);
+/** Its number and its program. Its arguments may hold a password, and events and the status tell everybody of an error. */
+function nameOf(command: string, at: number): string {
+  const [, program] = /^(?:exec )?'?([\w./-]{1,80})'?(?:\s|$)/.exec(command) ?? [];
+  return program === undefined ? `${at + 1}` : `${at + 1} (${program})`;
+}
+
+function errorOf(outcome: CommandOutcome, shown: string, action: ShellAction): string | null {
   switch (outcome.kind) {
     case "exited":
       return outcome.code === 0 ? null : `Command ${shown} exited with code ${outcome.code}`;
