@@ -1,5 +1,6 @@
+import { mkdir } from "node:fs/promises";
 import { hostname } from "node:os";
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { InvalidArgumentError, Option } from "commander";
 import type { Command } from "commander";
 import { systemClock } from "../../common/clock.js";
@@ -44,6 +45,7 @@ export function addJoinCommand({ program, io, withFile, launch }: DaemonCommands
       const text = (await readPem(file)) ?? "";
       const { agent } = parseConfigText(text.trim() === "" ? "agent: {}" : text, file);
       const agentId = flags.id ?? agent.id;
+      await makeStateDir(agent.stateDir);
       const files = joinedFiles(agent.stateDir);
       const options = { addresses, agentId, files, clock: systemClock, random: systemRandom };
       const isKnown = await hasJoined(options);
@@ -60,6 +62,16 @@ export function addJoinCommand({ program, io, withFile, launch }: DaemonCommands
         io.err("systemd runs it: systemctl status duck-agent\n");
       } else await launch(file);
     });
+}
+
+/** Closed to others, as the agent itself would make it. The folder above may be a coordinator's, too. */
+async function makeStateDir(stateDir: string): Promise<void> {
+  try {
+    await mkdir(dirname(stateDir), { recursive: true, mode: 0o755 });
+    await mkdir(stateDir, { mode: 0o750 });
+  } catch {
+    // It is there; or whoever writes the certificate says why it cannot be.
+  }
 }
 
 async function askWithToken(

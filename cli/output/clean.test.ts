@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { runDuckctl } from "../../test/support/duckctl.js";
-import { clean, oneLine } from "./clean.js";
+import { clean } from "../../common/clean-text.js";
+import { oneLine } from "./clean.js";
 import { paint } from "./paint.js";
 
 /** Writes the clipboard, hides text, goes back over the line, and does the same with one character for the escape. */

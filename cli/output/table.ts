@@ -1,5 +1,6 @@
 import { stripVTControlCharacters } from "node:util";
-import { clean, oneLine } from "./clean.js";
+import { clean } from "../../common/clean-text.js";
+import { oneLine } from "./clean.js";
 
 const GAP = "  ";
 /** Narrower than this, a shortened column says nothing. Columns of a terminal. */

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
 
+import { clean } from "../clean-text.js";
 import { systemClock } from "../clock.js";
 import { DEFAULT_CONFIG_PATH } from "../config/defaults.js";
 import { readFileConfig, readOwnSections } from "../config/load.js";
@@ -103,8 +104,9 @@ export async function runDaemon(daemon: DaemonProgram): Promise<void> {
   // A reader that goes away (`| head`) ends what follows a log.
   process.stdout.on("error", () => closed.abort());
   process.exitCode = await runDaemonCli(daemon, process.argv.slice(2), {
-    out: (text) => void process.stdout.write(text),
-    err: (text) => void process.stderr.write(text),
+    // `join` quotes whoever answers, and `status` what proxies say.
+    out: (text) => void process.stdout.write(clean(text, { hasColours: false })),
+    err: (text) => void process.stderr.write(clean(text, { hasColours: false })),
     signal: closed.signal,
   });
 }

@@ -1,4 +1,5 @@
 import { describeCaller } from "../../common/access.js";
+import type { Caller } from "../../common/access.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Clock } from "../../common/clock.js";
 import { bindService } from "../../common/grpc/service.js";
@@ -20,6 +21,7 @@ import type { CertifyAgent } from "../state/joined-agents.js";
 import type { StateView } from "../state/model.js";
 import type { Allowances } from "./access/allowances.js";
 import type { AuditNotes } from "./access/audit-notes.js";
+import { byOf } from "./access/guard.js";
 
 export type AgentJoinsOptions = {
   readonly replica: Pick<Replica, "state" | "propose">;
@@ -44,15 +46,22 @@ const CERTIFICATE_CHARS_MAX = 8 * 1024;
 export function agentJoins(options: AgentJoinsOptions): BoundService {
   const { replica, tls, allowances, notes, clock } = options;
 
-  const certify = async (command: Omit<CertifyAgent, "type">, by: string): Promise<void> => {
-    const { shown } = command;
+  /** Never by a name that a stranger has chosen: the trail has room for each name. */
+  const noteRefusal = ({ from }: Caller, why: string, name = "unknown"): void =>
+    notes.add({ by: byOf({ name, from }), what: "join as an agent", why, isRefused: true });
+
+  const certify = async (command: Omit<CertifyAgent, "type">, who: Caller): Promise<void> => {
+    const { agentId, certificate, shown } = command;
+    // An answer was lost, or another coordinator was asked before. To repeat it writes nothing, whatever has become of the token.
+    if (isKnown(replica.state, agentId, certificate.fingerprint)) return;
     // What is refused in any case need not go through the log. A token that is not known here may just have been made.
     const mayBeNew = "token" in shown && !replica.state.joinTokens.has(shown.token);
     const refusal = mayBeNew ? null : refusalToCertify(replica.state, command, clock.wallMs());
     if (refusal !== null) {
-      notes.add({ by, what: "join as an agent", why: refusal, isRefused: true });
+      noteRefusal(who, refusal, "token" in shown ? undefined : who.name);
       throw new ClusterduckError("NOT_ADMITTED", refusal);
     }
+    const by = describeCaller({ name: `agent "${agentId}"`, from: who.from });
     const { result } = await replica.propose({ type: "certifyAgent", ...command }, `api:${by}`);
     assertAccepted(result);
   };
@@ -73,16 +82,12 @@ export function agentJoins(options: AgentJoinsOptions): BoundService {
         try {
           token = assertForAgents(readJoinToken(text, replica.state.joinSecret, clock.wallMs()));
         } catch (thrown) {
-          const by = `unknown at ${who.from}`;
-          notes.add({ by, what: "join as an agent", why: messageOf(thrown), isRefused: true });
+          noteRefusal(who, messageOf(thrown));
           throw thrown;
         }
         const identity = { role: "agent", name: agentId, cluster: material.identity.cluster } as const;
         const certificate = readOwnMade(pem, identity, clock.wallMs());
-        await certify(
-          { agentId, certificate, shown: { token: token.id } },
-          `agent "${agentId}" at ${who.from}`,
-        );
+        await certify({ agentId, certificate, shown: { token: token.id } }, who);
         return {
           authorities: material.ca,
           addresses: [...agentAddresses(replica.state, options.ownAddress())],
@@ -95,12 +100,10 @@ export function agentJoins(options: AgentJoinsOptions): BoundService {
         if (identity?.role !== "agent" || shown === undefined) throw notJoined();
         if (pem !== "") {
           const certificate = readOwnMade(pem, identity, clock.wallMs());
-          // Asked of one coordinator after the other: most hear of it by the log.
-          if (!isKnown(replica.state, identity.name, certificate.fingerprint))
-            await certify(
-              { agentId: identity.name, certificate, shown: { certificate: shown.fingerprint } },
-              describeCaller(who),
-            );
+          await certify(
+            { agentId: identity.name, certificate, shown: { certificate: shown.fingerprint } },
+            who,
+          );
         }
         return { authorities: material.ca };
       },

@@ -1,6 +1,7 @@
 /** One command per host: the built duck-agent joins a tier with a token, and stays known to it. */
 import assert from "node:assert/strict";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { createSecureServer } from "node:http2";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import type { TLSSocket } from "node:tls";
@@ -10,6 +11,7 @@ import { parse } from "yaml";
 import type { TlsConfig } from "../../common/config/model.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { ServiceClient } from "../../common/grpc/service.js";
+import { writeJoinToken } from "../../common/join-token.js";
 import { createOwnCertificate, issueCertificate, createAuthority } from "../../common/tls/issue.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
@@ -115,6 +117,7 @@ test("one command gives a host certificate and configuration, and its service is
   assert.match(listed, /^web-1 +connected .* 89d /m);
   assert.match(readFileSync(host.file, "utf8"), /^# kept\n/);
   assert.equal(statSync(host.pair).mode & 0o777, 0o600);
+  assert.equal(statSync(join(host.pair, "..", "..")).mode & 0o007, 0, "others stay out of its state");
   const audit = await succeed(tier, "audit", "list");
   assert.match(audit, /agent "web-1" at 127\.0\.0\.1\S* +join as agent web-1 with token/);
   assert.match(audit, /make a join token for agents called "\*" \(at most 1\)/);
@@ -130,6 +133,25 @@ test("one command gives a host certificate and configuration, and its service is
     other.err,
     /has let in all agents that it was for \(1\): make another one: duckctl agents add/,
   );
+});
+
+longTest("whoever answers in a coordinator's place does not write to the terminal", async (t) => {
+  const { cert, key } = await createAuthority({ cluster: "test", wallMs: Date.now() });
+  const refusal = { "grpc-status": "3", "grpc-message": "%1B]52;c;aGk=%07" };
+  const impostor = createSecureServer({ cert, key }).on("stream", (stream) =>
+    stream.respond({ "content-type": "application/grpc", ...refusal }, { endStream: true }),
+  );
+  const port = await freePort();
+  impostor.listen(port, "127.0.0.1");
+  atEnd(t, () => impostor.close());
+  const token = writeJoinToken(
+    { id: "1", coordinatorId: "", clusterId: "", authority: "", expiresAtMs: 0 },
+    "",
+  );
+
+  const { err } = await newHost(t).join(`127.0.0.1:${port}`, token);
+
+  assert.ok(err.includes("]52;c;") && !err.includes("\u001b"), JSON.stringify(err));
 });
 
 longTest("whoever answers in a coordinator's place is not told the token", async (t) => {
@@ -156,7 +178,8 @@ longTest(
       return stranger.joinAgent({ token: shown, agentId, certificate: cert });
     };
 
-    await ask("web-1", agent("web-1"));
+    const { cert: certificate } = await createOwnCertificate(agent("web-1"), { wallMs: Date.now() });
+    await stranger.joinAgent({ token, agentId: "web-1", certificate });
     await assert.rejects(ask("web-1", agent("web-1")), { code: "NOT_ADMITTED", message: /already/ });
     await assert.rejects(ask("db-1", agent("db-1")), { code: "NOT_ADMITTED", message: /called "web-\*"/ });
     for (const identity of [
@@ -188,6 +211,11 @@ longTest(
     const forCoordinator = await tier.duckctl("tokens", "revoke", token);
     assert.equal(forCoordinator.code, 0, forCoordinator.err);
     await assert.rejects(ask("web-3", agent("web-3")), { code: "NOT_ADMITTED", message: /was revoked/ });
+    // With a token that is over nobody writes to the log by repeating, nor to the trail under names of their choice.
+    await stranger.joinAgent({ token, agentId: "web-1", certificate });
+    const trail = await succeed(tier, "audit", "list");
+    assert.equal(trail.match(/join as agent web-1/g)?.length, 1);
+    assert.doesNotMatch(trail, /agent "(db-1|web-3)" at/);
     await assert.rejects(stranger.renewAgent({}), { code: "PERMISSION_DENIED" });
     const signed = clientOf(t, tier, await tier.tls.issue("agent", "a1"));
     await assert.rejects(signed.renewAgent({ certificate: wide.cert }), { code: "INVALID_ARGUMENT" });
