@@ -14,18 +14,26 @@ type HistoryMethods = Pick<ServiceHandlers<typeof ControlService>, "listConfigs"
 
 export function configHistoryMethods(context: ControlContext): HistoryMethods {
   const { replica } = context;
+  // Texts are read one after the other: comparisons wait here, so that a viewer's thousands keep no admin from applying.
+  let compared: Promise<unknown> = Promise.resolve();
   return {
     listConfigs: async (request) => {
       await upToDate(replica, request);
       return { revisions: keptConfigs(replica.state).map(revisionView) };
     },
 
-    compareConfigs: async (request) => {
+    compareConfigs: async (request, { signal }) => {
       await upToDate(replica, request);
       const { state } = replica;
       const to = requireConfig(state, request.to);
       const from = request.from === undefined ? configBefore(state, to) : requireConfig(state, request.from);
-      const [before, after] = await Promise.all([valueOf(context, from), valueOf(context, to)]);
+      const read = compared.then(() => {
+        if (signal.aborted)
+          throw new ClusterduckError("TIMED_OUT", "Nobody waits for the comparison any more");
+        return Promise.all([valueOf(context, from), valueOf(context, to)]);
+      });
+      compared = read.then(() => undefined).catch(() => undefined);
+      const [before, after] = await read;
       const changes = diffConfig(before, after).map(changeView);
       return { from: BigInt(from.revision), to: BigInt(to.revision), changes };
     },
