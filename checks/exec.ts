@@ -58,6 +58,7 @@ async function execute(
       outputBytes: OUTPUT_BYTES,
       timeoutMs: context.config.timeoutMs * LONGEST_RUN_IN_TIMEOUTS,
       killAfterMs: KILL_AFTER_MS,
+      leavesNothing: true,
       signal,
       ...account,
       ...(command.cwd === null ? {} : { cwd: command.cwd }),

@@ -16,6 +16,8 @@ export type CommandRequest = {
   /** After this long its whole process group gets SIGTERM, and SIGKILL `killAfterMs` later. Milliseconds. */
   readonly timeoutMs: number;
   readonly killAfterMs?: number;
+  /** What it has left in the background ends with it: for what runs again and again. */
+  readonly leavesNothing?: boolean;
   /** How much of the end of its output is kept. Bytes. */
   readonly outputBytes: number;
   readonly uid?: number;
@@ -92,7 +94,7 @@ export function runCommand(request: CommandRequest): Promise<CommandOutcome> {
     const settle = (outcome: DistributedOmit<CommandOutcome, "output" | "durationMs">): void => {
       clearTimeout(timer);
       // The leader may have ended while a child of it ignores SIGTERM: the group gets SIGKILL all the same.
-      if (ended !== null) signalGroup(child, "SIGKILL");
+      if (ended !== null || request.leavesNothing === true) signalGroup(child, "SIGKILL");
       clearTimeout(kill);
       request.signal?.removeEventListener("abort", onAbort);
       child.stdout.destroy();

@@ -10,6 +10,7 @@ import { afterTwoTurns } from "../../checks/schedule/late-judge.js";
 import type { Observation } from "../../common/model/observation.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { checkContext, runOnce, summary } from "../support/check-context.js";
+import { until } from "../support/until.js";
 
 function script(
   t: TestContext,
@@ -107,11 +108,12 @@ test("at the time limit the run settles at once and the whole process group ends
   assert.equal(await isAlive(pid), false);
 });
 
-test("a daemon that the command leaves behind with its output open does not hold the run", async (t) => {
+test("a daemon that the command leaves behind with its output open does not hold the run, and ends with it", async (t) => {
   const dir = await temporary(t);
-  const seen = await runOnce(script(t, `sleep 30 & echo $! > ${dir}/pid; exit 0`));
-  process.kill(await pidFrom(join(dir, "pid")), "SIGKILL");
+  const seen = await runOnce(script(t, `sleep 120 & echo $! > ${dir}/pid; exit 0`));
+  const pid = await pidFrom(join(dir, "pid"));
 
+  await until(async () => !(await isAlive(pid)), "its end");
   assert.equal(summary(seen), "passed");
   assert.ok(seen.latencyMs < 1_000, `took ${seen.latencyMs} ms`);
 });
@@ -120,7 +122,7 @@ test(
   "a command that ended while we did not run is no timeout, whoever still holds its output open",
   { skip: process.platform !== "linux" },
   async (t) => {
-    for (const rest of ["echo out; echo err >&2", "sleep 30 & echo $! > $DIR/daemon"]) {
+    for (const rest of ["echo out; echo err >&2", "sleep 30 & true"]) {
       const DIR = await temporary(t);
       const abort = new AbortController();
       const waiting = `echo $$ > $DIR/pid; while [ ! -e $DIR/go ]; do sleep 0.01; done`;
@@ -133,7 +135,6 @@ test(
       afterTwoTurns(() => abort.abort());
 
       assert.equal(summary(await seen), "passed", rest);
-      if (rest.includes("daemon")) process.kill(await pidFrom(join(DIR, "daemon")), "SIGKILL");
     }
   },
 );
