@@ -34,6 +34,18 @@ test("a discarded file leaves nothing behind, nor does one that a crash left", a
   assert.deepEqual(await readdir(dir), []);
 });
 
+test("a link that somebody has put in the draft's place is not followed", async (t) => {
+  const dir = await temporaryFolder(t);
+  const other = join(dir, "other");
+  await writeFile(other, "kept");
+  await symlink(other, join(dir, ".x.cfg.clusterduck-new"));
+
+  await (await stageFile(join(dir, "x.cfg"), "new", 0o640)).discard();
+
+  assert.equal(await readFile(other, "utf8"), "kept");
+  assert.deepEqual(await readdir(dir), ["other"]);
+});
+
 test("a symbolic link stays and its target is replaced", async (t) => {
   const dir = await temporaryFolder(t);
   await writeFile(join(dir, "real.cfg"), "old");

@@ -9,7 +9,9 @@ import { Chance } from "./chance.js";
 import type { Entrance, OpenEntrance } from "./entrance.js";
 import { openAgents } from "./entrances/agent.js";
 import { openConfigurations } from "./entrances/configuration.js";
+import { openDiscovery } from "./entrances/discovery.js";
 import { openHttp } from "./entrances/http.js";
+import { openJoins } from "./entrances/join.js";
 import { openRaw } from "./entrances/raw.js";
 import { openSentinel } from "./entrances/sentinel.js";
 import { openEnvoys, openMembers, openOperators } from "./entrances/services.js";
@@ -20,7 +22,7 @@ import type { Usage } from "./watched.js";
 
 const ENTRANCES: readonly OpenEntrance[] = [
   ...[openAgents, openMembers, openEnvoys, openOperators],
-  ...[openHttp, openSentinel, openConfigurations, openRaw],
+  ...[openHttp, openSentinel, openConfigurations, openRaw, openDiscovery, openJoins],
 ];
 
 export type FuzzOptions = {

@@ -10,7 +10,7 @@ import { createAuthority } from "../support/certificates.js";
 import { startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier, TierProcess } from "../support/coordinator-tier.js";
 import { succeed } from "../support/duckctl.js";
-import { freePorts } from "../support/free-port.js";
+import { freeDnsPort, freePorts } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
 import { createTlsTier } from "../support/tls.js";
@@ -30,6 +30,8 @@ export type Target = {
   readonly clusterId: string;
   /** Where clients of Redis Sentinel are answered. */
   readonly sentinelPort: number;
+  /** Where the agent tells where services are. */
+  readonly discovery: { readonly dns: number; readonly http: number };
   /** Lets its holder do anything over HTTP. */
   readonly token: string;
   /** The node that nothing hostile happens to. */
@@ -47,7 +49,8 @@ export async function startTarget(t: Pick<TestContext, "after">, seed: number): 
   const clusters = await startServices(t, seed, services.issue(["IP:127.0.0.1"]));
   const watchFolder = await temporaryFolder(t, "duck-fuzz-");
   const sentinels = await freePorts(3);
-  const [edge = 0] = await freePorts(1);
+  const [edge = 0, http = 0] = await freePorts(2);
+  const dns = await freeDnsPort();
   const tier = await startCoordinatorTier(t, {
     tls: authority,
     // A machine that is busy with the fuzz itself elects nobody else for that.
@@ -67,7 +70,7 @@ ${clusters}
   const coordinators = tier.members.map(({ grpc }) => grpc);
   writeFileSync(
     agentFile,
-    `agent: {id: a1, coordinators: ${JSON.stringify(coordinators)}, state_dir: agent, tls: ${JSON.stringify(files)}}\n`,
+    `agent: {id: a1, coordinators: ${JSON.stringify(coordinators)}, state_dir: agent, dns: "127.0.0.1:${dns}", http: "127.0.0.1:${http}", tls: ${JSON.stringify(files)}}\n`,
   );
   const agent = runProgram("duck-agent", ["-c", agentFile], watchedEnvironment(watchFolder));
   atEnd(t, () => agent.kill());
@@ -85,6 +88,7 @@ ${clusters}
   return {
     ...{ tier, played, members, watchFolder, clusterId, token, well: well.addr },
     sentinelPort: sentinels[0] ?? 0,
+    discovery: { dns, http },
     programs: new Map([["agent", agent], ...members.map(({ id, program }) => [id, program()] as const)]),
     certificate: async (role, name) => {
       const { ca, cert, key } = await authority.issue(role, name);

@@ -1,0 +1,63 @@
+/** Hosts that join and renew, and strangers: with certificates that nobody has signed, in requests and in handshakes. */
+import { createSecureContext } from "node:tls";
+import { methodPath } from "../../../common/grpc/service.js";
+import { createOwnCertificate } from "../../../common/tls/issue.js";
+import type { KeyPair } from "../../../common/tls/issue.js";
+import { AgentJoinService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
+import { succeed } from "../../support/duckctl.js";
+import { changedCertificate } from "../../support/odd-certificate.js";
+import { Caller, framed } from "../caller.js";
+import type { Chance } from "../chance.js";
+import type { OpenEntrance } from "../entrance.js";
+import { mangledText } from "../mangle.js";
+import { messageBytes } from "../messages.js";
+
+/** Of DER: kinds of texts, times and alternative names. */
+const TAGS = [0x0c, 0x13, 0x17, 0x18, 0x1e, 0x81, 0x82, 0x86, 0x87, 0x88, 0xa0, 0xa4];
+
+export const openJoins: OpenEntrance = async ({ tier, members }) => {
+  const token = (
+    await succeed(tier, "agents", "add", "j*", "--uses", "9", "--valid", "1d", "-o", "name")
+  ).trim();
+  const hosts = await Promise.all(
+    ["j1", "j2", "a1"].map(async (name) => ({
+      name,
+      ...(await createOwnCertificate({ role: "agent", name, cluster: "test" }, { wallMs: Date.now() })),
+    })),
+  );
+  return {
+    name: "joins",
+    talk: async (chance) => {
+      const { name, cert, key } = chance.pick(hosts);
+      const odd = changedCertificate(cert, (bytes) => withOtherBytes(bytes, chance));
+      const words = {
+        token: [token, mangledText(token, chance).toString()],
+        ...{ agentId: [name], certificate: [cert, odd, mangledText(cert, chance).toString()] },
+      };
+      const shown = { key, cert: chance.pick([cert, odd, odd, `${cert}${odd}`]) };
+      const tls = { rejectUnauthorized: false, ...(canBeShown(shown) ? shown : {}) };
+      const caller = new Caller(chance.pick(members).grpc, tls);
+      const method = chance.pick(AgentJoinService.methods);
+      await caller.call(methodPath(method), [framed(messageBytes(method.input, chance, words))]);
+      caller.close();
+    },
+    close: () => undefined,
+  };
+};
+
+/** Of the same length: what OpenSSL cannot take apart never reaches us. */
+function withOtherBytes(bytes: Buffer, chance: Chance): Buffer {
+  const tagged = [...bytes.keys()].filter((at) => TAGS.includes(bytes.readUInt8(at)));
+  if (chance.oneIn(2)) bytes[chance.pick(tagged)] = chance.pick(TAGS);
+  else bytes[chance.below(bytes.length)] = chance.below(256);
+  return bytes;
+}
+
+function canBeShown(pair: KeyPair): boolean {
+  try {
+    createSecureContext(pair);
+    return true;
+  } catch {
+    return false;
+  }
+}
