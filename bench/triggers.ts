@@ -1,7 +1,8 @@
 /**
  * From an event, as the log stamps it, to the moment at which the action of its trigger begins: a command that says so
  * first, and a webhook as its receiver gets it. Three coordinators, and each event is an operator's word on a node.
- * Run: node --import tsx bench/triggers.ts [--rate 100] [--seconds 20] [--clusters 25] [--members 3] [--json]
+ * Run: node --import tsx bench/triggers.ts [--rate 100] [--seconds 20] [--clusters 25] [--members 3] [--warmup 10] [--json]
+ * The first `--warmup` seconds after the start, in which Node still compiles, come on top and have a row of their own.
  * The programs come from dist/: `npm run build` first.
  */
 import { once } from "node:events";
@@ -23,6 +24,7 @@ const { numbers, isJson } = readOptions(process.argv.slice(2), {
   seconds: 20,
   clusters: 25,
   members: 3,
+  warmup: 10,
 });
 /** Events whose actions have not begun so long after the last one are counted as missing. */
 const PATIENCE_MS = 10_000;
@@ -53,11 +55,11 @@ try {
   await once(receiver, "listening");
   const { port } = receiver.address() as AddressInfo;
   const rows = [
-    await measure(
+    ...(await measure(
       "command",
       `{type: shell, commands: ['read -r e; echo "$(date +%s%3N) $e" >> FOLDER/began']}`,
-    ),
-    await measure("webhook", `{type: webhook, url: "http://127.0.0.1:${port}/"}`),
+    )),
+    ...(await measure("webhook", `{type: webhook, url: "http://127.0.0.1:${port}/"}`)),
   ];
   if (isJson) console.log(JSON.stringify(rows, null, 2));
   else {
@@ -86,9 +88,10 @@ async function measure(action: string, yaml: string) {
     const began = lines.map((line) => readBegan(Number(line.slice(0, 13)), line.slice(14)));
     return [...began, ...posted]
       .filter(({ eventMs }) => eventMs >= sinceMs)
+      .sort((left, right) => left.eventMs - right.eventMs)
       .map(({ eventMs, beganMs }) => beganMs - eventMs);
   };
-  const events = numbers.rate * numbers.seconds;
+  const events = numbers.rate * (numbers.warmup + numbers.seconds);
   const sent: Promise<unknown>[] = [];
   const startedMs = performance.now();
   for (let at = 0; at < events; at++) {
@@ -107,6 +110,13 @@ async function measure(action: string, yaml: string) {
   client.close();
   for (const member of tier.members) await member.program().kill();
   const found = await delays();
-  const [p50Ms, p99Ms, worstMs] = [0.5, 0.99, 1].map((share) => percentile(found, share));
-  return { action, events, missing: events - found.length, p50Ms, p99Ms, worstMs, load };
+  const rowOf = (name: string, some: readonly number[], wanted: number) => {
+    const [p50Ms, p99Ms, worstMs] = [0.5, 0.99, 1].map((share) => percentile(some, share));
+    return { action: name, events: wanted, missing: wanted - some.length, p50Ms, p99Ms, worstMs, load };
+  };
+  const first = numbers.rate * numbers.warmup;
+  return [
+    rowOf(`${action}, just started`, found.slice(0, first), first),
+    rowOf(action, found.slice(first), events - first),
+  ];
 }

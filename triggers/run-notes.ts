@@ -74,7 +74,7 @@ export class RunNotes {
   async remove(run: Attempt): Promise<void> {
     const path = this.pathOf(run);
     const remove = (each: string): Promise<void> => unlink(each).catch(() => undefined);
-    await Promise.all([path, orderOf(path), withdrawnOf(path)].map(remove));
+    await Promise.all([path, orderOf(path), withdrawnOf(path)].filter(existsSync).map(remove));
   }
 
   /**

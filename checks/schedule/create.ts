@@ -216,12 +216,13 @@ class WheelSchedule implements Schedule {
 
   /** Which nodes stand on this host, and which hosts there are besides. */
   #learn(nodes: readonly ScheduledNode[]): void {
-    const local = readLocalHosts();
+    let local: ReturnType<typeof readLocalHosts> | undefined;
     const remote = new Map<string, RemoteTarget>();
     const addresses = new Set<string>();
     for (const { node, zone } of nodes) {
       const host = hostOf(parseAddress(node.addr));
       addresses.add(node.addr);
+      local ??= readLocalHosts();
       if (!isLocalHost(host, local)) remote.set(nodeKey(node), { host, zone: zone ?? null });
     }
     this.#losses.setTargets(remote);

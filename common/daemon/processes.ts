@@ -11,6 +11,8 @@ export type ProcessId = {
   readonly boot: string;
 };
 
+let boot = "";
+
 /** The process with this pid as it is now; null when there is none, or only a zombie of it. */
 export function identify(pid: number): ProcessId | null {
   if (!Number.isSafeInteger(pid) || pid < 1 || !exists(pid)) return null;
@@ -19,7 +21,8 @@ export function identify(pid: number): ProcessId | null {
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const [state] = fields;
   if (state === "Z" || state === "X") return null;
-  return { pid, start: fields[19] ?? "", boot: readText("/proc/sys/kernel/random/boot_id").trim() };
+  boot ||= readText("/proc/sys/kernel/random/boot_id").trim();
+  return { pid, start: fields[19] ?? "", boot };
 }
 
 /** Whether that very process still runs, and not another one with its pid. */

@@ -29,22 +29,24 @@ export function patientReplica(
     onReplaced: (callback) => replica.onReplaced(callback),
     propose: (command, by, requestId) => replica.propose(command, by, requestId),
     readBarrier: async () => {
-      const waiting = new AbortController();
-      const gaveUp = async (): Promise<"gaveUp"> => {
-        const deadlineMs = clock.monotonicMs() + ELECTION_PATIENCE_MS;
-        while (!waiting.signal.aborted && clock.monotonicMs() < deadlineMs && !isLeaderInVain())
-          await clock.sleep(LOOK_AGAIN_MS, waiting.signal);
-        return "gaveUp";
-      };
+      const deadlineMs = clock.monotonicMs() + ELECTION_PATIENCE_MS;
+      let stopWaiting = (): void => undefined;
+      const gaveUp = new Promise<"gaveUp">((resolve) => {
+        const look = (): void => {
+          if (clock.monotonicMs() >= deadlineMs || isLeaderInVain()) resolve("gaveUp");
+          else stopWaiting = clock.after(LOOK_AGAIN_MS, look);
+        };
+        look();
+      });
       try {
-        const first = await Promise.race([replica.readBarrier(), gaveUp()]);
+        const first = await Promise.race([replica.readBarrier(), gaveUp]);
         if (first !== "gaveUp") return;
       } catch (thrown) {
         const isAway =
           thrown instanceof ClusterduckError && ["NOT_LEADER", "UNREACHABLE"].includes(thrown.code);
         if (!isAway) throw thrown;
       } finally {
-        waiting.abort();
+        stopWaiting();
       }
       if (!hasLeader()) throw noLeader();
       throw new ClusterduckError(
