@@ -148,20 +148,22 @@ export class KeptServer {
   }
 
   async #start(): Promise<ProcessId> {
-    const { command, notes, name, output, order } = this.#options;
+    const { command, notes, name, output, pooled } = this.#options;
     const { cwd, env, user } = command;
     const address = parseAddress(this.addr);
     const host = address.kind === "tcp" ? address.host : "";
     const dir = cwd ?? notes.dataDir(name);
     const identity = user === null ? null : await lookUpUser(user);
     mkdirSync(dir, { recursive: true, mode: 0o750 });
-    if (cwd === null && identity !== null) chownSync(dir, identity.uid, identity.gid);
+    // Another user cannot pass through the agent's own folder: it begins in this one, and needs no way there.
+    const isEnclosed = cwd === null && identity !== null;
+    if (isEnclosed) chownSync(dir, identity.uid, identity.gid);
     const port = portOf(this.addr);
     // Should we be killed before we know its pid, it is found by this note and its folder.
     this.#write({ server: null });
-    const [file = "", ...words] = serverCommand(command.command, { host, port, dir });
+    const [file = "", ...words] = serverCommand(command.command, { host, port, dir: isEnclosed ? "." : dir });
     // The environment of `duck-agent run` is meant for its server. The agent's is not, and may hold a join token.
-    const inherited = order === undefined ? process.env : inheritedEnvironment();
+    const inherited = pooled === undefined ? process.env : inheritedEnvironment();
     const child = spawn(file, words, {
       // It does not speak to the service manager in our place.
       env: { ...inherited, NOTIFY_SOCKET: undefined, PORT: String(port), ...env },

@@ -4,9 +4,10 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import { systemClock } from "../../common/clock.js";
 import type { Clock } from "../../common/clock.js";
-import type { AgentConfig } from "../../common/config/model.js";
+import type { AgentCommandConfig, AgentConfig } from "../../common/config/model.js";
 import { identify } from "../../common/daemon/processes.js";
 import { silentLogger } from "../../common/logger.js";
 import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
@@ -48,58 +49,48 @@ test("a server whose agent was killed before it had noted it is found by the nex
 });
 
 test("an agent whose host was renamed does not start, rather than stop the servers that it ran", async (t) => {
-  const stateDir = await temporaryFolder(t);
-  const port = await freePort();
-  const sleep = {
-    command: ["sleep", "60"],
-    cwd: null,
-    env: {},
-    user: null,
-    ports: { first: port, last: port },
-  };
-  const poolOf = (id: string) =>
-    new PoolServers({
-      ...{ stateDir, clock, logger: silentLogger },
-      config: () => ({ id, commands: { sleep }, coordinators: ["127.0.0.1:1"] }) as unknown as AgentConfig,
-      isRegistered: () => false,
-      onWord: () => undefined,
-    });
-  const [before, after] = [poolOf("old"), poolOf("new")];
-  atEnd(t, () => after.close());
-  const order = { id: "7", cluster: "cache", command: "sleep", isSpare: false, isReplaced: false };
-  before.take({ index: 7, servers: [order] });
+  const { stateDir, pool, poolOf } = await startOne(t, { command: ["sleep", "60"] });
   const { pid } = await until(() => new ServerNotes(stateDir).all()[0]?.server ?? null, "it runs");
   atEnd(t, () => process.kill(pid, "SIGKILL"));
-  await before.close();
+  await pool.close();
 
-  assert.throws(() => after.start(), /Cannot start as agent "new": .* belongs to agent "old"/);
+  assert.throws(() => poolOf("new").start(), /Cannot start as agent "new": .* belongs to agent "old"/);
 });
 
 test("a pool's server gets its command's environment, and not the agent's", async (t) => {
-  const [stateDir, port] = [await temporaryFolder(t), await freePort()];
+  const cwd = await temporaryFolder(t);
   process.env["DUCK_JOIN_TOKEN"] = "hunter2";
   atEnd(t, () => delete process.env["DUCK_JOIN_TOKEN"]);
   const command = ["sh", "-c", 'echo "$OWN,$DUCK_JOIN_TOKEN" > draft; mv draft seen'];
-  const tell = {
-    command,
-    cwd: stateDir,
-    env: { OWN: "own" },
-    user: null,
-    ports: { first: port, last: port },
-  };
-  const pool = new PoolServers({
-    ...{ stateDir, clock, logger: silentLogger },
-    config: () => ({ commands: { tell }, coordinators: ["127.0.0.1:1"] }) as unknown as AgentConfig,
-    isRegistered: () => false,
-    onWord: () => undefined,
-  });
-  atEnd(t, () => pool.close());
 
-  pool.take({
-    index: 8,
-    servers: [{ id: "7", cluster: "cache", command: "tell", isSpare: false, isReplaced: false }],
-  });
+  await startOne(t, { command, cwd, env: { OWN: "own" } });
 
-  await until(() => existsSync(join(stateDir, "seen")), "the server");
-  assert.equal(readFileSync(join(stateDir, "seen"), "utf8"), "own,\n");
+  await until(() => existsSync(join(cwd, "seen")), "the server");
+  assert.equal(readFileSync(join(cwd, "seen"), "utf8"), "own,\n");
 });
+
+test("a server of another user can write into its folder", { skip: process.getuid?.() !== 0 }, async (t) => {
+  const { stateDir } = await startOne(t, { command: ["touch", "{dir}/seen"], user: "nobody" });
+
+  await until(() => existsSync(join(new ServerNotes(stateDir).dataDir("cache-pool-7"), "seen")), "its file");
+});
+
+/** Agent "old", which was told to run one server by this command; `poolOf` makes another agent with the same folder. */
+async function startOne(t: TestContext, wish: Partial<AgentCommandConfig>) {
+  const [stateDir, port] = [await temporaryFolder(t), await freePort()];
+  const serve = { cwd: null, env: {}, user: null, ports: { first: port, last: port }, ...wish };
+  const poolOf = (id: string): PoolServers => {
+    const made = new PoolServers({
+      ...{ stateDir, clock, logger: silentLogger },
+      config: () => ({ id, commands: { serve }, coordinators: ["127.0.0.1:1"] }) as unknown as AgentConfig,
+      isRegistered: () => false,
+      onWord: () => undefined,
+    });
+    atEnd(t, () => made.close());
+    return made;
+  };
+  const pool = poolOf("old");
+  const order = { id: "7", cluster: "cache", command: "serve", isSpare: false, isReplaced: false };
+  pool.take({ index: 7, servers: [order] });
+  return { stateDir, pool, poolOf };
+}
