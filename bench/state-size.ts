@@ -1,11 +1,12 @@
 /**
  * What one coordinator needs for a large state: from its start with a new configuration until it answers, its memory, the
  * snapshot, and a start with all of it. `turns.ts` tells how long its event loop stands still when much of it fails at once.
- * Run: node --import tsx bench/state-size.ts [--nodes 100000] [--json]; a tenth and a hundredth of it are measured, too.
+ * Run: node --import tsx bench/state-size.ts [--nodes 100000] [--json]; a tenth of it is measured, too.
  * The programs come from dist/: `npm run build` first.
  */
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { runDuckctl } from "../test/support/duckctl.js";
 import { readOptions, rounded, textTable } from "./support/figures.js";
@@ -15,10 +16,11 @@ import { startTier } from "./support/tier.js";
 
 const { numbers, isJson } = readOptions(process.argv.slice(2), { nodes: 100_000 });
 const PER_CLUSTER = 1_000;
+const QUIET_MS = 10_000;
 const MIB = 1_024 * 1_024;
 
 const rows = [];
-for (const share of [0.01, 0.1, 1]) rows.push(await measure(Math.ceil(numbers.nodes * share)));
+for (const share of [0.1, 1]) rows.push(await measure(Math.ceil(numbers.nodes * share)));
 if (isJson) console.log(JSON.stringify(rows, null, 2));
 else {
   const cells = rows.map((row) => Object.values(row).map(String));
@@ -30,14 +32,22 @@ async function measure(nodes: number) {
   const tier = await startTier(`clusters:\n${clustersOf(nodes)}`);
   try {
     const startMs = performance.now() - beganMs;
-    const { rssMb } = usageOf(tier.coordinator.pid);
+    const timed = async (...args: readonly string[]): Promise<number> => {
+      const askedMs = performance.now();
+      const { code, err } = await runDuckctl([...args, "--timeout", "5m"], {
+        env: { DUCK_SERVER: tier.address },
+      });
+      if (code !== 0) throw new Error(err);
+      return performance.now() - askedMs;
+    };
+    await sleep(QUIET_MS);
+    const before = usageOf(tier.coordinator.pid);
+    await sleep(QUIET_MS);
+    const { cpuMs, rssMb } = usageOf(tier.coordinator.pid);
+    const statusMs = await timed("status");
+    const changeMs = await timed("nodes", "disable", "c0", addrOf(0));
     const file = join(tier.folder, "snapshot");
-    const askedMs = performance.now();
-    const saved = await runDuckctl(["snapshot", "save", file, "--timeout", "5m"], {
-      env: { DUCK_SERVER: tier.address },
-    });
-    if (saved.code !== 0) throw new Error(saved.err);
-    const savedMs = performance.now() - askedMs;
+    const savedMs = await timed("snapshot", "save", file);
     const { size } = await stat(file);
     await tier.coordinator.stop();
     const againMs = performance.now();
@@ -48,6 +58,9 @@ async function measure(nodes: number) {
       nodes,
       "first start s": rounded(startMs / 1_000, 1),
       "memory MB": rounded(rssMb, 0),
+      "quiet % CPU": rounded((100 * (cpuMs - before.cpuMs)) / QUIET_MS, 0),
+      "status ms": rounded(statusMs, 0),
+      "a change ms": rounded(changeMs, 0),
       "snapshot MB": rounded(size / MIB, 1),
       "saved in s": rounded(savedMs / 1_000, 1),
       "restart s": rounded(restartMs / 1_000, 1),

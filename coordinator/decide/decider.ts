@@ -55,6 +55,8 @@ export type NodeJudgement = Judged & {
 const SWEEP_MS = 250;
 /** The others. */
 const CALM_SWEEP_MS = 1_500;
+/** Of nodes that are calm, or that nobody tells of, no more are looked at in a millisecond, however many there are. */
+const SWEPT_PER_MS = 5;
 /** Own probes are asked for this long, and again before that ends, while the doubt lasts. Milliseconds. */
 const PROBE_MS = 5_000;
 const PROBE_RENEW_MS = 1_000;
@@ -260,16 +262,20 @@ export class Decider {
   #sweep(nowMs: number): void {
     this.#nextSweepMs = nowMs + SWEEP_MS;
     const { nodes } = this.#world.state;
-    for (const [key, record] of nodes) {
-      if (this.#track(key, record, nowMs).dueMs > nowMs) continue;
+    if (this.#tracks.size !== nodes.size) {
+      for (const [key, record] of nodes) this.#track(key, record, nowMs);
+      for (const [key, track] of this.#tracks) if (!nodes.has(key)) track.dueMs = nowMs;
+    }
+    for (const [key, { dueMs }] of this.#tracks) {
+      if (dueMs > nowMs) continue;
+      const record = nodes.get(key);
+      if (record === undefined) {
+        this.#tracks.delete(key);
+        this.#forget(key);
+        continue;
+      }
       this.#dirty.add(key);
       this.#knowledge.forgetBefore(key, nowMs - this.#wordsKeptMs(record));
-    }
-    if (this.#tracks.size === nodes.size) return;
-    for (const key of this.#tracks.keys()) {
-      if (nodes.has(key)) continue;
-      this.#tracks.delete(key);
-      this.#forget(key);
     }
   }
 
@@ -299,7 +305,10 @@ export class Decider {
       !isSameChange(change, committedOf(record)) && this.#warmUp(record, cluster, change, nowMs) === null;
     this.#queue.want(key, this.#isLeader && isWanted ? change : null, nowMs);
     this.#queue.accuse(key, verdict.isAccused && to === record.state && to !== verdict.state, nowMs);
-    track.dueMs = nowMs + (verdict.state === record.state ? CALM_SWEEP_MS : SWEEP_MS);
+    const isCalm = verdict.state === record.state;
+    const isPressing = !isCalm && verdict.isInformed;
+    const spreadMs = isPressing ? 0 : this.#tracks.size / SWEPT_PER_MS;
+    track.dueMs = nowMs + Math.max(isCalm ? CALM_SWEEP_MS : SWEEP_MS, spreadMs);
     const isSuspected = verdict.isAccused || nowMs - this.#knowledge.doubtedAtMs(key) < PROBE_RENEW_MS;
     const isProbeDue = isSuspected || (verdict.isProbeWanted && this.#maySilentProbe(key, track, nowMs));
     return isProbeDue ? probeWish(track, record, cluster, nowMs) : null;
