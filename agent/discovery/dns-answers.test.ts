@@ -110,6 +110,27 @@ test("what does not fit is cut off and says so, with what advice there is left o
   assert.equal((addresses.flags ?? 0) & TRUNCATED_RESPONSE, 0);
 });
 
+test("of a cluster that fits into no answer there is a part, without those in reserve", async () => {
+  const many = Array.from({ length: 5_000 }, (_, at) => ({
+    addr: `10.0.${at >> 8}.${at % 256}:80`,
+    isBackup: at % 2 === 0,
+  }));
+  const options = around(known(cluster("web", [...many, { addr: "[fd00::1]:80" }])));
+  const askWithin = async (type: RecordType, bytesMax: number) => {
+    const query = decode(encode({ type: "query", questions: [{ name: "web.service.duck", type }] }));
+    const response = await answerTo(query, options, bytesMax);
+    assert.ok((response.answers?.length ?? 0) < bytesMax / 16, "what cannot be sent is not made");
+    return decode(encodeWithin(response, bytesMax));
+  };
+
+  const { flag_tc: isCut, answers = [] } = await askWithin("SRV", 65_535);
+
+  assert.equal(isCut, false);
+  assert.ok(answers.length > 900 && answers.every((each) => dataOf(each).startsWith("0 ")));
+  assert.equal((await askWithin("A", 512)).flag_tc, true);
+  assert.deepEqual((await askWithin("AAAA", 512)).answers?.map(dataOf), ["fd00::1"]);
+});
+
 test("EDNS says how much may come, and an unknown version of it is refused as such", async () => {
   const query = (udpPayloadSize: number, ednsVersion = 0) => {
     const option = {

@@ -1,8 +1,14 @@
 /**
  * What is answered by DNS. Sources: RFC 1034 and 1035, 2308 (what is not there), 2782 (SRV), 6891 (EDNS), 8482 (ANY).
  */
-import { isIP, isIPv4 } from "node:net";
-import { AUTHORITATIVE_ANSWER, RECURSION_DESIRED, TRUNCATED_RESPONSE, encode } from "dns-packet";
+import { isIP } from "node:net";
+import {
+  AUTHORITATIVE_ANSWER,
+  RECURSION_DESIRED,
+  TRUNCATED_RESPONSE,
+  encode,
+  encodingLength,
+} from "dns-packet";
 import type { Answer, DecodedPacket, OptAnswer, Packet, Question } from "dns-packet";
 import { parseAddress } from "../../common/model/address.js";
 import type { ServiceNode } from "../../common/model/services.js";
@@ -20,6 +26,10 @@ const BAD_VERSION = 1;
 /** Fits into one packet of every network. Bytes. */
 const PAYLOAD_BYTES_MAX = 1_232;
 const PAYLOAD_BYTES_MIN = 512;
+/** What the length of an answer by TCP can say. */
+export const TCP_BYTES_MAX = 65_535;
+/** Of the smallest record, beside the letters of its name. */
+const RECORD_BYTES_MIN = 16;
 const LABEL_MAX = 63;
 
 export type Around = {
@@ -45,7 +55,12 @@ export function failed({ id = 0, questions = [] }: DecodedPacket): Packet {
   return { type: "response", id, flags: RCODES.later, questions: questions.slice(0, 1) };
 }
 
-export async function answerTo(query: DecodedPacket, around: Around): Promise<Packet> {
+/** @param bytesMax Of a large cluster it has more records than fit into them, and not all: checks wait meanwhile. */
+export async function answerTo(
+  query: DecodedPacket,
+  around: Around,
+  bytesMax = TCP_BYTES_MAX,
+): Promise<Packet> {
   const [question, ...others] = query.questions ?? [];
   const extension = extensionIn(query);
   const isKnownVersion = extension === undefined || extension.ednsVersion === 0;
@@ -58,7 +73,7 @@ export async function answerTo(query: DecodedPacket, around: Around): Promise<Pa
     : question === undefined || others.length > 0
       ? { outcome: "malformed" }
       : isKnownVersion
-        ? await replyTo(question, around)
+        ? await replyTo(question, around, bytesMax)
         : { outcome: "done" };
   const isOurs = outcome === "done" || outcome === "nothing";
   return {
@@ -82,18 +97,18 @@ export async function answerTo(query: DecodedPacket, around: Around): Promise<Pa
 
 /** In as many bytes as there are: whoever misses something asks again, by TCP. */
 export function encodeWithin(response: Packet, bytesMax: number): Buffer {
-  const whole = encode(response);
-  if (whole.length <= bytesMax) return whole;
+  if (encodingLength(response) <= bytesMax) return encode(response);
   const extension = extensionIn(response);
   const bare = { ...response, additionals: extension === undefined ? [] : [extension] };
-  const withoutAdvice = encode(bare);
-  if (withoutAdvice.length <= bytesMax) return withoutAdvice;
+  if (encodingLength(bare) <= bytesMax) return encode(bare);
   const answers = response.answers ?? [];
-  const headBytes = encode({ ...bare, answers: [] }).length;
+  const headBytes = encodingLength({ ...bare, answers: [] });
   // All of one question have about the same size: the largest one decides.
-  const bytesEach = Math.max(...answers.map((each) => encode({ answers: [each] }).length - HEADER_BYTES));
+  const bytesEach = Math.max(...answers.map((each) => encodingLength({ answers: [each] }) - HEADER_BYTES));
   const fitting = answers.slice(0, Math.max(0, Math.floor((bytesMax - headBytes) / bytesEach)));
-  return encode({ ...bare, answers: fitting, flags: (response.flags ?? 0) | TRUNCATED_RESPONSE });
+  // The flag says "ask by TCP": there it could only spoil an answer that is of use.
+  const flag = bytesMax < TCP_BYTES_MAX ? TRUNCATED_RESPONSE : 0;
+  return encode({ ...bare, answers: fitting, flags: (response.flags ?? 0) | flag });
 }
 const HEADER_BYTES = 12;
 
@@ -103,7 +118,11 @@ export function bytesFor(query: DecodedPacket): number {
   return Math.min(PAYLOAD_BYTES_MAX, Math.max(PAYLOAD_BYTES_MIN, offered));
 }
 
-async function replyTo({ name, type, class: of = "IN" }: Question, around: Around): Promise<Reply> {
+async function replyTo(
+  { name, type, class: of = "IN" }: Question,
+  around: Around,
+  bytesMax: number,
+): Promise<Reply> {
   const { services } = around;
   const named = meaningOf(name, services.all);
   // Whoever has another name server asks that one next.
@@ -121,11 +140,13 @@ async function replyTo({ name, type, class: of = "IN" }: Question, around: Aroun
       answers: type === "SOA" && name.toLowerCase() === ZONE ? [authority(services)] : [],
     };
   const nodes = inChosenOrder(services.nodesOf(named.cluster, named.role), around.random);
-  if (type === "SRV") return serviceRecords(name, nodes);
+  const recordsMax = Math.ceil(bytesMax / (name.length + RECORD_BYTES_MIN));
+  if (type === "SRV") return serviceRecords(name, nodes, recordsMax);
   if (type !== "A" && type !== "AAAA" && type !== ANY) return { outcome: "done" };
-  const ips = await Promise.all(firstChoice(nodes).map((node) => ipsOfNode(node, around)));
-  const records = [...new Set(ips.flat())].map((ip) => addressRecord(name, ip));
-  return { outcome: "done", answers: records.filter(isAsked(type)) };
+  const ips = await ipsOfNodes(firstChoice(nodes), around);
+  const asked = ips.filter((ip) => type === ANY || typeOf(ip) === type);
+  const answers = [...new Set(asked)].slice(0, recordsMax).map((ip) => addressRecord(name, ip));
+  return { outcome: "done", answers };
 }
 
 /** As the library calls type 255, which its types leave out. */
@@ -135,10 +156,11 @@ function isAsked(type: Question["type"]): (record: Answer) => boolean {
   return (record) => type === ANY || record.type === type;
 }
 
-function serviceRecords(name: string, nodes: readonly ServiceNode[]): Reply {
+function serviceRecords(name: string, nodes: readonly ServiceNode[], recordsMax: number): Reply {
   const answers: Answer[] = [];
   const additionals = new Map<string, Answer>();
   for (const { addr, ip, weight, isBackup } of nodes) {
+    if (answers.length === recordsMax) break;
     const address = parseAddress(addr);
     if (address.kind === "unix") continue;
     const { host, port } = address;
@@ -157,16 +179,37 @@ function serviceRecords(name: string, nodes: readonly ServiceNode[]): Reply {
   return { outcome: "done", answers, additionals: [...additionals.values()] };
 }
 
-async function ipsOfNode({ addr, ip }: ServiceNode, { ipsOf }: Around): Promise<readonly string[]> {
-  const address = parseAddress(addr);
-  if (address.kind === "unix") return [];
-  const ips = isIP(address.host) > 0 ? [address.host] : ip !== "" ? [ip] : await ipsOf(address.host);
+/** In their order. */
+async function ipsOfNodes(nodes: readonly ServiceNode[], { ipsOf }: Around): Promise<readonly string[]> {
+  const places = nodes.map(placeOf);
+  const names = new Set(places.filter((place) => typeof place === "string"));
+  const found = new Map(
+    await Promise.all([...names].map(async (name) => [name, await ipsOf(name)] as const)),
+  );
+  const ips = places.flatMap((place) => (typeof place === "string" ? (found.get(place) ?? []) : place));
   // A link-local address means nothing without its zone, for which there is no place.
   return ips.filter((each) => !each.includes("%"));
 }
 
+const knownPlaces = new WeakMap<ServiceNode, readonly string[] | string>();
+
+/** Its addresses, or the name that leads to them. Read once, and not at every question. */
+function placeOf(node: ServiceNode): readonly string[] | string {
+  const known = knownPlaces.get(node);
+  if (known !== undefined) return known;
+  const address = parseAddress(node.addr);
+  if (address.kind === "unix") return [];
+  const place = isIP(address.host) > 0 ? [address.host] : node.ip !== "" ? [node.ip] : address.host;
+  knownPlaces.set(node, place);
+  return place;
+}
+
 function addressRecord(name: string, ip: string): Answer {
-  return { name, type: isIPv4(ip) ? "A" : "AAAA", ttl: TTL_S, data: ip };
+  return { name, type: typeOf(ip), ttl: TTL_S, data: ip };
+}
+
+function typeOf(ip: string): "A" | "AAAA" {
+  return ip.includes(":") ? "AAAA" : "A";
 }
 
 /** With what is not there, it says for how long that may be remembered. */
@@ -197,12 +240,15 @@ function extensionOf(extendedRcode: number): Answer {
 }
 
 /**
- * Many programs take the first address, so each comes first as often as its weight says.
+ * Many programs take the first address, so each comes first as often as its weight says. Those in reserve come last:
+ * what does not fit is left out at the end.
  * Source: weighted random sampling (Efraimidis and Spirakis, 2006).
  */
 function inChosenOrder(nodes: readonly ServiceNode[], random: Random): readonly ServiceNode[] {
   const ranked = nodes.map((node) => ({ node, rank: -Math.log(1 - random()) / node.weight }));
-  return ranked.sort((left, right) => left.rank - right.rank).map(({ node }) => node);
+  return ranked
+    .sort((left, right) => Number(left.node.isBackup) - Number(right.node.isBackup) || left.rank - right.rank)
+    .map(({ node }) => node);
 }
 
 /** Names of hosts may be longer than DNS has place for. */

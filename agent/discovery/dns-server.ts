@@ -8,7 +8,7 @@ import type { ListenConfig } from "../../common/config/model.js";
 import { limitConnections } from "../../common/net/connection-limit.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { nextTurn } from "../../common/next-turn.js";
-import { answerTo, bytesFor, encodeWithin, failed, malformed } from "./dns-answers.js";
+import { TCP_BYTES_MAX, answerTo, bytesFor, encodeWithin, failed, malformed } from "./dns-answers.js";
 import type { Around } from "./dns-answers.js";
 
 /** Of a question; ours have a few dozen. */
@@ -17,8 +17,6 @@ const LENGTH_BYTES = 2;
 const HEADER_BYTES = 12;
 /** In its third byte. */
 const RESPONSE_BIT = 0x80;
-/** What the length of an answer by TCP can say. */
-const TCP_BYTES_MAX = 65_535;
 /** A connection that asks nothing is closed. Milliseconds. */
 const IDLE_MS = 10_000;
 
@@ -110,7 +108,8 @@ async function answer(
     return encode(malformed(data.readUInt16BE(0)));
   }
   try {
-    return encodeWithin(await answerTo(query, around), bytesMax(query));
+    const bytes = bytesMax(query);
+    return encodeWithin(await answerTo(query, around, bytes), bytes);
   } catch {
     // Questions and nodes' addresses are others' words: neither ends the agent.
     return encode(failed(query));
