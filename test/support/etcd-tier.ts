@@ -154,6 +154,13 @@ export class EtcdTier {
     await call("AuthEnable");
   }
 
+  /** As when its space is used up, and when somebody has made room. */
+  async setFull(isFull: boolean): Promise<void> {
+    // AlarmRequest: action (1) is ACTIVATE or DEACTIVATE, for any member (2), and the alarm (3) is NOSPACE.
+    const request = Buffer.from([1 << 3, isFull ? 1 : 2, 2 << 3, 1, 3 << 3, 1]);
+    await this.members[0]?.client.call("/etcdserverpb.Maintenance/Alarm", request);
+  }
+
   async leader(limitMs = 30_000): Promise<EtcdMember> {
     const deadlineMs = performance.now() + limitMs;
     for (;;) {

@@ -22,6 +22,8 @@ type AppenderOptions = {
   readonly leader: () => { readonly term: number; readonly revision: bigint } | null;
   /** Looks what has become of the log and of the leader. */
   readonly look: () => Promise<void>;
+  /** An attempt has failed; the next one follows when this resolves. */
+  readonly onFailed: (thrown: unknown) => Promise<void>;
   readonly clock: Clock;
   /** How long a proposal may take, milliseconds. */
   readonly timeoutMs: number;
@@ -98,7 +100,7 @@ export class Appender {
     const { clock, timeoutMs } = this.#options;
     const nowMs = clock.monotonicMs();
     for (const { isSent, reject } of this.#remove(({ madeAtMs }) => nowMs - madeAtMs >= timeoutMs))
-      reject(isSent ? outcomeUnknown(ACTION, "etcd has not answered") : noLeader(ACTION, timeoutMs));
+      reject(isSent ? outcomeUnknown(ACTION, "etcd has not confirmed it") : noLeader(ACTION, timeoutMs));
     if (this.#queue.length > 0) this.wake();
   }
 
@@ -116,8 +118,9 @@ export class Appender {
       while (this.#queue.length > 0 && !signal.aborted && this.#options.leader() !== null) {
         try {
           await this.#append();
-        } catch {
+        } catch (thrown) {
           // Whoever proposed is told when it lasts; what is wrong with etcd, the session tells.
+          await this.#options.onFailed(thrown);
           await this.#options.clock.sleep(RETRY_MS, signal);
         }
       }

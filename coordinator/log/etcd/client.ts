@@ -232,9 +232,15 @@ const REMEDIES: readonly (readonly [RegExp, ClusterduckError["code"], string])[]
   ],
 ];
 
+/** Whether etcd has answered, and will say the same until somebody mends it. */
+export function isRefusal(thrown: unknown): boolean {
+  return REMEDIES.some(([words]) => words.test(messageOf(thrown)));
+}
+
 /** What an operator of etcd can mend, with the remedy. */
 function explained(thrown: unknown): unknown {
-  const message = messageOf(thrown);
+  // What stands before etcd's own words is guessed from a status code: "too large", where it is full.
+  const message = messageOf(thrown).replace(/^.*?(?=etcdserver: )/, "");
   const [, code, hint] = REMEDIES.find(([words]) => words.test(message)) ?? [];
   return code === undefined || hint === undefined
     ? thrown

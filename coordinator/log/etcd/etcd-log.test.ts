@@ -197,6 +197,42 @@ longTest(
   },
 );
 
+test("a coordinator whose etcd has gone back in time ends, and does not go on with what it knew", async (t) => {
+  const { config, open } = newTier(t);
+  const log = await open("c1", { timeoutMs: 300 });
+  const writer = await open("c2");
+  const { index } = await writer.propose(Buffer.from("after the backup"));
+  await until(() => log.status().commitIndex === index, "it is known");
+  const client = new EtcdClient(config);
+  atEnd(t, () => client.close());
+
+  await client.transact({ success: [removeAll(new Keys(config.prefix).entriesFrom(index))] });
+
+  await assert.rejects(log.readBarrier(), /etcd has lost log entry 1/);
+  const entries = log.entries(index, new AbortController().signal)[Symbol.asyncIterator]();
+  await assert.rejects(entries.next(), { code: "LOG_CORRUPT" });
+});
+
+longTest("while etcd is full nobody leads and all say why; with room they go on", async (t) => {
+  const { open } = newTier(t);
+  const logs = [await open("c1", { timeoutMs: 60_000 }), await open("c2")] as const;
+  const { term } = logs[0].leadership();
+  await etcd.setFull(true);
+  atEnd(t, () => etcd.setFull(false));
+
+  const waiting = logs[0].propose(Buffer.from("waits for room"));
+
+  for (const log of logs) {
+    const { message, hint } = await until(() => log.status().trouble ?? null, "it is told");
+    assert.match(`${message}; ${hint}`, /takes no change: etcdserver: .*space exceeded.*alarm disarm/);
+    assert.equal(log.leadership().leaderId, null);
+    assert.ok(log.leadership().term >= term);
+  }
+  await etcd.setFull(false);
+  assert.equal((await waiting).index, 1);
+  assert.equal(logs[0].status().trouble, undefined);
+});
+
 longTest("a tier begins with a snapshot once nobody runs, in a later term", async (t) => {
   const { config, open } = newTier(t);
   const before = await open("c1");

@@ -20,7 +20,8 @@ import type {
 } from "../replicated-log.js";
 import type { MembershipChange } from "../raft/membership.js";
 import { Appender, largeEntry } from "./appender.js";
-import type { EtcdClient } from "./client.js";
+import { isRefusal } from "./client.js";
+import type { EtcdClient, Found } from "./client.js";
 import { forgetHistory } from "./history.js";
 import type { Keys } from "./keys.js";
 import { KnownEntries } from "./known-entries.js";
@@ -75,6 +76,8 @@ export class LogInEtcd implements ReplicatedLog {
   #isCampaigning = false;
   #isClosing = false;
   #announced = "";
+  /** It stays when the leader's key has gone. */
+  #announcedTerm = 0;
   #trouble: { readonly error: unknown; readonly sinceMs: number } | null = null;
   #looking: Promise<void> = Promise.resolve();
   #nextLook: Promise<void> | null = null;
@@ -102,6 +105,7 @@ export class LogInEtcd implements ReplicatedLog {
       entries: this.#entries,
       leader: () => this.#leaderKnown(),
       look: () => this.#look(),
+      onFailed: (thrown) => this.#stepBackIfRefused(thrown),
       clock,
       timeoutMs,
     });
@@ -209,7 +213,12 @@ export class LogInEtcd implements ReplicatedLog {
   leadership(): Leadership {
     const { record, memberId } = this.#parts;
     const leader = this.#leaderKnown();
-    if (leader === null) return { leaderId: null, term: this.#termOf(record.leader), isLeader: false };
+    if (leader === null)
+      return {
+        leaderId: null,
+        term: Math.max(this.#announcedTerm, this.#termOf(record.leader)),
+        isLeader: false,
+      };
     return { leaderId: leader.id, term: leader.term, isLeader: leader.id === memberId };
   }
 
@@ -309,10 +318,7 @@ export class LogInEtcd implements ReplicatedLog {
     const untilMs = clock.monotonicMs() + timeoutMs;
     for (;;) {
       try {
-        const [tier, { kvs }] = await Promise.all([
-          client.range(keys.tier),
-          client.range(keys.entriesFrom(this.#entries.last.index)),
-        ]);
+        const [tier, { kvs }] = await Promise.all([client.range(keys.tier), this.#newestEntries()]);
         record.reset(tier);
         if (this.#entries.take(kvs)) break;
         // Entries are missing: a snapshot stands for them.
@@ -329,6 +335,21 @@ export class LogInEtcd implements ReplicatedLog {
       }
     }
     this.#onChange();
+  }
+
+  /** From the last one that is known here. Nobody removes the newest: where there is none, etcd has lost some. */
+  async #newestEntries(): Promise<Found> {
+    const { client, keys } = this.#parts;
+    const { index } = this.#entries.last;
+    const found = await client.range(keys.entriesFrom(index));
+    if (found.kvs.length > 0) return found;
+    const lost = new ClusterduckError(
+      "LOG_CORRUPT",
+      `etcd has lost log entry ${index}: the tier's state there was removed, or set back to a backup`,
+      { hint: "Stop all coordinators, and restore a snapshot: duck-coordinator snapshot restore FILE" },
+    );
+    this.#committed.close(lost);
+    throw lost;
   }
 
   /** For what nobody can go on without: etcd is waited for, as long as it takes. */
@@ -348,7 +369,7 @@ export class LogInEtcd implements ReplicatedLog {
   async #follow(signal: AbortSignal): Promise<void> {
     const { client, keys } = this.#parts;
     await this.#keepOn(signal, async () => {
-      const { kvs, revision } = await client.range(keys.entriesFrom(this.#entries.last.index));
+      const { kvs, revision } = await this.#newestEntries();
       if (!this.#entries.take(kvs)) return this.#look();
       this.#onChange();
       const range = keys.entriesFrom(0);
@@ -386,12 +407,25 @@ export class LogInEtcd implements ReplicatedLog {
     }
   }
 
+  /**
+   * An etcd that is full, or has taken away the right to write, keeps leases alive: all would look well, and nothing be
+   * decided. A new lease takes a write, so the session tells what is wrong, and notices when it is mended.
+   */
+  async #stepBackIfRefused(thrown: unknown): Promise<void> {
+    if (!isRefusal(thrown)) return;
+    // One that cannot be given back runs out.
+    await this.#session.end().catch(() => undefined);
+    this.#announce();
+  }
+
   #onBeat(problem: unknown): void {
     const { clock, logger } = this.#parts;
     if (problem === null) {
       if (this.#trouble !== null) logger.info("etcd.answers");
       this.#trouble = null;
-    } else if (this.#trouble === null && this.#session.silentMs >= TROUBLE_AFTER_MS) {
+    } else if (this.#trouble !== null) {
+      this.#trouble = { ...this.#trouble, error: problem };
+    } else if (this.#session.silentMs >= TROUBLE_AFTER_MS) {
       this.#trouble = { error: problem, sinceMs: clock.wallMs() - this.#session.silentMs };
       logger.error("etcd.away", { message: messageOf(problem) });
     }
@@ -436,8 +470,9 @@ export class LogInEtcd implements ReplicatedLog {
       await this.#look();
       const now = record.leader;
       if (now?.id === memberId && now.lease === lease) this.#ledRevision = now.revision;
-    } catch {
+    } catch (thrown) {
       // The next sign of life tries again.
+      await this.#stepBackIfRefused(thrown);
     } finally {
       this.#isCampaigning = false;
     }
@@ -451,6 +486,7 @@ export class LogInEtcd implements ReplicatedLog {
     const text = JSON.stringify(leadership);
     if (text === this.#announced) return;
     this.#announced = text;
+    this.#announcedTerm = leadership.term;
     this.#listeners.announce(leadership);
   }
 
@@ -481,7 +517,7 @@ export class LogInEtcd implements ReplicatedLog {
     const { error, sinceMs } = this.#trouble;
     return {
       kind: "etcd-away",
-      message: `etcd, which keeps the tier's state, does not answer: ${messageOf(error)}`,
+      message: `etcd, which keeps the tier's state, ${isRefusal(error) ? "takes no change" : "does not answer"}: ${messageOf(error)}`,
       hint:
         (error instanceof ClusterduckError ? error.hint : undefined) ??
         "Look at etcd itself: etcdctl endpoint status --cluster",
