@@ -31,6 +31,7 @@ const CALM: Situation = {
   ...{ nowMs: NOW_MS, leaderless: null, clusters: [WEB, SESSIONS], lateProxies: [], subjects: [] },
   changedAtMs: NOW_MS - 276 * MINUTE_MS,
   missing: [],
+  isMajorityAway: false,
 };
 const gone = (name: string, minutesAgo = 3) => ({ name, sinceMs: NOW_MS - minutesAgo * MINUTE_MS });
 const LOSS = {
@@ -166,6 +167,16 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
     "coordinators that went one after the other",
     { missing: [gone("c2", 1), gone("c3", 2)], subjects: ["coordinators"] },
     "All 15 nodes serve. Coordinators c3 and c2 are missing, the first since 03:08:00 UTC.",
+  ],
+  [
+    "an etcd that fails",
+    { leaderless: { missing: [], withoutEtcd: "c1", sinceMs: NOW_MS - MINUTE_MS } },
+    "c1 cannot use etcd. Nothing has been decided since 03:09:00 UTC; proxies keep what they have.",
+  ],
+  [
+    "a leader without a majority",
+    { missing: [gone("c2"), gone("c3")], isMajorityAway: true },
+    "c2 and c3 have been missing since 03:07:00 UTC. No majority is left to call a node down.",
   ],
   [
     "an election",

@@ -12,11 +12,15 @@ export type Situation = {
   readonly leaderless: {
     /** Of the coordinators, those that do not answer; empty: an election is under way. */
     readonly missing: readonly string[];
+    /** This coordinator, if that is because it cannot use its etcd. */
+    readonly withoutEtcd?: string | undefined;
     /** Unix milliseconds; null: nobody has led since this coordinator began. */
     readonly sinceMs: number | null;
   } | null;
   /** Coordinators that do not answer while others decide. */
   readonly missing: Gone;
+  /** With the state in etcd somebody leads even so. */
+  readonly isMajorityAway: boolean;
   readonly clusters: readonly ClusterStanding[];
   readonly lateProxies: readonly LateProxy[];
   /** What else needs a person: what it is about, worst first. */
@@ -65,6 +69,7 @@ export function headlineOf(situation: Situation): string {
   const known = situation.clusters.filter(({ nodes, judged }) => nodes > 0 && nodes === judged);
   return (
     leaderlessWords(situation) ??
+    minorityWords(situation) ??
     outageWords(known, situation) ??
     primaryWords(known, situation) ??
     lateWords(situation) ??
@@ -76,17 +81,21 @@ export function headlineOf(situation: Situation): string {
 
 function leaderlessWords({ leaderless, nowMs }: Situation): string | null {
   if (leaderless === null) return null;
-  const { missing, sinceMs } = leaderless;
-  const who =
-    missing.length === 0
-      ? "The coordinators are choosing a leader"
-      : `${joined(missing)} ${missing.length === 1 ? "is" : "are"} missing`;
+  const { missing, withoutEtcd, sinceMs } = leaderless;
+  const gone =
+    missing.length === 0 ? null : `${joined(missing)} ${missing.length === 1 ? "is" : "are"} missing`;
+  const why = withoutEtcd === undefined ? gone : `${withoutEtcd} cannot use etcd`;
   // Who went first may have been missing long before that.
   const what =
-    missing.length === 0 || sinceMs === null
+    why === null || sinceMs === null
       ? "Nothing is decided"
       : `Nothing has been decided since ${timeWords(sinceMs, nowMs)}`;
-  return `${who}. ${what}; proxies keep what they have.`;
+  return `${why ?? "The coordinators are choosing a leader"}. ${what}; proxies keep what they have.`;
+}
+
+function minorityWords({ isMajorityAway, missing, nowMs }: Situation): string | null {
+  if (!isMajorityAway) return null;
+  return `${goneWords(missing, "missing", nowMs)}. No majority is left to call a node down.`;
 }
 
 function outageWords(clusters: readonly ClusterStanding[], { nowMs }: Situation): string | null {

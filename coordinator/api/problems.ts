@@ -3,9 +3,6 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { wholeSecond } from "../../common/time-words.js";
 import { majorityOf } from "../../common/majority.js";
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
-import { describeCertificate } from "../../common/tls/certificate.js";
-import { isDue } from "../../common/tls/due.js";
-import { RENEW, complaintOfTime, remaining } from "../../common/tls/words.js";
 import { byObstacle } from "../observe/declarations.js";
 import { adviceOn } from "../observe/may-declare.js";
 import { quorumOf } from "../members/tier-health.js";
@@ -16,6 +13,7 @@ import { listed } from "../state/state.js";
 import type { BalancerLine, LedgerLine } from "../deliver/ledger.js";
 import { consequenceOfLag } from "./consequences.js";
 import type { ControlContext, Problem } from "./context.js";
+import { certificateProblems } from "./certificate-problems.js";
 import { nodeProblems } from "./node-problems.js";
 import { poolProblems } from "./pool-words.js";
 import { missingOf } from "./situation.js";
@@ -43,23 +41,12 @@ export function problemsOf(context: ControlContext): Problem[] {
   );
 }
 
-function certificateProblems({ tls, coordinatorId }: ControlContext): Problem[] {
-  if (tls === null || tls === undefined) return [];
-  const { own, authorities } = tls.material;
-  const wallMs = tls.wallMs();
-  return [own, ...authorities].flatMap((certificate): Problem[] => {
-    const subject = `coordinator ${coordinatorId}`;
-    const hint = certificate.isAuthority ? `${RENEW} --authority` : RENEW;
-    const complaint = complaintOfTime(certificate, wallMs);
-    if (complaint !== null) {
-      const message = `Nobody can trust it: ${complaint.message}`;
-      return [{ severity: "error", subject, message, hint }];
-    }
-    if (!isDue(certificate, wallMs)) return [];
-    const message = `The certificate of ${describeCertificate(certificate)} ends in ${remaining(certificate, wallMs)}`;
-    return [{ severity: "warning", subject, message, hint }];
-  });
-}
+/** With the state in etcd one coordinator suffices to lead, but not to judge. */
+const NO_MAJORITY = {
+  severity: "error",
+  consequence: "A node that dies keeps its traffic, unless its cluster's quorum is less than a majority",
+  hint: "Start those that are missing, or have them count no more: duckctl coordinators remove ID",
+} as const;
 
 function leadershipProblems({ log, tier, clock }: ControlContext): Problem[] {
   const subject = "coordinators";
@@ -75,10 +62,19 @@ function leadershipProblems({ log, tier, clock }: ControlContext): Problem[] {
   const found: Problem[] = [];
   if (missing !== "") {
     const left = spare - lost.length;
+    const isOutvoted = left < 0 && log.status().storeSilentMs !== undefined;
     const consequence =
       left <= 0 ? "One more loss stops the tier" : `The tier bears the loss of ${left} more`;
     const since = sinceOf(Math.min(...missingOf(members, clock.wallMs()).map(({ sinceMs }) => sinceMs)));
-    found.push({ severity: "warning", subject, message: missing, hint, consequence, ...since });
+    found.push({
+      severity: "warning",
+      subject,
+      message: missing,
+      hint,
+      consequence,
+      ...since,
+      ...(isOutvoted ? NO_MAJORITY : {}),
+    });
   }
   if (voters.length > 0 && voters.length % 2 === 0) {
     const message = `${voters.length} coordinators vote: they bear no more losses than ${voters.length - 1} would`;

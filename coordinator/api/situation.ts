@@ -5,6 +5,7 @@ import type { NodeRecord } from "../state/model.js";
 import { heldStateOf, isJudged, clusterNodes } from "../state/state.js";
 import { wholeSecond } from "../../common/time-words.js";
 import { consequenceOfLag, proxyName, trafficWords } from "./consequences.js";
+import { isMajorityAway, lacksEtcd } from "../members/tier-health.js";
 import type { MemberHealth } from "../members/tier-health.js";
 import type { ControlContext, Problem } from "./context.js";
 import type { ClusterStanding, Gone, Loss, Situation } from "./headline.js";
@@ -25,9 +26,14 @@ export function situationOf(context: ControlContext, problems: readonly Problem[
     nowMs,
     leaderless:
       log.leadership().leaderId === null
-        ? { missing: missing.map(({ name }) => name), sinceMs: tier.knownAtMs() }
+        ? {
+            missing: missing.map(({ name }) => name),
+            withoutEtcd: members.find(lacksEtcd)?.id,
+            sinceMs: tier.knownAtMs(),
+          }
         : null,
     missing,
+    isMajorityAway: missing.length > 0 && isMajorityAway(members) && log.status().storeSilentMs !== undefined,
     clusters: Object.values(config.value.clusters).map((cluster) => {
       const nodes = clusterNodes(replica.state, cluster.name);
       return { ...standingOf(cluster, nodes, nowMs), loss: lossOf(nodes, context) };

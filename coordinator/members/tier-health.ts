@@ -100,6 +100,11 @@ export function isHeldUp({ state, isSelf, trouble }: MemberHealth): boolean {
   return trouble !== undefined && (isSelf || state === "missing");
 }
 
+/** Whether it cannot use the etcd that keeps the tier's state. */
+export function lacksEtcd({ trouble }: MemberHealth): boolean {
+  return trouble?.kind === "etcd-away";
+}
+
 /** `c2 (10.0.0.2:9910) has not answered since 19:24:05 UTC`. `nowMs`: Unix milliseconds. */
 export function describeMissing(members: readonly MemberHealth[], nowMs: number): string {
   return describeSilent(
@@ -137,7 +142,8 @@ export function isMajorityAway(members: readonly MemberHealth[]): boolean {
 export function describeConsequence(members: readonly MemberHealth[], selfId: string): string {
   const { answering, needed } = quorumOf(members);
   if (answering >= needed) return "Until then nothing is decided; proxies stay as they are";
-  return `Until then ${selfId} decides nothing and takes no change, and proxies stay as they are; should the others reach each other, they go on without it`;
+  const whom = members.some(lacksEtcd) ? "be able to use etcd" : "reach each other";
+  return `Until then ${selfId} decides nothing and takes no change, and proxies stay as they are; should the others ${whom}, they go on without it`;
 }
 
 /** Why nobody leads, and what is to be done. `nowMs`: Unix milliseconds. */

@@ -75,12 +75,17 @@ export class TierWatch {
   /** All members, sorted by id. */
   members(): readonly MemberHealth[] {
     const { id, log } = this.#options;
-    const [leadership, { members: peers, trouble }] = [log.leadership(), log.status()];
+    const [leadership, { members: peers, trouble, storeSilentMs }] = [log.leadership(), log.status()];
     const troubleOf = (member: string): MemberTrouble | null => {
       if (member === id) return trouble ?? null;
       return leadership.isLeader ? this.#heardTrouble(member) : null;
     };
-    return healthOf({ selfId: id, leadership, peers, sinceMs: this.leadershipMs(), troubleOf });
+    const all = healthOf({ selfId: id, leadership, peers, sinceMs: this.leadershipMs(), troubleOf });
+    if (storeSilentMs === undefined || leadership.leaderId !== null) return all;
+    // They know of each other by the store alone, and where nobody leads it is the store that fails.
+    return all.map((each) =>
+      each.isSelf ? each : { ...each, state: "unknown", silentMs: null, unheardMs: null },
+    );
   }
 
   /** For how long the present leader leads, or nobody does, milliseconds. */

@@ -31,6 +31,13 @@ groups:
         annotations:
           summary: "No coordinator leads: proxies keep what they have, and nothing new is decided"
           description: "`duckctl coordinators list` says who is missing."
+      - alert: ClusterduckNoMajority
+        expr: max((clusterduck_raft_members_answering - clusterduck_raft_members_needed) and clusterduck_raft_is_leader == 1) < 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "No majority of coordinators is left to call a node down"
+          description: "`duckctl coordinators list` says who is missing."
       - alert: ClusterduckNoSpareCoordinator
         expr: max((clusterduck_raft_members_answering - clusterduck_raft_members_needed) and clusterduck_raft_is_leader == 1) == 0 and max(clusterduck_raft_members_needed) > 1
         for: 5m
@@ -44,7 +51,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Coordinator {{ $labels.coordinator }} cannot write its log: {{ $labels.kind }}"
-          description: "Look at the disk below its `data_dir`."
+          description: "Look at the disk below its `data_dir`, or at its etcd."
       - alert: ClusterduckProxyBehind
         expr: min by (balancer, proxy) (clusterduck_proxy_converged) == 0
         for: 2m

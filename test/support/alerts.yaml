@@ -28,6 +28,7 @@ tests:
       - { eval_time: 10m, alertname: ClusterduckNobodyServes }
       - { eval_time: 10m, alertname: ClusterduckNodesDown }
       - { eval_time: 10m, alertname: ClusterduckNoLeader }
+      - { eval_time: 10m, alertname: ClusterduckNoMajority }
       - { eval_time: 10m, alertname: ClusterduckNoSpareCoordinator }
       - { eval_time: 2m, alertname: ClusterduckProxyBehind }
       - { eval_time: 10m, alertname: ClusterduckAgentSilent }
@@ -75,6 +76,20 @@ tests:
           - exp_labels: { severity: critical }
             exp_annotations:
               summary: "No coordinator leads: proxies keep what they have, and nothing new is decided"
+              description: "`duckctl coordinators list` says who is missing."
+  - name: with the state in etcd the last coordinator still leads
+    interval: 15s
+    input_series:
+      - { series: 'clusterduck_raft_is_leader{instance="c1"}', values: 1x20 }
+      - { series: 'clusterduck_raft_members_answering{instance="c1"}', values: 3x3 1x17 }
+      - { series: 'clusterduck_raft_members_needed{instance="c1"}', values: 2x20 }
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: ClusterduckNoMajority
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations:
+              summary: No majority of coordinators is left to call a node down
               description: "`duckctl coordinators list` says who is missing."
   - name: what people forget
     interval: 1m

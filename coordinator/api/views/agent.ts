@@ -26,6 +26,8 @@ function agentView(
   { session, nodes }: { readonly session: AgentSession | undefined; readonly nodes: number },
   context: ControlContext,
 ): MessageInitShape<typeof AgentSchema> {
+  // How busy it was when it was last heard says nothing of now.
+  const doubt = agent.state === "lost" ? undefined : session?.selfDoubt;
   return {
     ...(agent.drain === undefined ? {} : { drain: hostDrainView(agent.id, agent.drain, context) }),
     id: agent.id,
@@ -36,8 +38,8 @@ function agentView(
     state: agent.state,
     since: timestampFromMs(agent.sinceMs),
     nodes,
-    selfDoubt: session?.selfDoubt.level ?? 0,
-    selfDoubtCause: session?.selfDoubt.cause ?? "",
+    selfDoubt: doubt?.level ?? 0,
+    selfDoubtCause: doubt?.cause ?? "",
     ...(session?.isConnected !== true || session.certificate === undefined
       ? {}
       : { certificateEnds: timestampFromMs(session.certificate.notAfterMs) }),
