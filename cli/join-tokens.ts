@@ -35,7 +35,12 @@ export async function makeToken(
 
 /** What to type on the new host. The token is no argument: those are seen by everybody on it. */
 export function joinCommand({ token, addresses }: JoinToken): string {
-  return `DUCK_JOIN_TOKEN=${token} duck-coordinator join ${addresses.join(" ")}`;
+  return `DUCK_JOIN_TOKEN=${token} duck-coordinator join ${forShell(addresses)}`;
+}
+
+/** A shell takes the brackets of IPv6 for a pattern of files, and zsh then runs nothing. */
+export function forShell(addresses: readonly string[]): string {
+  return addresses.map((address) => (address.startsWith("[") ? `'${address}'` : address)).join(" ");
 }
 
 /** For hosts that are to get an agent; `names` with `*` for any characters. */

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { makeAgentToken, validOption } from "../join-tokens.js";
+import { forShell, makeAgentToken, validOption } from "../join-tokens.js";
 import { AGENTS } from "../listings.js";
 import { countOption } from "../options.js";
 import { printData, printList } from "../output/print.js";
@@ -43,7 +43,7 @@ export function addAgentCommands(agents: Command, context: CommandContext): void
         const where = options.uses === 1 ? "the new host" : `each of ${options.uses} new hosts`;
         io.err(`As root on ${where}, until ${made.expiresAt}:\n`);
         const id = names.includes("*") ? "" : ` --id ${names}`;
-        io.out(`duck-agent join ${made.addresses.join(" ")}${id} --token ${made.token}\n`);
+        io.out(`duck-agent join ${forShell(made.addresses)}${id} --token ${made.token}\n`);
       }),
     );
 
