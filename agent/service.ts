@@ -43,8 +43,8 @@ export async function runAgentService(request: ServiceRequest): Promise<void> {
   });
   const take = async (): Promise<readonly string[]> => {
     const next = readFileConfig(file).agent;
-    // Files that are no longer named may be gone.
-    if (isDeepStrictEqual(next.tls, config.tls)) await running?.reloadTls();
+    // Files that are no longer named may be gone, and with another id they hold another one's certificate.
+    if (next.id === config.id && isDeepStrictEqual(next.tls, config.tls)) await running?.reloadTls();
     const hasChanged = !isDeepStrictEqual(next, config);
     if (hasChanged && running?.reconfigure(next) === true) config = proven = next;
     else if (hasChanged) {

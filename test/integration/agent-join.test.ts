@@ -135,6 +135,26 @@ test("one command gives a host certificate and configuration, and its service is
   );
 });
 
+longTest(
+  "an agent that runs takes the name under which its host joins anew, and keeps its nodes",
+  async (t) => {
+    const tier = await startTier(t);
+    const token = (await succeed(tier, ...AGENTS_ADD, "--uses", "2")).trim();
+    const host = newHost(t);
+    await host.join(tier.grpc, token, "--id", "web-1", "--node", "web/127.0.0.1:9");
+    const agent = await host.start();
+    const isListed = async (line: RegExp) => line.test(await succeed(tier, "agents", "list"));
+    await until(() => isListed(/^web-1 +connected +\S+ +\S+ +1 /m), "it has its node");
+
+    await host.join(tier.grpc, token, "--id", "shop-1");
+    agent.signal("SIGHUP");
+
+    await until(() => isListed(/^shop-1 +connected /m), "it has its new name");
+    await succeed(tier, "agents", "remove", "web-1", "--connected");
+    await until(() => isListed(/^shop-1 +connected +\S+ +\S+ +1 /m), "the node is its own");
+  },
+);
+
 longTest("whoever answers in a coordinator's place does not write to the terminal", async (t) => {
   const { cert, key } = await createAuthority({ cluster: "test", wallMs: Date.now() });
   const refusal = { "grpc-status": "3", "grpc-message": "%1B]52;c;aGk=%07" };
