@@ -4,26 +4,30 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 
-import { debianHostProblem, startDebianHost } from "../support/debian-host.js";
+import { debianHostProblem, debianPackage, startDebianHost } from "../support/debian-host.js";
 import { until } from "../support/until.js";
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const TLS = "/etc/clusterduck/tls";
 const CONFIG = `# of the coordinator
 clusters: { web: { type: http, health_checks: [{ type: tcp }] } }
 coordinator: { id: c1, tls: { ca: ${TLS}/ca.crt, cert: ${TLS}/member-c1.crt, key: ${TLS}/member-c1.key } }
 `;
+/** As docs/how-to/discovery.md has it. */
+const RESOLVED = "[Resolve]\nDNS=127.0.0.1:8600\nDomains=~duck\n";
+const NETWORK = `link add eth0 type veth peer name eth1
+link set eth0 up
+link set eth1 up
+address add 192.0.2.1/24 dev eth0
+`;
 const WEB_SERVER = "/usr/lib/clusterduck/examples/first-run/web-server.mjs";
 
 const problem = debianHostProblem();
 
-test("the package and one command make a service of a bare host a node", async (t) => {
+test("the package and one command make a service of a bare host a node, which its programs find", async (t) => {
   if (problem !== null) return t.skip(problem);
-  const built = execFileSync("npm", ["run", "--silent", "package"], { cwd: ROOT, encoding: "utf8" });
   const { root, run } = await startDebianHost(t);
-  copyFileSync(built.trim().split("\n").at(-1) ?? "", join(root, "opt", "clusterduck.deb"));
+  copyFileSync(debianPackage(), join(root, "opt", "clusterduck.deb"));
   run("dpkg -i /opt/clusterduck.deb");
   run(`duckctl tls init --name c1 --host 127.0.0.1 && chown -R clusterduck: ${TLS}`);
   writeFileSync(join(root, "etc/clusterduck/clusterduck.yaml"), CONFIG);
@@ -38,4 +42,23 @@ test("the package and one command make a service of a bare host a node", async (
   await until(() => nodes() === "web/127.0.0.1:8081\n", nodes);
   assert.equal(run("systemctl is-enabled duck-agent; systemctl is-active duck-agent"), "enabled\nactive\n");
   assert.match(run("duckctl agents list"), /^web-1 +connected .* 89d /m);
+
+  const found = (): string => run("getent hosts web.service.duck || true");
+  const isFound = (): boolean => /^127\.0\.0\.1 +web\.service\.duck$/m.test(found());
+  // It asks no server at all on a host that has nothing but loopback.
+  execFileSync("nsenter", [`--net=${join(root, "../ns/net")}`, "ip", "-batch", "-"], { input: NETWORK });
+  run("mkdir /etc/systemd/resolved.conf.d");
+  writeFileSync(join(root, "etc/systemd/resolved.conf.d/clusterduck.conf"), RESOLVED);
+  run(
+    "systemctl restart systemd-resolved; rm /etc/resolv.conf; echo nameserver 127.0.0.53 > /etc/resolv.conf",
+  );
+  await until(
+    isFound,
+    () => `systemd-resolved finds it: ${run("resolvectl query web.service.duck 2>&1 || true")}`,
+  );
+
+  run("systemctl stop systemd-resolved; echo nameserver 127.0.0.1 > /etc/resolv.conf");
+  run("sed -i 's/^agent:$/&\\n  dns: 127.0.0.1:53/' /etc/clusterduck/clusterduck.yaml");
+  run("systemctl stop duck-coordinator; systemctl restart duck-agent");
+  await until(isFound, "it is found by glibc alone, and without a coordinator");
 });

@@ -1,15 +1,12 @@
 /** Servers that clusterduck runs on a host of systemd's outlive the agent: its restart, its death and its upgrade. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 
-import { debianHostProblem, startDebianHost } from "../support/debian-host.js";
+import { debianHostProblem, debianPackage, startDebianHost } from "../support/debian-host.js";
 import { until } from "../support/until.js";
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const SERVER =
   "[/usr/lib/clusterduck/clusterduck, /usr/lib/clusterduck/examples/first-run/web-server.mjs, '{port}']";
 const CHECKS = "health_checks: [{ type: http, url: /health, every: 500ms }]";
@@ -27,9 +24,8 @@ const problem = debianHostProblem();
 
 test("servers go on while their agent is restarted, killed and upgraded, and end when they are told to", async (t) => {
   if (problem !== null) return t.skip(problem);
-  const built = execFileSync("npm", ["run", "--silent", "package"], { cwd: ROOT, encoding: "utf8" });
   const { root, run } = await startDebianHost(t);
-  copyFileSync(built.trim().split("\n").at(-1) ?? "", join(root, "opt", "clusterduck.deb"));
+  copyFileSync(debianPackage(), join(root, "opt", "clusterduck.deb"));
   run("dpkg -i /opt/clusterduck.deb");
   writeFileSync(join(root, "etc/clusterduck/clusterduck.yaml"), CONFIG);
   const unit = "/usr/lib/systemd/system/duck-server@.service";

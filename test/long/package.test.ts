@@ -4,13 +4,10 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 
 import { temporaryFolder } from "../support/at-end.js";
-import { debianHostProblem, startDebianHost } from "../support/debian-host.js";
+import { debianHostProblem, debianPackage, startDebianHost } from "../support/debian-host.js";
 import { until } from "../support/until.js";
-
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
 /** Long enough that a process of its own reads it, and with users' modules, which have one each as well. */
 const CONFIG = `# ${"-".repeat(4_000)}
@@ -109,8 +106,7 @@ const LIST_FILES = `find / -xdev \\( -path /var/lib/dpkg -o -path /var/log -o -p
 
 /** The one of this tree, and the same as a later version. */
 async function buildPackages(folder: string): Promise<Readonly<Record<string, string>>> {
-  const built = execFileSync("npm", ["run", "--silent", "package"], { cwd: ROOT, encoding: "utf8" });
-  const first = built.trim().split("\n").at(-1) ?? "";
+  const first = debianPackage();
   const [tree, second] = [join(folder, "tree"), join(folder, "second.deb")];
   execFileSync("dpkg-deb", ["--raw-extract", first, tree]);
   const control = join(tree, "DEBIAN/control");

@@ -3,17 +3,20 @@
  * namespaces of its own. Needs root and debootstrap (Linux, control groups of version 2).
  */
 import { spawn, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { fileURLToPath } from "node:url";
 
 import { atEnd } from "./at-end.js";
 import { until } from "./until.js";
 
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const SUITE = "bookworm";
+const PACKAGES = ["systemd-sysv", "logrotate", "dbus", "systemd-resolved"];
 /** Made once, as that takes a minute and 100 MB of Debian's packages. */
-const BASE = join(tmpdir(), `clusterduck-debian-${SUITE}`);
+const BASE = join(tmpdir(), `clusterduck-debian-${SUITE}-${PACKAGES.join("-")}`);
 
 export type DebianHost = {
   /** Where the tests see its files. */
@@ -32,7 +35,7 @@ export function debianHostProblem(): string | null {
 
 /** Starts one; it ends with the test. */
 export async function startDebianHost(t: TestContext): Promise<DebianHost> {
-  makeBase();
+  makeOnce(BASE, `debootstrap --variant=minbase --include=${PACKAGES.join()} ${SUITE} "$1"`);
   const folder = mkdtempSync(join(tmpdir(), "duck-debian-"));
   atEnd(t, () => rmSync(folder, { recursive: true, force: true }));
   for (const name of ["upper", "work", "root"]) mkdirSync(join(folder, name));
@@ -98,13 +101,22 @@ const BOOT = `
   umount -l mnt
   exec env -i container=test PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd --show-status=0`;
 
-function makeBase(): void {
-  if (existsSync(BASE)) return;
-  const unfinished = `${BASE}.${process.pid}`;
-  const args = ["--variant=minbase", "--include=systemd-sysv,logrotate", SUITE, unfinished];
-  const { status, stdout } = spawnSync("debootstrap", args, { encoding: "utf8" });
-  if (status !== 0) throw new Error(`Cannot make a Debian root in ${unfinished}:\n${stdout.slice(-2_000)}`);
-  renameSync(unfinished, BASE);
+/** The package of this tree. Built once for all tests of a run. */
+export function debianPackage(): string {
+  const file = join(
+    process.env["DUCK_TEST_RUN"] ?? mkdtempSync(join(tmpdir(), "duck-package-")),
+    "built.deb",
+  );
+  makeOnce(file, 'built=$(npm run --silent package); cp "$(echo "$built" | tail -n 1)" "$1"');
+  return file;
+}
+
+/** Tests run side by side: one makes it, and the others wait. @param commands They make it as `$1`. */
+function makeOnce(path: string, commands: string): void {
+  const script = `[ -e "$2" ] && exit; ${commands}; mv -T "$1" "$2"`;
+  const args = [`${path}.lock`, "sh", "-ec", script, "sh", `${path}.${process.pid}`, path];
+  const { status, stdout, stderr } = spawnSync("flock", args, { cwd: ROOT, encoding: "utf8" });
+  if (status !== 0) throw new Error(`Cannot make ${path}:\n${`${stdout}${stderr}`.slice(-2_000)}`);
 }
 
 /** Where control groups of version 2 are, alone or beside the older ones. */
