@@ -93,11 +93,14 @@ test("whoever waits in a busy server's queue keeps the place for longer than it 
   const socket = connect((queue.address() as AddressInfo).port, "127.0.0.1");
   const limits = { connectMs: 5_000, handshakeMs: 20_000, keepaliveMs: 10_000 };
   const session = new Connection("127.0.0.1:1", { ...limits, open: () => socket }).session();
-  const [[taken]] = await Promise.all([once(queue, "connection"), once(socket, "connect")]);
-  t.after(() => (taken as Socket).destroy());
+  const [[taken]] = await Promise.all([
+    once(queue, "connection") as Promise<[Socket]>,
+    once(socket, "connect"),
+  ]);
+  t.after(() => taken.destroy());
 
   t.mock.timers.tick(20_000);
-  (taken as Socket).resume();
+  taken.resume();
 
   await assert.rejects(session, { message: noConnectionWithin(20_000) });
 });
