@@ -87,6 +87,8 @@ type Track = {
   readonly votes: Map<string, { readonly vote: MemberVote; readonly atMs: number }>;
   /** When a quorum of votes last had evidence. */
   informedAtMs: number;
+  /** None had at the last look. */
+  isSilent: boolean;
   probedUntilMs: number;
   dueMs: number;
 };
@@ -299,6 +301,9 @@ export class Decider {
     const votes = this.#countedVotes(track, nowMs);
     const counted = this.#tally(votes, cluster);
     if (counted.kind !== "silent") track.informedAtMs = nowMs;
+    // Among very many nodes the last look may be long ago, and the silence has not lasted since.
+    else if (!track.isSilent) track.informedAtMs = Math.max(track.informedAtMs, nowMs - 2 * CALM_SWEEP_MS);
+    track.isSilent = counted.kind === "silent";
     const to = this.#desired(track.informedAtMs, record, counted, nowMs);
     const change = this.#changeOf(record, to, votes, judged);
     const isWanted =
@@ -424,6 +429,7 @@ export class Decider {
       sinceMs: nowMs,
       votes: new Map(),
       informedAtMs: nowMs,
+      isSilent: false,
       probedUntilMs: Number.NEGATIVE_INFINITY,
       dueMs: nowMs,
     };

@@ -53,6 +53,6 @@ export function shownPlace(
 /** One text for the spellings of an address; names in lower case. */
 export function canonicalHost(host: string): string {
   // The library finds out by an exception that a name is no address, which takes long.
-  if (isIPv4(host) || /^[a-z][^:]*$/.test(host)) return host;
+  if (isIPv4(host) || /^[a-z][^:]*$/i.test(host)) return host.toLowerCase();
   return ipaddr.isValid(host) ? ipaddr.process(host).toString() : host.toLowerCase();
 }

@@ -5,7 +5,7 @@ import type { NodeRef } from "../../common/model/node.js";
 import { seededRandom } from "../../common/random.js";
 import { aRecord } from "../../test/support/decision-fixtures.js";
 import { HandState, TCP_CHECK } from "../../test/support/fleet-harness.js";
-import type { MemberRecord } from "../state/model.js";
+import type { AgentRecord, MemberRecord } from "../state/model.js";
 import { Plan, diffAssignments } from "./assignment.js";
 import type { AgentPlace } from "./assignment.js";
 
@@ -49,7 +49,7 @@ test("an agent stands beside the nodes that it declared, and those on its addres
 
   const { beside, work } = plan(state, [
     place("a1", { addresses: ["10.0.0.1", "2001:0db8:0:0:0:0:0:1"] }),
-    place("a2", { addresses: ["10.0.0.2", "10.0.0.9"] }),
+    place("a2", { host: "a2.Example", addresses: ["10.0.0.2", "10.0.0.9"] }),
   ]);
 
   assert.deepEqual(Object.fromEntries(beside), {
@@ -182,4 +182,16 @@ test("as agents come, move and go, work is as if they had always been so, and ju
       if (!told.has(each)) assert.deepEqual(living.workOf(each), before[at]);
     }
   }
+});
+
+test("an agent that only the leader has lost hears when another one declares nodes, which may be its own", () => {
+  const agents = new Map<string, AgentRecord>();
+  const living = new Plan({ state: { ...new HandState().state, agents } }, "net-here");
+  for (const id of ["a", "b", "c"]) living.place(id, place(id));
+  agents.set("a", { state: "lost" } as AgentRecord);
+  living.follow({ command: { type: "agentLost", agentId: "a", bootId: "", cause: "" }, events: [] });
+
+  const told = living.follow({ command: { type: "declareNodes", agentId: "b", nodes: [] }, events: [] });
+
+  assert.deepEqual(told, ["b", "a"]);
 });

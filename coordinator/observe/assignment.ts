@@ -34,6 +34,8 @@ export class Plan {
   readonly #agents = new Map<string, AgentPlace>();
   readonly #byHost = new Grouped<string, AgentPlace>();
   readonly #byNetwork = new Grouped<string, AgentPlace>();
+  /** Connected here, and lost to the leader: others may declare their nodes, and no entry says whose they were. */
+  readonly #lostElsewhere = new Set<string>();
   /** Nodes that no agent has declared, by their hosts. Null after a change: made again when somebody asks. */
   #undeclared: Map<string, NodeKey[]> | null = null;
 
@@ -61,6 +63,7 @@ export class Plan {
       this.#byNetwork.set(place.networkIdentity, id, place);
       for (const host of shownHosts(place)) this.#byHost.set(host, id, place);
     }
+    this.#noteLoss(id);
     return new Set([id, ...former, ...chosen()]);
   }
 
@@ -68,15 +71,20 @@ export class Plan {
   follow(applied: Pick<AppliedEntry, "command" | "events"> | null): readonly string[] | "all" {
     const { command, events = [] } = applied ?? {};
     if (command != null && LEAVE_WORK.has(command.type)) return [];
-    // While it counted as lost, another one may have declared its nodes.
-    if (command?.type === "agentFound") return [command.agent.id];
-    if (command?.type === "declareNodes") return [command.agentId, ...this.#guardsOf(events)];
+    if (command?.type === "beginFailover" && allows(this.#replica.state, "keptPrimaries")) return [];
+    if (command?.type === "agentFound" || command?.type === "agentLost") {
+      this.#noteLoss(command.type === "agentFound" ? command.agent.id : command.agentId);
+      return [];
+    }
+    if (command?.type === "declareNodes")
+      return [command.agentId, ...this.#lostElsewhere, ...this.#guardsOf(events)];
     if (command?.type === "endFailover") return this.#guardsOf(events);
     // Where a node's name leads tells who is beside it, and replicas are guarded from when they have joined.
     if (command?.type === "cut" && command.transitions.every(({ ip }) => ip === undefined))
       return this.#guardsOf(
         command.transitions.flatMap(({ node, role }) => (role === "replica" ? node : [])),
       );
+    if (applied === null) for (const id of this.#agents.keys()) this.#noteLoss(id);
     this.#undeclared = null;
     return "all";
   }
@@ -128,6 +136,12 @@ export class Plan {
     return network === null ? [] : [...this.#byNetwork.of(network).keys()];
   }
 
+  #noteLoss(id: string): void {
+    const isLost = this.#replica.state.agents.get(id)?.state === "lost";
+    if (isLost && this.#agents.get(id)?.isConnected === true) this.#lostElsewhere.add(id);
+    else this.#lostElsewhere.delete(id);
+  }
+
   #beside(record: NodeRecord): string | null {
     let found = record.declaredBy;
     if (found === null) for (const host of hostsOfNode(record)) found ??= this.#agentAt(host);
@@ -166,13 +180,11 @@ export class Plan {
 const LEAVE_WORK: ReadonlySet<NonNullable<AppliedEntry["command"]>["type"]> = new Set([
   "setOverlay",
   "rotate",
-  "agentLost",
   "certifyAgent",
   "startRun",
   "finishRun",
   "runTrigger",
   "recordDelivery",
-  "beginFailover",
   "noteFailover",
   "noteAccess",
   "noteCondition",
