@@ -26,7 +26,8 @@ const MARGINS: Readonly<Record<string, { readonly share: number; readonly more: 
 };
 
 /** Lists that keep the newest, up to a number (docs/reference/limits.md): they fill up, and stay full. */
-const HISTORY = /^\["(events|cuts|audit|refusals|runs|requests|accessTokens|joinTokens)"/;
+const HISTORY =
+  /^\["(events|cuts|audit|refusals|runs|requests|accessTokens|joinTokens|formerConfigs|incidents)"/;
 
 export async function measure(
   { coordinators, agent, haproxy }: FleetTier,

@@ -316,7 +316,8 @@ test("checks run looks once and exits with 5 when a check does not pass", async 
 });
 
 test("status tells all at a glance, and --check exits with 5 for an error", async () => {
-  const good = await tier.duckctl("status", "--check");
+  // The proxy may still be taking what the test before has changed.
+  const good = await tier.eventually(["status", "--check"], ({ code }) => code === 0);
   await tier.duckctl("nodes", "add", "web", "127.0.0.1:1");
   const bad = await tier.eventually(["status", "--check"], ({ code }) => code === 5);
   await tier.duckctl("nodes", "remove", "web/127.0.0.1:1");
