@@ -89,13 +89,13 @@ export function byOf({ name, from }: Pick<Caller, "name" | "from">): string {
 }
 
 /** What a request names, as short as the trail needs it. */
-function subjectOf(request: Message): readonly string[] {
+export function subjectOf(request: Message): readonly string[] {
   const { node, name, id, to } = request as {
     readonly node?: { readonly cluster: string; readonly addr: string };
     readonly name?: string;
     readonly id?: string;
-    readonly to?: string;
+    readonly to?: string | bigint;
   };
-  const subject = node === undefined ? (name ?? id ?? to ?? "") : `${node.cluster}/${node.addr}`;
+  const subject = node === undefined ? String(name ?? id ?? to ?? "") : `${node.cluster}/${node.addr}`;
   return subject === "" ? [] : [shortened(subject, SUBJECT_MAX)];
 }
