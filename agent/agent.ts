@@ -119,6 +119,7 @@ class Agent {
   readonly #primaries: PrimariesTold;
   readonly #services: KnownServices;
   /** Null: they are saved as they are. */
+  #savingServices: Promise<void> | null = null;
   #cancelSavingServices: (() => void) | null = null;
   #config: AgentConfig;
   readonly #proxyHealth: ProxyHealthLog;
@@ -263,6 +264,7 @@ class Agent {
       this.#triggerRuns.close();
       await this.#pool.close();
       await this.#saving;
+      await this.#savingServices;
       if (this.#cancelSavingServices !== null) await this.#saveServices();
     }
   }
@@ -429,7 +431,7 @@ class Agent {
   #saveServicesSoon(): void {
     this.#cancelSavingServices ??= this.#options.clock.after(
       SAVE_SERVICES_AFTER_MS,
-      () => void this.#saveServices(),
+      () => (this.#savingServices = this.#saveServices()),
     );
   }
 
