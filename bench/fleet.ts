@@ -2,8 +2,8 @@
  * How many agents one tier bears: over TLS, with a stream of each to each coordinator, added step by step. Then a real agent
  * joins them, and servers beside it die: from the cut to its DNS answer. Then the leader is killed and started again, and all
  * come back.
- * Run: node --import tsx bench/fleet.ts [--agents 2000] [--nodes 1] [--members 3] [--steps 2] [--seconds 10] [--kills 9] [--json]
- * `--nodes`: of each agent, reported on every second; with 0 it sends a heartbeat every second.
+ * Run: node --import tsx bench/fleet.ts [--agents 2000] [--nodes 1] [--every 1] [--members 3] [--steps 2] [--seconds 10] [--kills 9] [--json]
+ * `--nodes`: of each agent, reported on `--every` so many seconds; with 0 it sends a heartbeat as often.
  * The programs come from dist/: `npm run build` first. Needs twice as many open files as there are agents.
  */
 import { fork } from "node:child_process";
@@ -28,7 +28,7 @@ import { certificatesLike } from "./support/many-certificates.js";
 import { loadAverage, usageOf } from "./support/process-usage.js";
 
 const { numbers, isJson } = readOptions(process.argv.slice(2), {
-  ...{ agents: 2_000, nodes: 1, members: 3 },
+  ...{ agents: 2_000, nodes: 1, every: 1, members: 3 },
   ...{ steps: 2, seconds: 10, kills: 9 },
 });
 const PLAYERS = fileURLToPath(new URL("support/agent-players.ts", import.meta.url));
@@ -46,8 +46,9 @@ const certificateOf = await certificatesLike(tls, "host-000000");
 
 try {
   const names = Array.from({ length: Math.ceil(numbers.agents / AGENTS_PER_CLUSTER) }, (_, at) => `c${at}`);
-  const cluster = "{type: tcp, health_checks: [{type: tcp, every: 1s}]}";
-  const yaml = `clusters:\n${["web", ...names].map((name) => `  ${name}: ${cluster}\n`).join("")}`;
+  const cluster = (name: string, seconds: number): string =>
+    `  ${name}: {type: tcp, health_checks: [{type: tcp, every: ${seconds}s}]}\n`;
+  const yaml = `clusters:\n${cluster("web", 1)}${names.map((name) => cluster(name, numbers.every)).join("")}`;
   const fleet = Array.from({ length: numbers.agents }, (_, at) => playerOf(at));
   const tier = await startCoordinatorTier(owner, { yaml, tls, size: numbers.members });
   await tier.settled();
@@ -82,18 +83,22 @@ async function grow(tier: CoordinatorTier, fleet: readonly Player[]) {
   for (let agents = 0; players.length < numbers.steps;) {
     const more = fleet.slice(agents, Math.ceil((fleet.length * (players.length + 1)) / numbers.steps));
     agents += more.length;
-    players.push(startPlayers({ coordinators, agents: more }));
+    const beganMs = performance.now();
+    players.push(startPlayers({ coordinators, agents: more, everyMs: numbers.every * 1_000 }));
     for (const at of coordinators.keys()) await connected(at, agents);
+    const joinMs = performance.now() - beganMs;
     await sleep(SETTLE_MS);
     const { cpuPercent, rssMb } = await costOf(pid);
     rows.push({
       agents,
+      "joined in s": rounded(joinMs / 1_000, 0),
       "leader % CPU": rounded(cpuPercent, 0),
       "leader MB": rounded(rssMb, 0),
       "µs a second for each": rounded(((cpuPercent - idle.cpuPercent) * 10_000) / agents, 0),
       "KB for each": rounded(((rssMb - idle.rssMb) * 1_024) / agents, 0),
       ...(await harmTo(tier)),
     });
+    process.stderr.write(`${JSON.stringify(rows.at(-1))}\n`);
   }
   return rows;
 }

@@ -1,5 +1,5 @@
 /**
- * Agents as far as their coordinators can tell: each with a certificate and the real stream to every coordinator. Every second
+ * Agents as far as their coordinators can tell: each with a certificate and the real stream to every coordinator. At an interval
  * each says that its nodes are well, or sends a heartbeat where it has none. Told over IPC which they are; tells how many are
  * connected to each coordinator.
  */
@@ -15,6 +15,7 @@ import type { Address } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { systemRandom } from "../../common/random.js";
 import type { KeyPair } from "../../common/tls/issue.js";
+import { KEY_EXCHANGES } from "../../common/tls/material.js";
 import { VERSION } from "../../common/version.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { PASSED, aReport } from "../../test/support/decision-fixtures.js";
@@ -27,13 +28,17 @@ export type Player = {
   readonly nodes: readonly NodeRef[];
 };
 
-export type PlayersOrder = { readonly coordinators: readonly string[]; readonly agents: readonly Player[] };
+export type PlayersOrder = {
+  readonly coordinators: readonly string[];
+  readonly agents: readonly Player[];
+  readonly everyMs: number;
+};
 
 /** By coordinator, in the order that was given. */
 export type PlayersTold = readonly number[];
 
 const TELL_EVERY_MS = 200;
-/** Of a second: each agent speaks in one of them. */
+/** Of an interval: each agent speaks in one of them. */
 const SLOTS = 100;
 /** One process cannot shake thousands of hands at once, as thousands of hosts would: those that are connected would fall silent. */
 const HANDSHAKES_MAX = 128;
@@ -52,7 +57,7 @@ const SERVICE = {
 // Each stream that ends makes errors, whose stacks would cost more than all else.
 Error.stackTraceLimit = 0;
 process.once("disconnect", () => process.exit());
-process.once("message", ({ coordinators, agents }: PlayersOrder) => {
+process.once("message", ({ coordinators, agents, everyMs }: PlayersOrder) => {
   const players = agents.map((agent) => {
     const options = { clock: systemClock, random: systemRandom, logger: silentLogger };
     const own = { connect: connectAs(agent), handlers: handlersOf(agent) };
@@ -64,13 +69,13 @@ process.once("message", ({ coordinators, agents }: PlayersOrder) => {
   const beganMs = performance.now();
   let slot = 0;
   setInterval(() => {
-    for (const due = ((performance.now() - beganMs) * SLOTS) / 1_000; slot < due; slot++)
+    for (const due = ((performance.now() - beganMs) * SLOTS) / everyMs; slot < due; slot++)
       for (let at = slot % SLOTS; at < players.length; at += SLOTS) {
         const { nodes = [], streams = [] } = players[at] ?? {};
         for (const stream of streams)
           if (stream.isConnected) speak(stream, nodes, 1 + Math.floor(slot / SLOTS));
       }
-  }, 1_000 / SLOTS);
+  }, everyMs / SLOTS);
   setInterval(() => {
     const told: PlayersTold = coordinators.map(
       (_, at) => players.filter(({ streams }) => streams[at]?.isConnected === true).length,
@@ -89,7 +94,7 @@ function speak(stream: CoordinatorStream, nodes: readonly NodeRef[], consecutive
 }
 
 function connectAs({ tls, host }: Player): Connect {
-  const secureContext = createSecureContext({ ...tls, ca: [] });
+  const secureContext = createSecureContext({ ...tls, ca: [], ecdhCurve: KEY_EXCHANGES });
   const options = { secureContext, localAddress: host, ALPNProtocols: ["h2"], rejectUnauthorized: false };
   return async function* (address, requests, signal) {
     const leave = await takePlace();

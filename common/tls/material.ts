@@ -19,9 +19,14 @@ export type TlsMaterial = {
   readonly identity: TlsIdentity;
 };
 
+/** With its own list a handshake costs OpenSSL 3.0 over twice as much. Later ones keep theirs, which may hold against quantum computers. */
+export const KEY_EXCHANGES = process.versions.openssl.startsWith("3.0.")
+  ? "X25519:P-256:P-384:P-521"
+  : "auto";
+
 /** For Node's servers. All who connect can speak the newest version: there is no older one to be kind to. */
 export function contextOptions({ ca, cert, key }: TlsMaterial) {
-  return { ca, cert, key, minVersion: "TLSv1.3" } as const;
+  return { ca, cert, key, minVersion: "TLSv1.3", ecdhCurve: KEY_EXCHANGES } as const;
 }
 
 /**

@@ -38,7 +38,7 @@ import { shownPlace } from "./agent-place.js";
 import type { ShownPlace } from "./agent-place.js";
 import { Plan } from "./assignment.js";
 import { Broadcast } from "./broadcast.js";
-import { FLEET_TUNING, restMs } from "./fleet.js";
+import { FLEET_TUNING, arrivalMs, restMs } from "./fleet.js";
 import type { AgentSession, Fleet, FleetListener, FleetTuning } from "./fleet.js";
 import { mayKnow } from "./may-declare.js";
 import type { Declarer } from "./may-declare.js";
@@ -112,7 +112,7 @@ class StreamFleet implements FleetServer {
   readonly #news: Readonly<
     Record<"work" | "members" | "poolOrders" | "primaries" | "services", Broadcast<FleetAgent>>
   >;
-  readonly #newcomers: AgentConnection[] = [];
+  readonly #newcomers = new Set<AgentConnection>();
   /** Null until an agent asks. */
   #hearPrimaries: (() => void) | null = null;
   #hearServices: (() => void) | null = null;
@@ -131,7 +131,10 @@ class StreamFleet implements FleetServer {
       members: toAll(({ connection }) => connection?.tellMembers()),
       poolOrders: toAll(({ connection }) => connection?.tellPoolOrders()),
       primaries: toAll(({ hello, connection }) => hello.answersSentinel && connection?.tellPrimaries()),
-      services: toAll(({ hello, connection }) => hello.answersDiscovery && connection?.tellServices()),
+      services: toAll(({ hello, connection }) => {
+        if (hello.answersDiscovery && connection !== null && !this.#newcomers.has(connection))
+          connection.tellServices();
+      }),
     };
     this.#door = new AgentDoor({ ...options, tuning: this.#tuning, stopping: this.#stopping.signal });
     this.#silence = new SilenceWatch(this.#clock, this.#tuning, () => this.#agents.values(), {
@@ -318,10 +321,12 @@ class StreamFleet implements FleetServer {
 
   /** All of a large state takes long to encode: who come at about the same time get the same message. */
   #tellAllServices(connection: AgentConnection): void {
-    if (this.#newcomers.push(connection) > 1) return;
-    const waitMs = restMs(this.#options.replica.state.nodes.size);
+    if (this.#newcomers.add(connection).size > 1) return;
+    const { nodes, agents } = this.#options.replica.state;
+    const waitMs = Math.min(restMs(4 * nodes.size), arrivalMs(agents.size));
     void this.#clock.sleep(waitMs, this.#stopping.signal).then(() => {
-      for (const each of this.#newcomers.splice(0)) each.tellServices();
+      for (const each of this.#newcomers) each.tellServices();
+      this.#newcomers.clear();
     });
   }
 

@@ -2,10 +2,13 @@ import type { Clock } from "../../common/clock.js";
 
 /** Told without a break, which takes some milliseconds. */
 const AT_ONCE = 200;
+/** Between two rounds, in lengths of the first of them, and at the most in milliseconds. */
+const RESTS = 4;
+const REST_MAX_MS = 5_000;
 
 /**
  * Tells everybody that something has changed: a few at once, thousands in turns. What changes meanwhile is told in one more
- * round, after a rest as long as the last one took, so that a fleet in which much happens leaves time for deciding.
+ * round, after a rest, so that a fleet in which much happens leaves time for deciding.
  */
 export class Broadcast<Listener> {
   readonly #clock: Clock;
@@ -32,7 +35,8 @@ export class Broadcast<Listener> {
   #goOn(waiting: Listener[], beganMs: number): void {
     for (const listener of waiting.splice(0, AT_ONCE)) this.#tell(listener);
     if (waiting.length > 0) this.#after(0, () => this.#goOn(waiting, beganMs));
-    else if (this.#hasNews) this.#after(this.#clock.monotonicMs() - beganMs, () => this.send());
+    else if (this.#hasNews)
+      this.#after(Math.min(REST_MAX_MS, RESTS * (this.#clock.monotonicMs() - beganMs)), () => this.send());
   }
 
   #after(restMs: number, then: () => void): void {
