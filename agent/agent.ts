@@ -431,7 +431,7 @@ class Agent {
   #saveServicesSoon(): void {
     this.#cancelSavingServices ??= this.#options.clock.after(
       SAVE_SERVICES_AFTER_MS,
-      () => (this.#savingServices = this.#saveServices()),
+      () => void (this.#savingServices = this.#saveServices()),
     );
   }
 
