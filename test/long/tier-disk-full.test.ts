@@ -102,7 +102,11 @@ test("with the disks of a majority full nobody leads, and each of them says that
     assert.match(problem.hint, /Free space/);
     const { out } = await tier.ask(id, "coordinators", "list", "--stale", "-o", "wide");
     assert.match(out, new RegExp(`${id} +\\w+ +disk-full`));
-    const refused = await tier.ask(id, "coordinators", "list");
+    // Until its write has hung for an election timeout, the other one still confirms a leader.
+    const refused = await eventually(`${id} refuses to answer`, async () => {
+      const answer = await tier.ask(id, "coordinators", "list");
+      return answer.code !== 0 && answer;
+    });
     assert.match(refused.err, /Its disk is full since/);
   }
 
