@@ -9,6 +9,7 @@ import { recordedGuard } from "../state/agents.js";
 import type { FailoverEnd, NodeRecord, StateView } from "../state/model.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "../state/state.js";
 import type { Told } from "./choose.js";
+import { isFailedPrimary } from "./due.js";
 import type { Leases } from "./leases.js";
 
 export type ClusterServersOptions = {
@@ -77,7 +78,7 @@ export class ClusterServers {
     return Promise.all(
       nodes.map(async (node) => {
         const isNear = last !== "" && zoneOf(replica.state, node) === last;
-        const told = { ...(await tell(node, servers.get(node.addr) as RedisServer)), isNear };
+        const told = { ...(await tell(node, servers.get(node.addr) as RedisServer, addr)), isNear };
         if (told.role?.kind === "primary" && isStranger(replica.state, node))
           return { ...told, role: null, problem: "it has never followed the primary of this cluster" };
         if (told.role?.kind !== "replica") return told;
@@ -114,13 +115,11 @@ export class ClusterServers {
 
   #serversOf(cluster: string, isPatient: (addr: string) => boolean): Servers {
     const { replica } = this.#options;
-    const chosen = chosenPrimary(replica.state, cluster);
     return new Map(
       clusterNodes(replica.state, cluster).map((node) => {
         const { addr } = node;
         // Nobody waits for whom they replace. Any other may have the newest data, though it is slow or out of sync.
-        const isReplaced = node.role === "primary" || addr === chosen;
-        const isSilent = !isPatient(addr) && isReplaced && heldStateOf(node) === "down";
+        const isSilent = !isPatient(addr) && isFailedPrimary(replica.state, node);
         return [addr, this.#serverAt(node, isSilent)];
       }),
     );
@@ -148,8 +147,9 @@ function zoneOf(state: StateView, node: NodeRef): string {
   return state.agents.get(recordedGuard(state, node) ?? "")?.zone ?? "";
 }
 
-async function tell(node: NodeRecord, server: RedisServer): Promise<Told> {
-  const mayLead = node.role === "primary" && heldStateOf(node) !== "down";
+/** @param chosen It may lead before any check has seen that. */
+async function tell(node: NodeRecord, server: RedisServer, chosen: string): Promise<Told> {
+  const mayLead = (node.role === "primary" || node.addr === chosen) && heldStateOf(node) !== "down";
   const { addr } = node;
   try {
     return { addr, ...(await server.standing()), problem: "", mayLead };

@@ -3,8 +3,8 @@
  * two primaries lose more than a wait does: so only one that certainly died, or that an agent keeps from it. Pure.
  */
 import type { NodeRecord, StateView } from "../state/model.js";
-import { chosenPrimary } from "../state/failovers.js";
-import { clusterConfig, clusterNodes } from "../state/state.js";
+import { chosenPrimary, newestFailover } from "../state/failovers.js";
+import { clusterConfig, clusterNodes, heldStateOf } from "../state/state.js";
 
 /** Between two of these in one cluster; twice as long after each further one of an hour. Milliseconds. */
 const PAUSE_MS = 60_000;
@@ -46,4 +46,14 @@ export function replacementDueMs(
   }
   const last = earlier.at(-1);
   return last === undefined ? diedMs : Math.max(diedMs, last + PAUSE_MS * 2 ** (earlier.length - 1));
+}
+
+/**
+ * Whether the checks have found a node down while it led, so that nobody waits for its answer. One that followed nobody is down,
+ * too, and stays so for a moment after its promotion: it answers, and may have taken writes.
+ */
+export function isFailedPrimary(state: Pick<StateView, "failovers">, node: NodeRecord): boolean {
+  const chosen = newestFailover(state, node.cluster);
+  const isPromotedSince = chosen?.addr === node.addr && chosen.atMs >= node.sinceMs;
+  return node.role === "primary" && heldStateOf(node) === "down" && !isPromotedSince;
 }

@@ -14,6 +14,8 @@ import { createTlsTier } from "../support/tls.js";
 import { until } from "../support/until.js";
 
 const GUIDE = "docs/how-to/redis.md";
+/** Where the agent beside the first choice stood still, another one has replaced it, and the next failover waits a minute. */
+const PATIENCE_MS = 120_000;
 
 test("over IPv6 and TLS, with a user of few rights, a primary is chosen, guarded and replaced", async (t) => {
   const authority = await createTlsTier();
@@ -73,11 +75,15 @@ test("over IPv6 and TLS, with a user of few rights, a primary is chosen, guarded
     Promise.all(clients.map((each) => each.call(name, ...args).catch(() => "")));
   /** Resolves with who takes writes. Written until others have it: a busy machine may change the primary at any time. */
   const isReplicated = (key: string): Promise<number> =>
-    until(async () => {
-      const at = (await ask("set", key, "1")).indexOf("OK");
-      const having = (await ask("get", key)).filter((value) => value === "1");
-      return at >= 0 && having.length >= 2 && at + 1;
-    }, `two have ${key}`);
+    until(
+      async () => {
+        const at = (await ask("set", key, "1")).indexOf("OK");
+        const having = (await ask("get", key)).filter((value) => value === "1");
+        return at >= 0 && having.length >= 2 && at + 1;
+      },
+      `two have ${key}`,
+      PATIENCE_MS,
+    );
 
   const first = await isReplicated("before");
   await until(
