@@ -218,7 +218,8 @@ const SCENARIOS: readonly Scenario[] = [
       await old.kill("SIGKILL");
       await delay(5_000);
       assert.equal(await leaderOf(client, others), null);
-      await Promise.all(most.map((member) => member.start()));
+      // The failover, and with it the next death of one of them, may come before it says that it has started.
+      for (const member of most) member.launch();
       await led(client, others);
     },
   },

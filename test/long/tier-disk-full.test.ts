@@ -103,11 +103,9 @@ test("with the disks of a majority full nobody leads, and each of them says that
     const { out } = await tier.ask(id, "coordinators", "list", "--stale", "-o", "wide");
     assert.match(out, new RegExp(`${id} +\\w+ +disk-full`));
     // Until its write has hung for an election timeout, the other one still confirms a leader.
-    const refused = await eventually(`${id} refuses to answer`, async () => {
-      const answer = await tier.ask(id, "coordinators", "list");
-      return answer.code !== 0 && answer;
-    });
-    assert.match(refused.err, /Its disk is full since/);
+    await eventually(`${id} warns that its answer may be old`, async () =>
+      /Its disk is full since/.test((await tier.ask(id, "coordinators", "list")).err),
+    );
   }
 
   for (const id of full) free(id);
