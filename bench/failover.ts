@@ -2,7 +2,7 @@
  * What becomes of writes when a Redis primary goes: clusterduck beside Redis Sentinel, in turns, on three hosts of their own
  * with one primary and two replicas. One writer follows whoever is announced (ioredis in its Sentinel mode), and one stays at
  * each server, as clients do that are cut off together with it, and one writes through HAProxy: each some 1,000 keys a second while it may.
- * `node --import tsx bench/failover.ts [--rounds 3]`. Needs root (network namespaces), redis-server and haproxy.
+ * `node --import tsx bench/failover.ts [--rounds 3] [--events 2]`: only the first so many. Needs root (network namespaces), redis-server and haproxy.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,7 +21,7 @@ import {
 } from "./support/redis-hosts.js";
 import type { RedisHosts, Watcher } from "./support/redis-hosts.js";
 
-const { rounds } = readOptions(process.argv.slice(2), { rounds: 3 }).numbers;
+const { rounds, events } = readOptions(process.argv.slice(2), { rounds: 3, events: Infinity }).numbers;
 
 const WATCHERS = {
   clusterduck: watchWithClusterduck,
@@ -64,7 +64,7 @@ type Sample = {
 };
 
 const rows: string[][] = [];
-for (const [event, happen] of Object.entries(EVENTS)) {
+for (const [event, happen] of Object.entries(EVENTS).slice(0, events)) {
   const samples = new Map<string, Sample[]>(Object.keys(WATCHERS).map((name) => [name, []]));
   for (let round = 0; round < rounds; round++)
     for (const [name, watch] of Object.entries(WATCHERS)) samples.get(name)?.push(await play(watch, happen));
