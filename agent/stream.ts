@@ -9,6 +9,7 @@ import type { ApplyOutcome, Bundle } from "../common/model/delivery.js";
 import type { ObservationReport } from "../common/model/observation.js";
 import type { PoolOrders } from "../common/model/pool.js";
 import type { Random } from "../common/random.js";
+import { STREAM_PROTOCOL } from "../common/tls/client-hello.js";
 import type { TlsSource } from "../common/tls/source.js";
 import { decodeNode } from "../common/wire/assignment.js";
 import { decodeBundle } from "../common/wire/bundle.js";
@@ -43,7 +44,11 @@ export type Connect = (
  */
 export function connectGrpc(tls: TlsSource | null): Connect {
   return async function* (address, requests, signal) {
-    const client = createGrpcClient(AgentService, address, { ...STREAM_LIMITS, tls });
+    const client = createGrpcClient(AgentService, address, {
+      ...STREAM_LIMITS,
+      tls,
+      protocols: [STREAM_PROTOCOL],
+    });
     try {
       yield* client.call.connect(requests, { signal });
     } finally {

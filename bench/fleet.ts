@@ -2,8 +2,10 @@
  * How many agents one tier bears: over TLS, with a stream of each to each coordinator, added step by step. Then a real agent
  * joins them, and servers beside it die: from the cut to its DNS answer. Then the leader is killed and started again, and all
  * come back.
- * Run: node --import tsx bench/fleet.ts [--agents 2000] [--nodes 1] [--every 1] [--members 3] [--steps 2] [--seconds 10] [--kills 9] [--json]
- * `--nodes`: of each agent, reported on `--every` so many seconds; with 0 it sends a heartbeat as often.
+ * Run: node --import tsx bench/fleet.ts [--agents 2000] [--heartbeat 1] [--nodes 1] [--every 10] [--members 3] [--workers 1]
+ *   [--steps 2] [--seconds 10] [--kills 9] [--simulated 1] [--json]
+ * `--nodes`: of each agent, reported on `--every` so many seconds. `--workers`: of each coordinator. `--simulated`:
+ * more than this host can play, see support/simulated-agents.ts.
  * The programs come from dist/: `npm run build` first. Needs twice as many open files as there are agents.
  */
 import { fork } from "node:child_process";
@@ -14,31 +16,35 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { changedPrograms } from "../test/support/changed-programs.js";
 import { startCoordinatorTier } from "../test/support/coordinator-tier.js";
 import type { CoordinatorTier } from "../test/support/coordinator-tier.js";
 import { succeed } from "../test/support/duckctl.js";
-import { freePorts } from "../test/support/free-port.js";
+import { freeDnsPort, freePort } from "../test/support/free-port.js";
 import { runProgram } from "../test/support/program.js";
 import { createTlsTier } from "../test/support/tls.js";
 import { until } from "../test/support/until.js";
 import { startWebServer } from "../test/support/web-server.js";
-import type { Player, PlayersOrder, PlayersTold } from "./support/agent-players.js";
 import { median, readOptions, rounded, textTable } from "./support/figures.js";
 import { certificatesLike } from "./support/many-certificates.js";
-import { loadAverage, usageOf } from "./support/process-usage.js";
+import type { Player, PlayersOrder, PlayersTold } from "./support/player.js";
+import { familyOf, loadAverage, usageOf, usageOfAll } from "./support/process-usage.js";
+import { simulate } from "./support/simulated-agents.js";
 
 const { numbers, isJson } = readOptions(process.argv.slice(2), {
-  ...{ agents: 2_000, nodes: 1, every: 1, members: 3 },
-  ...{ steps: 2, seconds: 10, kills: 9 },
+  ...{ agents: 2_000, heartbeat: 1, nodes: 1, every: 10, members: 3, workers: 1 },
+  ...{ steps: 2, seconds: 10, kills: 9, simulated: 0 },
 });
 const PLAYERS = fileURLToPath(new URL("support/agent-players.ts", import.meta.url));
-const PATIENCE_MS = 180_000;
+const SIMULATED = fileURLToPath(new URL("support/simulated-agents.ts", import.meta.url));
+const PATIENCE_MS = 300_000;
 /** What connecting has left behind is not what agents cost. */
 const SETTLE_MS = 10_000;
 const AGENTS_PER_CLUSTER = 100;
 
 const endings: (() => Promise<void> | void)[] = [];
 const owner = { after: (ending: () => Promise<void> | void) => void endings.push(ending) };
+const over = new AbortController();
 const players: (() => PlayersTold)[] = [];
 const tls = await createTlsTier();
 endings.push(() => tls.remove());
@@ -50,7 +56,16 @@ try {
     `  ${name}: {type: tcp, health_checks: [{type: tcp, every: ${seconds}s}]}\n`;
   const yaml = `clusters:\n${cluster("web", 1)}${names.map((name) => cluster(name, numbers.every)).join("")}`;
   const fleet = Array.from({ length: numbers.agents }, (_, at) => playerOf(at));
-  const tier = await startCoordinatorTier(owner, { yaml, tls, size: numbers.members });
+  const coordinator = (): string =>
+    `, agent_heartbeat: ${numbers.heartbeat}s, stream_workers: ${numbers.workers}`;
+  const folder = numbers.simulated > 0 ? await simulatingPrograms() : undefined;
+  const tier = await startCoordinatorTier(owner, {
+    yaml,
+    tls,
+    coordinator,
+    programs: () => folder,
+    size: numbers.members,
+  });
   await tier.settled();
 
   const tables = [];
@@ -62,7 +77,18 @@ try {
   }
   if (isJson) console.log(JSON.stringify(tables, null, 2));
 } finally {
+  over.abort();
   for (const ending of endings.reverse()) await ending();
+}
+
+function simulatingPrograms(): Promise<string> {
+  return changedPrograms(owner, {
+    name: "simulated",
+    setup: (build) =>
+      build.onResolve({ filter: /grpc\/server\.js$/ }, ({ importer }) =>
+        importer.endsWith("workers/relay.ts") ? { path: SIMULATED } : undefined,
+      ),
+  });
 }
 
 function playerOf(at: number): Player {
@@ -78,24 +104,32 @@ function playerOf(at: number): Player {
 async function grow(tier: CoordinatorTier, fleet: readonly Player[]) {
   const coordinators = tier.members.map(({ grpc }) => grpc);
   const { pid } = (await tier.leader()).program();
-  const idle = await costOf(pid);
+  const idle = await costOf([pid]);
   const rows = [];
   for (let agents = 0; players.length < numbers.steps;) {
     const more = fleet.slice(agents, Math.ceil((fleet.length * (players.length + 1)) / numbers.steps));
     agents += more.length;
     const beganMs = performance.now();
-    players.push(startPlayers({ coordinators, agents: more, everyMs: numbers.every * 1_000 }));
+    const order = {
+      coordinators,
+      agents: more,
+      everyMs: numbers.every * 1_000,
+      heartbeatMs: numbers.heartbeat * 1_000,
+    };
+    players.push(numbers.simulated > 0 ? simulate(order, over.signal) : startPlayers(order));
     for (const at of coordinators.keys()) await connected(at, agents);
     const joinMs = performance.now() - beganMs;
     await sleep(SETTLE_MS);
-    const { cpuPercent, rssMb } = await costOf(pid);
+    const [own, all] = await Promise.all([costOf([pid]), costOf(familyOf(pid))]);
     rows.push({
       agents,
       "joined in s": rounded(joinMs / 1_000, 0),
-      "leader % CPU": rounded(cpuPercent, 0),
-      "leader MB": rounded(rssMb, 0),
-      "µs a second for each": rounded(((cpuPercent - idle.cpuPercent) * 10_000) / agents, 0),
-      "KB for each": rounded(((rssMb - idle.rssMb) * 1_024) / agents, 0),
+      "leader % CPU": rounded(own.cpuPercent, 0),
+      "leader MB": rounded(own.rssMb, 0),
+      "its workers % CPU": rounded(all.cpuPercent - own.cpuPercent, 0),
+      "their MB": rounded(all.rssMb - own.rssMb, 0),
+      "µs a second for each": rounded(((all.cpuPercent - idle.cpuPercent) * 10_000) / agents, 0),
+      "KB for each": rounded(((all.rssMb - idle.rssMb) * 1_024) / agents, 0),
       ...(await harmTo(tier)),
     });
     process.stderr.write(`${JSON.stringify(rows.at(-1))}\n`);
@@ -107,7 +141,7 @@ async function grow(tier: CoordinatorTier, fleet: readonly Player[]) {
 async function askRealAgent(tier: CoordinatorTier) {
   const servers = await Promise.all(Array.from({ length: 2 * numbers.kills + 1 }, () => startWebServer()));
   for (const server of servers) endings.push(() => server.stop());
-  const [dns, http] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const [dns, http] = [await freeDnsPort(), await freePort()].map((port) => `127.0.0.1:${port}`);
   const agent = {
     ...{ id: "real", state_dir: "agent", dns, http, tls: await tls.issue("agent", "real") },
     coordinators: tier.members.map(({ grpc }) => grpc),
@@ -123,7 +157,7 @@ async function askRealAgent(tier: CoordinatorTier) {
     (await resolver.resolveSrv("web.service.duck")).map(({ port }) => port);
   const isAll = async (): Promise<boolean> => (await ports().catch(() => [])).length === servers.length;
   await until(isAll, () => `all servers are found ${program.text()}`, PATIENCE_MS);
-  const { cpuPercent, rssMb } = await costOf(program.pid);
+  const { cpuPercent, rssMb } = await costOf([program.pid]);
   const delays = [];
   for (const server of servers.slice(0, numbers.kills)) {
     await server.stop();
@@ -147,9 +181,14 @@ async function killLeader(tier: CoordinatorTier) {
   await leader.start();
   await connected(at, numbers.agents);
   const backMs = performance.now() - killedMs;
-  const { cpuMs } = usageOf(leader.program().pid);
+  const { pid } = leader.program();
+  const [own, all] = [usageOf(pid), usageOfAll(familyOf(pid))];
   await sleep(SETTLE_MS);
-  const times = { "all back after s": rounded(backMs / 1_000), "its CPU s": rounded(cpuMs / 1_000) };
+  const times = {
+    "all back after s": rounded(backMs / 1_000),
+    "its CPU s": rounded(own.cpuMs / 1_000),
+    "its workers' CPU s": rounded((all.cpuMs - own.cpuMs) / 1_000),
+  };
   return [{ ...times, ...(await harmTo(tier)), load: loadAverage() }];
 }
 
@@ -175,10 +214,10 @@ async function connected(member: number, agents: number): Promise<void> {
   );
 }
 
-async function costOf(pid: number) {
-  const before = usageOf(pid);
+async function costOf(pids: readonly number[]) {
+  const before = usageOfAll(pids);
   await sleep(numbers.seconds * 1_000);
-  const { cpuMs, rssMb } = usageOf(pid);
+  const { cpuMs, rssMb } = usageOfAll(pids);
   return { cpuPercent: (cpuMs - before.cpuMs) / numbers.seconds / 10, rssMb };
 }
 

@@ -115,11 +115,14 @@ function wrap(target: pino.Logger, name: string, rules: Rules): Logger {
   function lineOf(event: string, fields: LogFields | undefined): Record<string, unknown> {
     const line: Record<string, unknown> = name === "" ? { event } : { part: name, event };
     for (const [key, value] of Object.entries(fields ?? {})) {
-      line[RESERVED.has(key) ? `${key}_` : key] =
-        value instanceof Error ? describeError(value) : shown(value);
+      line[RESERVED.has(key) ? `${key}_` : key] = plain(value);
     }
     return line;
   }
+}
+
+function plain(value: unknown): unknown {
+  return value instanceof Error ? describeError(value) : shown(value);
 }
 
 function describeError(error: Error): Record<string, unknown> {
@@ -158,3 +161,25 @@ export const silentLogger: Logger = {
   child: () => silentLogger,
   tail: new LogTail(),
 };
+
+/** For a process whose lines another one writes: errors among the fields become plain data. Details are left out. */
+export function forwardingLogger(
+  forward: (level: LogLevel, event: string, fields: LogFields) => void,
+): Logger {
+  const at =
+    (level: LogLevel) =>
+    (event: string, fields: LogFields = {}): void =>
+      forward(
+        level,
+        event,
+        Object.fromEntries(Object.entries(fields).map(([key, value]) => [key, plain(value)])),
+      );
+  const logger: Logger = {
+    ...silentLogger,
+    info: at("info"),
+    warn: at("warn"),
+    error: at("error"),
+    child: () => logger,
+  };
+  return logger;
+}

@@ -18,6 +18,7 @@ export const DAEMONS = {
   "duck-coordinator": "coordinator/program.ts",
   // Started by duck-coordinator, not by people.
   "duck-trigger-keeper": "triggers/keeper-program.ts",
+  "duck-stream-worker": "coordinator/observe/workers/worker-program.ts",
   "duck-config-parser": "common/config/parse-program.ts",
   "duck-module": "common/extension/module-program.ts",
 };

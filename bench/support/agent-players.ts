@@ -1,9 +1,8 @@
 /**
  * Agents as far as their coordinators can tell: each with a certificate and the real stream to every coordinator. At an interval
- * each says that its nodes are well, or sends a heartbeat where it has none. Told over IPC which they are; tells how many are
+ * each says that its nodes are well. Told over IPC which they are; tells how many are
  * connected to each coordinator.
  */
-import { randomUUID } from "node:crypto";
 import { connect as connectTls, createSecureContext } from "node:tls";
 
 import { CoordinatorStream, STREAM_LIMITS } from "../../agent/stream.js";
@@ -13,29 +12,13 @@ import { createGrpcClient } from "../../common/grpc/client.js";
 import { silentLogger } from "../../common/logger.js";
 import type { Address } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
+import type { Services } from "../../common/model/services.js";
 import { systemRandom } from "../../common/random.js";
-import type { KeyPair } from "../../common/tls/issue.js";
+import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
 import { KEY_EXCHANGES } from "../../common/tls/material.js";
-import { VERSION } from "../../common/version.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import { PASSED, aReport } from "../../test/support/decision-fixtures.js";
-
-export type Player = {
-  readonly id: string;
-  readonly tls: KeyPair;
-  /** A loopback address of its own, which its connections come from. */
-  readonly host: string;
-  readonly nodes: readonly NodeRef[];
-};
-
-export type PlayersOrder = {
-  readonly coordinators: readonly string[];
-  readonly agents: readonly Player[];
-  readonly everyMs: number;
-};
-
-/** By coordinator, in the order that was given. */
-export type PlayersTold = readonly number[];
+import { helloOf, reportsOf } from "./player.js";
+import type { Player, PlayersOrder, PlayersTold } from "./player.js";
 
 const TELL_EVERY_MS = 200;
 /** Of an interval: each agent speaks in one of them. */
@@ -45,7 +28,7 @@ const HANDSHAKES_MAX = 128;
 let handshakes = 0;
 const waiting: (() => void)[] = [];
 
-/** All are told where services are, and leave it unread: thousands of copies do not fit into one process. */
+/** All are told where services are, and all but one leave it unread: thousands of copies do not fit into one process. */
 const SERVICE = {
   ...AgentService,
   methods: AgentService.methods.map(({ output, ...method }) => ({
@@ -54,13 +37,16 @@ const SERVICE = {
   })),
 };
 
+/** As that one knows them. */
+let services: Services | null = null;
+
 // Each stream that ends makes errors, whose stacks would cost more than all else.
 Error.stackTraceLimit = 0;
 process.once("disconnect", () => process.exit());
 process.once("message", ({ coordinators, agents, everyMs }: PlayersOrder) => {
-  const players = agents.map((agent) => {
+  const players = agents.map((agent, at) => {
     const options = { clock: systemClock, random: systemRandom, logger: silentLogger };
-    const own = { connect: connectAs(agent), handlers: handlersOf(agent) };
+    const own = { connect: connectAs(agent, at === 0 ? AgentService : SERVICE), handlers: handlersOf(agent) };
     const streams = coordinators.map((address) => new CoordinatorStream({ ...options, ...own, address }));
     return { nodes: agent.nodes, streams };
   });
@@ -85,21 +71,21 @@ process.once("message", ({ coordinators, agents, everyMs }: PlayersOrder) => {
 });
 
 function speak(stream: CoordinatorStream, nodes: readonly NodeRef[], consecutive: number): void {
-  if (nodes.length === 0) return stream.beatNow();
-  const nowMs = systemClock.monotonicMs();
-  stream.report(
-    nodes.map((node) => aReport(node, PASSED, nowMs, { check: "tcp", consecutive })),
-    true,
-  );
+  if (nodes.length > 0) stream.report(reportsOf(nodes, systemClock.monotonicMs(), consecutive), true);
 }
 
-function connectAs({ tls, host }: Player): Connect {
+function connectAs({ tls, host }: Player, service: typeof AgentService): Connect {
   const secureContext = createSecureContext({ ...tls, ca: [], ecdhCurve: KEY_EXCHANGES });
-  const options = { secureContext, localAddress: host, ALPNProtocols: ["h2"], rejectUnauthorized: false };
+  const options = {
+    secureContext,
+    localAddress: host,
+    ALPNProtocols: ["h2", STREAM_PROTOCOL],
+    rejectUnauthorized: false,
+  };
   return async function* (address, requests, signal) {
     const leave = await takePlace();
     const open = (to: Address) => connectTls({ ...to, ...options }).once("secureConnect", leave);
-    const client = createGrpcClient(SERVICE, address, { ...STREAM_LIMITS, open, headers: () => ({}) });
+    const client = createGrpcClient(service, address, { ...STREAM_LIMITS, open, headers: () => ({}) });
     try {
       yield* client.call.connect(requests, { signal });
     } finally {
@@ -122,15 +108,9 @@ async function takePlace(): Promise<() => void> {
 }
 
 function handlersOf({ id, nodes }: Player): StreamHandlers {
-  const bootId = randomUUID();
   const selfDoubt = { level: 0, cause: "", loopDelayP99Ms: 0, cpuPressure: 0 };
   return {
-    hello: () => ({
-      ...{ agentId: id, bootId, host: id, zone: "", labels: {}, version: VERSION, networkIdentity: id },
-      nodes: nodes.map((node) => ({ node, attributes: {} })),
-      ...{ proxies: [], addresses: [], execChecks: [], clusterId: "", commands: [], serverCommands: [] },
-      ...{ answersSentinel: false, answersDiscovery: true },
-    }),
+    hello: () => helloOf({ id, nodes }),
     heartbeat: () => ({
       selfDoubt,
       checks: nodes.length,
@@ -139,9 +119,10 @@ function handlersOf({ id, nodes }: Player): StreamHandlers {
       proxies: new Map(),
       poolWords: null,
     }),
-    ...{ latest: () => [], services: () => null, leaseRequest: () => null },
+    ...{ latest: () => [], services: () => services, leaseRequest: () => null },
     ...{ onWelcome: ignore, onMembers: ignore, onPrimaries: ignore, onPoolOrders: ignore },
-    ...{ onServices: ignore, onAssignment: ignore, onProbe: ignore, onBundle: ignore },
+    onServices: (told) => void (services = told.services),
+    ...{ onAssignment: ignore, onProbe: ignore, onBundle: ignore },
     ...{ onLease: ignore, onRun: ignore },
   };
 }

@@ -380,6 +380,10 @@ export type CoordinatorConfig = {
   readonly pidFile: string | null;
   /** Log entries kept before a snapshot replaces them. */
   readonly snapshotEntries: number;
+  /** Null: by the size of the fleet. */
+  readonly agentHeartbeatMs: number | null;
+  /** Null: by the size of the fleet. */
+  readonly streamWorkers: number | null;
   /** Null: in `dataDir`. */
   readonly store: EtcdConfig | null;
 };

@@ -41,6 +41,8 @@ export type GrpcClientOptions = {
   readonly tls?: TlsSource | null;
   /** With TLS: the one member that the server may be, by its certificate's name. Left out: any member of the tier. */
   readonly member?: string;
+  /** With TLS: what is offered by ALPN beside HTTP/2. */
+  readonly protocols?: readonly string[];
   /** An access token, which says who calls and counts before any certificate. */
   readonly token?: string;
   /** Without a certificate: whom to trust, as a PEM text; null: nobody, so that no answer may be believed. Left out: without TLS. */
@@ -81,7 +83,7 @@ export function createGrpcClient<S extends DescService>(
   const { authority } = options;
   const connector =
     tls !== null
-      ? tlsConnector(address, tls, options.member)
+      ? tlsConnector(address, tls, options.member, options.protocols)
       : authority === undefined
         ? null
         : authority === null

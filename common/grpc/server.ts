@@ -1,55 +1,24 @@
 import { setMaxListeners } from "node:events";
-import type { EventEmitter } from "node:events";
-import type { Readable } from "node:stream";
-import {
-  Metadata,
-  ResponderBuilder,
-  Server,
-  ServerCredentials,
-  ServerInterceptingCall,
-  ServerListenerBuilder,
-  logVerbosity,
-  setLogVerbosity,
-} from "@grpc/grpc-js";
-import type {
-  ServerInterceptingCallInterface,
-  ServiceDefinition,
-  StatusObject,
-  ServerInterceptor,
-  ServerDuplexStream,
-  ServerUnaryCall,
-  ServerWritableStream,
-  UntypedHandleCall,
-  sendUnaryData,
-} from "@grpc/grpc-js";
-import type { DescMessage, DescMethod, DescService, Message } from "@bufbuild/protobuf";
+import { Server, ServerCredentials, logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
+import type { UntypedHandleCall } from "@grpc/grpc-js";
 import type { ListenConfig } from "../config/model.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import type { Logger } from "../logger.js";
 import { assertMayListen } from "../tls/demand.js";
-import { isOwnMade } from "../tls/certificate.js";
-import { describeIdentity } from "../tls/identity.js";
 import type { TlsSource } from "../tls/source.js";
-import { LOOKING, describeCaller } from "../access.js";
 import type { Caller } from "../access.js";
-import { socketHint, socketPathsFor } from "../net/local-socket.js";
-import { encodeAnswer } from "./answers.js";
-import { authorise } from "./authorise.js";
-import { USER_KEY, callerWithout, tokenOf } from "./caller.js";
+import { socketPathsFor } from "../net/local-socket.js";
 import type { ReadToken, Way } from "./caller.js";
-import { callerCertificate } from "./caller-identity.js";
+import { gate } from "./gate.js";
+import type { GateOptions } from "./gate.js";
 import { healthOf } from "./health.js";
-import type { BoundService, CallContext } from "./service.js";
-import { methodPath } from "./service.js";
-import { readRequest } from "./read-request.js";
-import { RefusalLog } from "./refusals.js";
+import type { BoundService } from "./service.js";
+import { grpcServiceDefinition, serve } from "./serve-call.js";
+import type { ServeOptions } from "./serve-call.js";
 import { listenAtSocket } from "./socket-listener.js";
 import type { SocketListener } from "./socket-listener.js";
-import { statusFromError } from "./status.js";
-import { listenTls } from "./tls-listener.js";
-import type { TlsListener, Vouch } from "./tls-listener.js";
-import { UnfinishedMessages } from "./unfinished-messages.js";
-import { writeOne } from "./write-one.js";
+import { createTlsListener } from "./tls-listener.js";
+import type { StreamTaker, TlsListenOptions, TlsListener, Vouch } from "./tls-listener.js";
 
 export type GrpcServerOptions = {
   readonly listen: ListenConfig;
@@ -66,6 +35,8 @@ export type GrpcServerOptions = {
   readonly vouchFor?: Vouch;
   /** Every agent has a connection here: with TLS, most of the files that the process may open are for this port. Default: no. */
   readonly isForFleet?: boolean;
+  /** With TLS: who may serve agents' streams in this server's place. Left out: nobody. */
+  readonly streams?: StreamTaker | undefined;
   /** Left out: tokens are nothing here. */
   readonly readToken?: ReadToken;
   /** Told of every answer to a caller, in bytes. */
@@ -92,7 +63,6 @@ const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 const STREAMS_MAX = 100;
 const KEEPALIVE_MS = 10_000;
 const GRACE_MS = 2_000;
-const USER_MAX_CHARS = 64;
 
 /**
  * Starts a gRPC server with a health service beside the given ones. With TLS every caller shows a certificate, and
@@ -116,14 +86,14 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
     // Whoever comes by the port while the socket is being made had better come again.
     isStarting: () => socket === null,
   };
-  const server = makeServer(options, stopping.signal, tls === null ? "port" : "tls", gates);
-  const local = options.hasSocket !== true ? null : makeServer(options, stopping.signal, "socket", gates);
+  const server = makeServer(gates, stopping.signal, tls === null ? "port" : "tls");
+  const local = options.hasSocket !== true ? null : makeServer(gates, stopping.signal, "socket");
 
   if (tls !== null) {
-    const { vouchFor = () => false, isForFleet = false } = options;
-    listener = await startTls(server, { listen, tls, logger, vouchFor, isForFleet });
+    const { vouchFor = () => false, isForFleet = false, streams } = options;
+    listener = createTlsListener(server, { tls, logger, vouchFor, isForFleet, streams });
   }
-  const port = listener?.port ?? (await bind(server, listen));
+  const port = await (listener === null ? bind(server, listen) : bindTls(listener, listen));
   const address = hostPort(listen.host, port);
   if (local !== null) {
     try {
@@ -156,7 +126,33 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
   };
 }
 
-function makeServer(options: GrpcServerOptions, stopping: AbortSignal, way: Way, gates: GateOptions): Server {
+export type RelayServer = Pick<TlsListener, "take"> & { close(): Promise<void> };
+
+type RelayOptions = Pick<ServerOptions, "services" | "messageBytesMax" | "onCall"> &
+  Pick<TlsListenOptions, "tls" | "logger" | "vouchFor" | "inquire">;
+
+/** A server for connections that another process has accepted. It lets in whom that one would. */
+export function createRelayServer(options: RelayOptions): RelayServer {
+  quietenGrpc();
+  const gates = {
+    ...options,
+    refusalOf: (peer: string) => listener.refusalOf(peer),
+    admit: () => undefined,
+    isStarting: () => false,
+  };
+  const server = makeServer(gates, new AbortController().signal, "tls");
+  const listener: TlsListener = createTlsListener(server, { ...options, isForFleet: true });
+  return {
+    take: (socket) => listener.take(socket),
+    close: () => shutDown(server, GRACE_MS, () => listener.cut()),
+  };
+}
+
+type ServerOptions = GateOptions &
+  Pick<GrpcServerOptions, "onSent" | "messageBytesMax" | "keepaliveMs"> &
+  Pick<ServeOptions, "onCall">;
+
+function makeServer(options: ServerOptions, stopping: AbortSignal, way: Way): Server {
   const { logger, services } = options;
   const keepaliveMs = options.keepaliveMs ?? KEEPALIVE_MS;
   const server = new Server({
@@ -166,11 +162,11 @@ function makeServer(options: GrpcServerOptions, stopping: AbortSignal, way: Way,
     "grpc.keepalive_time_ms": keepaliveMs,
     "grpc.keepalive_timeout_ms": keepaliveMs,
     "grpc.enable_channelz": 0,
-    interceptors: [gate(way, gates)],
+    interceptors: [gate(way, options)],
   });
   for (const { desc, handlers } of [...services, healthOf(services)]) {
-    const { readToken, onSent = () => undefined } = options;
-    const serving = { logger, stopping, way, readToken, onSent };
+    const { readToken, onCall, onSent = () => undefined } = options;
+    const serving = { logger, stopping, way, readToken, onSent, onCall };
     const implementation = desc.methods.map((method) => [
       method.localName,
       serve(method, handlers[method.localName], serving),
@@ -198,111 +194,13 @@ function shutDown(server: Server, graceMs: number, cut: () => void): Promise<voi
   });
 }
 
-async function startTls(server: Server, options: Parameters<typeof listenTls>[1]): Promise<TlsListener> {
+async function bindTls(listener: TlsListener, { host, port }: ListenConfig): Promise<number> {
   try {
-    return await listenTls(server, options);
+    return await listener.listen({ host, port });
   } catch (thrown) {
-    const { host, port } = options.listen;
+    listener.close();
     throw listenError(hostPort(host, port), thrown instanceof Error ? thrown : new Error(String(thrown)));
   }
-}
-
-type GateOptions = GrpcServerOptions & {
-  /** Why a connection's certificate lets nobody in; null: it does. */
-  readonly refusalOf: (peer: string) => ClusterduckError | null;
-  /** A token has let it in instead. */
-  readonly admit: (peer: string) => void;
-  readonly isStarting: () => boolean;
-};
-
-/** Answers whoever may not call before anything of what it sends is read. */
-function gate(way: Way, options: GateOptions): ServerInterceptor {
-  const { services, logger, readToken } = options;
-  const tls = options.tls ?? null;
-  const refusalLog = new RefusalLog(logger);
-  const callers = new Map<string, BoundService["callers"]>(
-    services.map((service) => [service.desc.typeName, service.callers]),
-  );
-  const forSelf = new Set(
-    services.flatMap(({ desc, forSelf: names }) =>
-      desc.methods.filter(({ localName }) => names.includes(localName)).map(methodPath),
-    ),
-  );
-  const refusalFor = (
-    path: string,
-    metadata: Metadata,
-    call: ServerInterceptingCallInterface,
-  ): ClusterduckError | null => {
-    const service = path.split("/")[1] ?? "";
-    const takes = callers.get(service) ?? null;
-    if (takes === "anybody") return null;
-    const isForOperators = takes?.includes("client") ?? true;
-    const token = tokenOf(metadata);
-    if (token !== null && readToken !== undefined && isForOperators) {
-      const refusal = tokenRefusal(() => readToken(token, call.getPeer()));
-      if (refusal === null) options.admit(call.getPeer());
-      return refusal;
-    }
-    if (way === "port") {
-      if (isForOperators || options.hasSocket !== true) return null;
-      return options.isStarting() ? startingError() : atSocketOnly(service);
-    }
-    if (tls === null || way === "socket") return null;
-    const stranger = options.refusalOf(call.getPeer());
-    if (stranger !== null) return stranger;
-    const caller = callerCertificate(call)?.identity ?? null;
-    const denied = authorise({
-      service,
-      callers: takes,
-      isForSelf: forSelf.has(path),
-      caller,
-      own: tls.material.identity,
-    });
-    if (denied === null) return null;
-    const certificate = caller === null ? "none of ours" : describeIdentity(caller);
-    refusalLog.tell(`${certificate} ${service}`, "tls.denied", {
-      from: call.getPeer(),
-      certificate,
-      service,
-      error: denied,
-    });
-    return denied;
-  };
-  const unfinished = new UnfinishedMessages();
-  return (method, call) => {
-    unfinished.watch(call);
-    const listener = new ServerListenerBuilder()
-      .withOnReceiveMetadata((metadata, next) => {
-        const refusal = refusalFor(method.path, metadata, call);
-        if (refusal === null) next(metadata);
-        else call.sendStatus(grpcStatus(refusal));
-      })
-      .build();
-    const responder = new ResponderBuilder().withStart((next) => next(listener)).build();
-    return new ServerInterceptingCall(call, responder);
-  };
-}
-
-function tokenRefusal(read: () => unknown): ClusterduckError | null {
-  try {
-    read();
-    return null;
-  } catch (thrown) {
-    if (thrown instanceof ClusterduckError) return thrown;
-    throw thrown;
-  }
-}
-
-function startingError(): ClusterduckError {
-  return new ClusterduckError("UNREACHABLE", "It is just starting");
-}
-
-function atSocketOnly(service: string): ClusterduckError {
-  return new ClusterduckError(
-    "PERMISSION_DENIED",
-    `${service.split(".").at(-1) ?? service} cannot be called over a port without TLS, where everybody on this host could`,
-    { hint: socketHint() },
-  );
 }
 
 /** For whoever listens much later, and should say at once that it cannot. @throws ClusterduckError LISTEN_FAILED */
@@ -340,198 +238,7 @@ function hostPort(host: string, port: number): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-type ServeOptions = {
-  readonly logger: Logger;
-  readonly stopping: AbortSignal;
-  readonly way: Way;
-  readonly readToken: ReadToken | undefined;
-  readonly onSent: (who: Caller, bytes: number) => void;
-};
-type Bytes = Uint8Array;
-type Init = Record<string, unknown>;
-
-/** Our handler in the shape that grpc-js calls. */
-function serve(method: DescMethod, handler: unknown, options: ServeOptions): UntypedHandleCall {
-  switch (method.methodKind) {
-    case "unary":
-      return (call: ServerUnaryCall<Bytes, Bytes>, callback: sendUnaryData<Bytes>) => {
-        const run = handler as (request: Message, context: CallContext) => Promise<Init>;
-        const context = contextOf(call, options);
-        // Settled inside: a rejection has become the callback's error.
-        void Promise.resolve()
-          .then(() => run(readRequest(method.input, call.request), context))
-          .then((answer) => {
-            const message = encode(method.output, answer);
-            options.onSent(context.who, message.length);
-            callback(null, message);
-          })
-          .catch((thrown: unknown) => callback(statusOf(thrown, method, options)));
-      };
-    case "server_streaming":
-      return (call: ServerWritableStream<Bytes, Bytes>) => {
-        const run = handler as (request: Message, context: CallContext) => AsyncIterable<Init>;
-        void respond(call, method, options, (context) =>
-          run(readRequest(method.input, call.request), context),
-        );
-      };
-    case "bidi_streaming":
-      return (call: ServerDuplexStream<Bytes, Bytes>) => {
-        const run = handler as (
-          requests: AsyncIterable<Message>,
-          context: CallContext,
-        ) => AsyncIterable<Init>;
-        void respond(call, method, options, (context) =>
-          run(requestsOf(call, method, context.signal), context),
-        );
-      };
-    case "client_streaming":
-      throw new Error(`Method ${method.name}: client streaming is not used here`);
-  }
-}
-
-type Responding = ServerWritableStream<Bytes, Bytes> | ServerDuplexStream<Bytes, Bytes>;
-
-/** Writes what the handler yields, one message at a time, then the status. Never throws. */
-async function respond(
-  call: Responding,
-  method: DescMethod,
-  options: ServeOptions,
-  run: (context: CallContext) => AsyncIterable<Init>,
-): Promise<void> {
-  // Not AbortSignal.any: Node 20 remembers every signal that ever came of one that stays.
-  const ending = new AbortController();
-  if (options.stopping.aborted) ending.abort(options.stopping.reason);
-  const context = contextOf(call, options, ending);
-  const { signal } = context;
-  const stop = () => {
-    fail(call, options.stopping.reason, method, options);
-    ending.abort(options.stopping.reason);
-  };
-  options.stopping.addEventListener("abort", stop, { once: true });
-  try {
-    for await (const answer of run(context)) {
-      if (signal.aborted) break;
-      const message = encode(method.output, answer);
-      options.onSent(context.who, message.length);
-      await writeOne(call, message, signal);
-    }
-    if (!signal.aborted) call.end();
-  } catch (thrown) {
-    if (!signal.aborted) fail(call, thrown, method, options);
-  } finally {
-    options.stopping.removeEventListener("abort", stop);
-  }
-}
-
-/** Ends quietly when the caller goes away: the context's signal tells that. */
-async function* requestsOf(
-  call: ServerDuplexStream<Bytes, Bytes>,
-  method: DescMethod,
-  signal: AbortSignal,
-): AsyncGenerator<Message> {
-  try {
-    // Leaving the loop must not destroy the call: a status has to follow.
-    for await (const bytes of (call as Readable).iterator({ destroyOnReturn: false })) {
-      yield readRequest(method.input, bytes as Bytes);
-    }
-  } catch (thrown) {
-    if (!signal.aborted) throw thrown;
-  }
-}
-
-function contextOf(
-  call: ServerUnaryCall<Bytes, Bytes> | Responding,
-  { way, readToken }: ServeOptions,
-  controller = new AbortController(),
-): CallContext {
-  (call as EventEmitter).once("cancelled", () => controller.abort());
-  if (call.cancelled) controller.abort();
-  const { signal } = controller;
-  const from = call.getPeer();
-  const token = readToken === undefined ? null : tokenOf(call.metadata);
-  // A token may come over a connection whose certificate nobody has signed.
-  const certificate = token === null ? callerCertificate(call) : null;
-  const identity = certificate?.identity ?? null;
-  const user = String(call.metadata.get(USER_KEY)[0] ?? "unknown").slice(0, USER_MAX_CHARS);
-  const who =
-    token === null || readToken === undefined
-      ? callerWithout(way, identity, { from, user })
-      : { ...whoseToken(() => readToken(token, from)), from: way === "socket" ? "" : from };
-  const context = { signal, caller: describeCaller(who), identity, who };
-  if (certificate === null || identity === null) return context;
-  // Whoever has made a certificate itself may have written anything into it.
-  const certifiedHosts = isOwnMade(certificate) ? [] : [identity.name, ...certificate.hosts];
-  return { ...context, certificate, certifiedHosts };
-}
-
-/** The gate has let it in; should it have ended since, it is nobody's. */
-function whoseToken(read: () => Omit<Caller, "from">): Omit<Caller, "from"> {
-  try {
-    return read();
-  } catch {
-    return { ...LOOKING, name: "guest" };
-  }
-}
-
-function fail(call: Responding, thrown: unknown, method: DescMethod, options: ServeOptions): void {
-  call.emit("error", statusOf(thrown, method, options));
-}
-
-function statusOf(thrown: unknown, method: DescMethod, options: ServeOptions): Error & { code: number } {
-  const isExpected = thrown instanceof ClusterduckError;
-  if (!isExpected) options.logger.error("grpc.handler_failed", { method: method.name, error: thrown });
-  const error = isExpected
-    ? thrown
-    : new ClusterduckError(
-        "COMMAND_FAILED",
-        `${method.name} failed inside the server: ${messageOf(thrown)}`,
-        {
-          hint: "The server's log has the details",
-        },
-      );
-  return Object.assign(new Error(error.message), grpcStatus(error));
-}
-
-function grpcStatus(error: ClusterduckError): StatusObject {
-  const { trailers, ...status } = statusFromError(error);
-  return { ...status, metadata: Metadata.fromHttp2Headers(trailers) };
-}
-
-function encode(desc: DescMessage, init: Init): Buffer {
-  return asBuffer(encodeAnswer(desc, init));
-}
-
-/**
- * What grpc-js wants to know of a service. Messages pass as bytes: they are decoded where a malformed one
- * can be answered with words, not inside grpc-js, which says only that it failed.
- */
-function grpcServiceDefinition(desc: DescService): ServiceDefinition {
-  return Object.fromEntries(
-    desc.methods.map((method) => [
-      method.localName,
-      {
-        path: methodPath(method),
-        requestStream: method.methodKind === "bidi_streaming" || method.methodKind === "client_streaming",
-        responseStream: method.methodKind === "bidi_streaming" || method.methodKind === "server_streaming",
-        requestSerialize: asBuffer,
-        requestDeserialize: asBytes,
-        responseSerialize: asBuffer,
-        responseDeserialize: asBytes,
-      },
-    ]),
-  );
-}
-
 /** grpc-js also prints what it throws; we log it once, as our own event, unless somebody asked for its trace. */
 function quietenGrpc(): void {
   if (process.env["GRPC_VERBOSITY"] === undefined) setLogVerbosity(logVerbosity.NONE);
-}
-
-/** Without a copy. */
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
-
-function asBytes(buffer: Buffer): Uint8Array {
-  return buffer;
 }

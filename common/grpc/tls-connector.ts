@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 import { checkServerIdentity, connect } from "node:tls";
-import type { PeerCertificate, SecureContextOptions, TLSSocket } from "node:tls";
+import type { ConnectionOptions, PeerCertificate, TLSSocket } from "node:tls";
 import { ClusterduckError } from "../errors.js";
 import type { Address } from "../model/address.js";
 import { shownCertificate } from "../tls/certificate.js";
@@ -14,11 +14,17 @@ import { CLOSED_AT_ONCE } from "./connection.js";
 /**
  * What a gRPC client connects with: at every connection the certificates that are the newest then.
  * @param member Name in the server's certificate. Left out: any member's.
+ * @param protocols Offered by ALPN beside HTTP/2.
  */
-export function tlsConnector(address: string, tls: TlsSource, member?: string): TlsConnector {
+export function tlsConnector(
+  address: string,
+  tls: TlsSource,
+  member?: string,
+  protocols: readonly string[] = [],
+): TlsConnector {
   return connectorWith(
     { address, member },
-    () => contextOptions(tls.material),
+    () => ({ ...contextOptions(tls.material), ALPNProtocols: ["h2", ...protocols] }),
     () => tls.material.identity.cluster,
     tls,
   );
@@ -51,7 +57,7 @@ export type TlsConnector = {
 /** @param tier Whose coordinators are meant; null: those that the authority has made certificates for. */
 function connectorWith(
   { address, member }: Pick<Called, "address" | "member">,
-  context: () => SecureContextOptions,
+  context: () => ConnectionOptions,
   tier: () => string | null,
   tls: TlsSource | null = null,
 ): TlsConnector {
@@ -61,8 +67,8 @@ function connectorWith(
       const host = to.kind === "tcp" ? to.host : "localhost";
       const socket = connect({
         ...to,
-        ...context(),
         ALPNProtocols: ["h2"],
+        ...context(),
         // SNI knows no IP addresses (RFC 6066), and Node warns of them: any name will do, we compare names ourselves.
         servername: isIP(host) === 0 ? host : "clusterduck",
         checkServerIdentity: (_name, certificate) => {

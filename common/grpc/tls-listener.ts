@@ -1,3 +1,6 @@
+import { once } from "node:events";
+import { createServer as createTcpServer } from "node:net";
+import type { AddressInfo, Socket } from "node:net";
 import { createServer } from "node:tls";
 import type { TLSSocket } from "node:tls";
 import { ServerCredentials } from "@grpc/grpc-js";
@@ -8,14 +11,18 @@ import type { Logger } from "../logger.js";
 import { limitConnections } from "../net/connection-limit.js";
 import { describeCertificate, shownCertificate } from "../tls/certificate.js";
 import type { Certificate } from "../tls/certificate.js";
+import { offersStream, readClientHello } from "../tls/client-hello.js";
 import { nameOf, serverOptions } from "../tls/material.js";
 import { endWithCertificate } from "../tls/peer-watch.js";
-import type { TlsSource } from "../tls/source.js";
+import type { TlsView } from "../tls/source.js";
 import { complaintOfPeer } from "../tls/words.js";
 import { RefusalLog } from "./refusals.js";
 
 export type TlsListener = {
-  readonly port: number;
+  /** Resolves with the port that port 0 became. @throws the listening socket's error */
+  listen(at: ListenConfig): Promise<number>;
+  /** A connection that was accepted elsewhere. */
+  take(socket: Socket): void;
   /** Why nothing may be done over this connection, which then ends; null: its certificate is good. Peers are named as grpc-js does. */
   refusalOf(peer: string): ClusterduckError | null;
   /** A connection without a good certificate stays, for calls with a token; all others are refused on it as before. */
@@ -27,13 +34,24 @@ export type TlsListener = {
 };
 
 /** Whether somebody is who a certificate says, though no authority has signed it. Asked again as long as it is connected. */
-export type Vouch = (certificate: Certificate) => boolean;
+export type Vouch = (certificate: Vouched) => boolean;
+export type Vouched = Pick<Certificate, "identity" | "fingerprint" | "notBeforeMs" | "notAfterMs">;
+
+/** Serves connections that are for an agent's stream, from their handshake on. */
+export interface StreamTaker {
+  /** Whether it is worth finding out what a connection is for. */
+  isWilling(): boolean;
+  /** False: it leaves it to the listener. @param clientHello All that was read of it. */
+  take(socket: Socket, clientHello: Uint8Array): boolean;
+}
 
 export type TlsListenOptions = {
   readonly vouchFor: Vouch;
   readonly isForFleet: boolean;
-  readonly listen: ListenConfig;
-  readonly tls: TlsSource;
+  /** Resolves when `vouchFor` can tell. Left out: it always can. */
+  readonly inquire?: (certificate: Vouched) => Promise<void>;
+  readonly streams?: StreamTaker | undefined;
+  readonly tls: TlsView;
   readonly logger: Logger;
 };
 
@@ -50,10 +68,9 @@ const TOLD_MS = 500;
  * Takes TLS connections for a gRPC server. The listener is ours rather than grpc-js's, which swallows what goes
  * wrong in a handshake. A connection with a bad certificate is let in just so far that every call on it is
  * answered with what is wrong: TLS itself would only break it off.
- * @throws the listening socket's error
  */
-export async function listenTls(server: Server, options: TlsListenOptions): Promise<TlsListener> {
-  const { listen, tls, logger, vouchFor } = options;
+export function createTlsListener(server: Server, options: TlsListenOptions): TlsListener {
+  const { tls, logger, vouchFor, inquire, streams } = options;
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const refusals = new Map<string, Refusal>();
   const refusalLog = new RefusalLog(logger);
@@ -65,12 +82,24 @@ export async function listenTls(server: Server, options: TlsListenOptions): Prom
     ALPNProtocols: ["h2"],
   });
 
-  limitConnections(acceptor, {
+  const front = createTcpServer();
+  const port = (): number | undefined => (front.address() as AddressInfo | null)?.port;
+  limitConnections(front, {
     isForFleet: options.isForFleet,
     onFull: (message) => {
       const hint = "If these are agents, raise the limit of open files: LimitNOFILE, or ulimit -n";
-      refusalLog.tell("full", "grpc.connection_refused", { port: listen.port, message, hint });
+      refusalLog.tell("full", "grpc.connection_refused", { port: port(), message, hint });
     },
+  });
+
+  front.on("connection", (socket) => {
+    if (socket.on("error", () => undefined).destroyed) return;
+    if (streams?.isWilling() !== true) return void acceptor.emit("connection", socket);
+    readClientHello(socket, HANDSHAKE_TIMEOUT_MS, (clientHello) => {
+      if (offersStream(clientHello) && streams.take(socket, clientHello)) return;
+      socket.unshift(clientHello);
+      acceptor.emit("connection", socket);
+    });
   });
 
   const tell = (
@@ -82,11 +111,13 @@ export async function listenTls(server: Server, options: TlsListenOptions): Prom
   };
 
   const sockets = new Set<TLSSocket>();
-  const take = (socket: TLSSocket): void => {
+  const letIn = async (socket: TLSSocket): Promise<void> => {
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket)).on("error", () => undefined);
-    const certificate = certificateOf(socket);
-    const isVouchedFor = !socket.authorized && certificate !== null && vouchFor(certificate);
+    const certificate = socket.authorized ? null : certificateOf(socket);
+    if (certificate !== null && inquire !== undefined) await inquire(certificate);
+    if (socket.destroyed) return;
+    const isVouchedFor = certificate !== null && vouchFor(certificate);
     // What Node says of it is what grpc-js goes by.
     if (isVouchedFor) socket.authorized = true;
     const refusal = refusalFor(socket, certificate, tls.wallMs());
@@ -129,33 +160,22 @@ export async function listenTls(server: Server, options: TlsListenOptions): Prom
     injector.injectConnection(socket);
   };
   acceptor.on("secureConnection", (socket) => {
-    try {
-      take(socket);
-    } catch (thrown) {
+    letIn(socket).catch((thrown: unknown) => {
       // Anybody gets this far, with any certificate: it may cost the connection, and no more.
       tell(socket, { reason: messageOf(thrown) });
       socket.destroy();
-    }
+    });
   });
   acceptor.on("tlsClientError", (error, socket) => tell(socket, { reason: wordsFor(error) }));
   const unsubscribe = tls.onChange((material) => acceptor.setSecureContext(serverOptions(material)));
 
-  try {
-    await new Promise<void>((resolve, reject) => {
-      acceptor.once("error", reject);
-      acceptor.listen({ host: listen.host, port: listen.port }, () => {
-        acceptor.off("error", reject);
-        resolve();
-      });
-    });
-  } catch (thrown) {
-    unsubscribe();
-    throw thrown;
-  }
-  acceptor.on("error", (error) => logger.error("tls.listener_failed", { error }));
-  const bound = acceptor.address();
   return {
-    port: typeof bound === "object" && bound !== null ? bound.port : listen.port,
+    listen: async (at) => {
+      await once(front.listen(at), "listening");
+      front.on("error", (error) => logger.error("tls.listener_failed", { error }));
+      return port() ?? at.port;
+    },
+    take: (socket) => void front.emit("connection", socket),
     refusalOf: (peer) => {
       const refusal = refusals.get(peer);
       refusal?.endSoon();
@@ -164,7 +184,7 @@ export async function listenTls(server: Server, options: TlsListenOptions): Prom
     admit: (peer) => refusals.get(peer)?.admit(),
     close: () => {
       unsubscribe();
-      acceptor.close();
+      front.close();
     },
     cut: () => {
       for (const socket of sockets) socket.destroy();

@@ -35,12 +35,21 @@ export function limitConnections(
 ): void {
   const perAddressMax = isLoopback ? connectionsMax : Math.ceil(connectionsMax * ADDRESS_SHARE);
   const counts = new Map<string, number>();
+  let connections = 0;
+  const onDrop = (): void => onFull?.(`There are ${connectionsMax} connections, and no more are taken`);
   server.maxConnections = connectionsMax;
   server.on("connection", (socket: Socket) => {
+    // Node does not count those that were accepted elsewhere.
+    if (!server.listening && connections >= connectionsMax) {
+      socket.destroy();
+      return onDrop();
+    }
+    connections += 1;
     const from = socket.remoteAddress ?? "";
     const count = (counts.get(from) ?? 0) + 1;
     counts.set(from, count);
     socket.once("close", () => {
+      connections -= 1;
       const left = (counts.get(from) ?? 1) - 1;
       if (left === 0) counts.delete(from);
       else counts.set(from, left);
@@ -49,7 +58,7 @@ export function limitConnections(
     socket.destroy();
     onFull?.(`${from} has ${perAddressMax} connections, and one address gets no more`);
   });
-  server.on("drop", () => onFull?.(`There are ${connectionsMax} connections, and no more are taken`));
+  server.on("drop", onDrop);
 }
 
 function openFilesMax(): number {

@@ -133,7 +133,10 @@ export function isOwnMade({ x509 }: Pick<Certificate, "x509">): boolean {
 
 export type Validity = "valid" | "notYetValid" | "expired";
 
-export function validityAt({ notBeforeMs, notAfterMs }: Certificate, wallMs: number): Validity {
+export function validityAt(
+  { notBeforeMs, notAfterMs }: Pick<Certificate, "notBeforeMs" | "notAfterMs">,
+  wallMs: number,
+): Validity {
   if (wallMs < notBeforeMs) return "notYetValid";
   return wallMs > notAfterMs ? "expired" : "valid";
 }

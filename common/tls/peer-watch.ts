@@ -1,7 +1,7 @@
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { isSignedBy, shownCertificate, validityAt } from "./certificate.js";
 import type { Certificate } from "./certificate.js";
-import type { TlsSource } from "./source.js";
+import type { TlsView } from "./source.js";
 
 /** How often it is looked whether a certificate has ended. */
 const LOOK_EVERY_MS = 1_000;
@@ -18,14 +18,14 @@ type PeerOptions = {
   readonly vouchFor?: (certificate: Certificate) => boolean;
 };
 
-const watches = new WeakMap<TlsSource, PeerWatch>();
+const watches = new WeakMap<TlsView, PeerWatch>();
 
 /**
  * TLS judges a certificate when the connection is made, and connections last for months. This breaks one off when the
  * other side's certificate ends, or its authority is trusted no more: whoever has a better one connects again.
  * For a connection whose certificate was found good.
  */
-export function endWithCertificate(socket: TLSSocket, tls: TlsSource, options: PeerOptions): void {
+export function endWithCertificate(socket: TLSSocket, tls: TlsView, options: PeerOptions): void {
   const [certificate, ...between] = chainOf(socket);
   if (certificate === undefined) return;
   let watch = watches.get(tls);
@@ -34,12 +34,12 @@ export function endWithCertificate(socket: TLSSocket, tls: TlsSource, options: P
 }
 
 class PeerWatch {
-  readonly #tls: TlsSource;
+  readonly #tls: TlsView;
   readonly #peers = new Set<Peer>();
   /** Runs while there is somebody. */
   #stop: (() => void) | null = null;
 
-  constructor(tls: TlsSource) {
+  constructor(tls: TlsView) {
     this.#tls = tls;
   }
 

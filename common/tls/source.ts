@@ -24,6 +24,9 @@ export interface TlsSource {
   close(): void;
 }
 
+/** For whoever uses the certificates, and leaves reading them to others. */
+export type TlsView = Omit<TlsSource, "reload" | "close">;
+
 export type TlsSourceOptions = {
   readonly config: TlsConfig;
   readonly expected: Expected;

@@ -4,11 +4,11 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Clock } from "../../common/clock.js";
 import { bindService } from "../../common/grpc/service.js";
 import type { BoundService } from "../../common/grpc/service.js";
+import type { Vouched } from "../../common/grpc/tls-listener.js";
 import { commandFor, readJoinToken } from "../../common/join-token.js";
 import type { JoinToken } from "../../common/join-token.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { isOwnMade, parseCertificates, validityAt } from "../../common/tls/certificate.js";
-import type { Certificate } from "../../common/tls/certificate.js";
 import { identityUri, isTlsName } from "../../common/tls/identity.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
 import { OWN_LIFETIME_MS } from "../../common/tls/due.js";
@@ -115,7 +115,7 @@ export function agentJoins(options: AgentJoinsOptions): BoundService {
 /** For who takes connections: an agent that has joined is as good as one with a certificate of the authority. */
 export function isJoinedAgent(
   state: Pick<StateView, "joinedAgents">,
-  certificate: Certificate,
+  certificate: Vouched,
   wallMs: number,
 ): boolean {
   const { identity, fingerprint } = certificate;

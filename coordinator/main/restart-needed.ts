@@ -1,7 +1,10 @@
 import type { AgentConfig, CoordinatorConfig, FileConfig } from "../../common/config/model.js";
 
 /** Names in the file where they are not the model's own in snake case. */
-const NAMES_IN_FILE: Readonly<Record<string, string>> = { grpc: "listen" };
+const NAMES_IN_FILE: Readonly<Record<string, string>> = {
+  grpc: "listen",
+  agentHeartbeatMs: "agent_heartbeat",
+};
 
 /** What of the agent's section a running embedded agent cannot take; all else of it takes effect at once. */
 type AgentStartSettings = Pick<

@@ -4,6 +4,7 @@ import type { FileTrouble } from "../../common/config/file-trouble.js";
 import { CONFIG_LIMITS } from "../../common/config/defaults.js";
 import { parseConfigAside } from "../../common/config/parse-aside.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
+import type { Vouched } from "../../common/grpc/tls-listener.js";
 import type { BoundService } from "../../common/grpc/service.js";
 import { localAddresses } from "../../common/net/host-identity.js";
 import { VERSION } from "../../common/version.js";
@@ -31,6 +32,7 @@ import { createMetrics } from "../api/http/metrics.js";
 import type { Metrics } from "../api/http/metrics.js";
 import { startHttpServer } from "../api/http/server.js";
 import type { CoordinatorOptions } from "./options.js";
+import { StreamWorkers, workersFor } from "../observe/workers/stream-workers.js";
 import { allows } from "../state/features.js";
 import { headlineOf } from "../api/headline.js";
 import { problemsOf } from "../api/problems.js";
@@ -112,18 +114,28 @@ export async function serve(parts: ServeParts, closers: Closers): Promise<Served
     ...{ replica, tls, allowances, notes, clock },
     ownAddress: () => identity.agentAddress,
   });
-  const server = await createGrpcServer({
-    listen: config.grpc,
+  const entrance = {
     logger: logger.child("grpc"),
+    vouchFor: (certificate: Vouched) => isJoinedAgent(replica.state, certificate, clock.wallMs()),
+    // What a file may say, duckctl may apply.
+    messageBytesMax: CONFIG_LIMITS.fileBytes + MESSAGE_FRAME_BYTES,
+  };
+  const wanted = (): number => config.streamWorkers ?? workersFor(replica.state.agents.size);
+  const streams =
+    tls === null
+      ? undefined
+      : new StreamWorkers({ ...entrance, tls, clock, wanted, serve: supervision.fleet.serve });
+  closers.add(() => streams?.close());
+  const server = await createGrpcServer({
+    ...entrance,
+    listen: config.grpc,
     services: [supervision.fleet.service, ...supervision.envoys.services, guarded, joins],
     tls,
-    vouchFor: (certificate) => isJoinedAgent(replica.state, certificate, clock.wallMs()),
+    streams,
     hasSocket: true,
     isForFleet: true,
     readToken: tokenReader({ replica, notes, clock }),
     onSent: (who, bytes) => allowances.sent(who, bytes),
-    // What a file may say, duckctl may apply.
-    messageBytesMax: CONFIG_LIMITS.fileBytes + MESSAGE_FRAME_BYTES,
   });
   closers.add(() => server.close());
   identity.agentAddress = advertisedAddress({

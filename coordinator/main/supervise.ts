@@ -154,6 +154,7 @@ function startFleet(
 ): FleetServer {
   const { replica, log } = opened;
   const { id, version, networkIdentity } = identity.self();
+  const { agentHeartbeatMs: everyMs } = options.file.config.coordinator;
   return createFleet({
     coordinatorId: id,
     version,
@@ -171,6 +172,7 @@ function startFleet(
     onDeclared: (agent, nodes) => declarations.declare(agent, nodes),
     clock: options.clock,
     logger: options.logger.child("agents"),
+    tuning: everyMs === null ? {} : { heartbeatMinMs: everyMs, heartbeatMaxMs: everyMs },
   });
 }
 

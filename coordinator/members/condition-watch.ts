@@ -66,7 +66,7 @@ export function watchConditions(options: ConditionWatchOptions): () => void {
       members: watch.members(),
       own: tls?.material.own ?? null,
       authorities: tls?.material.authorities ?? [],
-      agents: allows(replica.state, "agentCertificates") ? agents() : [],
+      agents: isLeader && allows(replica.state, "agentCertificates") ? agents() : [],
       wallMs: clock.wallMs(),
     });
     if (command !== null) await replica.propose(command, `coordinator:${id}`);
@@ -120,9 +120,12 @@ function endingOf(sight: Sight): readonly ConditionRecord[] {
     ...{ certificate, coordinator },
     whose: describeCertificate(certificate),
   });
+  const agents = sight.agents.filter(
+    ({ certificate }) => certificate !== undefined && isDue(certificate, wallMs),
+  );
   const ofTier = [
     ...newest(authorities).map((each) => named(each, "")),
-    ...shown(sight).map((each) => ({ ...each, coordinator: "", whose: `agent "${each.agent}"` })),
+    ...shown({ agents }).map((each) => ({ ...each, coordinator: "", whose: `agent "${each.agent}"` })),
   ];
   return [...(own === null ? [] : [named(own, id)]), ...(isLeader ? ofTier : [])]
     .filter(({ certificate }) => isDue(certificate, wallMs))
@@ -154,7 +157,7 @@ function newest(authorities: readonly Certificate[]): readonly Certificate[] {
 function isOver(condition: ConditionRecord, { id, isLeader, members, agents }: Sight): boolean {
   const { kind, coordinator } = condition;
   if (kind === "ending" && condition.agent !== undefined)
-    return isLeader && shown({ agents }).some(({ agent }) => agent === condition.agent);
+    return isLeader && shown({ agents: agents.filter((each) => each.id === condition.agent) }).length > 0;
   if (kind === "ending") return coordinator === "" ? isLeader : coordinator === id;
   return isLeader && members.find((member) => member.id === coordinator)?.state === "answers";
 }

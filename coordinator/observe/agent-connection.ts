@@ -59,6 +59,7 @@ export class AgentConnection {
   #hasPoolOrders = false;
   #hasServices = false;
   #acknowledge: number | null = null;
+  #receipt: { readonly sequence: number; readonly isLed: boolean } | null = null;
 
   /** Why it ended; null while it lives. */
   get endedBy(): ClusterduckError | null {
@@ -98,6 +99,11 @@ export class AgentConnection {
   acknowledge(sequence: number): void {
     this.#acknowledge = sequence;
     this.#wakeup.wake();
+  }
+
+  /** Whether the last receipt has said this. */
+  hasAcknowledged(sequence: number, isLed: boolean): boolean {
+    return this.#receipt?.sequence === sequence && this.#receipt.isLed === isLed;
   }
 
   /** The assignment may have changed: `nextAssignment` is asked when it can be sent. */
@@ -184,8 +190,11 @@ export class AgentConnection {
     }
     if (this.#acknowledge !== null) {
       const sequence = toUint64(this.#acknowledge);
+      this.#receipt = { sequence: this.#acknowledge, isLed: next.isLed() };
       this.#acknowledge = null;
-      return { message: { case: "acknowledgement", value: { sequence, isLeaderless: !next.isLed() } } };
+      return {
+        message: { case: "acknowledgement", value: { sequence, isLeaderless: !this.#receipt.isLed } },
+      };
     }
     return null;
   }

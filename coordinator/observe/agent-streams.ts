@@ -9,7 +9,7 @@ import { hasSecrets } from "../../common/config/secrets.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { RefusalLog } from "../../common/grpc/refusals.js";
 import { bindService } from "../../common/grpc/service.js";
-import type { BoundService, CallContext } from "../../common/grpc/service.js";
+import type { BoundService } from "../../common/grpc/service.js";
 import type { Logger } from "../../common/logger.js";
 import type { Bundle } from "../../common/model/delivery.js";
 import type { LeaseWord } from "../../common/model/lease.js";
@@ -47,6 +47,7 @@ import type { ObserverCandidate } from "./observers.js";
 import { ServicesTold } from "./services-told.js";
 import type { ServicesSource } from "./services-told.js";
 import { SilenceWatch } from "./silence.js";
+import type { ServeAgent } from "./workers/relayed-call.js";
 
 type FleetMember = { readonly id: string; readonly agentAddress: string };
 
@@ -81,6 +82,8 @@ export type FleetOptions = {
 export type FleetServer = Fleet & {
   /** For `createGrpcServer`. */
   readonly service: BoundService;
+  /** The same for streams that workers hold. */
+  readonly serve: ServeAgent;
   /** What each connected agent declares: a new leader looks whether all of it is committed. */
   declarations(): ReadonlyMap<string, readonly DeclaredNode[]>;
   /** Ends all streams with STOPPING. Nobody is reported lost: it is we who go. */
@@ -94,7 +97,8 @@ export function createFleet(options: FleetOptions): FleetServer {
 const CHANGE_POOLS: ReadonlySet<string> = new Set(["startServer", "stopServer", "endServer"]);
 
 class StreamFleet implements FleetServer {
-  readonly service: BoundService;
+  readonly serve: ServeAgent = (...call) => this.#serve(...call);
+  readonly service = bindService(AgentService, { connect: this.serve }, ["agent"]);
   readonly #options: FleetOptions;
   readonly #tuning: FleetTuning;
   readonly #clock: Clock;
@@ -164,11 +168,6 @@ class StreamFleet implements FleetServer {
         this.#news.poolOrders.send();
       }),
     ];
-    this.service = bindService(
-      AgentService,
-      { connect: (requests, context) => this.#serve(requests, context) },
-      ["agent"],
-    );
   }
 
   sessions(): readonly AgentSession[] {
@@ -248,7 +247,7 @@ class StreamFleet implements FleetServer {
     for (const agent of this.#agents.values()) agent.connection?.end(stopping);
   }
 
-  async *#serve(requests: AsyncIterable<ConnectRequest>, context: CallContext): AsyncGenerator<Response> {
+  async *#serve(...[requests, context, relayed]: Parameters<ServeAgent>): AsyncGenerator<Response> {
     const iterator = requests[Symbol.asyncIterator]();
     const hello = await this.#door.letIn(iterator, context);
     const connection = new AgentConnection();
@@ -256,6 +255,7 @@ class StreamFleet implements FleetServer {
     const own = { host: hostname(), addresses: localAddresses(), networkIdentity };
     const agent = this.#connect(hello, shownPlace(hello, context, own), connection);
     agent.certificate = context.certificate;
+    if (relayed !== undefined) relayed.onBeat = () => this.#hearAgain(agent, connection);
     const told = new ServicesTold(hello.servicesDigest, agent.place());
     const onGone = () => connection.end(new ClusterduckError("UNREACHABLE", "the stream broke"));
     context.signal.addEventListener("abort", onGone, { once: true });
@@ -381,6 +381,14 @@ class StreamFleet implements FleetServer {
       this.#logger.error("agent.message_failed", { agent: agent.hello.id, error: thrown });
       connection.end(new ClusterduckError("COMMAND_FAILED", `Cannot take a message: ${messageOf(thrown)}`));
     }
+  }
+
+  #hearAgain(agent: FleetAgent, connection: AgentConnection): boolean {
+    if (agent.connection !== connection) return false;
+    agent.lastHeardMs = this.#clock.monotonicMs();
+    if (connection.hasAcknowledged(agent.lastSequence, this.#options.isLed())) return true;
+    agent.acknowledge();
+    return false;
   }
 
   #take(agent: FleetAgent, { message }: ConnectRequest): void {

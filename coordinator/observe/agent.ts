@@ -117,7 +117,7 @@ export class FleetAgent {
     const missing = sequence - this.lastSequence - 1;
     this.lastSequence = sequence;
     this.#unacknowledged += reports.length;
-    if (this.#unacknowledged >= acknowledgeEvery) this.#acknowledge();
+    if (this.#unacknowledged >= acknowledgeEvery) this.acknowledge();
     return { reports, missing };
   }
 
@@ -132,10 +132,10 @@ export class FleetAgent {
     this.fileTrouble = decodeFileTrouble(heartbeat.fileTrouble, this.lastHeardMs);
     this.proxyHealth = proxyHealthsFromWire(heartbeat.proxies, this.lastHeardMs);
     this.poolServers = decodePoolWords(heartbeat.poolWords);
-    this.#acknowledge();
+    this.acknowledge();
   }
 
-  #acknowledge(): void {
+  acknowledge(): void {
     this.#unacknowledged = 0;
     this.connection?.acknowledge(this.lastSequence);
   }
@@ -189,7 +189,7 @@ export class FleetAgent {
   session(): AgentSession {
     const { id, bootId, zone, host, labels, version, proxies, commands } = this.hello;
     const { networkIdentity, isCertified, clusters } = this.shown;
-    return {
+    const session: { -readonly [Key in keyof AgentSession]: AgentSession[Key] } = {
       id,
       bootId,
       zone,
@@ -198,7 +198,6 @@ export class FleetAgent {
       version,
       networkIdentity,
       isCertified,
-      ...(clusters === undefined ? {} : { clusters }),
       isConnected: this.connection !== null,
       lostCause: this.lostCause,
       hasGoneSilent: this.hasGoneSilent,
@@ -210,9 +209,12 @@ export class FleetAgent {
       proxyHealth: this.proxyHealth,
       guards: this.guards,
       serverCommands: this.hello.serverCommands,
-      ...(this.poolServers === undefined ? {} : { poolServers: this.poolServers }),
-      ...(this.certificate === undefined ? {} : { certificate: this.certificate }),
     };
+    // Not spread into it, which takes several times as long: thousands are made every second.
+    if (clusters !== undefined) session.clusters = clusters;
+    if (this.poolServers !== undefined) session.poolServers = this.poolServers;
+    if (this.certificate !== undefined) session.certificate = this.certificate;
+    return session;
   }
 }
 

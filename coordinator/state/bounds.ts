@@ -59,7 +59,8 @@ export function keepLast<T>(list: T[], count: number, maxSize = MAX_LIST_SIZE): 
     size -= sizeOfRecord(list[excess]);
     excess++;
   }
-  const dropped = excess === 0 ? [] : list.splice(0, excess);
+  // A full list loses one with each that comes: V8 does that in place, where `splice` moves all the others.
+  const dropped = excess === 1 ? [list.shift()] : list.splice(0, excess);
   measured.set(list, { count: list.length, size });
   return dropped.at(-1);
 }

@@ -39,7 +39,7 @@ type Tier = {
   readonly duckctl: (...args: readonly string[]) => Promise<CliResult>;
 };
 
-async function startTier(t: TestContext): Promise<Tier> {
+async function startTier(t: TestContext, workers = 0): Promise<Tier> {
   const tls = await createTlsTier();
   atEnd(t, () => tls.remove());
   const lasting = { lifetimeMs: 300 * DAY_MS };
@@ -50,7 +50,7 @@ async function startTier(t: TestContext): Promise<Tier> {
   writeFileSync(
     file,
     `clusters: {web: {type: tcp, pass_without_checks: true}}
-coordinator: {id: c1, data_dir: data, listen: "${grpc}", http: off, tls: ${JSON.stringify(files)}}\n`,
+coordinator: {id: c1, data_dir: data, listen: "${grpc}", http: off, stream_workers: ${workers}, tls: ${JSON.stringify(files)}}\n`,
   );
   const launch = async (shift = {}): Promise<RunningProgram> => {
     const started = runProgram("duck-coordinator", ["-c", file], { ...process.env, ...shift });
@@ -246,8 +246,13 @@ longTest(
   },
 );
 
-longTest("an agent that has joined is an agent and nothing else, until somebody removes it", async (t) => {
-  const tier = await startTier(t);
+longTest("an agent that has joined is an agent and nothing else, until somebody removes it", (t) =>
+  joinAndRemove(t, 0),
+);
+longTest("the same where a worker holds its connection", (t) => joinAndRemove(t, 1));
+
+async function joinAndRemove(t: TestContext, workers: number): Promise<void> {
+  const tier = await startTier(t, workers);
   const host = newHost(t);
   const token = (await succeed(tier, ...AGENTS_ADD)).trim();
   assert.equal((await host.join(tier.grpc, token, "--id", "web-1")).code, 0);
@@ -281,7 +286,7 @@ longTest("an agent that has joined is an agent and nothing else, until somebody 
   const before = readFileSync(host.pair, "utf8");
   assert.equal((await host.join(tier.grpc, next, "--id", "web-1")).code, 0);
   assert.notEqual(readFileSync(host.pair, "utf8"), before);
-});
+}
 
 longTest(
   "a certificate is replaced half-way without a break, and one that has ended lets nobody in",

@@ -77,6 +77,15 @@ export const coordinator = z.strictObject({
     .max(10_000_000)
     .default(COORDINATOR.snapshotEntries)
     .describe("Log entries kept before a snapshot replaces them"),
+  agent_heartbeat: duration({ minMs: 1_000, maxMs: 60_000 })
+    .optional()
+    .describe("Between two signs of life of an agent; default: 1s up to 200 agents, 10s from 2000"),
+  stream_workers: z
+    .int()
+    .min(0)
+    .max(64)
+    .optional()
+    .describe("Processes that hold agents' TLS connections; default: beyond 2000 agents, one for every 2000"),
   store: store.optional().describe("Where the tier keeps its state; default: in `data_dir`, by itself"),
 });
 

@@ -87,7 +87,7 @@ const NODES_NAMED = 20;
 const FIRST_MEETING_MS = 60_000;
 /** Overlays and purges are looked for this often. Milliseconds. */
 const NODE_CHORES_MS = 1_000;
-/** While nothing is committed and no agent comes or goes, chores rest so many times as long. */
+/** While nothing is committed and no agent comes or goes, or all come at once, chores rest so many times as long. */
 const CALM_RESTS = 4;
 /** What follows from decisions, and changes none: most entries of a busy tier. */
 const AFTERMATH: ReadonlySet<Command["type"]> = new Set(["startRun", "finishRun", "recordDelivery"]);
@@ -342,7 +342,8 @@ class RunningLoop implements DecisionLoop {
   #doChores(): void {
     const { replica, fleet } = this.#options;
     const { nowMs, leaderNowMs } = this.#now();
-    const dueMs = this.#choresDoneMs + restMs(replica.state.agents.size) * (this.#hasNews ? 1 : CALM_RESTS);
+    const isPressing = this.#hasNews && nowMs >= this.#arrivedAtMs();
+    const dueMs = this.#choresDoneMs + restMs(replica.state.agents.size) * (isPressing ? 1 : CALM_RESTS);
     if (nowMs < dueMs) return this.#wakeAt(dueMs);
     this.#choresDoneMs = nowMs;
     this.#hasNews = false;

@@ -1,0 +1,93 @@
+import { ClusterduckError } from "../../../common/errors.js";
+import { encodeAnswer } from "../../../common/grpc/answers.js";
+import { readRequest } from "../../../common/grpc/read-request.js";
+import { errorForCaller } from "../../../common/grpc/serve-call.js";
+import type { CallContext } from "../../../common/grpc/service.js";
+import type { Logger } from "../../../common/logger.js";
+import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { ConnectRequest } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { Response } from "../agent-connection.js";
+import { Window } from "./words.js";
+import type { Outbox, ToWorker } from "./words.js";
+
+/** @param relayed Left out: the coordinator holds this stream itself. */
+export type ServeAgent = (
+  requests: AsyncIterable<ConnectRequest>,
+  context: CallContext,
+  relayed?: Pick<RelayedCall, "onBeat">,
+) => AsyncIterable<Response>;
+
+const METHOD = AgentService.method.connect;
+
+/** The coordinator's end of a stream that a worker holds. To whoever serves it, it is like any other. */
+export class RelayedCall {
+  /** The agent has repeated its last heartbeat. Returns whether the last receipt still holds. Set by whoever serves it. */
+  onBeat = (): boolean => false;
+  readonly #id: number;
+  readonly #outbox: Pick<Outbox<ToWorker>, "add">;
+  readonly #gone = new AbortController();
+  readonly #unread: { readonly bytes: Uint8Array; readonly isAwaited: boolean }[] = [];
+  #hasEnded = false;
+  #wakeReader = (): void => undefined;
+  #wakeWriter = (): void => undefined;
+
+  constructor(id: number, outbox: Pick<Outbox<ToWorker>, "add">) {
+    this.#id = id;
+    this.#outbox = outbox;
+  }
+
+  /** Resolves when the stream is over. Never rejects. */
+  async run(serve: ServeAgent, context: Omit<CallContext, "signal">, logger: Logger): Promise<void> {
+    const { signal } = this.#gone;
+    const window = new Window();
+    try {
+      for await (const answer of serve(this.#requests(), { signal, ...context }, this)) {
+        if (signal.aborted) break;
+        const bytes = encodeAnswer(METHOD.output, answer);
+        const isAwaited = window.isFilledBy(bytes);
+        this.#outbox.add(["message", this.#id, bytes, isAwaited]);
+        if (isAwaited) await new Promise<void>((resolve) => (this.#wakeWriter = resolve));
+      }
+      throw new ClusterduckError("UNREACHABLE", "The coordinator ended the stream");
+    } catch (thrown) {
+      if (!signal.aborted) this.fail(errorForCaller(thrown, METHOD, logger));
+    }
+  }
+
+  receive(bytes: Uint8Array, isAwaited: boolean): void {
+    this.#unread.push({ bytes, isAwaited });
+    this.#wakeReader();
+  }
+
+  taken(): void {
+    this.#wakeWriter();
+  }
+
+  /** The agent has sent all. */
+  end(): void {
+    this.#hasEnded = true;
+    this.#wakeReader();
+  }
+
+  fail({ code, message, hint }: ClusterduckError): void {
+    this.#outbox.add(["fail", this.#id, code, message, hint]);
+    this.gone();
+  }
+
+  gone(): void {
+    this.#gone.abort();
+    this.end();
+    this.#wakeWriter();
+  }
+
+  async *#requests(): AsyncGenerator<ConnectRequest> {
+    while (!this.#gone.signal.aborted) {
+      const next = this.#unread.shift();
+      if (next !== undefined) {
+        if (next.isAwaited) this.#outbox.add(["taken", this.#id]);
+        yield readRequest(METHOD.input, next.bytes) as ConnectRequest;
+      } else if (this.#hasEnded) return;
+      else await new Promise<void>((resolve) => (this.#wakeReader = resolve));
+    }
+  }
+}

@@ -1,0 +1,165 @@
+import { fork } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
+import type { Socket } from "node:net";
+import { fileURLToPath } from "node:url";
+import { ClusterduckError } from "../../../common/errors.js";
+import type { Vouch, Vouched } from "../../../common/grpc/tls-listener.js";
+import type { Logger } from "../../../common/logger.js";
+import type { TlsView } from "../../../common/tls/source.js";
+import { RelayedCall } from "./relayed-call.js";
+import type { ServeAgent } from "./relayed-call.js";
+import { Outbox } from "./words.js";
+import type { FromWorker, ToWorker } from "./words.js";
+
+export type WorkerOptions = {
+  readonly serve: ServeAgent;
+  readonly tls: TlsView;
+  readonly vouchFor: Vouch;
+  readonly messageBytesMax: number;
+  readonly logger: Logger;
+};
+
+const PROGRAM = import.meta.url.endsWith(".ts") ? "./worker-program.ts" : "./duck-stream-worker.js";
+const LOOK_EVERY_MS = 1_000;
+/** Looks without a word before it is killed. They are counted: a coordinator that stood still itself blames nobody. */
+const SILENT_LOOKS = { running: 10, starting: 30, stopping: 3 };
+
+/** One worker's process, as its coordinator has it. */
+export class StreamWorker {
+  /** Resolves when the process is gone, and its streams with it. */
+  readonly ended: Promise<void>;
+  /** Those that it has, and those that wait for it. */
+  connections = 0;
+  readonly #options: WorkerOptions;
+  readonly #child: ChildProcess;
+  readonly #outbox = new Outbox<ToWorker>((words) => void this.#child.send(words, () => undefined));
+  readonly #calls = new Map<number, RelayedCall>();
+  /** By fingerprint. */
+  readonly #vouched = new Map<string, Vouched>();
+  readonly #waiting: { readonly socket: Socket; readonly clientHello: Uint8Array }[] = [];
+  #phase: keyof typeof SILENT_LOOKS = "starting";
+  #silentLooks = 0;
+
+  constructor(options: WorkerOptions) {
+    this.#options = options;
+    const child = fork(fileURLToPath(new URL(PROGRAM, import.meta.url)), [], {
+      stdio: ["ignore", "ignore", "inherit", "ipc"],
+      serialization: "advanced",
+      execArgv: process.execArgv.filter((word) => !word.startsWith("--inspect")),
+    });
+    this.#child = child.on("message", (words: readonly FromWorker[]) => {
+      this.#silentLooks = 0;
+      for (const word of words) this.#hear(word);
+    });
+    child.once("spawn", () => this.#configure());
+    const unsubscribe = options.tls.onChange(() => this.#configure());
+    const timer = setInterval(() => this.#look(), LOOK_EVERY_MS);
+    this.ended = new Promise<string>((resolve) => {
+      child.on("error", ({ message }) => resolve(message));
+      child.once("exit", (code, signal) => resolve(signal ?? `exit code ${code ?? 0}`));
+    }).then((cause) => {
+      clearInterval(timer);
+      unsubscribe();
+      this.#end(child.killed ? `it said nothing for ${this.#silentLooks} s, and was killed` : cause);
+    });
+  }
+
+  get hasStarted(): boolean {
+    return this.#phase !== "starting";
+  }
+
+  /** @param clientHello All that was read of it. */
+  take(socket: Socket, clientHello: Uint8Array): void {
+    this.connections += 1;
+    if (this.#waiting.push({ socket, clientHello }) === 1) this.#handOver();
+  }
+
+  /** Its agents are told so. */
+  stop(): Promise<void> {
+    this.#phase = "stopping";
+    const stopping = new ClusterduckError("STOPPING", "The coordinator is stopping");
+    for (const call of this.#calls.values()) call.fail(stopping);
+    this.#outbox.add(["stop"]);
+    return this.ended;
+  }
+
+  /** One after the other: Node holds all words back behind a socket, until the other side has confirmed it. */
+  #handOver(): void {
+    const [next] = this.#waiting;
+    if (next === undefined || this.#phase !== "running") return;
+    const words: readonly ToWorker[] = [["connection", next.clientHello]];
+    this.#child.send(words, next.socket, { keepOpen: true }, () => {
+      this.#waiting.shift()?.socket.destroy();
+      this.#handOver();
+    });
+  }
+
+  #configure(): void {
+    const { tls, messageBytesMax } = this.#options;
+    const { ca, cert, key } = tls.material;
+    this.#outbox.add(["settings", { material: { ca, cert, key }, names: tls.config, messageBytesMax }]);
+  }
+
+  #hear(word: FromWorker): void {
+    const { serve, logger } = this.#options;
+    switch (word[0]) {
+      case "message":
+        return this.#calls.get(word[1])?.receive(word[2], word[3]);
+      case "beats":
+        return this.#outbox.add(["receipts", word[1].filter((id) => this.#calls.get(id)?.onBeat())]);
+      case "taken":
+      case "end":
+        return this.#calls.get(word[1])?.[word[0]]();
+      case "gone":
+        // What has come with it is read first.
+        return void setImmediate(() => this.#calls.get(word[1])?.gone());
+      case "call": {
+        const [, id, context] = word;
+        const call = new RelayedCall(id, this.#outbox);
+        this.#calls.set(id, call);
+        return void call.run(serve, context, logger).then(() => this.#calls.delete(id));
+      }
+      case "closed":
+        this.connections -= 1;
+        return;
+      case "inquiry":
+        return this.#vouch(word[1]);
+      case "log":
+        return logger[word[1]](word[2], word[3]);
+      case "ready":
+        if (this.#phase === "starting") this.#phase = "running";
+        logger.info("worker.started", { pid: this.#child.pid });
+        return this.#handOver();
+      case "pong":
+        return;
+    }
+  }
+
+  #vouch(certificate: Vouched): void {
+    const isGood = this.#options.vouchFor(certificate);
+    if (isGood) this.#vouched.set(certificate.fingerprint, certificate);
+    else this.#vouched.delete(certificate.fingerprint);
+    this.#outbox.add(["vouch", certificate.fingerprint, isGood]);
+  }
+
+  #look(): void {
+    if (++this.#silentLooks >= SILENT_LOOKS[this.#phase]) return void this.#child.kill("SIGKILL");
+    this.#outbox.add(["ping"]);
+    for (const certificate of this.#vouched.values())
+      if (!this.#options.vouchFor(certificate)) this.#vouch(certificate);
+  }
+
+  #end(cause: string): void {
+    if (this.#phase !== "stopping") {
+      const hint = "Its agents connect again by themselves";
+      this.#options.logger.warn("worker.lost", {
+        pid: this.#child.pid,
+        cause,
+        streams: this.#calls.size,
+        hint,
+      });
+    }
+    for (const call of this.#calls.values()) call.gone();
+    for (const { socket } of this.#waiting.splice(0)) socket.destroy();
+  }
+}

@@ -1,0 +1,70 @@
+import type { Socket } from "node:net";
+import { availableParallelism } from "node:os";
+import type { Clock } from "../../../common/clock.js";
+import type { StreamTaker } from "../../../common/grpc/tls-listener.js";
+import { StreamWorker } from "./stream-worker.js";
+import type { WorkerOptions } from "./stream-worker.js";
+
+type StreamWorkersOptions = WorkerOptions & {
+  /** How many there may be now. */
+  readonly wanted: () => number;
+  readonly clock: Clock;
+};
+
+/** A coordinator bears so many by itself, and so does each worker (bench/fleet.ts). */
+const AGENTS_PER_WORKER = 2_000;
+/** After one could not start, no other is tried for so long: meanwhile agents are served without it. Milliseconds. */
+const PAUSE_MS = 5_000;
+
+/** How many a fleet gets unless the configuration says it. One processor is for the coordinator. */
+export function workersFor(agents: number, processors = availableParallelism()): number {
+  return agents <= AGENTS_PER_WORKER ? 0 : Math.min(processors - 1, Math.ceil(agents / AGENTS_PER_WORKER));
+}
+
+/**
+ * Processes that take the streams of a large fleet off the thread that decides. Each is started with its first connection.
+ * Why they are no threads: docs/decisions/stream-workers.md.
+ */
+export class StreamWorkers implements StreamTaker {
+  readonly #options: StreamWorkersOptions;
+  readonly #workers = new Set<StreamWorker>();
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: StreamWorkersOptions) {
+    this.#options = options;
+  }
+
+  isWilling(): boolean {
+    return this.#options.wanted() > 0;
+  }
+
+  take(socket: Socket, clientHello: Uint8Array): boolean {
+    const { wanted, clock } = this.#options;
+    if (this.#workers.size < wanted() && clock.monotonicMs() >= this.#pausedUntilMs) this.#start();
+    const [least] = [...this.#workers].sort((left, right) => left.connections - right.connections);
+    least?.take(socket, clientHello);
+    return least !== undefined;
+  }
+
+  async close(): Promise<void> {
+    const workers = [...this.#workers];
+    this.#workers.clear();
+    this.#pausedUntilMs = Infinity;
+    await Promise.all(workers.map((worker) => worker.stop()));
+  }
+
+  #start(): void {
+    const { clock, logger } = this.#options;
+    const pause = (): void => void (this.#pausedUntilMs = clock.monotonicMs() + PAUSE_MS);
+    try {
+      const worker = new StreamWorker(this.#options);
+      this.#workers.add(worker);
+      void worker.ended.then(() => {
+        if (this.#workers.delete(worker) && !worker.hasStarted) pause();
+      });
+    } catch (error) {
+      logger.warn("worker.not_started", { error });
+      pause();
+    }
+  }
+}

@@ -1,0 +1,139 @@
+/** Agents whose connections a worker holds are agents like any other, whatever happens to it or to its coordinator. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+
+import { connectGrpc } from "../../agent/stream.js";
+import { parseAddress } from "../../common/model/address.js";
+import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
+import type { TlsSource } from "../../common/tls/source.js";
+import { atEnd } from "../support/at-end.js";
+import { startCoordinatorTier } from "../support/coordinator-tier.js";
+import { succeed } from "../support/duckctl.js";
+import { runProgram } from "../support/program.js";
+import type { RunningProgram } from "../support/program.js";
+import { createTlsTier } from "../support/tls.js";
+import { until } from "../support/until.js";
+import { startWebServer } from "../support/web-server.js";
+
+async function start(t: TestContext, workers = 1) {
+  const tls = await createTlsTier();
+  atEnd(t, () => tls.remove());
+  const web = await startWebServer();
+  atEnd(t, () => web.stop());
+  const tier = await startCoordinatorTier(t, {
+    ...{ size: 1, tls, coordinator: () => `, stream_workers: ${workers}, agent_heartbeat: 2s` },
+    yaml: "clusters: {web: {type: tcp, health_checks: [{type: tcp, every: 500ms}]}}",
+  });
+  const member = tier.of("c1");
+  const coordinator = member.program();
+  const startAgent = async (id: string, nodes: readonly object[] = []): Promise<RunningProgram> => {
+    const file = join(tier.folder, `${id}.yaml`);
+    const own = { id, nodes, state_dir: id, coordinators: member.grpc, tls: await tls.issue("agent", id) };
+    writeFileSync(file, JSON.stringify({ agent: { ...own, dns: false, http: false } }));
+    const agent = runProgram("duck-agent", ["-c", file]);
+    atEnd(t, () => agent.kill());
+    await logged(agent, "stream.connected");
+    return agent;
+  };
+  const worker = async (count = 1) => Number((await logged(coordinator, "worker.started", count))["pid"]);
+  return { tls, web, tier, member, coordinator, startAgent, worker };
+}
+
+/** The line that tells of an event for the `count`th time. */
+function logged({ events }: RunningProgram, name: string, count = 1) {
+  return until(() => events.filter(({ event }) => event === name)[count - 1] ?? null, `${name} ${count}`);
+}
+
+function hasEnded(pid: number): boolean {
+  try {
+    return readFileSync(`/proc/${pid}/stat`, "utf8").includes(") Z ");
+  } catch {
+    return true;
+  }
+}
+
+async function call(address: string, source: TlsSource): Promise<void> {
+  const nothing = async function* () {};
+  for await (const _ of connectGrpc(source)(address, nothing(), new AbortController().signal));
+}
+
+test("a worker that dies or stands still is replaced, and what its agents see counts as before", async (t) => {
+  const { tier, web, coordinator, startAgent, worker } = await start(t);
+  const agent = await startAgent("a1", [{ cluster: "web", addr: web.addr }]);
+  const shows = (words: RegExp) =>
+    until(async () => words.test(await succeed(tier, "nodes", "list")), String(words));
+  await shows(/healthy/);
+
+  process.kill(await worker(), "SIGKILL");
+  assert.equal((await logged(coordinator, "worker.lost"))["cause"], "SIGKILL");
+  await logged(agent, "stream.connected", 2);
+  process.kill(await worker(2), "SIGSTOP");
+  assert.match(String((await logged(coordinator, "worker.lost", 2))["cause"]), /said nothing for 10 s/);
+  await logged(agent, "stream.connected", 3);
+
+  await web.stop();
+  await shows(/down/);
+  coordinator.signal("SIGTERM");
+  assert.equal(await coordinator.ended, 0);
+  await agent.event(({ error }) => /is stopping/.test(JSON.stringify(error)));
+  assert.ok(hasEnded(await worker(3)));
+});
+
+test("heartbeats that tell nothing new keep an agent; a worker neither speaks for its coordinator nor outlives it", async (t) => {
+  const { coordinator, startAgent, worker } = await start(t);
+  const quiet = await startAgent("quiet");
+
+  (await startAgent("frozen")).signal("SIGSTOP");
+  // By then the other one has said nothing new for even longer.
+  assert.equal((await logged(coordinator, "agent.lost"))["agent"], "frozen");
+  assert.ok(!quiet.events.some(({ wasWelcomed }) => wasWelcomed === true));
+
+  coordinator.signal("SIGSTOP");
+  await quiet.event(({ error }) => /coordinator has been silent/.test(JSON.stringify(error)));
+  const pid = await worker();
+  await coordinator.kill();
+  await until(() => hasEnded(pid), "the worker has ended");
+});
+
+for (const workers of [0, 1]) {
+  test(`with ${workers} workers only an agent that has stopped is said to have`, async (t) => {
+    const { coordinator, startAgent } = await start(t, workers);
+
+    await (await startAgent("killed")).kill();
+
+    assert.equal((await logged(coordinator, "agent.lost"))["cause"], "the stream broke");
+    (await startAgent("stopped")).signal("SIGTERM");
+    assert.equal((await logged(coordinator, "agent.lost", 2))["cause"], "the agent stopped");
+  });
+}
+
+test("a worker refuses whom its coordinator would, and follows its certificates", async (t) => {
+  const { tls, member, coordinator, startAgent } = await start(t);
+  const other = await createTlsTier();
+  atEnd(t, () => other.remove());
+  const agent = await startAgent("a1");
+  const stranger = await other.open(await other.issue("agent", "a2", { ca: tls.ca + other.ca }), "agent");
+  const operator = await tls.open(await tls.issue("client", "ops"), "client");
+  for (const source of [stranger, operator]) atEnd(t, () => source.close());
+
+  await assert.rejects(call(member.grpc, stranger), { code: "UNAUTHENTICATED" });
+  await assert.rejects(call(member.grpc, operator), { code: "PERMISSION_DENIED" });
+  assert.match(JSON.stringify(await logged(coordinator, "tls.denied")), /"code":"PERMISSION_DENIED"/);
+  const nonsense = connect(parseAddress(member.grpc)).resume();
+  nonsense.write(`\x16\x03\x01\x00\x13\x12${STREAM_PROTOCOL}`);
+  await once(nonsense, "close").catch(() => undefined);
+
+  const files = JSON.parse(
+    /tls: (\{.*?\})/.exec(readFileSync(member.file, "utf8"))?.[1] ?? "",
+  ) as TlsSource["config"];
+  await other.replace(files, { role: "member", name: "c1", cluster: "test" });
+  await coordinator.event(({ event, certificate }) => event === "tls.ended" && certificate === 'agent "a1"');
+  await logged(agent, "stream.ended");
+  await assert.rejects(call(member.grpc, stranger), /without a hello/);
+  assert.ok(!coordinator.events.some(({ event }) => event === "worker.lost"));
+});
