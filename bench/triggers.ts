@@ -5,16 +5,20 @@
  * The first `--warmup` seconds after the start, in which Node still compiles, come on top and have a row of their own.
  * The programs come from dist/: `npm run build` first.
  */
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { readFile } from "node:fs/promises";
+import { constants, openSync } from "node:fs";
 import { createServer } from "node:http";
+import { Socket } from "node:net";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { createGrpcClient } from "../common/grpc/client.js";
 import { ControlService } from "../proto/gen/clusterduck/v1/control_pb.js";
+import { temporaryFolder } from "../test/support/at-end.js";
 import { startCoordinatorTier } from "../test/support/coordinator-tier.js";
 import { percentile, readOptions, textTable } from "./support/figures.js";
 import { loadAverage } from "./support/process-usage.js";
@@ -50,15 +54,18 @@ const receiver = createServer((request, response) => {
   });
 }).listen(0, "127.0.0.1");
 endings.push(() => void receiver.close());
+await once(receiver, "listening");
+// A command that asked for the time would start a second program first, and that would be measured.
+const pipe = join(await temporaryFolder(owner), "began");
+execFileSync("mkfifo", [pipe]);
+const input = new Socket({ fd: openSync(pipe, constants.O_RDWR | constants.O_NONBLOCK), writable: false });
+createInterface({ input }).on("line", (line) => posted.push(readBegan(Date.now(), line)));
+endings.push(() => void input.destroy());
 
 try {
-  await once(receiver, "listening");
   const { port } = receiver.address() as AddressInfo;
   const rows = [
-    ...(await measure(
-      "command",
-      `{type: shell, commands: ['read -r e; echo "$(date +%s%3N) $e" >> FOLDER/began']}`,
-    )),
+    ...(await measure("command", `{type: shell, commands: ['read -r e; echo "$e" > ${pipe}']}`)),
     ...(await measure("webhook", `{type: webhook, url: "http://127.0.0.1:${port}/"}`)),
   ];
   if (isJson) console.log(JSON.stringify(rows, null, 2));
@@ -82,15 +89,11 @@ async function measure(action: string, yaml: string) {
   // The first ones, of the configuration itself, come together.
   await sleep(FIRST_MS);
   const sinceMs = Date.now();
-  const delays = async (): Promise<readonly number[]> => {
-    const written = await readFile(join(tier.folder, "began"), "utf8").catch(() => "");
-    const lines = written.split("\n").filter((line) => line !== "");
-    const began = lines.map((line) => readBegan(Number(line.slice(0, 13)), line.slice(14)));
-    return [...began, ...posted]
+  const delays = (): readonly number[] =>
+    posted
       .filter(({ eventMs }) => eventMs >= sinceMs)
       .sort((left, right) => left.eventMs - right.eventMs)
       .map(({ eventMs, beganMs }) => beganMs - eventMs);
-  };
   const events = numbers.rate * (numbers.warmup + numbers.seconds);
   const sent: Promise<unknown>[] = [];
   const startedMs = performance.now();
@@ -106,10 +109,10 @@ async function measure(action: string, yaml: string) {
   await Promise.all(sent);
   const load = loadAverage();
   const deadlineMs = performance.now() + PATIENCE_MS;
-  while ((await delays()).length < events && performance.now() < deadlineMs) await sleep(100);
+  while (delays().length < events && performance.now() < deadlineMs) await sleep(100);
   client.close();
   for (const member of tier.members) await member.program().kill();
-  const found = await delays();
+  const found = delays();
   const rowOf = (name: string, some: readonly number[], wanted: number) => {
     const [p50Ms, p99Ms, worstMs] = [0.5, 0.99, 1].map((share) => percentile(some, share));
     return { action: name, events: wanted, missing: wanted - some.length, p50Ms, p99Ms, worstMs, load };
