@@ -70,6 +70,7 @@ export class StreamWorker {
 
   /** @param clientHello All that was read of it. */
   take(socket: Socket, clientHello: Uint8Array): void {
+    stopReading(socket);
     this.connections += 1;
     if (this.#waiting.push({ socket, clientHello }) === 1) this.#handOver();
   }
@@ -162,4 +163,12 @@ export class StreamWorker {
     for (const call of this.#calls.values()) call.gone();
     for (const { socket } of this.#waiting.splice(0)) socket.destroy();
   }
+}
+
+/**
+ * Node goes on reading a paused socket, and closes it when the caller hangs up. If it is just waiting in a full pipe then, it is never
+ * sent, so never confirmed, and no word follows it.
+ */
+function stopReading(socket: Socket): void {
+  (socket as { readonly _handle?: { readStop(): void } | null })._handle?.readStop();
 }
