@@ -2,14 +2,19 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
+import { connect as connectHttp2 } from "node:http2";
+import type { ClientHttp2Stream } from "node:http2";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { connect as connectTls } from "node:tls";
 
 import { connectGrpc } from "../../agent/stream.js";
 import { parseAddress } from "../../common/model/address.js";
 import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
+import { contextOptions } from "../../common/tls/material.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { atEnd } from "../support/at-end.js";
 import { startCoordinatorTier } from "../support/coordinator-tier.js";
@@ -98,6 +103,47 @@ test("heartbeats that tell nothing new keep an agent; a worker neither speaks fo
   const pid = await worker();
   await coordinator.kill();
   await until(() => hasEnded(pid), "the worker has ended");
+});
+
+test("a worker keeps only so much for a coordinator that stands still", async (t) => {
+  const { tls, member, coordinator } = await start(t);
+  const source = await tls.open(await tls.issue("agent", "a1"), "agent");
+  atEnd(t, () => source.close());
+  const options = {
+    ...contextOptions(source.material),
+    ALPNProtocols: ["h2", STREAM_PROTOCOL],
+    rejectUnauthorized: false,
+  };
+  const session = connectHttp2("https://c1", {
+    createConnection: () => connectTls({ ...parseAddress(member.grpc), ...options }),
+  });
+  atEnd(t, () => session.destroy());
+  await once(session, "remoteSettings");
+  const message = Buffer.alloc(4 * 1024 * 1024);
+  message.writeUInt32BE(message.length - 5, 1);
+  const open = () =>
+    session.request({
+      ":method": "POST",
+      ":path": "/clusterduck.v1.AgentService/Connect",
+      "content-type": "application/grpc",
+    });
+  const answerTo = async (stream: ClientHttp2Stream) =>
+    decodeURI(JSON.stringify(await once(stream, "response", { signal: AbortSignal.timeout(20_000) })));
+
+  coordinator.signal("SIGSTOP");
+  atEnd(t, () => coordinator.signal("SIGCONT"));
+  const early = open();
+  for (let sent = 0; sent < 16; sent++) await new Promise((resolve) => open().write(message, resolve));
+  await until(() => Promise.race([answerTo(open()), sleep(500, null)]), "a new stream is refused", 20_000);
+  early.write(message);
+
+  assert.match(await answerTo(early), /behind with reading/);
+  session.destroy();
+  coordinator.signal("SIGCONT");
+  await until(
+    () => call(member.grpc, source).catch((error: unknown) => /without a hello/.test(String(error))),
+    "calls get through again",
+  );
 });
 
 for (const workers of [0, 1]) {

@@ -9,11 +9,13 @@ import { readMaterial } from "../../../common/tls/material.js";
 import type { TlsMaterial } from "../../../common/tls/material.js";
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { Pulse } from "./pulse.js";
-import { Outbox, Window } from "./words.js";
+import { MESSAGE_BYTES, Outbox, WINDOW_BYTES, Window } from "./words.js";
 import type { FromWorker, ToWorker, WorkerSettings } from "./words.js";
 
 /** Heartbeats that tell nothing new wait so long for others. Milliseconds. */
 const BEATS_EVERY_MS = 50;
+/** While so much waits for the coordinator, new streams and long messages are refused: a window bounds one stream, not their number. */
+const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 
 /** A worker's side: TLS, HTTP/2 and who may call, as the coordinator does them itself. It decides nothing. */
 export class Relay {
@@ -22,6 +24,7 @@ export class Relay {
   readonly #calls = new Map<number, RawCall & { readonly pulse: Pulse }>();
   readonly #beats = new Outbox<number>((calls) => this.#outbox.add(["beats", calls]), BEATS_EVERY_MS);
   #lastCall = 0;
+  #unsentBytes = 0;
   /** Fingerprints. */
   readonly #vouched = new Set<string>();
   /** Who waits for the coordinator's word, by fingerprint. */
@@ -29,8 +32,15 @@ export class Relay {
   #server: RelayServer | null = null;
   readonly #onMaterial = new Set<(material: TlsMaterial) => void>();
 
-  constructor(outbox: Outbox<FromWorker>, onStopped: () => void) {
-    this.#outbox = outbox;
+  constructor(send: (words: readonly FromWorker[], onSent: () => void) => void, onStopped: () => void) {
+    this.#outbox = new Outbox((words) => {
+      const bytes = words.reduce(
+        (sum, word) => sum + MESSAGE_BYTES + (word[0] === "message" ? word[2].length : 0),
+        0,
+      );
+      this.#unsentBytes += bytes;
+      send(words, () => (this.#unsentBytes -= bytes));
+    });
     this.#onStopped = onStopped;
   }
 
@@ -118,12 +128,21 @@ export class Relay {
   #relay(call: RawCall): void {
     const { signal, ...context } = call.context;
     if (signal.aborted) return;
+    if (this.#unsentBytes > UNSENT_BYTES_MAX) return call.fail(busyError());
     const id = ++this.#lastCall;
     const window = new Window();
     const pulse = new Pulse();
     this.#calls.set(id, { pulse, ...call });
     this.#outbox.add(["call", id, context]);
+    const onGone = (): void => {
+      if (this.#calls.delete(id)) this.#outbox.add(["gone", id]);
+    };
     call.stream.on("data", (bytes: Uint8Array) => {
+      if (bytes.length > WINDOW_BYTES && this.#unsentBytes > UNSENT_BYTES_MAX) {
+        call.stream.pause();
+        call.fail(busyError());
+        return onGone();
+      }
       if (pulse.isRepeat(bytes, performance.now())) return this.#beats.add(id);
       const isAwaited = window.isFilledBy(bytes);
       if (isAwaited) call.stream.pause();
@@ -131,8 +150,10 @@ export class Relay {
     });
     // grpc-js ends one that has broken, too, just before it says so.
     call.stream.once("end", () => setImmediate(() => signal.aborted || this.#outbox.add(["end", id])));
-    signal.addEventListener("abort", () => {
-      if (this.#calls.delete(id)) this.#outbox.add(["gone", id]);
-    });
+    signal.addEventListener("abort", onGone);
   }
+}
+
+function busyError(): ClusterduckError {
+  return new ClusterduckError("UNREACHABLE", "The coordinator is behind with reading what agents say");
 }

@@ -77,9 +77,9 @@ export class Outbox<Word> {
   };
 }
 
-const WINDOW_BYTES = 8_192;
+export const WINDOW_BYTES = 8_192;
 /** What a message costs beside its bytes. */
-const MESSAGE_BYTES = 256;
+export const MESSAGE_BYTES = 256;
 
 /** Flow control for one direction of a stream: whoever reads slowly has so many bytes and one message waiting, and no more. */
 export class Window {

@@ -2,16 +2,17 @@
 import type { Socket } from "node:net";
 import { keepHttp2Handles } from "../../../common/net/http2-handles.js";
 import { Relay } from "./relay.js";
-import { Outbox } from "./words.js";
-import type { FromWorker, ToWorker } from "./words.js";
+import type { ToWorker } from "./words.js";
 
 keepHttp2Handles();
 // A terminal and systemd tell the whole group: the coordinator decides when its agents hear of that.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
 process.once("disconnect", () => process.exit());
 
-const outbox = new Outbox<FromWorker>((words) => void process.send?.(words, () => undefined));
-const relay = new Relay(outbox, () => process.exit());
+const relay = new Relay(
+  (words, onSent) => void process.send?.(words, onSent),
+  () => process.exit(),
+);
 process.on("message", (words: readonly ToWorker[], socket?: Socket) => {
   for (const word of words) relay.hear(word, socket);
 });
