@@ -6,6 +6,7 @@ export const STREAM_PROTOCOL = "clusterduck-stream";
 
 const HANDSHAKE = 22;
 const HEADER_BYTES = 5;
+const RECORD_BYTES_MAX = 16_384;
 
 /**
  * Reads the first record, after which a client waits for the server; of what is no TLS, whatever comes first. The socket is paused
@@ -16,7 +17,9 @@ export function readClientHello(socket: Socket, timeoutMs: number, onRead: (byte
   let bytes = Buffer.alloc(0);
   const onData = (chunk: Buffer): void => {
     bytes = Buffer.concat([bytes, chunk]);
-    const isWhole = bytes.length >= HEADER_BYTES && bytes.length >= HEADER_BYTES + bytes.readUInt16BE(3);
+    const isWhole =
+      bytes.length >= HEADER_BYTES &&
+      bytes.length >= HEADER_BYTES + Math.min(RECORD_BYTES_MAX, bytes.readUInt16BE(3));
     if (bytes[0] === HANDSHAKE && !isWhole) return;
     clearTimeout(timer);
     socket.off("data", onData).pause();

@@ -78,7 +78,7 @@ test("a worker that dies or stands still is replaced, and what its agents see co
   assert.equal((await logged(coordinator, "worker.lost"))["cause"], "SIGKILL");
   await logged(agent, "stream.connected", 2);
   process.kill(await worker(2), "SIGSTOP");
-  assert.match(String((await logged(coordinator, "worker.lost", 2))["cause"]), /said nothing for 10 s/);
+  assert.match(String((await logged(coordinator, "worker.lost", 2))["cause"]), /did not answer for 10 s/);
   await logged(agent, "stream.connected", 3);
 
   await web.stop();

@@ -21,7 +21,7 @@ export type WorkerOptions = {
 
 const PROGRAM = import.meta.url.endsWith(".ts") ? "./worker-program.ts" : "./duck-stream-worker.js";
 const LOOK_EVERY_MS = 1_000;
-/** Looks without a word before it is killed. They are counted: a coordinator that stood still itself blames nobody. */
+/** Looks without an answer before it is killed. They are counted: a coordinator that stood still itself blames nobody. */
 const SILENT_LOOKS = { running: 10, starting: 30, stopping: 3 };
 
 /** One worker's process, as its coordinator has it. */
@@ -48,7 +48,6 @@ export class StreamWorker {
       execArgv: process.execArgv.filter((word) => !word.startsWith("--inspect")),
     });
     this.#child = child.on("message", (words: readonly FromWorker[]) => {
-      this.#silentLooks = 0;
       for (const word of words) this.#hear(word);
     });
     child.once("spawn", () => this.#configure());
@@ -60,7 +59,7 @@ export class StreamWorker {
     }).then((cause) => {
       clearInterval(timer);
       unsubscribe();
-      this.#end(child.killed ? `it said nothing for ${this.#silentLooks} s, and was killed` : cause);
+      this.#end(child.killed ? `it did not answer for ${this.#silentLooks} s, and was killed` : cause);
     });
   }
 
@@ -128,10 +127,12 @@ export class StreamWorker {
       case "log":
         return logger[word[1]](word[2], word[3]);
       case "ready":
+        this.#silentLooks = 0;
         if (this.#phase === "starting") this.#phase = "running";
         logger.info("worker.started", { pid: this.#child.pid });
         return this.#handOver();
       case "pong":
+        this.#silentLooks = 0;
         return;
     }
   }
@@ -151,7 +152,8 @@ export class StreamWorker {
   }
 
   #end(cause: string): void {
-    if (this.#phase !== "stopping") {
+    if (this.#phase === "starting") this.#options.logger.warn("worker.not_started", { cause });
+    if (this.#phase === "running") {
       const hint = "Its agents connect again by themselves";
       this.#options.logger.warn("worker.lost", {
         pid: this.#child.pid,

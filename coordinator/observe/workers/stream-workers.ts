@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import { availableParallelism } from "node:os";
 import type { Clock } from "../../../common/clock.js";
+import { messageOf } from "../../../common/errors.js";
 import type { StreamTaker } from "../../../common/grpc/tls-listener.js";
 import { StreamWorker } from "./stream-worker.js";
 import type { WorkerOptions } from "./stream-worker.js";
@@ -41,7 +42,10 @@ export class StreamWorkers implements StreamTaker {
   take(socket: Socket, clientHello: Uint8Array): boolean {
     const { wanted, clock } = this.#options;
     if (this.#workers.size < wanted() && clock.monotonicMs() >= this.#pausedUntilMs) this.#start();
-    const [least] = [...this.#workers].sort((left, right) => left.connections - right.connections);
+    const [least] = [...this.#workers].sort(
+      (left, right) =>
+        Number(right.hasStarted) - Number(left.hasStarted) || left.connections - right.connections,
+    );
     least?.take(socket, clientHello);
     return least !== undefined;
   }
@@ -62,8 +66,8 @@ export class StreamWorkers implements StreamTaker {
       void worker.ended.then(() => {
         if (this.#workers.delete(worker) && !worker.hasStarted) pause();
       });
-    } catch (error) {
-      logger.warn("worker.not_started", { error });
+    } catch (thrown) {
+      logger.warn("worker.not_started", { cause: messageOf(thrown) });
       pause();
     }
   }
