@@ -45,5 +45,6 @@ agent: {id: a1, coordinators: ["${grpc}"], state_dir: agent, dns: false, http: f
     () => agents().stdout === "a1\n",
     () => `the agent is known: ${agents().stderr}`,
   );
-  assert.match(await (await fetch(`http://${http}/`)).text(), /<script/);
+  const page = await until(() => fetch(`http://${http}/`).catch(() => null), "the page is served");
+  assert.match(await page.text(), /<script/);
 });

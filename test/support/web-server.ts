@@ -22,6 +22,8 @@ export async function startWebServer(wantedPort = 0): Promise<WebServer> {
     if (url !== "/health") requests++;
     response.end(`${port}`);
   });
+  // If it closed an idle connection just as HAProxy uses it again, that would hang up on its client, to have it ask again.
+  server.keepAliveTimeout = 0;
   server.listen(wantedPort, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
