@@ -2,6 +2,7 @@ import { fork } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
+import { childExecArgv } from "../common/child-exec-argv.js";
 import type { Clock } from "../common/clock.js";
 import type { ActionConfig } from "../common/config/model.js";
 import { identify, isRunning } from "../common/daemon/processes.js";
@@ -180,7 +181,7 @@ export class RunKeeper {
       // A session of its own: Ctrl-C in the coordinator's terminal is not meant for it.
       detached: true,
       stdio: ["ignore", "ignore", "ignore", "ipc"],
-      execArgv: process.execArgv.filter((word) => !word.startsWith("--inspect")),
+      execArgv: childExecArgv(),
     });
     this.#child = child;
     child.on("message", (message: FromKeeper) => this.#awaited.get(message.path)?.(message.outcome));

@@ -2,6 +2,7 @@ import { fork } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
+import { childExecArgv } from "../child-exec-argv.js";
 import { ClusterduckError } from "../errors.js";
 import { nextTurn } from "../next-turn.js";
 import { parseConfigText } from "./load.js";
@@ -95,7 +96,7 @@ function startReader(): ChildProcess {
   const child = fork(fileURLToPath(new URL(PROGRAM, import.meta.url)), [], {
     stdio: ["ignore", "ignore", "inherit", "ipc"],
     serialization: "advanced",
-    execArgv: process.execArgv.filter((word) => !word.startsWith("--inspect")),
+    execArgv: childExecArgv(),
   });
   child.once("exit", () => {
     if (reader === child) reader = null;

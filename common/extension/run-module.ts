@@ -1,4 +1,5 @@
 import { fileURLToPath } from "node:url";
+import { childExecArgv } from "../child-exec-argv.js";
 import { runCommand } from "../run-command.js";
 import type { CommandOutcome, CommandRequest } from "../run-command.js";
 import type { Answer, Call, FromModule, ToModule } from "./messages.js";
@@ -31,7 +32,7 @@ export type ModuleRequest = Omit<CommandRequest, "file" | "args" | "onMessage" |
  * process has ended.
  */
 export function runModule({ path, onMessage, ...request }: ModuleRequest): Promise<CommandOutcome> {
-  const words = [...process.execArgv.filter((word) => !word.startsWith("--inspect")), PROGRAM, path];
+  const words = [...childExecArgv(), PROGRAM, path];
   const { env } = request;
   return runCommand({
     ...request,

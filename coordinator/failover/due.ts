@@ -53,7 +53,7 @@ export function replacementDueMs(
  * too, and stays so for a moment after its promotion: it answers, and may have taken writes.
  */
 export function isFailedPrimary(state: Pick<StateView, "failovers">, node: NodeRecord): boolean {
+  if (node.role !== "primary" || heldStateOf(node) !== "down") return false;
   const chosen = newestFailover(state, node.cluster);
-  const isPromotedSince = chosen?.addr === node.addr && chosen.atMs >= node.sinceMs;
-  return node.role === "primary" && heldStateOf(node) === "down" && !isPromotedSince;
+  return chosen?.addr !== node.addr || chosen.atMs < node.sinceMs;
 }

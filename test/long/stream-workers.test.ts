@@ -12,6 +12,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 
 import { connectGrpc } from "../../agent/stream.js";
+import { identify } from "../../common/daemon/processes.js";
 import { parseAddress } from "../../common/model/address.js";
 import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
 import { contextOptions } from "../../common/tls/material.js";
@@ -54,14 +55,6 @@ function logged({ events }: RunningProgram, name: string, count = 1) {
   return until(() => events.filter(({ event }) => event === name)[count - 1] ?? null, `${name} ${count}`);
 }
 
-function hasEnded(pid: number): boolean {
-  try {
-    return readFileSync(`/proc/${pid}/stat`, "utf8").includes(") Z ");
-  } catch {
-    return true;
-  }
-}
-
 async function call(address: string, source: TlsSource): Promise<void> {
   const nothing = async function* () {};
   for await (const _ of connectGrpc(source)(address, nothing(), new AbortController().signal));
@@ -86,7 +79,7 @@ test("a worker that dies or stands still is replaced, and what its agents see co
   coordinator.signal("SIGTERM");
   assert.equal(await coordinator.ended, 0);
   await agent.event(({ error }) => /is stopping/.test(JSON.stringify(error)));
-  assert.ok(hasEnded(await worker(3)));
+  assert.equal(identify(await worker(3)), null);
 });
 
 test("heartbeats that tell nothing new keep an agent; a worker neither speaks for its coordinator nor outlives it", async (t) => {
@@ -102,7 +95,7 @@ test("heartbeats that tell nothing new keep an agent; a worker neither speaks fo
   await quiet.event(({ error }) => /coordinator has been silent/.test(JSON.stringify(error)));
   const pid = await worker();
   await coordinator.kill();
-  await until(() => hasEnded(pid), "the worker has ended");
+  await until(() => identify(pid) === null, "the worker has ended");
 });
 
 test("a worker keeps only so much for a coordinator that stands still", async (t) => {

@@ -2,6 +2,7 @@ import { fork } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import type { Socket } from "node:net";
 import { fileURLToPath } from "node:url";
+import { childExecArgv } from "../../../common/child-exec-argv.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Vouch, Vouched } from "../../../common/grpc/tls-listener.js";
 import type { Logger } from "../../../common/logger.js";
@@ -45,7 +46,7 @@ export class StreamWorker {
     const child = fork(fileURLToPath(new URL(PROGRAM, import.meta.url)), [], {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
       serialization: "advanced",
-      execArgv: process.execArgv.filter((word) => !word.startsWith("--inspect")),
+      execArgv: childExecArgv(),
     });
     this.#child = child.on("message", (words: readonly FromWorker[]) => {
       for (const word of words) this.#hear(word);
