@@ -112,5 +112,10 @@ export interface ReplicatedLog {
    * @throws ClusterduckError NOT_LEADER; CONFLICT when nobody can take it, or did not in time: this one goes on.
    */
   transferLeadership(to: string | null): Promise<void>;
+  /**
+   * Where coordinators add themselves: one that has just done so, and finds that it cannot take part, counts no more and may
+   * come again under its id. One that was a member before stays. Never rejects.
+   */
+  withdraw?(): Promise<void>;
   close(): Promise<void>;
 }

@@ -50,9 +50,10 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     logger: logger.child("tier"),
   });
   if (config.raft.isEnabled) {
-    // It may wait for the other founders first, and counts as started then.
-    for (const listen of [config.grpc, ...(config.http === null ? [] : [config.http])])
-      await assertCanListen(listen);
+    // It may wait for the other founders first, and counts as started then. In etcd it is a voter before it listens.
+    const later = config.store === null ? [] : [config.raft.address];
+    for (const listen of [config.grpc, config.http, config.sentinel?.listen ?? null, ...later])
+      if (listen !== null) await assertCanListen(listen);
   }
   const { log, tier: membership } = await openLog({
     config,
@@ -74,6 +75,9 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     snapshotEntries: config.snapshotEntries,
     skipped: await readSkipped(config.dataDir),
     onFailure: options.onFailure,
+  }).catch(async (thrown: unknown) => {
+    await log.withdraw?.();
+    throw thrown;
   });
   closers.add(() => replica.close());
   membership?.transport?.hearOnly(rollOf({ log, state: replica.state, file: membership.file }));

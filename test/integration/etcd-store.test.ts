@@ -2,11 +2,13 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { FEATURE_LEVEL } from "../../coordinator/state/features.js";
 import { atEnd } from "../support/at-end.js";
 import { eventually, startCoordinatorTier, withEtcd } from "../support/coordinator-tier.js";
 import type { CoordinatorTier, TierProcess } from "../support/coordinator-tier.js";
 import { longTest } from "../support/effort.js";
 import { EtcdTier } from "../support/etcd-tier.js";
+import { olderPrograms } from "../support/older-programs.js";
 import { runProgram } from "../support/program.js";
 
 const YAML = "clusters: {web: {type: tcp}}";
@@ -33,6 +35,35 @@ longTest(
     assert.equal(await nodesOf(tier), "web/10.0.0.1:80\nweb/10.0.0.2:80\n");
   },
 );
+
+longTest("a newcomer that cannot start is no voter, and becomes one when it can", async (t) => {
+  const older = await olderPrograms(t, { version: "0.9.0", featureLevel: 0 });
+  let programs: string | undefined;
+  const tier = await startCoordinatorTier(
+    t,
+    await withEtcd(t, { size: 1, yaml: YAML, programs: () => programs }, 1),
+  );
+  await eventually("the level has risen", async () => {
+    const { out } = await tier.duckctl("status", "-o", "json");
+    return (JSON.parse(out || "{}") as { featureLevel?: number }).featureLevel === FEATURE_LEVEL;
+  });
+  const second = await tier.prepare("c2");
+  const votersAre = (ids: string) =>
+    eventually(ids, async () => (await tier.ask("c1", "coordinators", "list", "-o", "name")).out === ids);
+
+  edit(second.file, second.raft, tier.of("c1").raft);
+  assert.notEqual(await second.launch().ended, 0);
+  await votersAre("c1\n");
+  edit(second.file, tier.of("c1").raft, second.raft);
+  programs = older;
+  assert.notEqual(await second.launch().ended, 0);
+  assert.match(second.program().text(), /older ones cannot follow/);
+  await votersAre("c1\n");
+
+  programs = undefined;
+  await second.start();
+  await votersAre("c1\nc2\n");
+});
 
 longTest("a snapshot moves a tier from its own log to etcd, and back", async (t) => {
   const etcd = await EtcdTier.start({ size: 1 });

@@ -26,7 +26,7 @@ import { forgetHistory } from "./history.js";
 import type { Keys } from "./keys.js";
 import { KnownEntries } from "./known-entries.js";
 import { changeMembership, transferLeadership } from "./members.js";
-import { isAbsent, isThere, isUnchanged, put, removeAll } from "./operations.js";
+import { isAbsent, isThere, isUnchanged, put, remove, removeAll } from "./operations.js";
 import { readParts, writeSnapshot } from "./parts.js";
 import { Session } from "./session.js";
 import type { Leader, TierRecord } from "./tier-record.js";
@@ -39,6 +39,8 @@ export type EtcdLogParts = {
   /** With all that is there already. */
   readonly record: TierRecord;
   readonly memberId: string;
+  /** It was no member before this start. */
+  readonly isNew: boolean;
   readonly presence: string;
   /** Silence after which a coordinator counts as gone, and another one leads, milliseconds. */
   readonly lifeMs: number;
@@ -255,6 +257,17 @@ export class LogInEtcd implements ReplicatedLog {
     await this.#look();
     await transferLeadership({ ...this.#parts, leader: this.#leaderHere() }, to);
     await this.#look();
+  }
+
+  async withdraw(): Promise<void> {
+    const { client, keys, memberId, isNew, logger } = this.#parts;
+    if (!isNew) return;
+    await client
+      .transact({ compare: [], success: [remove(keys.member(memberId))] })
+      .catch((thrown: unknown) => {
+        const hint = `It counts as a voter until it runs, or: duckctl coordinators remove ${memberId}`;
+        logger.warn("etcd.not_withdrawn", { message: messageOf(thrown), hint });
+      });
   }
 
   async close(): Promise<void> {

@@ -76,9 +76,10 @@ export async function openEtcdLog(options: EtcdLogOptions): Promise<OpenedEtcdLo
       assertReadable(record.identity);
       options.assertFits?.(record.identity?.clusterId ?? null);
     });
+    const isNew = record.member(memberId) === null;
     const diskId = await patiently(options, () => register(options, { client, keys, record }));
     const log = new LogInEtcd({
-      ...{ client, keys, record, memberId, clock, logger },
+      ...{ client, keys, record, memberId, isNew, clock, logger },
       presence: presenceOf(options, diskId),
       lifeMs: options.lifeMs,
       onClosed: options.onClosed ?? (async () => undefined),
