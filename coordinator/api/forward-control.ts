@@ -1,6 +1,6 @@
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import type { DescMethod, Message } from "@bufbuild/protobuf";
-import { ulid } from "ulid";
+import { randomUUID } from "node:crypto";
 import { ClusterduckError } from "../../common/errors.js";
 import { readRequest } from "../../common/grpc/read-request.js";
 import type { BoundService, CallContext } from "../../common/grpc/service.js";
@@ -108,8 +108,9 @@ function leavesNoEntry(end: End<Init>): boolean {
 
 /** Whoever makes no id of its own asks once, and every attempt of ours to do it has one. */
 function withRequestId(request: Message & { readonly requestId?: string }): Message {
-  const named: typeof request = { ...request, requestId: ulid() };
-  return request.requestId === "" ? named : request;
+  if (request.requestId !== "") return request;
+  const named: typeof request = { ...request, requestId: randomUUID() };
+  return named;
 }
 
 /**

@@ -34,8 +34,11 @@ export function applyConfig(
     return refused("CONFLICT", message);
   }
   const fileHash = command.source === "file" ? command.fileHash : before.fileHash;
-  const isSame = command.yaml === before.yaml && stableJson(command.config) === stableJson(before.value);
-  if (isSame && before.revision > 0) {
+  const isSame =
+    before.revision > 0 &&
+    command.yaml === before.yaml &&
+    stableJson(command.config) === stableJson(before.value);
+  if (isSame) {
     state.config = { ...before, source: command.source, fileHash };
     return ACCEPTED;
   }

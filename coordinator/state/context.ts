@@ -4,13 +4,13 @@ import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef, NodeState } from "../../common/model/node.js";
 import { keepLast, MAX_EVENTS } from "./bounds.js";
 import type { CommandResult, EventRecord, NodeRecord } from "./model.js";
-import { clusterNodes, isActive, sparesMissing } from "./state.js";
+import { isActive, sparesMissing } from "./state.js";
 import type { State } from "./state.js";
 
 /** What happened to the set of a cluster's nodes in one entry. */
 export type ClusterChange = {
-  /** Active addresses before the entry. */
-  readonly activeBefore: ReadonlySet<string>;
+  /** Of each node that the entry has touched, by its address: whether it was active before. */
+  readonly wasActive: Map<string, boolean>;
   /** Healthy spares missing before the entry. */
   readonly sparesMissingBefore: number;
   readonly added: string[];
@@ -66,14 +66,12 @@ export class Context {
     return [...this.#changes].sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
-  /** Must come before the first change to a cluster: it notes what was active until now. */
+  /** Must come before the first change to a cluster: it notes how its reserve stood until now. */
   touch(cluster: string): ClusterChange {
     const known = this.#changes.get(cluster);
     if (known !== undefined) return known;
     const change: ClusterChange = {
-      activeBefore: new Set(
-        clusterNodes(this.state, cluster).flatMap((node) => (isActive(node) ? node.addr : [])),
-      ),
+      wasActive: new Map(),
       sparesMissingBefore: sparesMissing(this.state, cluster),
       added: [],
       removed: [],
@@ -83,18 +81,30 @@ export class Context {
     return change;
   }
 
+  #touchNode(node: NodeRef): ClusterChange {
+    const change = this.touch(node.cluster);
+    if (!change.wasActive.has(node.addr)) change.wasActive.set(node.addr, this.isActive(node));
+    return change;
+  }
+
+  /** False also of one that is not there. */
+  isActive(node: NodeRef): boolean {
+    const record = this.state.nodes.get(nodeKey(node));
+    return record !== undefined && isActive(record);
+  }
+
   addNode(node: NodeRecord): void {
-    this.touch(node.cluster).added.push(node.addr);
+    this.#touchNode(node).added.push(node.addr);
     this.state.nodes.set(nodeKey(node), node);
   }
 
   replaceNode(node: NodeRecord): void {
-    this.touch(node.cluster);
+    this.#touchNode(node);
     this.state.nodes.set(nodeKey(node), node);
   }
 
   removeNode(node: NodeRef): void {
-    this.touch(node.cluster).removed.push(node.addr);
+    this.#touchNode(node).removed.push(node.addr);
     this.state.nodes.delete(nodeKey(node));
   }
 

@@ -51,14 +51,15 @@ export function dueRotations(state: RotationState, name: string, atMs: number): 
   };
   // What is dead before what is impaired: the budget may not suffice for both.
   const inOrder = [...nodes.filter(isBad).sort(worstFirst), ...nodes.filter((node) => !isBad(node))];
-  return inOrder.flatMap((node) => {
+  const due: NodeRecord[] = [];
+  for (const node of inOrder) {
     const { place, rule } = placeOf(node, around);
     const { rotation } = node;
-    if (place === rotation.place && rule === rotation.rule) return [];
-    return [
-      { ...node, rotation: { place, rule, sinceMs: place === rotation.place ? rotation.sinceMs : atMs } },
-    ];
-  });
+    if (place === rotation.place && rule === rotation.rule) continue;
+    const sinceMs = place === rotation.place ? rotation.sinceMs : atMs;
+    due.push({ ...node, rotation: { place, rule, sinceMs } });
+  }
+  return due;
 }
 
 /**

@@ -72,12 +72,14 @@ function announceNodes(context: Context, cluster: string, change: ClusterChange)
 }
 
 function announceActive(context: Context, cluster: string, change: ClusterChange): boolean {
-  const before = change.activeBefore;
+  const { wasActive } = change;
+  const moved = [...wasActive.keys()]
+    .filter((addr) => wasActive.get(addr) !== context.isActive({ cluster, addr }))
+    .sort();
+  if (moved.length === 0) return false;
+  const joined = moved.filter((addr) => wasActive.get(addr) === false);
+  const left = moved.filter((addr) => wasActive.get(addr) === true);
   const active = activeAddrs(context.state, cluster);
-  const after = new Set(active);
-  const joined = active.filter((addr) => !before.has(addr));
-  const left = [...before].filter((addr) => !after.has(addr)).sort();
-  if (joined.length === 0 && left.length === 0) return false;
   const parts = [
     joined.length > 0 ? `in: ${listed(joined)}` : "",
     left.length > 0 ? `out: ${listed(left)}` : "",
