@@ -101,7 +101,10 @@ async function measure(action: string, yaml: string) {
     await sleep(startedMs + (at * 1_000) / numbers.rate - performance.now());
     const node = { cluster: names[at % names.length] ?? "", addr: ADDR };
     const intent = Math.floor(at / names.length) % 2 === 0 ? "disable" : "enable";
-    const change = client.call.setNodeIntent({ node, intent }, { timeoutMs: PATIENCE_MS });
+    // A word that overtakes the one before on its node changes nothing, and is no event.
+    const change = Promise.resolve(sent[at - names.length]).then(() =>
+      client.call.setNodeIntent({ node, intent }, { timeoutMs: PATIENCE_MS }),
+    );
     // One that fails is met below, where all that was started is ended.
     change.catch(() => undefined);
     sent.push(change);

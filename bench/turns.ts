@@ -31,6 +31,8 @@ const { numbers } = readOptions(process.argv.slice(2), {
 const MEMBERS = ["c1", "c2", "c3"];
 const PEERS = 5;
 const START_MS = 1_000_000;
+/** Long enough for all to be decided, and too short for what was seen to become stale. */
+const PHASE_MS = 10_000;
 
 const agents = Array.from({ length: numbers.agents }, (_, at) => ({
   id: `host-${at}`,
@@ -45,7 +47,7 @@ const nodes = Array.from({ length: numbers.nodes }, (_, at): NodeRef => ({
 const agentOf = new Map(nodes.map((node, at) => [nodeKey(node), agents[at % agents.length]?.id ?? ""]));
 const failing = nodes.filter((_, at) => at % Math.ceil(numbers.nodes / numbers.failures) === 0);
 
-const turns = new Map<string, { count: number; longestMs: number }>();
+const turns = new Map<string, { count: number; longestMs: number; allMs: number }>();
 
 /** Processor time of this thread alone: others collect garbage and compile. */
 function threadMs(): number {
@@ -57,8 +59,12 @@ function turn<Result>(name: string, work: () => Result): Result {
   const beforeMs = threadMs();
   const result = work();
   const lastedMs = threadMs() - beforeMs;
-  const known = turns.get(name) ?? { count: 0, longestMs: 0 };
-  turns.set(name, { count: known.count + 1, longestMs: Math.max(known.longestMs, lastedMs) });
+  const known = turns.get(name) ?? { count: 0, longestMs: 0, allMs: 0 };
+  turns.set(name, {
+    count: known.count + 1,
+    longestMs: Math.max(known.longestMs, lastedMs),
+    allMs: known.allMs + lastedMs,
+  });
   return result;
 }
 
@@ -126,7 +132,7 @@ function see(seen: readonly NodeRef[], isWell: boolean): void {
 /** Ticks as often as the decider asks for it until nothing is left to commit. */
 function decide(name: string): void {
   let waiting: readonly Transition[] = [];
-  for (let round = 0; round < 200 + numbers.nodes / 50; round++) {
+  for (const endMs = nowMs + PHASE_MS; nowMs < endMs;) {
     const step = turn(`${name}: decide`, () => decider.tick({ nowMs, leaderNowMs: nowMs }));
     if (step.probes.length > 0)
       turn(`${name}: choose who looks`, () => {
@@ -173,7 +179,10 @@ console.log(
 );
 console.log(
   textTable(
-    ["turn", "count", "longest ms"],
-    [...turns].map(([name, { count, longestMs }]) => [name, String(count), String(rounded(longestMs))]),
+    ["turn", "count", "longest ms", "all ms"],
+    [...turns].map(([name, { count, longestMs, allMs }]) => [
+      name,
+      ...[count, longestMs, allMs].map((each) => String(rounded(each))),
+    ]),
   ),
 );

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ServiceClient } from "../../common/grpc/service.js";
 import { decodeSnapshot } from "../../coordinator/log/storage/snapshot-file.js";
+import { MAX_LIST_SIZE } from "../../coordinator/state/bounds.js";
 import type { FastClock } from "./fast-clock.js";
 import type { FleetTier } from "./fleet-tier.js";
 import { familyOf, usageOf } from "./process-usage.js";
@@ -19,7 +20,7 @@ const MARGINS: Readonly<Record<string, { readonly share: number; readonly more: 
   threads: { share: 0, more: 2 },
   "snapshot KB": { share: 0.1, more: 100 },
   // Each list has a bound of its own, and fills up to that.
-  "history KB": { share: 0, more: 65_536 },
+  "history KB": { share: 0, more: MAX_LIST_SIZE / 1024 },
   "disk MB": { share: 0.25, more: 40 },
   "metrics lines": { share: 0.1, more: 20 },
   "HAProxy workers": { share: 0, more: 1 },
@@ -47,7 +48,7 @@ export async function measure(
   }
   const { kept, history } = await stateSize(control);
   found["snapshot KB"] = kept / 1024;
-  found["history KB"] = history / 1024;
+  for (const [list, size] of history) found[`${list} history KB`] = size / 1024;
   for (const { id, folder, http } of coordinators.members) {
     found[`${id} disk MB`] = sizeOfFolder(folder) / 1024 / 1024;
     const metrics = await (await fetch(`http://${http}/metrics`)).text();
@@ -79,15 +80,17 @@ export function growth([first = {}, ...later]: readonly Footprint[]): readonly s
 
 async function stateSize(
   control: ServiceClient<typeof ControlService>,
-): Promise<{ readonly kept: number; readonly history: number }> {
+): Promise<{ readonly kept: number; readonly history: ReadonlyMap<string, number> }> {
   const chunks: Uint8Array[] = [];
   for await (const { chunk } of control.saveSnapshot({})) chunks.push(chunk);
   const decoded = decodeSnapshot(Buffer.concat(chunks));
   if (!decoded.isIntact) throw new Error(`The snapshot has ${decoded.found}`);
-  let [kept, history] = [0, 0];
+  let kept = 0;
+  const history = new Map<string, number>();
   for (const line of Buffer.from(decoded.data).toString().split("\n")) {
-    if (HISTORY.test(line)) history += line.length;
-    else kept += line.length;
+    const list = HISTORY.exec(line)?.[1];
+    if (list === undefined) kept += line.length;
+    else history.set(list, (history.get(list) ?? 0) + line.length);
   }
   return { kept, history };
 }
