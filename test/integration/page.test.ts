@@ -184,7 +184,12 @@ longTest(
     // Whoever has signed out elsewhere is a guest here, too.
     await page.evaluate('fetch("/api/v1/session", { method: "DELETE" })');
     await page.getByText("writes in its log").waitFor({ state: "detached" });
-    assert.deepEqual(page.complaints, []);
+    // Until it hears that the node is gone, or the session over, it may ask once more; the browser notes each refusal.
+    const isOvertaken = (line: string): boolean => /of 404 .*\/explain$|of 40[13] /.test(line);
+    assert.deepEqual(
+      page.complaints.filter((line) => !isOvertaken(line)),
+      [],
+    );
   },
 );
 

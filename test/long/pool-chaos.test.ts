@@ -86,7 +86,8 @@ test(`a pool is whole again within ${BACK_WITHIN_MS} ms, whoever is killed`, asy
     const [startedMs, waitedBeforeMs] = [performance.now(), waitedMs()];
     if (what < 0.7) process.kill(server.pid, "SIGKILL");
     const isBack = what > 0.4 ? restart(agent) : undefined;
-    await until(isWhole, "the pool is whole again");
+    // A process that is killed is there until it has had a processor to end on.
+    await until(async () => (what >= 0.7 || !isRunning(server)) && isWhole(), "the pool is whole again");
     const wholeMs = performance.now() - startedMs;
     byClockMs = Math.max(byClockMs, wholeMs);
     tookMs.push(wholeMs - (waitedMs() - waitedBeforeMs));

@@ -33,7 +33,8 @@ export async function openPage(
   page.on("pageerror", ({ message }) => complaints.push(message));
   page.on("console", (line) => {
     // A coordinator that went away is no fault of the page's.
-    if (line.type() === "error" && !line.text().includes("ERR_")) complaints.push(line.text());
+    if (line.type() === "error" && !line.text().includes("ERR_"))
+      complaints.push(`${line.text()} at ${line.location().url}`);
   });
   await page.goto(address);
   return Object.assign(page, { complaints });
