@@ -2,6 +2,11 @@
 import { connect, constants } from "node:http2";
 import type { ClientHttp2Session, SecureClientSessionOptions } from "node:http2";
 import { setTimeout as delay } from "node:timers/promises";
+import { connect as connectTls } from "node:tls";
+import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
+
+/** Protocols by which a connection stays with the coordinator, and by which it goes to a worker. */
+export const OFFERS = [["h2"], ["h2", STREAM_PROTOCOL]];
 
 /** Longer than a coordinator takes for any answer that it has at once. */
 const PATIENCE_MS = 500;
@@ -42,7 +47,11 @@ export class Caller {
 
   #open(): ClientHttp2Session {
     if (this.#session === null || this.#session.destroyed || this.#session.closed) {
-      const session = connect(`https://${this.#address}`, this.#tls);
+      const session = connect(`https://${this.#address}`, {
+        // Node's own would offer no other protocol beside HTTP/2.
+        createConnection: ({ hostname: host, port }) =>
+          connectTls({ host, port: Number(port), ALPNProtocols: ["h2"], ...this.#tls }),
+      });
       session.on("error", () => undefined);
       this.#session = session;
     }

@@ -146,7 +146,9 @@ async function whatIsWrongAfter({
     ...(text() === "" ? [] : [`${name} wrote: ${text().slice(0, 4_000)}`]),
     // It was so when they began, and one of them was taken away.
     ...events
-      .filter(({ level, event }) => level === "error" && event !== "tier.no_leader")
+      .filter(
+        ({ level, event }) => (level === "error" && event !== "tier.no_leader") || event === "worker.lost",
+      )
       .map((line) => `${name}: ${JSON.stringify(line).slice(0, 2_000)}`),
   ]);
   const ask = async (

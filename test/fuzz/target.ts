@@ -56,7 +56,7 @@ export async function startTarget(t: Pick<TestContext, "after">, seed: number): 
     // A machine that is busy with the fuzz itself elects nobody else for that.
     raft: () => "heartbeat_interval: 500ms, election_timeout: 5s",
     env: () => watchedEnvironment(watchFolder),
-    coordinator: (id) => `, sentinel: "127.0.0.1:${sentinels[Number(id.slice(1)) - 1]}"`,
+    coordinator: (id) => `, stream_workers: 1, sentinel: "127.0.0.1:${sentinels[Number(id.slice(1)) - 1]}"`,
     yaml: `
 clusters:
   well: {type: http, nodes: ["${well.addr}"], health_checks: [{type: http, url: /health, every: 500ms, timeout: 10s}]}

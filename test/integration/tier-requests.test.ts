@@ -10,7 +10,7 @@ import { createGrpcClient } from "../../common/grpc/client.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { atEnd } from "../support/at-end.js";
 import { longTest } from "../support/effort.js";
-import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually, IS_IN_ETCD, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
 
 /** Lanes of changes, each with a node of its own that is added and removed in turns. */
@@ -59,8 +59,12 @@ test("a leader that stood still, and was followed, answers nothing that is not t
   await tier.settled();
   const leader = await tier.leader();
   const others = tier.members.map(({ id }) => id).filter((id) => id !== leader.id);
-  const made = await tier.duckctl("tokens", "create", "c9", "-o", "json");
-  const { id: token } = JSON.parse(made.out) as { id: string };
+  const made = await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
+  assert.equal(made.code, 0, made.err);
+  // Where the state is in etcd nobody joins by a token.
+  const token = IS_IN_ETCD
+    ? null
+    : (JSON.parse((await tier.duckctl("tokens", "create", "c9", "-o", "json")).out) as { id: string }).id;
   // Connections that are there already: questions wait in the sockets of whoever stands still, before the others' words.
   const clients = Array.from({ length: 10 }, () => createGrpcClient(ControlService, leader.grpc));
   atEnd(t, () => {
@@ -70,20 +74,23 @@ test("a leader that stood still, and was followed, answers nothing that is not t
 
   leader.program().signal("SIGSTOP");
   const questions = Promise.all(
-    clients.map(async ({ call }) => Promise.all([call.listJoinTokens({}), call.listCoordinators({})])),
+    clients.map(async ({ call }) =>
+      Promise.all([call.listJoinTokens({}), call.listCoordinators({}), call.listNodes({})]),
+    ),
   );
-  await eventually("the token is revoked", async () => {
-    const { code } = await tier.ask(others[0] ?? "", "tokens", "revoke", token);
-    return code === 0;
-  });
+  const change = (...args: readonly string[]) =>
+    eventually(args.join(" "), async () => (await tier.ask(others[0] ?? "", ...args)).code === 0);
+  await change("nodes", "disable", "web", "10.0.0.1:80");
+  if (token !== null) await change("tokens", "revoke", token);
   const successor = await tier.leader(others);
   leader.program().signal("SIGCONT");
 
-  for (const [{ tokens }, { leaderId }] of await questions) {
+  for (const [{ tokens }, { leaderId }, { nodes }] of await questions) {
     assert.deepEqual(
       tokens.map(({ id, state }) => [id, state]),
-      [[token, "revoked"]],
+      token === null ? [] : [[token, "revoked"]],
     );
+    assert.equal(nodes[0]?.overlay, "disabled");
     assert.equal(leaderId, successor.id);
   }
 });

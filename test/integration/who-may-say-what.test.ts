@@ -22,6 +22,7 @@ import { RaftService } from "../../proto/gen/clusterduck/v1/raft_pb.js";
 import { atEnd } from "../support/at-end.js";
 import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
+import { aReport, REFUSED } from "../support/decision-fixtures.js";
 import { until } from "../support/until.js";
 import { createTlsTier } from "../support/tls.js";
 import type { TestTlsTier } from "../support/tls.js";
@@ -75,6 +76,16 @@ test("an agent brings down no nodes of other hosts, whatever it says that it saw
   assert.doesNotMatch(explained.out, /mallory/);
   assert.match(explained.out, /healthy/);
   assert.deepEqual(mallory.assigned(), []);
+});
+
+test("an agent that numbers its observations without an end is sent away", async (t) => {
+  const tier = await startCoordinatorTier(t, { size: 1, yaml: YAML, tls });
+  const mallory = await connectAgent(t, tier.of("c1").grpc, {});
+  const node = { cluster: "web", addr: "127.0.0.1:1" };
+
+  mallory.report(aReport(node, REFUSED, performance.now()), 65_537);
+
+  assert.match(await mallory.ended, /has the number 65537, expected at most 65536/);
 });
 
 test("an agent gets no secrets of a cluster that its own nodes are not let into", async (t) => {
@@ -138,7 +149,9 @@ async function connectAgent(
   address: string,
   hello: MessageInitShape<typeof HelloSchema>,
 ): Promise<{
-  readonly report: (report: ObservationReport) => void;
+  readonly report: (report: ObservationReport, number?: number) => void;
+  /** With the coordinator's last words. */
+  readonly ended: Promise<string>;
   /** Resolves when everything that it has said so far was taken. */
   readonly acknowledged: () => Promise<void>;
   readonly assigned: () => readonly unknown[];
@@ -177,12 +190,15 @@ async function connectAgent(
       if (message.case === "probe") probed.push(message.value.node);
     }
   };
-  listen().catch(() => undefined);
   return {
-    report: (report) =>
+    ended: listen().then(() => "", messageOf),
+    report: (report, number = 0) =>
       say({
         case: "observations",
-        value: { sequence: BigInt(++sent), observations: [encodeReport(report, performance.now())] },
+        value: {
+          sequence: BigInt(++sent),
+          observations: [{ ...encodeReport(report, performance.now()), number }],
+        },
       }),
     acknowledged: async () => {
       say({ case: "heartbeat", value: { sequence: 1n } });

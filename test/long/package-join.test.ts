@@ -11,7 +11,7 @@ import { until } from "../support/until.js";
 const TLS = "/etc/clusterduck/tls";
 const CONFIG = `# of the coordinator
 clusters: { web: { type: http, health_checks: [{ type: tcp }] } }
-coordinator: { id: c1, tls: { ca: ${TLS}/ca.crt, cert: ${TLS}/member-c1.crt, key: ${TLS}/member-c1.key } }
+coordinator: { id: c1, stream_workers: 1, tls: { ca: ${TLS}/ca.crt, cert: ${TLS}/member-c1.crt, key: ${TLS}/member-c1.key } }
 `;
 /** As docs/how-to/discovery.md has it. */
 const RESOLVED = "[Resolve]\nDNS=127.0.0.1:8600\nDomains=~duck\n";
@@ -42,6 +42,9 @@ test("the package and one command make a service of a bare host a node, which it
   await until(() => nodes() === "web/127.0.0.1:8081\n", nodes);
   assert.equal(run("systemctl is-enabled duck-agent; systemctl is-active duck-agent"), "enabled\nactive\n");
   assert.match(run("duckctl agents list"), /^web-1 +connected .* 89d /m);
+  const workers = (): string =>
+    run("journalctl -u duck-coordinator -o cat | grep -o 'worker\\.[a-z_]*' || true");
+  await until(() => workers() === "worker.started\n", workers);
 
   const found = (): string => run("getent hosts web.service.duck || true");
   const isFound = (): boolean => /^127\.0\.0\.1 +web\.service\.duck$/m.test(found());

@@ -5,7 +5,6 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
 import type { ClientHttp2Stream } from "node:http2";
 import { connect } from "node:net";
-import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -18,36 +17,24 @@ import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
 import { contextOptions } from "../../common/tls/material.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { atEnd } from "../support/at-end.js";
-import { startCoordinatorTier } from "../support/coordinator-tier.js";
 import { succeed } from "../support/duckctl.js";
-import { runProgram } from "../support/program.js";
+import { startInstallation } from "../support/installation.js";
 import type { RunningProgram } from "../support/program.js";
 import { createTlsTier } from "../support/tls.js";
 import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
 
 async function start(t: TestContext, workers = 1) {
-  const tls = await createTlsTier();
-  atEnd(t, () => tls.remove());
   const web = await startWebServer();
   atEnd(t, () => web.stop());
-  const tier = await startCoordinatorTier(t, {
-    ...{ size: 1, tls, coordinator: () => `, stream_workers: ${workers}, agent_heartbeat: 2s` },
-    yaml: "clusters: {web: {type: tcp, health_checks: [{type: tcp, every: 500ms}]}}",
-  });
-  const member = tier.of("c1");
-  const coordinator = member.program();
-  const startAgent = async (id: string, nodes: readonly object[] = []): Promise<RunningProgram> => {
-    const file = join(tier.folder, `${id}.yaml`);
-    const own = { id, nodes, state_dir: id, coordinators: member.grpc, tls: await tls.issue("agent", id) };
-    writeFileSync(file, JSON.stringify({ agent: { ...own, dns: false, http: false } }));
-    const agent = runProgram("duck-agent", ["-c", file]);
-    atEnd(t, () => agent.kill());
-    await logged(agent, "stream.connected");
-    return agent;
-  };
+  const installation = await startInstallation(
+    t,
+    "clusters: {web: {type: tcp, health_checks: [{type: tcp, every: 500ms}]}}",
+    `, stream_workers: ${workers}, agent_heartbeat: 2s`,
+  );
+  const { coordinator } = installation;
   const worker = async (count = 1) => Number((await logged(coordinator, "worker.started", count))["pid"]);
-  return { tls, web, tier, member, coordinator, startAgent, worker };
+  return { ...installation, web, worker };
 }
 
 /** The line that tells of an event for the `count`th time. */
@@ -62,7 +49,7 @@ async function call(address: string, source: TlsSource): Promise<void> {
 
 test("a worker that dies or stands still is replaced, and what its agents see counts as before", async (t) => {
   const { tier, web, coordinator, startAgent, worker } = await start(t);
-  const agent = await startAgent("a1", [{ cluster: "web", addr: web.addr }]);
+  const agent = await startAgent("a1", { nodes: [{ cluster: "web", addr: web.addr }] });
   const shows = (words: RegExp) =>
     until(async () => words.test(await succeed(tier, "nodes", "list")), String(words));
   await shows(/healthy/);

@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 
 import { succeed } from "../support/duckctl.js";
 import { atEnd } from "../support/at-end.js";
-import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually, IS_IN_ETCD, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier, TierProcess } from "../support/coordinator-tier.js";
 import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
@@ -28,18 +28,15 @@ test("an agent that was told of c1 alone works with c2 to c4 when c1 is gone, an
   let agent = startAgent(t, agentFile);
   await connected(agent, [tier.of("c1"), tier.of("c2"), tier.of("c3")]);
 
-  const token = (await succeed(tier, "tokens", "create", "c4", "-o", "name")).trim();
   const fourth = await tier.prepare("c4");
-  const joined = runProgram("duck-coordinator", [
-    "join",
-    tier.of("c3").raft,
-    "--token",
-    token,
-    "-c",
-    fourth.file,
-  ]);
-  t.after(() => joined.kill());
-  assert.equal(await joined.ended, 0, joined.text());
+  // In etcd it adds itself.
+  if (!IS_IN_ETCD) {
+    const token = (await succeed(tier, "tokens", "create", "c4", "-o", "name")).trim();
+    const args = ["join", tier.of("c3").raft, "--token", token, "-c", fourth.file];
+    const joined = runProgram("duck-coordinator", args);
+    t.after(() => joined.kill());
+    assert.equal(await joined.ended, 0, joined.text());
+  }
   await fourth.start();
   await connected(agent, [fourth]);
   await eventually("c4 votes", async () =>

@@ -1,6 +1,6 @@
 /**
  * What tiers are to do whoever keeps their log: the same tests, with their state in an etcd of three. Any other test of a
- * tier is run so by DUCK_TESTS_STORE=etcd; those about a majority of coordinators, or about joining, are of our own raft.
+ * tier is run so by DUCK_TESTS_STORE=etcd; those about a majority, about joining, or about a member's log are of our own raft.
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { atEnd } from "../support/at-end.js";
-import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually, IS_IN_ETCD, startCoordinatorTier } from "../support/coordinator-tier.js";
 import { runDuckctl } from "../support/duckctl.js";
 import type { CliResult } from "../support/duckctl.js";
 
@@ -27,6 +27,8 @@ test("a coordinator that was removed is passed over by changes and questions; a 
   assert.deepEqual([added.code, listed.code, tree.code], [0, 0, 0], added.err + listed.err + tree.err);
   assert.match(listed.out, /10\.0\.0\.1:80/);
 
+  // There a write needs no other coordinator.
+  if (IS_IN_ETCD) return;
   const leader = await tier.leader(["c2", "c3"]);
   const follower = tier.of(leader.id === "c2" ? "c3" : "c2");
   follower.program().signal("SIGSTOP");
@@ -39,6 +41,7 @@ test("a coordinator that was removed is passed over by changes and questions; a 
 
 for (const role of ["leader", "follower"]) {
   test(`a ${role} that hears nobody any more is passed over as long as the next one has a leader`, async (t) => {
+    if (IS_IN_ETCD) return t.skip("with etcd one coordinator suffices to lead");
     const tier = await startCoordinatorTier(t, { yaml: YAML });
     await tier.settled();
     const alone = await startCoordinatorTier(t, { yaml: YAML });

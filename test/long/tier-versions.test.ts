@@ -8,7 +8,7 @@ import { createGrpcClient } from "../../common/grpc/client.js";
 import { VERSION } from "../../common/version.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { atEnd } from "../support/at-end.js";
-import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually, IS_IN_ETCD, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier, TierProcess } from "../support/coordinator-tier.js";
 import { olderPrograms } from "../support/older-programs.js";
 import { runProgram } from "../support/program.js";
@@ -77,6 +77,13 @@ test("two versions work together, the level rises with the last upgrade, and the
   await third.start();
 
   const stranger = await tier.prepare("c4");
+  if (IS_IN_ETCD) {
+    isOld.add("c4");
+    assert.notEqual(await stranger.launch().ended, 0);
+    assert.match(stranger.program().text(), new RegExp(`Start version ${escaped(VERSION)}`, "i"));
+    assert.doesNotMatch(levelsOf(await statusOf(tier)), /c4/, "who was refused counts as no voter");
+    return;
+  }
   const { out } = await tier.duckctl("tokens", "create", "c4", "-o", "name");
   const args = ["join", tier.of("c1").raft, "--token", out.trim(), "-c", stranger.file];
   const join = runProgram("duck-coordinator", args, process.env, [], older);

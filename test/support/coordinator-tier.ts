@@ -67,7 +67,7 @@ export type CoordinatorTierOptions = {
 };
 
 /** `DUCK_TESTS_STORE=etcd`: the tiers of tests keep their state in an etcd of three, each in one of its own. */
-const IS_IN_ETCD = process.env["DUCK_TESTS_STORE"] === "etcd";
+export const IS_IN_ETCD = process.env["DUCK_TESTS_STORE"] === "etcd";
 
 export async function startCoordinatorTier(
   context: Pick<TestContext, "after">,

@@ -1,14 +1,16 @@
 /** What agents say on their stream. */
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { methodPath } from "../../../common/grpc/service.js";
-import { Caller, framed } from "../caller.js";
+import { Caller, framed, OFFERS } from "../caller.js";
 import type { OpenEntrance } from "../entrance.js";
 import { anyMessage, messageBytes } from "../messages.js";
 import { wordsFor } from "../words.js";
 
 export const openAgents: OpenEntrance = async (target) => {
   const certificate = await target.certificate("agent", "a2");
-  const callers = target.members.map(({ grpc }) => new Caller(grpc, certificate));
+  const callers = target.members.flatMap(({ grpc }) =>
+    OFFERS.map((ALPNProtocols) => new Caller(grpc, { ...certificate, ALPNProtocols })),
+  );
   const words = wordsFor(target);
   const { input } = AgentService.method.connect;
   const hello = input.fields.find(({ localName }) => localName === "hello")?.message;

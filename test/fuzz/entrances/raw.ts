@@ -6,7 +6,7 @@ import type { AddressInfo, Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import type { OpenEntrance } from "../entrance.js";
-import { framed } from "../caller.js";
+import { framed, OFFERS } from "../caller.js";
 import { mangled } from "../mangle.js";
 
 /** As long as such a connection stays, if it is left alone. */
@@ -23,7 +23,7 @@ export const openRaw: OpenEntrance = async (target) => {
       const port = Number(chance.pick(places).split(":")[1]);
       const isEncrypted = !chance.oneIn(4);
       const socket = isEncrypted
-        ? connectTls({ ...certificate, host: "127.0.0.1", port, ALPNProtocols: ["h2"] })
+        ? connectTls({ ...certificate, host: "127.0.0.1", port, ALPNProtocols: chance.pick(OFFERS) })
         : connectTcp({ host: "127.0.0.1", port });
       await send(socket, mangled(isEncrypted ? call : hello, chance, [call, hello]));
     },

@@ -1,0 +1,73 @@
+/** What services and their checks send or leave behind reaches nobody unchecked: against the built programs over TLS. */
+import assert from "node:assert/strict";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { test } from "node:test";
+
+import { identify } from "../../common/daemon/processes.js";
+import type { TriggerEvent } from "../../common/extension/api.js";
+import { atEnd } from "../support/at-end.js";
+import { startFakeServer } from "../support/fake-server.js";
+import { startInstallation } from "../support/installation.js";
+import { until } from "../support/until.js";
+
+const KEEP_EVENT = "[{type: shell, commands: ['cat > FOLDER/draft && mv FOLDER/draft FOLDER/event']}]";
+
+function written(folder: string, name: string): Promise<string> {
+  const file = join(folder, name);
+  return until(() => existsSync(file) && readFileSync(file, "utf8"), `${name} is written`);
+}
+
+test("an error with a NUL and an escape sequence starts its trigger, and writes to nobody's clipboard", async (t) => {
+  const redis = await startFakeServer((socket) =>
+    socket.on("data", (commands) =>
+      socket.write(
+        "-ERR evil\0\x1b]52;c;cm0=\x07\u009b2J\r\n".repeat(String(commands).split("*").length - 1),
+      ),
+    ),
+  );
+  atEnd(t, () => redis.stop());
+  const checks = "[{type: basic, every: 200ms, timeout: 20s, commands: [[PING]]}]";
+  const { tier, startDuckctl } = await startInstallation(
+    t,
+    `clusters: {cache: {type: redis, nodes: ["${redis.addr}"], health_checks: ${checks}, triggers: [{on: state, do: ${KEEP_EVENT}}]}}`,
+  );
+
+  assert.match(await written(tier.folder, "event"), /evil/);
+  for (const words of ["events", `explain cache ${redis.addr}`, `nodes get cache ${redis.addr}`]) {
+    const out = await text((await startDuckctl(...words.split(" "))).stdout);
+    assert.match(out, /evil/, words);
+    assert.doesNotMatch(out.replaceAll("\n", ""), /\p{Cc}/u, words);
+  }
+});
+
+test("a trigger starts with more nodes than an environment holds, and reads them all", async (t) => {
+  const host = Array.from({ length: 4 }, () => "a".repeat(55)).join(".");
+  const nodes = Array.from({ length: 700 }, (_, at) => `${host}.invalid:${at + 1_000}`);
+
+  const { tier } = await startInstallation(
+    t,
+    `clusters: {web: {type: tcp, pass_without_checks: true, nodes: ${JSON.stringify(nodes)}, triggers: [{on: active, do: ${KEEP_EVENT}}]}}`,
+  );
+
+  const { allAddrs } = JSON.parse(await written(tier.folder, "event")) as TriggerEvent;
+  assert.deepEqual(allAddrs, nodes);
+});
+
+test("an exec check leaves no child in the background", async (t) => {
+  const check = "{type: exec, command: forks, every: 1s, timeout: 20s}";
+  const { tier, startAgent } = await startInstallation(
+    t,
+    `clusters: {web: {type: tcp, health_checks: [${check}]}}`,
+  );
+  const script = "[ -e child ] && exit; sleep 100 > /dev/null 2>&1 & echo $! > draft; mv draft child";
+
+  await startAgent("a1", {
+    nodes: [{ cluster: "web", addr: "127.0.0.1:1" }],
+    exec_checks: { forks: { command: ["/bin/sh", "-c", script], cwd: "." } },
+  });
+
+  const pid = Number(await written(tier.folder, "child"));
+  await until(() => identify(pid) === null, "the child has ended");
+});
