@@ -154,8 +154,10 @@ export class ConfigKeeper {
   /** @returns False: somebody else was quicker. @throws FileRefused when the state machine refused it. */
   async #propose(next: ConfigFile, file: ConfigFile, ifRevision: number): Promise<boolean> {
     const { replica, clock, coordinatorId } = this.#options;
-    // The first one founds a tier: its coordinators are about to tell what they know.
-    if (ifRevision > 0) await actionsKnownToAll({ replica, clock }, next.config.replicated);
+    const triggers = Object.values(next.config.replicated.clusters).flatMap((cluster) => cluster.triggers);
+    // The first one founds a tier, whose coordinators are about to tell what they know. Until then all would run on the leader.
+    if (ifRevision > 0 || triggers.some(({ runOn }) => runOn !== undefined))
+      await actionsKnownToAll({ replica, clock }, next.config.replicated);
     await admitModules(this.#options, next.config.replicated).catch((thrown: unknown) => {
       if (!(thrown instanceof ClusterduckError) || thrown.code !== "CONFIG_INVALID") throw thrown;
       throw new FileRefused(thrown.code, thrown.message);
