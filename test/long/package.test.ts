@@ -83,6 +83,16 @@ test("the package works without Node, keeps its configuration when upgraded, and
   run("printf 'agent: { state_dir: /opt/agent }' > /opt/agent.yaml; duck-agent -d -c /opt/agent.yaml 2>&1");
   assert.match(run("duck-agent stop -c /opt/agent.yaml 2>&1"), /^duck-agent \d+ has stopped$/m);
 
+  const asUser = "setpriv --reuid clusterduck --regid clusterduck --clear-groups";
+  run(
+    `${asUser} sh -c 'echo own > /var/log/clusterduck/a.log; ln -s /opt /var/lib/clusterduck/coordinator/log'`,
+  );
+  run("echo foreign > /opt/b.log; logrotate -f -s /opt/state /etc/logrotate.d/clusterduck || true");
+  assert.equal(run("cat /var/log/clusterduck/a.log.1 /opt/b.log"), "own\nforeign\n");
+  for (const name of ["duckctl", "duck-agent", "duck-coordinator"])
+    assert.match(run(`zcat /usr/share/man/man?/${name}.?.gz`), /^\.TH /m);
+  run("bash -c '. /usr/share/bash-completion/completions/duckctl && complete -p duckctl'");
+
   run("systemctl stop web; dpkg --remove clusterduck");
 
   assert.equal(run("ls /etc/clusterduck"), "clusterduck.yaml\nextension.mjs\n");
