@@ -59,7 +59,7 @@ export async function startCoordinator(options: CoordinatorOptions): Promise<Run
   try {
     return await start(options, closers);
   } catch (thrown) {
-    await closers.close();
+    await closers.close({ hasStarted: false });
     throw thrown;
   }
 }

@@ -50,9 +50,9 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     logger: logger.child("tier"),
   });
   if (config.raft.isEnabled) {
-    // It may wait for the other founders first, and counts as started then. In etcd it is a voter before it listens.
+    // It may wait for the other founders first, and counts as started then. In etcd it tells of itself before it listens.
     const later = config.store === null ? [] : [config.raft.address];
-    for (const listen of [config.grpc, config.http, config.sentinel?.listen ?? null, ...later])
+    for (const listen of [config.grpc, config.http, ...later])
       if (listen !== null) await assertCanListen(listen);
   }
   const { log, tier: membership } = await openLog({
@@ -66,7 +66,10 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     signal: options.signal ?? new AbortController().signal,
     onWaiting: options.onWaiting ?? (() => undefined),
   });
-  closers.add(() => log.close());
+  closers.add(async ({ hasStarted }) => {
+    if (!hasStarted) await log.withdraw?.();
+    await log.close();
+  });
   const steady = steadyClock(clock);
   const replica = await openReplica({
     log,
@@ -75,9 +78,6 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     snapshotEntries: config.snapshotEntries,
     skipped: await readSkipped(config.dataDir),
     onFailure: options.onFailure,
-  }).catch(async (thrown: unknown) => {
-    await log.withdraw?.();
-    throw thrown;
   });
   closers.add(() => replica.close());
   membership?.transport?.hearOnly(rollOf({ log, state: replica.state, file: membership.file }));

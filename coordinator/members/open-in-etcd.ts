@@ -41,6 +41,7 @@ export async function openInEtcd(options: OpenInEtcdOptions, known: TierFile | n
   const { dataDir, id, raft } = config;
   await realDisk.makeDirectory(dataDir);
   const lock = await realDisk.lock(dataDir);
+  let opened: ReplicatedLog | null = null;
   try {
     const hasOldLog = await hasSegments(dataDir);
     const { log, clusterId, diskId } = await openEtcdLog({
@@ -57,13 +58,15 @@ export async function openInEtcd(options: OpenInEtcdOptions, known: TierFile | n
       },
       onClosed: () => lock.release(),
     });
+    opened = log;
     const movedTo = hasOldLog ? await moveAside(realDisk, dataDir, clock.wallMs()) : null;
     if (movedTo !== null) logger.info("log.moved_aside", { directory: movedTo });
     const file = { ...(known ?? newTierFile(id)), diskId, clusterId, hasLog: false, isInEtcd: true };
     await writeTierFile(dataDir, file);
     return { log, tier: { file, address, transport: null } };
   } catch (thrown) {
-    await lock.release();
+    await opened?.withdraw?.();
+    await (opened?.close() ?? lock.release());
     throw thrown;
   }
 }

@@ -39,8 +39,8 @@ export type EtcdLogParts = {
   /** With all that is there already. */
   readonly record: TierRecord;
   readonly memberId: string;
-  /** It was no member before this start. */
-  readonly isNew: boolean;
+  /** The revision at which this start has made it a member; null: it was one before. */
+  readonly addedAt: bigint | null;
   readonly presence: string;
   /** Silence after which a coordinator counts as gone, and another one leads, milliseconds. */
   readonly lifeMs: number;
@@ -260,10 +260,11 @@ export class LogInEtcd implements ReplicatedLog {
   }
 
   async withdraw(): Promise<void> {
-    const { client, keys, memberId, isNew, logger } = this.#parts;
-    if (!isNew) return;
+    const { client, keys, memberId, addedAt, logger } = this.#parts;
+    if (addedAt === null) return;
+    const key = keys.member(memberId);
     await client
-      .transact({ compare: [], success: [remove(keys.member(memberId))] })
+      .transact({ compare: [isUnchanged(key, addedAt)], success: [remove(key)] })
       .catch((thrown: unknown) => {
         const hint = `It counts as a voter until it runs, or: duckctl coordinators remove ${memberId}`;
         logger.warn("etcd.not_withdrawn", { message: messageOf(thrown), hint });

@@ -76,10 +76,9 @@ export async function openEtcdLog(options: EtcdLogOptions): Promise<OpenedEtcdLo
       assertReadable(record.identity);
       options.assertFits?.(record.identity?.clusterId ?? null);
     });
-    const isNew = record.member(memberId) === null;
-    const diskId = await patiently(options, () => register(options, { client, keys, record }));
+    const { diskId, addedAt } = await patiently(options, () => register(options, { client, keys, record }));
     const log = new LogInEtcd({
-      ...{ client, keys, record, memberId, isNew, clock, logger },
+      ...{ client, keys, record, memberId, addedAt, clock, logger },
       presence: presenceOf(options, diskId),
       lifeMs: options.lifeMs,
       onClosed: options.onClosed ?? (async () => undefined),
@@ -113,11 +112,11 @@ async function found(client: EtcdClient, keys: Keys): Promise<void> {
   });
 }
 
-/** @returns the id of its data directory. */
+/** @returns the id of its data directory, and `addedAt` as `EtcdLogParts` has it. */
 async function register(
   options: EtcdLogOptions,
   tier: { readonly client: EtcdClient; readonly keys: Keys; readonly record: TierRecord },
-): Promise<string> {
+): Promise<{ readonly diskId: string; readonly addedAt: bigint | null }> {
   const { memberId, address, clock, signal, lifeMs } = options;
   const { client, keys, record } = tier;
   if (record.isRemoved(memberId)) {
@@ -157,7 +156,8 @@ async function register(
     success: [put(keys.member(memberId), registration)],
   });
   record.reset(await client.range(keys.tier));
-  return succeeded ? diskId : register(options, tier);
+  if (!succeeded) return register(options, tier);
+  return { diskId, addedAt: known === null ? record.revisionOf(keys.member(memberId)) : null };
 }
 
 function presenceOf({ host }: EtcdLogOptions, diskId: string): string {
