@@ -283,6 +283,19 @@ test("a lone node never panics", () => {
   assert.equal(tier.machine.view.panics.size, 0);
 });
 
+test("spares step in as the file lists them, whatever their addresses", () => {
+  const nodes = [nodeOf(C, { isSpare: true }), nodeOf(B, { isSpare: true })];
+  const tier = new Tier().configure(clusterOf({ name: "web", nodes, minActiveNodes: 1 }));
+  tier.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "test" });
+
+  tier.cut([
+    [B, "unknown", "healthy"],
+    [C, "unknown", "healthy"],
+  ]);
+
+  assert.deepEqual([tier.node(C).overlay, tier.node(B).overlay?.kind], [null, "spare"]);
+});
+
 test("a healthy spare steps in for a deficit, but not while others are merely unjudged", () => {
   const tier = new Tier().configure(
     clusterOf({

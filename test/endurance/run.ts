@@ -8,6 +8,7 @@ import { realDisk } from "../../coordinator/log/storage/disk.js";
 import { readDirectory } from "../../coordinator/log/storage/read-directory.js";
 import { judge } from "../support/linearizability/checker.js";
 import { formatHistory } from "../support/linearizability/history.js";
+import { until } from "../support/until.js";
 import { Clients, clustersFor } from "./clients.js";
 import { idsOf, startDistantTier } from "./distant-tier.js";
 import type { DistantMember, DistantTier } from "./distant-tier.js";
@@ -192,9 +193,14 @@ async function lostNodes(tier: DistantTier, { grown }: Clients): Promise<readonl
 
 /** The state as each saves it, which is the same at the same index. */
 async function differingStates(tier: DistantTier): Promise<readonly string[]> {
-  const saved = await Promise.all(
-    tier.members.map(async ({ id }) => ({ id, snapshot: await savedBy(tier, id) })),
-  );
+  const save = () =>
+    Promise.all(tier.members.map(async ({ id }) => ({ id, snapshot: await savedBy(tier, id) })));
+  // The tier still tells of itself: who leads, and who is back.
+  const atOneIndex = async () => {
+    const all = await save();
+    return new Set(all.flatMap(({ snapshot }) => snapshot?.index ?? [])).size <= 1 && all;
+  };
+  const saved = await until(atOneIndex, "all save one index", HEALS_WITHIN_MS).catch(save);
   const [first] = saved;
   return saved.flatMap(({ id, snapshot }) => {
     if (snapshot === null) return [`${id} saves no snapshot`];

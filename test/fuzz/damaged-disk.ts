@@ -73,7 +73,7 @@ async function problemOf(program: RunningProgram): Promise<string | null> {
     .event(({ event }) => event === "coordinator.started")
     .then(
       () => "started" as const,
-      () => "ended" as const,
+      () => program.ended,
     );
   const outcome = await Promise.race([
     isStarted,

@@ -31,7 +31,7 @@ export type Target = {
   /** Where clients of Redis Sentinel are answered. */
   readonly sentinelPort: number;
   /** Where the agent tells where services are. */
-  readonly discovery: { readonly dns: number; readonly http: number };
+  readonly discovery: { readonly dns: number; readonly http: number; readonly agentCheck: number };
   /** Lets its holder do anything over HTTP. */
   readonly token: string;
   /** The node that nothing hostile happens to. */
@@ -49,7 +49,7 @@ export async function startTarget(t: Pick<TestContext, "after">, seed: number): 
   const clusters = await startServices(t, seed, services.issue(["IP:127.0.0.1"]));
   const watchFolder = await temporaryFolder(t, "duck-fuzz-");
   const sentinels = await freePorts(3);
-  const [edge = 0, http = 0] = await freePorts(2);
+  const [edge = 0, http = 0, agentCheck = 0] = await freePorts(3);
   const dns = await freeDnsPort();
   const tier = await startCoordinatorTier(t, {
     tls: authority,
@@ -70,7 +70,7 @@ ${clusters}
   const coordinators = tier.members.map(({ grpc }) => grpc);
   writeFileSync(
     agentFile,
-    `agent: {id: a1, coordinators: ${JSON.stringify(coordinators)}, state_dir: agent, dns: "127.0.0.1:${dns}", http: "127.0.0.1:${http}", tls: ${JSON.stringify(files)}}\n`,
+    `agent: {id: a1, coordinators: ${JSON.stringify(coordinators)}, state_dir: agent, agent_check: "127.0.0.1:${agentCheck}", dns: "127.0.0.1:${dns}", http: "127.0.0.1:${http}", tls: ${JSON.stringify(files)}}\n`,
   );
   const agent = runProgram("duck-agent", ["-c", agentFile], watchedEnvironment(watchFolder));
   atEnd(t, () => agent.kill());
@@ -88,7 +88,7 @@ ${clusters}
   return {
     ...{ tier, played, members, watchFolder, clusterId, token, well: well.addr },
     sentinelPort: sentinels[0] ?? 0,
-    discovery: { dns, http },
+    discovery: { dns, http, agentCheck },
     programs: new Map([["agent", agent], ...members.map(({ id, program }) => [id, program()] as const)]),
     certificate: async (role, name) => {
       const { ca, cert, key } = await authority.issue(role, name);

@@ -22,6 +22,7 @@ import type { CliResult } from "../support/duckctl.js";
 import { freePort } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
 import { createTlsTier } from "../support/tls.js";
+import { until } from "../support/until.js";
 
 const DUCKCTL = fileURLToPath(new URL("../../bin/duckctl.js", import.meta.url));
 const NOBODY = ["--reuid=65534", "--regid=65534", "--clear-groups"];
@@ -243,11 +244,14 @@ test("the page lets in who has a code, and pages of others change nothing", asyn
   // A name that its owner lets point here, as a browser sends it.
   for (const path of ["/", "/metrics", "/api/v1/nodes"])
     assert.equal(await statusAs("evil.example", `http://${http}${path}`), 403, path);
-  const trail = (await root("audit", "list")).out;
+  // A refusal is answered before it is committed; this one is the last of those below.
+  const trail = await until(async () => {
+    const { out } = await root("audit", "list");
+    return /unknown session at 127\.0\.0\.1 +refused/.test(out) && out;
+  }, "the session that has ended is in the trail");
   assert.match(trail, /page of somebody else at 127\.0\.0\.1 +refused/);
   assert.match(trail, /refused +GET \/api\/v1\/nodes\/web\/127\.0\.0\.1:9\/disable .* knows POST/);
   assert.match(trail, /refused +POST \/api\/v1\/nodes\/web\/127\.0\.0\.1:9\/disable .* not text\/plain/);
-  assert.match(trail, /unknown session at 127\.0\.0\.1 +refused/);
 });
 
 async function statusAs(host: string, url: string): Promise<number | undefined> {

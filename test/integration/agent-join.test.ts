@@ -352,6 +352,7 @@ longTest("whichever coordinator a host asks, all of them know its agent", async 
   const tls = await createTlsTier();
   atEnd(t, () => tls.remove());
   const tier = await startCoordinatorTier(t, { tls, yaml: "clusters: {web: {type: tcp}}" });
+  await tier.settled();
   const leader = await tier.leader();
   const follower = tier.members.find(({ id }) => id !== leader.id);
   assert.ok(follower !== undefined);

@@ -17,7 +17,9 @@ test("a stopped agent is lost by its silence, found when it goes on, and says so
   const state = new HandState();
   state.checks = [{ id: "tcp", type: "tcp", options: {}, everyMs: 200, timeoutMs: 200, fall: 3, rise: 2 }];
   state.add([`127.0.0.1:${port}`]);
-  const { address, heard, fleet } = await startCoordinator(t, { state, tuning: { heartbeatMinMs: 500 } });
+  // Only a stopped agent is silent for so long, and none that waits for a processor.
+  const tuning = { heartbeatMinMs: 2_000 };
+  const { address, heard, fleet } = await startCoordinator(t, { state, tuning });
   const dir = await temporaryFolder(t);
   const file = join(dir, "agent.yaml");
   await writeFile(
@@ -27,10 +29,10 @@ test("a stopped agent is lost by its silence, found when it goes on, and says so
   const agent = runProgram("duck-agent", ["-c", file]);
   atEnd(t, () => agent.kill());
   const passes = () => heard.reports.filter(({ observation }) => observation.outcome === "passed").length;
-  await until(() => passes() > 3, "real checks report passes", 20_000);
+  await until(() => passes() > 3, "real checks report passes");
 
   agent.signal("SIGSTOP");
-  await until(() => heard.events.length === 2, "lost", 15_000);
+  await until(() => heard.events.length === 2, "lost");
   assert.match(heard.events[1] ?? "", /^lost a1: silent for \d+ ms$/);
   assert.equal(fleet.sessions()[0]?.isConnected, false);
   const before = passes();

@@ -362,7 +362,8 @@ test("garbage from a peer ends its stream with words and disturbs nobody else", 
 
 test("a second agent with the same id is refused on another host, and takes over on the same one", async (t) => {
   const state = new HandState();
-  const { address, heard } = await startCoordinator(t, { state });
+  // Those that the test speaks for send no heartbeats.
+  const { address, heard } = await startCoordinator(t, { state, tuning: { heartbeatsMissed: 600 } });
   await startAgent(t, { coordinators: [address] });
   await until(() => heard.events.length === 1, "found");
 

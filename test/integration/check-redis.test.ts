@@ -409,7 +409,7 @@ test("a busy script is degraded", async (t) => {
   const info = check(t, "info", redis.addr, {});
   await run(made);
   const script = admin.call("EVAL", "while true do end", "0").catch(() => undefined);
-  await delay(60);
+  await until(async () => summary(await run(made)) !== "passed", "the script runs");
 
   assert.equal(summary(await run(made)), "degraded/busy");
   assert.equal(summary(await run(info)), "degraded/busy");
@@ -487,12 +487,12 @@ test("a loading server is degraded as loading, with its own estimate, and passes
   const first = await startRedis({ config: { "rdb-key-save-delay": "0" } });
   atEnd(t, () => first.stop());
   const admin = client(t, first);
-  await admin.call("DEBUG", "POPULATE", "3000");
+  await admin.call("DEBUG", "POPULATE", "100000");
   await admin.call("SAVE");
   await first.kill("SIGKILL");
   const again = await server(t, {
     dir: first.dir,
-    // Loading takes about a second, and looks at its clients often.
+    // Loading takes half a minute unless it is hurried, and looks at its clients often.
     config: { "key-load-delay": "300", "loading-process-events-interval-bytes": "1024" },
   });
 
@@ -502,6 +502,7 @@ test("a loading server is degraded as loading, with its own estimate, and passes
   assert.equal(summary(basic), "degraded/loading");
   assert.equal(summary(info), "degraded/loading");
   assert.match(info.facts?.loading_eta_seconds ?? "", /^\d+$/);
+  await client(t, again).call("CONFIG", "SET", "key-load-delay", "0");
   const made = check(t, "basic", again.addr, {});
   await until(async () => summary(await run(made)) === "passed", "the server had loaded");
 });

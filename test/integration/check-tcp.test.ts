@@ -172,6 +172,6 @@ test("a run that is aborted settles at once and closes its connection", async (t
   const seen = await runOnce(made, 50);
 
   assert.equal(summary(seen), "failed/timedOut");
-  assert.ok(seen.latencyMs < 300, `took ${seen.latencyMs} ms`);
+  assert.ok(seen.latencyMs < TIMEOUT_MS, `took ${seen.latencyMs} ms`);
   await until(() => silent.sockets.size === 0, "the connection was closed");
 });

@@ -1,7 +1,7 @@
 /** The second day: several people and several files, and whose word counts then. With the built programs. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -16,6 +16,7 @@ import type { TierProcess } from "../support/coordinator-tier.js";
 import { runDuckctl } from "../support/duckctl.js";
 import { freePorts } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
+import { until } from "../support/until.js";
 
 const CLUSTERS = `clusters:
   web: {type: http, nodes: ["10.0.0.1:80"], health_checks: [{type: http, basic_auth: {username: a, password: hunter2}}]}
@@ -59,6 +60,9 @@ for (const size of [1, 3]) {
     const diff = await tier.duckctl("config", "diff", next);
     assert.equal(diff.out, "+ cluster api with nodes 10.0.0.2:80\n", diff.err);
     assert.equal((await tier.duckctl("config", "apply", next)).code, 0);
+
+    // Only a file that was seen can be told to be edited, and any of them may have been the one that settled.
+    await until(() => existsSync(join(last.folder, "data", "config-seen.json")), "it has seen its file");
 
     // An old file says nothing new.
     await last.program().kill();

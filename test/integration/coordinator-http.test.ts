@@ -39,6 +39,7 @@ clusters:
       - {type: haproxy, name: edge, mode: file, path: FOLDER/haproxy.cfg, program: /bin/true, bind: "127.0.0.1:1", reload: none}
 `,
   });
+  await tier.eventually(["agents", "list"], ({ out }) => /^a1 +connected/m.test(out));
   await tier.duckctl("nodes", "disable", "web", "10.0.0.1:80");
   await tier.eventually(
     ["triggers", "runs", "-o", "json"],

@@ -202,6 +202,7 @@ test("a process that ignores SIGTERM is not killed unless asked, and a second si
   await until(() => pids().length === 1 && existsSync(pidFile), "it runs");
 
   await assert.rejects(stopDaemon({ program: "duck-test", pidFile, timeoutMs: 200 }), { code: "TIMED_OUT" });
+  await until(() => lines().length > 1, "it has heard the signal");
   assert.notEqual(identify(pids()[0] ?? 0), null);
   assert.deepEqual(lines().slice(1), ["stopping SIGTERM"]);
   child.kill("SIGTERM");
@@ -216,7 +217,7 @@ test("stop with force ends a process that ignores SIGTERM", async (context) => {
   });
   await until(() => pids().length === 1 && existsSync(pidFile), "it runs");
 
-  const outcome = await stopDaemon({ program: "duck-test", pidFile, timeoutMs: 200, isForced: true });
+  const outcome = await stopDaemon({ program: "duck-test", pidFile, timeoutMs: 3_000, isForced: true });
 
   assert.deepEqual(outcome, { kind: "stopped", pid: child.pid, wasKilled: true });
   assert.equal(existsSync(pidFile), false);

@@ -98,6 +98,7 @@ balancers:
 
     const back = await succeed(tier, "agents", "undrain", "a1");
     assert.match(back, new RegExp(`^cache/${primary.addr} is back\necho/${here} is back\n`));
+    assert.match(await succeed(tier, "events", "--type", "agent"), /agent\.drained.*agent\.undrained/s);
     const nodes = await succeed(tier, "nodes", "list");
     assert.match(nodes, new RegExp(`${here} +healthy +in `));
     assert.match(nodes, /127\.0\.0\.1:1 +healthy +out \(disabled\)/);

@@ -41,6 +41,7 @@ clusters:
   await tier.eventually(["nodes", "list", "web", "-o", "json"], ({ out }) =>
     (JSON.parse(out) as Json[]).every((node) => node["state"] === "healthy"),
   );
+  await tier.eventually(["agents", "list"], ({ out }) => /^a1 +connected/m.test(out));
 });
 
 after(async () => {
@@ -292,8 +293,10 @@ test("the environment chooses server and format, and flags win over it", async (
 test("colours appear only where they are wanted, and move no column", async () => {
   const env = { DUCK_SERVER: tier.coordinator.grpcAddress };
 
-  const plain = await runDuckctl(["nodes", "list", "idle"], { env });
-  const coloured = await runDuckctl(["nodes", "list", "idle"], { env, hasColours: true });
+  const atMs = Date.now();
+  const nowMs = (): number => atMs;
+  const plain = await runDuckctl(["nodes", "list", "idle"], { env, nowMs });
+  const coloured = await runDuckctl(["nodes", "list", "idle"], { env, nowMs, hasColours: true });
 
   assert.ok(!plain.out.includes("\u001b"));
   assert.ok(coloured.out.includes("\u001b[32mhealthy\u001b[39m"));
@@ -319,7 +322,11 @@ test("status tells all at a glance, and --check exits with 5 for an error", asyn
   // The proxy may still be taking what the test before has changed.
   const good = await tier.eventually(["status", "--check"], ({ code }) => code === 0);
   await tier.duckctl("nodes", "add", "web", "127.0.0.1:1");
-  const bad = await tier.eventually(["status", "--check"], ({ code }) => code === 5);
+  const bad = await tier.eventually(
+    ["status", "--check"],
+    ({ code, out }) =>
+      code === 5 && /127\.0\.0\.1:1: down: .*\n +(Out of rotation|Its proxy leaves)/.test(out),
+  );
   await tier.duckctl("nodes", "remove", "web/127.0.0.1:1");
 
   assert.equal(good.code, 0, good.out);
@@ -353,7 +360,7 @@ test("balancers config prints the text that proxies should run", async () => {
 });
 
 test("balancers list has a row per proxy; wait ends when they run what they should, or says what is missing", async () => {
-  const waited = await tier.duckctl("wait", "balancers", "edge");
+  const waited = await tier.duckctl("wait", "balancers", "edge", "--timeout", "1m");
   const list = await tier.duckctl("balancers", "list");
   const data = JSON.parse((await tier.duckctl("balancers", "list", "-o", "json")).out) as Json[];
   const one = await tier.duckctl("balancers", "get", "edge");

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { FEATURE_LEVEL } from "../../coordinator/state/features.js";
 import { atEnd } from "../support/at-end.js";
 import { eventually, startCoordinatorTier, withEtcd } from "../support/coordinator-tier.js";
 import type { CoordinatorTier, TierProcess } from "../support/coordinator-tier.js";
@@ -43,18 +42,22 @@ longTest("a newcomer that cannot start is no voter, and becomes one when it can"
     t,
     await withEtcd(t, { size: 1, yaml: YAML, programs: () => programs }, 1),
   );
-  await eventually("the level has risen", async () => {
-    const { out } = await tier.duckctl("status", "-o", "json");
-    return (JSON.parse(out || "{}") as { featureLevel?: number }).featureLevel === FEATURE_LEVEL;
-  });
+  await tier.settled();
   const second = await tier.prepare("c2");
   const votersAre = (ids: string) =>
     eventually(ids, async () => (await tier.ask("c1", "coordinators", "list", "-o", "name")).out === ids);
 
-  edit(second.file, second.raft, tier.of("c1").raft);
-  assert.notEqual(await second.launch().ended, 0);
-  await votersAre("c1\n");
-  edit(second.file, tier.of("c1").raft, second.raft);
+  const right = readFileSync(second.file);
+  // A port that another has, and one that it has taken itself by then.
+  for (const [free, taken] of [
+    [second.raft, tier.of("c1").raft],
+    [second.http, second.grpc],
+  ] as const) {
+    edit(second.file, free, taken);
+    assert.notEqual(await second.launch().ended, 0);
+    await votersAre("c1\n");
+    writeFileSync(second.file, right);
+  }
   programs = older;
   assert.notEqual(await second.launch().ended, 0);
   assert.match(second.program().text(), /older ones cannot follow/);

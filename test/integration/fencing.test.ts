@@ -23,6 +23,8 @@ test("a frozen primary is replaced, and takes no writes when it wakes", async (t
   const [old, ...others] = servers;
   const late = client(t, old);
   await late.set("before", "1");
+  for (const replica of others.map((each) => client(t, each)))
+    await until(async () => (await valueOf(replica, "before")) === "1", "the replicas have it");
   await old.kill("SIGSTOP");
 
   const next = await newPrimary(t, others);
@@ -30,8 +32,11 @@ test("a frozen primary is replaced, and takes no writes when it wakes", async (t
 
   await isFenced(t, late);
   await until(async () => (await valueOf(late, "next")) === "1", "it follows the new primary");
-  assert.equal(await client(t, next).get("before"), "1");
-  assert.match((await tier.duckctl("failovers", "list")).out, new RegExp(`${next.addr} .*done`));
+  const primary = client(t, next);
+  await until(async () => (await valueOf(primary, "before")) === "1", "the new primary has the data");
+  await eventually("the failover is done", async () =>
+    new RegExp(`${next.addr} .*done`).test((await tier.duckctl("failovers", "list")).out),
+  );
 });
 
 longTest(
@@ -222,7 +227,7 @@ async function startGuarded(t: TestContext): Promise<{
 /** A replica is guarded from when it was seen to be one. */
 async function standing(tier: CoordinatorTier): Promise<string> {
   const { out } = await tier.duckctl("nodes", "list", "-o", "json");
-  const nodes = JSON.parse(out) as { state: string; role: string }[];
+  const nodes = JSON.parse(out || "[]") as { state: string; role: string }[];
   return nodes.map(({ state, role }) => `${state} ${role} `).join("");
 }
 

@@ -14,6 +14,7 @@ import { freePort } from "../support/free-port.js";
 import { isOlderThanTwo, startHaproxy, type HaproxyServer } from "../support/haproxy.js";
 import { answers, bundleOf, workerOf } from "../support/haproxy-serving.js";
 import { haproxyConfig, nodeSlice, proxyTarget } from "../support/haproxy-views.js";
+import { until } from "../support/until.js";
 import { startWebServer, type WebServer } from "../support/web-server.js";
 
 const signal = new AbortController().signal;
@@ -102,9 +103,10 @@ test(
     // Nothing is known of processes that were seen before.
     await rm(join(dirname(path), "state", "haproxy"), { recursive: true });
     const forgetful = make();
+    const former = await workerOf(haproxy);
 
     const told = await forgetful.apply(bundle({ down: [0] }), signal);
-    const worker = await workerAfter(haproxy);
+    const worker = await workerAfter(haproxy, former);
     const again = await forgetful.apply(bundle({ down: [0] }), signal);
 
     assert.match(
@@ -191,13 +193,9 @@ async function withStatsSocket(
 }
 
 /** The newest worker, once the one of a reload that is still under way is there. */
-async function workerAfter(haproxy: HaproxyServer): Promise<string> {
-  let worker = await workerOf(haproxy).catch(() => "none");
-  for (const deadlineMs = performance.now() + 5_000; performance.now() < deadlineMs;) {
-    await systemClock.sleep(200);
-    const now = await workerOf(haproxy).catch(() => "none");
-    if (now === worker && now !== "none") return now;
-    worker = now;
-  }
-  throw new Error("HAProxy has no steady worker");
+function workerAfter(haproxy: HaproxyServer, former: string): Promise<string> {
+  return until(async () => {
+    const worker = await workerOf(haproxy).catch(() => "none");
+    return worker !== "none" && worker !== former && worker;
+  }, "a new worker");
 }

@@ -128,8 +128,9 @@ test("whoever resumes after an index misses nothing and hears nothing twice, als
   const since = Number((await ask("/nodes")).headers.get("clusterduck-index"));
   const first = await follow(since);
   await change(`/nodes/web/${NODE}/disable`, { reason: "test" });
-  const [disabled] = await first.until((seen) => seen.some(({ events }) => isOverlay(events, "disabled")));
+  await first.until((seen) => seen.some(({ events }) => isOverlay(events, "disabled")));
   first.stop();
+  const disabled = first.changes.find(({ events }) => isOverlay(events, "disabled"));
   assert.equal(disabled?.nodes.find(({ addr }) => addr === NODE)?.overlay, "disabled");
 
   await change(`/nodes/web/${NODE}/enable`, {});

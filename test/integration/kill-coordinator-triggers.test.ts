@@ -42,7 +42,7 @@ async function endedRun({ control }: CoordinatorProgram) {
 
 function linesOf(path: string): readonly string[] {
   try {
-    return readFileSync(path, "utf8").trim().split("\n");
+    return readFileSync(path, "utf8").split("\n").slice(0, -1);
   } catch {
     return [];
   }

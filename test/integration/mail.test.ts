@@ -42,8 +42,8 @@ longTest("a mail reaches its server after a login over TLS, whichever way that b
   await tier.settled();
 
   for (const cluster of ["starttls", "implicit"]) await succeed(tier, "nodes", "add", cluster, "10.0.0.1:80");
-  const mails = await until(
-    () => server.mails().length === 2 && server.mails(),
+  await until(
+    () => server.mails().length === 2,
     () => `two mails: ${server.log()}`,
   );
   const runs = await until(async () => {
@@ -53,7 +53,7 @@ longTest("a mail reaches its server after a login over TLS, whichever way that b
   }, "both are recorded");
 
   for (const cluster of ["starttls", "implicit"])
-    assert.ok(mails.some((text) => text.includes(`${cluster} has 1 node now.`)));
+    assert.ok(server.mails().some((text) => text.includes(`${cluster} has 1 node now.`)));
   // `esmtpsa`: over TLS, and logged in.
   const taken = server.log().match(/ <= duck@example\.com .* P=esmtpsa X=TLS.* A=plain:duck /g);
   assert.equal(taken?.length, 2, server.log());

@@ -51,6 +51,10 @@ test("a server dies, a proxy stands still, the coordinator ends: each is on the 
   await page.getByRole("link", { name: "Proxies & runs" }).click();
   await page.getByText("behind").first().waitFor();
 
+  await eventually("it is an event", async () =>
+    (await tier.duckctl("events")).out.includes("delivery.late"),
+  );
+
   await page.goBack();
   await verdict.getByText("Nothing that is known").waitFor();
   signalHaproxy("SIGCONT");
@@ -204,14 +208,15 @@ longTest(
       hasOpenPages: true,
     });
     await tier.settled();
-    const token = (await succeed(tier, "access", "create", "phone", "--role", "viewer")).trim();
-    // It answers once it knows all that was acknowledged, the token too.
-    await tier.ask("c1", "access", "list");
     // Each knows where the others' pages are once it has heard of them through the log.
     await eventually("all pages are known", async () => {
       const { out } = await tier.duckctl("coordinators", "list", "-o", "json");
-      return (JSON.parse(out) as { httpAddress: string }[]).every(({ httpAddress }) => httpAddress !== "");
+      const rows = JSON.parse(out || "[]") as { httpAddress: string }[];
+      return rows.length > 0 && rows.every(({ httpAddress }) => httpAddress !== "");
     });
+    const token = (await succeed(tier, "access", "create", "phone", "--role", "viewer")).trim();
+    // It answers once it knows all that was acknowledged, the token too.
+    await tier.ask("c1", "access", "list");
     const browser = await startBrowser(t);
     const page = await openPage(browser, `https://${tier.of("c1").http}`, { width: 360 });
 

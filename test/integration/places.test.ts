@@ -103,8 +103,10 @@ test(
       "a reload for another node",
     );
     assert.equal(await fetchText(port), "after");
-    const { nodes } = await control.listNodes({ cluster: "web" });
-    assert.equal(nodes.find(({ addr }) => addr.startsWith("shop"))?.state, NodeState.HEALTHY);
+    await until(async () => {
+      const { nodes } = await control.listNodes({ cluster: "web" });
+      return nodes.find(({ addr }) => addr.startsWith("shop"))?.state === NodeState.HEALTHY;
+    }, "it is healthy without a resolver");
   },
 );
 

@@ -42,6 +42,8 @@ balancers:
   );
   assert.doesNotMatch((await tier.duckctl("failovers", "list")).out, / done /);
   for (const next of [second, third, first]) {
+    const replica = client(t, next);
+    await until(async () => (await replica.role())[3] === "connected", `${next.addr} is in sync`);
     const out = await succeed(tier, "nodes", "promote", "cache", next.addr);
     assert.match(
       out,

@@ -4,9 +4,11 @@ import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { buildProgram } from "../../bench/support/build-member.js";
+import type { MembershipChange } from "../../coordinator/log/raft/membership.js";
 import { longTest } from "../support/effort.js";
 import { RaftTier } from "../support/raft-tier.js";
 import type { TierMember } from "../support/raft-tier.js";
+import { until } from "../support/until.js";
 
 const TIMING = { heartbeatMs: 50, electionMs: 500 };
 /** A member starts several times as fast as from its source, and these tests start fifty. */
@@ -76,20 +78,22 @@ longTest(
     await rm(wiped.options.dir, { recursive: true });
     await wiped.start(null);
     await load.acknowledgedMore(50);
-    assert.equal((await wiped.status())?.votedFor, null);
+    assert.equal((await statusOf(wiped)).votedFor, null);
     await wiped.kill("SIGKILL");
     const joining = tier.member("c4");
-    await leader.change({ kind: "remove", id: wiped.id });
-    await leader.change({ kind: "add", id: "c4", address: `127.0.0.1:${joining.options.port}` });
+    await changeAtLeader(tier, { kind: "remove", id: wiped.id });
+    await changeAtLeader(tier, { kind: "add", id: "c4", address: `127.0.0.1:${joining.options.port}` });
     await joining.start(null);
-    await leader.change({ kind: "promote", id: "c4" });
+    await changeAtLeader(tier, { kind: "promote", id: "c4" });
     await load.acknowledgedMore(50);
     await load.end();
 
     await load.check(joining);
-    assert.ok(((await joining.status())?.snapshot.index ?? 0) > 0);
+    assert.ok((await statusOf(joining)).snapshot.index > 0);
     assert.deepEqual(
-      (await leader.status())?.members.map(({ id, role }) => `${id} ${role}`).includes("c4 voter"),
+      (await statusOf(await tier.leader())).members
+        .map(({ id, role }) => `${id} ${role}`)
+        .includes("c4 voter"),
       true,
     );
   },
@@ -104,6 +108,8 @@ longTest(
     const leader = await tier.leader();
     const [damaged] = tier.members.slice(0, 3).filter((member) => member !== leader);
     assert.ok(damaged !== undefined);
+    // A majority may have done without it: it answers once it has caught up.
+    await damaged.values();
     await damaged.kill("SIGKILL");
 
     const files = (await readdir(damaged.options.dir)).filter((name) => name.endsWith(".wal"));
@@ -128,6 +134,7 @@ longTest("a snapshot with a flipped bit is refused with its offset", async (cont
   await load.end();
   const [member] = tier.members;
   assert.ok(member !== undefined);
+  await until(async () => (await statusOf(member)).snapshot.index > 0, "it has a snapshot");
   await member.kill("SIGKILL");
 
   const files = (await readdir(member.options.dir)).filter((name) => name.endsWith(".snap"));
@@ -156,6 +163,27 @@ async function startTier(
   });
   context.after(() => tier.close());
   return tier;
+}
+
+function statusOf(member: TierMember) {
+  return until(() => member.status(), `${member.id} tells its status`);
+}
+
+/** At whoever leads by then. */
+async function changeAtLeader(tier: RaftTier, change: MembershipChange): Promise<void> {
+  let refusal = "";
+  await until(
+    async () => {
+      try {
+        await (await tier.leader()).change(change, 0);
+        return true;
+      } catch (thrown) {
+        refusal = String(thrown);
+        return false;
+      }
+    },
+    () => `${change.kind} ${change.id}: ${refusal}`,
+  );
 }
 
 async function flipBit(path: string, offset: number): Promise<void> {

@@ -64,7 +64,10 @@ test("a server is a node of its cluster until it is stopped, whoever is killed m
   const heir = keep();
   await heir.event(({ event }) => event === "server.found");
   await until(() => notes.read("redis")?.keeper.pid === heir.pid, "its new keeper takes it over");
-  assert.deepEqual([pid(), (await nodes()).map(({ state }) => state)], [second, [NodeState.HEALTHY]]);
+  assert.equal((await nodes()).length, 1);
+  // The verdict on the first one's death may have come after the second one.
+  await until(isNow(NodeState.HEALTHY), "it is healthy under its new keeper");
+  assert.equal(pid(), second);
 
   heir.signal("SIGTERM");
   await until(async () => (await nodes()).length === 0, "it leaves its cluster");

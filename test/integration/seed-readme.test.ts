@@ -81,10 +81,7 @@ longTest(
     let agent = bench.run("duck-agent", ["-c", bench.file]);
     await listIs(bench, addresses, coordinator);
     const ask = control(t, bench.grpc);
-    await ask.until(
-      "the first run is recorded",
-      async () => (await ask.runs()).at(-1)?.outcome === "succeeded",
-    );
+    await ask.until("the newest run is recorded", async () => (await ask.runs())[0]?.outcome === "succeeded");
     await ask.until("the agent is connected", async () => (await ask.agentState()) === "connected");
     const before = await picture(ask, bench);
 

@@ -12,7 +12,7 @@ import { Redis } from "ioredis";
 
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator-program.js";
-import { runDuckctl } from "../support/duckctl.js";
+import { runDuckctl, succeed } from "../support/duckctl.js";
 import { freePort } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
@@ -219,6 +219,7 @@ async function startWatched(t: TestContext, options = "") {
   );
   const { grpc, program: coordinator } = await startCoordinatorProgram(t, yaml);
   const duckctl = (...args: readonly string[]) => runDuckctl(args, { env: { DUCK_SERVER: grpc } });
+  await succeed({ duckctl }, "wait", "nodes", "cache", "--timeout", "1m");
   await until(async () => / replica /.test((await duckctl("nodes", "list")).out), "the roles are known");
   const promote = async (): Promise<void> => {
     const { code, err } = await duckctl("nodes", "promote", "cache", next.addr);

@@ -49,5 +49,9 @@ clusters:
   await writeFile(join(tier.folder, "broken"), "");
   await tier.duckctl("nodes", "enable", "idle", "127.0.0.1:1");
   await failed(/Reload command .* exited with 1; the file before it was put back/);
-  assert.equal(await readFile(join(tier.folder, "app.conf"), "utf8"), "upstream 127.0.0.1 2\n");
+  // Each further attempt has the new one there for a moment.
+  await until(
+    async () => (await readFile(join(tier.folder, "app.conf"), "utf8")) === "upstream 127.0.0.1 2\n",
+    "the file before it is back",
+  );
 });

@@ -43,9 +43,12 @@ balancers:
     const nodes = await nodesOf(tier);
     return nodes.length === 2 && nodes.every(({ state }) => state === "healthy");
   });
+  const runsBefore = await eventually("the run for both", async () => {
+    const lines = await linesOf(join(tier.folder, "runs.txt"));
+    return lines.at(-1) === JSON.stringify([first.addr, second.addr].sort()) && lines;
+  });
   await eventually("HAProxy converged", () => isConverged(tier));
   const known = (await eventsOf(tier)).length;
-  const runsBefore = await linesOf(join(tier.folder, "runs.txt"));
 
   const leader = await tier.leader();
   const killedAtMs = performance.now();
@@ -228,7 +231,10 @@ async function isConverged(tier: CoordinatorTier): Promise<boolean> {
 }
 
 async function eventsOf(tier: CoordinatorTier): Promise<readonly CloudEvent[]> {
-  return JSON.parse((await tier.duckctl("events", "-o", "json")).out) as CloudEvent[];
+  return eventually("the events", async () => {
+    const { code, out } = await tier.duckctl("events", "-o", "json");
+    return code === 0 && (JSON.parse(out) as CloudEvent[]);
+  });
 }
 
 async function linesOf(path: string): Promise<readonly string[]> {

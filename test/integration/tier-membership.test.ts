@@ -57,16 +57,15 @@ test("a fourth joins by token, catches up, votes; one is replaced; a removed id 
   assert.match(spent.out, /^TOKEN +FOR +STATE +EXPIRES\n[0-9a-f]{12} +coordinator c4 +used +20/);
   await fourth.start();
 
-  await eventually(
-    "c4 votes",
-    async () => (await rowsOf(tier)).find(({ id }) => id === "c4")?.role === "follower",
-  );
+  await eventually("c4 votes", () => isVoter(tier, "c4"));
   const seen = await eventually("c4 has caught up", async () => {
     const { out } = await tier.ask("c4", "nodes", "list", "web", "-o", "name", "--stale");
     return out.split("\n").length === 6 && out;
   });
   assert.match(seen, /10\.0\.0\.5:80/);
-  assert.match((await tier.duckctl("status")).out, /4 coordinators vote: they bear no more losses than 3/);
+  await eventually("the status tells of four", async () =>
+    /4 coordinators vote: they bear no more losses than 3/.test((await tier.duckctl("status")).out),
+  );
 
   const removed = await tier.duckctl("coordinators", "remove", "c1", "--yes");
   assert.equal(removed.code, 0, removed.err);
@@ -93,6 +92,7 @@ longTest(
     const tier = await startCoordinatorTier(t, { yaml: YAML, tls });
     await tier.settled();
     await tier.of("c3").program().kill();
+    await tier.leader(["c1", "c2"]);
     const token = (await succeed(tier, "tokens", "create", "c4", "-o", "name")).trim();
     const fourth = await tier.prepare("c4");
     const joined = command(t, fourth, "join", tier.of("c1").raft, "--token", token);
@@ -130,14 +130,10 @@ longTest(
     assert.equal(await joined.ended, 0, joined.text());
     await fourth.start();
 
-    const rows = await eventually("c4 votes and c3 is gone", async () => {
+    await eventually("c4 votes, c3 is gone and all others answer", async () => {
       const now = await rowsOf(tier);
-      return now.length === 3 && now.every(({ id }) => id !== "c3") && now;
+      return now.length === 3 && now.every(({ id, state }) => id !== "c3" && state === "answers");
     });
-    assert.ok(
-      rows.every(({ state }) => state === "answers"),
-      JSON.stringify(rows),
-    );
 
     await tier.of("c3").start();
     await eventually("c3 is told", async () =>
@@ -321,11 +317,6 @@ longTest(
       await member.program().kill();
       await rm(join(member.folder, "data"), { recursive: true, maxRetries: 20 });
     };
-    const waitForVoter = (id: string): Promise<unknown> =>
-      eventually(
-        `${id} votes`,
-        async () => (await rowsOf(tier)).find((row) => row.id === id)?.role === "follower",
-      );
 
     const third = tier.of("c3");
     await wipe(third);
@@ -347,7 +338,7 @@ longTest(
     const joined = command(t, fourth, "join", tier.of("c1").raft, "--token", token);
     assert.equal(await joined.ended, 0, joined.text());
     await fourth.start();
-    await waitForVoter("c4");
+    await eventually("c4 votes", () => isVoter(tier, "c4"));
 
     // Its configuration names nobody, so without more it would begin a tier of its own.
     await wipe(fourth);
@@ -525,6 +516,10 @@ async function toldRemoved(tier: CoordinatorTier, id: string): Promise<boolean> 
 async function clusterIdOf({ folder }: TierProcess): Promise<string> {
   const text = await readFile(join(folder, "data", "tier.json"), "utf8");
   return (JSON.parse(text) as { clusterId: string }).clusterId;
+}
+
+async function isVoter(tier: CoordinatorTier, id: string): Promise<boolean> {
+  return (await rowsOf(tier)).some((row) => row.id === id && ["follower", "leader"].includes(row.role));
 }
 
 async function rowsOf(tier: CoordinatorTier): Promise<readonly Row[]> {

@@ -23,7 +23,6 @@ longTest(
   async (t) => {
     const tier = await startCoordinatorTier(t, { yaml: "clusters: {web: {type: tcp}}" });
     await tier.settled();
-    await eventually("request ids", async () => (await levelOf(tier)) >= 1);
     const writer = startWriter(tier);
     atEnd(t, () => writer.stop());
     await eventually("the first changes", async () => writer.done() >= 50);
@@ -109,7 +108,7 @@ longTest("a coordinator that stood still says how old its first answers are", as
       isNew: (await answer.text()).includes('"overlay":"drain"'),
     };
   };
-  assert.deepEqual(await ask(), { age: 0, isNew: false });
+  await eventually("it is in touch", async () => isDeepStrictEqual(await ask(), { age: 0, isNew: false }));
 
   follower.program().signal("SIGSTOP");
   const { code } = await tier.ask(leader.id, "nodes", "drain", "web", "127.0.0.1:9");
@@ -122,11 +121,6 @@ longTest("a coordinator that stood still says how old its first answers are", as
   for (const { age, isNew } of await waiting) assert.ok(isNew || age >= 3, `${age} s`);
   await eventually("it is up to date", async () => isDeepStrictEqual(await ask(), { age: 0, isNew: true }));
 });
-
-async function levelOf(tier: CoordinatorTier): Promise<number> {
-  const { out } = await tier.duckctl("status", "-o", "json");
-  return (JSON.parse(out || "{}") as { featureLevel?: number }).featureLevel ?? 0;
-}
 
 type Lane = { readonly addr: string; readonly changes: ("added" | "removed")[] };
 

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually, IS_IN_ETCD, startCoordinatorTier } from "../support/coordinator-tier.js";
 import { longTest } from "../support/effort.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
 
@@ -31,13 +31,18 @@ longTest(
     await old.program().kill();
     const successor = await tier.leader(othersThan(tier, old.id));
     await addNode(tier, "10.0.0.2:80");
-    const without = await runsOf(tier);
+    const without = await eventually("both runs are listed", async () => {
+      const found = await runsOf(tier);
+      return found.length >= 2 && found;
+    });
     await old.start();
-    await eventually("it is back", async () => (await rolesOf(tier)).get(old.id) === "follower");
+    await eventually("it is back", async () =>
+      ["follower", "leader"].includes((await rolesOf(tier)).get(old.id) ?? ""),
+    );
     writeFileSync(join(tier.folder, "go"), "");
     const runs = await eventually("both have ended", async () => {
       const found = await runsOf(tier);
-      return found.every(({ outcome }) => outcome === "succeeded") && found;
+      return found.length === 2 && found.every(({ outcome }) => outcome === "succeeded") && found;
     });
 
     assert.deepEqual(
@@ -62,7 +67,7 @@ longTest(
 longTest(
   "a run whose coordinator does not come back is given up at its time limit, and the next one goes on",
   async (t) => {
-    const { tier, begun } = await startRun(t, `timeout: 1s, commands: ['echo x >> begun; ${WAITS}']`);
+    const { tier, begun } = await startRun(t, `timeout: 10s, commands: ['echo x >> begun; ${WAITS}']`);
 
     const old = await tier.leader();
     await old.program().kill();
@@ -107,6 +112,8 @@ test("a leader that is told to stop records its run, and hands over", async (t) 
 async function startRun(t: TestContext, action: string) {
   const tier = await startCoordinatorTier(t, {
     yaml: `clusters: {web: {type: tcp, pass_without_checks: true, triggers: [{name: t, on: [nodes], do: [{type: shell, cwd: FOLDER, ${action}}]}]}}`,
+    // Whoever began the run still leads when it is struck, also on a busy machine.
+    raft: () => (IS_IN_ETCD ? "" : "election_timeout: 3s"),
   });
   await tier.settled();
   const begun = (): readonly string[] => linesOf(join(tier.folder, "begun"));

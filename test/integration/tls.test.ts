@@ -102,7 +102,10 @@ test("coordinator, agent and duckctl work together over mutual TLS, each in its 
 
   await startAgent(t, grpc, files).event(isConnected);
 
-  const agents = await duckctl(admin, "agents", "list", "-o", "name");
+  const agents = await until(async () => {
+    const listed = await duckctl(admin, "agents", "list", "-o", "name");
+    return (listed.code !== 0 || listed.out !== "") && listed;
+  }, "the agent is recorded");
   assert.deepEqual([agents.code, agents.out], [0, "a1\n"], agents.err);
   const added = await duckctl(admin, "nodes", "add", "web", "127.0.0.1:2");
   assert.equal(added.code, 0, added.err);

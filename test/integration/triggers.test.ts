@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 
 import { startTestTier } from "../support/test-tier.js";
 import type { TestTier } from "../support/test-tier.js";
+import { until } from "../support/until.js";
 
 type Run = {
   readonly id: string;
@@ -138,8 +140,9 @@ test("a command that outlives its timeout is ended with all its children, and sa
   assert.match(run?.error ?? "", /timeout of 500 ms has passed/);
   assert.ok(!existsSync(join(tier.folder, "never")));
   const child = readFileSync(join(tier.folder, "child"), "utf8").trim();
-  const state = existsSync(`/proc/${child}/stat`) ? readFileSync(`/proc/${child}/stat`, "utf8") : "gone";
-  assert.match(state, /^gone$|\) Z /);
+  const state = (): Promise<string> => readFile(`/proc/${child}/stat`, "utf8").catch(() => "gone");
+  // Well before it would end by itself.
+  await until(async () => /^gone$|\) Z /.test(await state()), "its child has ended", 20_000);
 });
 
 test("a failed run is tried again as often as retries say, and then counts by its last attempt", async (t) => {

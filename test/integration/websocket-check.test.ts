@@ -95,10 +95,13 @@ test("text, regular expressions and pings work, whatever order messages come in"
 
 test("without a flow, the handshake and a ping are the check", async (context) => {
   const answering = await serve(context, () => undefined);
-  const mute = await serve(context, () => undefined, { ws: { autoPong: false } });
+  const pinged = new AbortController();
+  const mute = await serve(context, (socket) => socket.on("ping", () => pinged.abort()), {
+    ws: { autoPong: false },
+  });
 
   assert.equal(await reasonOf(makeCheck(context, answering.address)), "passed");
-  assert.deepEqual(gist(await runOnce(makeCheck(context, mute.address), 100)), {
+  assert.deepEqual(gist(await makeCheck(context, mute.address).run(pinged.signal)), {
     outcome: "failed",
     reason: "timedOut",
     detail: "no answer to the ping of step 1 of 1",
@@ -179,16 +182,21 @@ test("each way to refuse has its reason", async (context) => {
 });
 
 test("waiting in vain ends at the signal, says for what, and takes the connection along", async (context) => {
+  let ticks = 0;
   const { address, sockets } = await serve(context, (socket) => {
-    const timer = setInterval(() => socket.send('{"tick":1}'), 10);
+    const timer = setInterval(() => socket.send('{"tick":1}', () => ticks++), 10);
     socket.on("close", () => clearInterval(timer));
   });
   const check = makeCheck(context, address, {
     flow: [{ expect_json: { match: ["tock", "exists"], skip_forward: true } }],
   });
 
+  const patience = new AbortController();
+  const running = check.run(patience.signal);
+  await until(() => ticks >= 10, "some messages have gone by");
   const startMs = performance.now();
-  const observation = await runOnce(check, 150);
+  patience.abort();
+  const observation = await running;
 
   assert.ok(performance.now() - startMs < 5_000);
   assert.equal(observation.outcome === "failed" && observation.reason, "timedOut");

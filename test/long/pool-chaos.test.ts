@@ -1,6 +1,6 @@
 /** Three real redis-server on three agents, which a coordinator keeps alive while servers and agents are killed at random. */
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
@@ -74,6 +74,7 @@ test(`a pool is whole again within ${BACK_WITHIN_MS} ms, whoever is killed`, asy
 
   await Promise.all(agents.map(start));
   await until(isWhole, "the pool is whole");
+  assert.ok(worksBelow(folder));
   const tookMs: number[] = [];
   let byClockMs = 0;
   const endMs = performance.now() + SECONDS * 1_000;
@@ -102,7 +103,19 @@ test(`a pool is whole again within ${BACK_WITHIN_MS} ms, whoever is killed`, asy
   const yaml = `clusters: {cache: {type: redis, health_checks: [${check}]}}`;
   await control.applyConfig({ yaml });
   await until(() => running().length === 0, "nothing is left when the pool is given up");
+  await until(() => !worksBelow(folder), "nor one that no agent has noted");
 });
+
+/** Whether any process has its working directory there, as the servers of a pool do. */
+function worksBelow(folder: string): boolean {
+  return readdirSync("/proc").some((pid) => {
+    try {
+      return readlinkSync(`/proc/${pid}/cwd`).startsWith(folder);
+    } catch {
+      return false;
+    }
+  });
+}
 
 /** How long programs of this machine had to wait for a processor, since it was started: that is nobody's fault here. */
 function waitedMs(): number {

@@ -12,7 +12,7 @@ import { Redis } from "ioredis";
 
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
 import { effort } from "../support/effort.js";
 import { runProgram } from "../support/program.js";
@@ -258,11 +258,13 @@ for (const [moment, step] of [[null, null] as const, ...PLAYED]) {
         stages.set(scenario, { ...(casts[at] as Cast), tier, cluster: `s${at}` });
       await until(async () => {
         const { out } = await tier.duckctl("failovers", "list", "-o", "json");
-        return (JSON.parse(out) as unknown[]).length === SCENARIOS.length;
+        const failovers = JSON.parse(out || "[]") as { cluster: string }[];
+        return new Set(failovers.map(({ cluster }) => cluster)).size === SCENARIOS.length;
       }, "every cluster has its primary");
       let unwell = "";
       const isWell = async (): Promise<boolean> => {
         const { out } = await tier.duckctl("nodes", "list", "-o", "json");
+        if (out === "") return false;
         const nodes = JSON.parse(out) as { state: string }[];
         unwell = JSON.stringify(nodes.filter(({ state }) => state !== "healthy"));
         return unwell === "[]";
@@ -279,8 +281,10 @@ for (const [moment, step] of [[null, null] as const, ...PLAYED]) {
         const stage = stages.get(scenario) as Stage;
         // On a busy machine another one may have taken over while all of them started.
         const first = `${scenario.host ?? "127.0.0.1"}:${stage.servers[0].port}`;
-        const { err } = await stage.tier.duckctl("nodes", "promote", stage.cluster, first);
-        assert.equal(err, "");
+        await eventually(
+          `${first} is the primary`,
+          async () => (await stage.tier.duckctl("nodes", "promote", stage.cluster, first)).err === "",
+        );
         const hasStruck = step === null ? null : await killAfter(step, stage);
         await scenario.play(stage);
         if ((await hasStruck?.()) === true) killed++;

@@ -101,5 +101,9 @@ test("over IPv6 and TLS, with a user of few rights, a primary is chosen, guarded
       ).length === 2,
     "the old one follows",
   );
-  assert.deepEqual(await ask("get", "before"), ["1", "1", "1"]);
+  const values = await until(async () => {
+    const answers = await ask("get", "before");
+    return !answers.includes("") && answers;
+  }, "all answer");
+  assert.deepEqual(values, ["1", "1", "1"]);
 });

@@ -1,7 +1,7 @@
 /** Agents whose connections a worker holds are agents like any other, whatever happens to it or to its coordinator. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
 import type { ClientHttp2Stream } from "node:http2";
 import { connect } from "node:net";

@@ -73,6 +73,8 @@ async function startShiftable(t: Parameters<typeof startCoordinatorTier>[0]) {
     purge_unavailable: 1h
     policy: {removal_budget: 100%}
   quiet: {type: tcp, nodes: ["10.0.0.1:80"]}`,
+    // A busy machine is no reason for another leader.
+    raft: () => "election_timeout: 5s",
     env: (id) => ({ ...process.env, ...clockOf(clocks, id).env }),
   });
   await tier.settled();
@@ -87,12 +89,14 @@ async function startShiftable(t: Parameters<typeof startCoordinatorTier>[0]) {
 
 /** An overlay for some seconds lasts about as long. */
 async function endsInTime(tier: CoordinatorTier, node: string): Promise<void> {
-  await tellAll(tier, "nodes", "maintenance", node, "--for", "3s", "--yes");
   const begunMs = performance.now();
+  await tellAll(tier, "nodes", "maintenance", node, "--for", "3s", "--yes");
   const addr = node.split("/")[1];
   const overlay = async (): Promise<string> =>
     (await nodesOf(tier, "quiet")).find((each) => each.addr === addr)?.overlay ?? "";
-  assert.equal(await overlay(), "maintenance");
+  const first = await overlay();
+  // On a busy machine it may be over before the first answer.
+  if (performance.now() - begunMs < 3_000) assert.equal(first, "maintenance");
 
   await eventually(`the end of the maintenance of ${node}`, async () => (await overlay()) === "");
 

@@ -40,7 +40,7 @@ test("an agent that was told of c1 alone works with c2 to c4 when c1 is gone, an
   await fourth.start();
   await connected(agent, [fourth]);
   await eventually("c4 votes", async () =>
-    /^c4 +follower/m.test((await tier.duckctl("coordinators", "list")).out),
+    /^c4 +(follower|leader)/m.test((await tier.duckctl("coordinators", "list")).out),
   );
 
   assert.equal((await tier.duckctl("coordinators", "remove", "c1", "--yes")).code, 0);

@@ -27,7 +27,8 @@ const FULL =
   /^Its disk is full since \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC: Cannot extend the log in ".*data": \d+ bytes are free, \d+ are needed/;
 
 test("a member whose disk is full is shown with that, wherever one asks, until there is room", async (t) => {
-  const disks = await tierOnSmallDisks(t);
+  // Each new leadership learns of it anew, and tells of it again.
+  const disks = await tierOnSmallDisks(t, "election_timeout: 5s");
   if (disks === null) return;
   const { tier, fill, free } = disks;
   const leader = await tier.leader();
@@ -70,6 +71,7 @@ test("a member whose disk is full is shown with that, wherever one asks, until t
       .events.filter(
         ({ event, coordinator }) => event === "tier.member_problem" && coordinator === follower.id,
       );
+  await eventually("the leader has logged it", async () => logged().length > 0);
   assert.equal(logged().length, 1, JSON.stringify(logged()));
 
   free(follower.id);
@@ -114,7 +116,10 @@ test("with the disks of a majority full nobody leads, and each of them says that
   );
 });
 
-async function tierOnSmallDisks(t: TestContext): Promise<{
+async function tierOnSmallDisks(
+  t: TestContext,
+  raft = "",
+): Promise<{
   readonly tier: CoordinatorTier;
   readonly fill: (id: string) => void;
   readonly free: (id: string) => void;
@@ -123,7 +128,11 @@ async function tierOnSmallDisks(t: TestContext): Promise<{
     t.skip("only root may mount a small disk");
     return null;
   }
-  const tier = await startCoordinatorTier(t, { yaml: "clusters: {web: {type: http}}", isStarted: false });
+  const tier = await startCoordinatorTier(t, {
+    yaml: "clusters: {web: {type: http}}",
+    isStarted: false,
+    raft: () => raft,
+  });
   const disks = new Map(
     tier.members.map(({ id, folder }) => [id, new SmallDisk(join(folder, "data"), DISK_MIB)]),
   );

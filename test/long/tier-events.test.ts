@@ -26,6 +26,7 @@ test("the coordinator that one reads from is killed: another one tells the rest,
     await eventually("changes are told", async () => reader.heard.length >= before + 10);
     const source = tier.of(reader.source());
     await source.program().kill();
+    await eventually("its last words are read", async () => reader.source() !== source.id);
     const after = reader.heard.length;
     await eventually("another one tells", async () => reader.heard.length > after);
     assert.notEqual(reader.source(), source.id);
@@ -41,7 +42,9 @@ test("the coordinator that one reads from is killed: another one tells the rest,
       "the reader, too",
       async () => (reader.heard.at(-1)?.index ?? 0) >= (kept.at(-1)?.index ?? 0),
     );
-    assert.deepEqual(reader.heard.map(past), kept.map(past), id);
+    // The tier may have told of itself since: who leads, and who is back.
+    const upTo = Math.max(last, kept.at(-1)?.index ?? 0);
+    assert.deepEqual(reader.heard.filter(({ index }) => index <= upTo).map(past), kept.map(past), id);
   }
   t.diagnostic(`${reader.heard.length} changes over ${KILLS} killed coordinators`);
 });

@@ -12,6 +12,7 @@ import { atEnd } from "../support/at-end.js";
 import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier, TierProcess } from "../support/coordinator-tier.js";
 import { runProgram } from "../support/program.js";
+import type { LoggedEvent } from "../support/program.js";
 
 type Row = {
   readonly id: string;
@@ -23,10 +24,12 @@ type Row = {
 type Status = { readonly leaderId: string; readonly term: string };
 
 const YAML = "clusters: {web: {type: tcp}}";
+/** For tests that count on one leader: a busy machine is no reason for another. */
+const STEADY = { yaml: YAML, raft: () => "election_timeout: 5s" };
 const INCARNATION = /incarnation [0-9a-f]{16} of tier/;
 
 test("a snapshot restored on one member of a living tier takes nothing from the others: both sides refuse and say so", async (t) => {
-  const tier = await startCoordinatorTier(t, { yaml: YAML });
+  const tier = await startCoordinatorTier(t, STEADY);
   await tier.settled();
   const file = join(tier.folder, "saved.snapshot");
   const saved = await tier.duckctl("snapshot", "save", file);
@@ -92,7 +95,7 @@ test("a coordinator that had founded a tier of its own goes on with the snapshot
 });
 
 test("members that come back after recover-quorum was done without them have no part in what it began", async (t) => {
-  const tier = await startCoordinatorTier(t, { yaml: YAML });
+  const tier = await startCoordinatorTier(t, STEADY);
   await tier.settled();
   const [first, second, third] = tier.members;
   assert.ok(first !== undefined && second !== undefined && third !== undefined);
@@ -132,7 +135,7 @@ test("members that come back after recover-quorum was done without them have no 
 });
 
 test("a member that comes back from an older copy of its directory is told of, with the remedy", async (t) => {
-  const tier = await startCoordinatorTier(t, { yaml: YAML });
+  const tier = await startCoordinatorTier(t, STEADY);
   await tier.settled();
   const leader = await tier.leader();
   const member = await stopped(tier.members.find(({ id }) => id !== leader.id));
@@ -154,9 +157,9 @@ test("a member that comes back from an older copy of its directory is told of, w
   await member.start();
 
   // On a busy host somebody may have met it while it began, and told of that first.
-  const told = await leader
-    .program()
-    .event(({ event, message }) => event === "tier.member_problem" && /denies what/.test(String(message)));
+  const isDenial = ({ event, message }: LoggedEvent): boolean =>
+    event === "tier.member_problem" && /denies what/.test(String(message));
+  const told = await leader.program().event(isDenial);
   assert.match(String(told["message"]), /denies what it has acknowledged.*an older copy/);
   assert.match(String(told["hint"]), new RegExp(`duckctl coordinators remove ${member.id};`));
   const row = (await rowsOf(tier, leader.id)).find(({ id }) => id === member.id);
@@ -168,7 +171,7 @@ test("a member that comes back from an older copy of its directory is told of, w
   );
   // Some looks later it was told once.
   await delay(1_200);
-  const times = leader.program().events.filter(({ event }) => event === "tier.member_problem").length;
+  const times = leader.program().events.filter(isDenial).length;
   assert.equal(times, 1);
 });
 

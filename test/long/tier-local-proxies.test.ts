@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
 import { until } from "../support/until.js";
 
 test("the proxy beside a coordinator that does not lead is in the ledger, by the name of that one", async (t) => {
@@ -17,21 +17,20 @@ balancers: {list: {type: template, clusters: web, template: "{{ cluster.name }}"
   let out = "";
   const writers = async (): Promise<readonly string[]> => {
     ({ out } = await tier.duckctl("balancers", "list", "-o", "json"));
-    const balancers = JSON.parse(out) as { proxies: { target: string; state: string }[] }[];
+    const balancers = JSON.parse(out || "[]") as { proxies: { target: string; state: string }[] }[];
     return balancers.flatMap(({ proxies }) => proxies.map(({ target, state }) => `${target} ${state}`));
   };
-  const isOne = (found: readonly string[]): boolean =>
-    found.length === 1 && /^local@c\d converged$/.test(found[0] ?? "");
-  await until(
-    async () => isOne(await writers()),
-    () => `one of the three has the file: ${out}`,
-  );
-  const [before = ""] = await writers();
+  const onlyWriter = async (): Promise<string | false> => {
+    const [first = "", ...more] = await writers();
+    return more.length === 0 && /^local@c\d converged$/.test(first) && first;
+  };
+  const before = await until(onlyWriter, () => `one of the three has the file: ${out}`);
 
   const other = tier.members.find(({ id }) => !before.includes(id))?.id ?? "";
-  const { code, err } = await tier.duckctl("coordinators", "transfer-leader", other);
-  assert.equal(code, 0, err);
+  await eventually(
+    `${other} leads`,
+    async () => (await tier.duckctl("coordinators", "transfer-leader", other)).code === 0,
+  );
 
-  await until(async () => isOne(await writers()), "the new leader tells of one as well");
-  assert.deepEqual(await writers(), [before]);
+  assert.equal(await until(onlyWriter, "the new leader tells of one as well"), before);
 });

@@ -11,12 +11,12 @@ for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
   test(`after ${signal} of two of three the third says at once who is missing, answers, and takes no change`, async (t) => {
     const tier = await startCoordinatorTier(t, { yaml: YAML });
     await tier.settled();
-    const leader = await tier.leader();
+    const leader = await eventually("the leader is on record", async () => {
+      const found = await tier.leader();
+      return (await tier.duckctl("events", "--type", "leader")).out.includes(`"${found.id}" leads`) && found;
+    });
     const [other, left] = tier.members.filter((member) => member !== leader);
     assert.ok(other !== undefined && left !== undefined);
-    await eventually("the leader is on record", async () =>
-      (await tier.duckctl("events", "--type", "leader")).out.includes(`"${leader.id}" leads`),
-    );
     await eventually("the last one knows the nodes", async () =>
       (await tier.ask(left.id, "nodes", "list", "--stale")).out.includes("127.0.0.1:1"),
     );

@@ -39,7 +39,9 @@ test("three that know one passphrase found a tier, over TLS; a fourth joins by b
   const fourth = await tier.prepare("c4", { bootstrap: [tier.of("c2").raft] });
   fourth.launch();
   await fourth.program().event(({ event }) => event === "tier.joined");
-  await eventually("c4 votes", async () => rowOf(await rowsOf(tier), "c4")?.role === "follower");
+  await eventually("c4 votes", async () =>
+    ["follower", "leader"].includes(rowOf(await rowsOf(tier), "c4")?.role ?? ""),
+  );
 
   const fifth = await tier.prepare("c5");
   const refused = command(t, fifth, "join", tier.of("c1").raft);

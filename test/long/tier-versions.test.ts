@@ -27,7 +27,7 @@ test("two versions work together, the level rises with the last upgrade, and the
     yaml: "clusters: {web: {type: tcp}}",
     programs: (id) => (isOld.has(id) ? older : undefined),
   });
-  await tier.settled();
+  await tier.settled(0);
   await eventually(
     "all have told their version",
     async () => levelsOf(await statusOf(tier)) === `c1:0 c2:0 c3:${FEATURE_LEVEL}`,
@@ -38,8 +38,10 @@ test("two versions work together, the level rises with the last upgrade, and the
     assert.equal(added.code, 0, added.err);
   }
   // A newer leader holds back what an older member would not understand.
-  const led = await tier.duckctl("coordinators", "transfer-leader", "c3");
-  assert.match(`${led.code} ${led.err}`, /^0|it leads already/);
+  await eventually(
+    "c3 leads",
+    async () => (await tier.duckctl("coordinators", "transfer-leader", "c3")).code === 0,
+  );
   assert.match(await repeated(t, tier.of("c3"), "10.0.1.1:80"), /^CONFLICT/);
 
   await upgrade(tier.of("c1"), isOld);

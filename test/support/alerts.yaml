@@ -105,6 +105,8 @@ tests:
         }
       - { series: 'clusterduck_agent_heartbeat_age_seconds{agent="a1", instance="c1"}', values: 0+60x60 }
       - { series: 'clusterduck_proxy_converged{balancer="edge", proxy="a1", instance="c1"}', values: 0x60 }
+      - { series: 'clusterduck_panic{cluster="web", instance="c1"}', values: 1x60 }
+      - { series: 'clusterduck_raft_member_trouble{coordinator="c2", kind="disk-full"}', values: 1x60 }
     alert_rule_test:
       - eval_time: 0m
         alertname: ClusterduckCertificateEnds
@@ -141,3 +143,17 @@ tests:
             exp_annotations:
               summary: a1 does not run what balancer edge should
               description: "`duckctl balancers get edge` says why."
+      - eval_time: 5m
+        alertname: ClusterduckPanic
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: web }
+            exp_annotations:
+              summary: Most nodes of cluster web are bad, so all that may live get traffic
+              description: "`duckctl status` names them."
+      - eval_time: 5m
+        alertname: ClusterduckCoordinatorInTrouble
+        exp_alerts:
+          - exp_labels: { severity: warning, coordinator: c2, kind: disk-full }
+            exp_annotations:
+              summary: "Coordinator c2 cannot write its log: disk-full"
+              description: "Look at the disk below its `data_dir`, or at its etcd."

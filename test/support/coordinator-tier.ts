@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 
+import { FEATURE_LEVEL } from "../../coordinator/state/features.js";
 import { atEnd } from "./at-end.js";
 import { temporaryFolder } from "./coordinator-program.js";
 import { lastAnswer, runDuckctl } from "./duckctl.js";
@@ -38,8 +39,8 @@ export type CoordinatorTier = {
   /** Asks one member only. */
   readonly ask: (id: string, ...args: readonly string[]) => Promise<CliResult>;
   readonly leader: (among?: readonly string[]) => Promise<TierProcess>;
-  /** Resolves when somebody leads and the configuration is taken. */
-  readonly settled: () => Promise<void>;
+  /** Resolves when somebody leads, the configuration is taken, and the feature level is this one (left out: the newest). */
+  readonly settled: (level?: number) => Promise<void>;
   /** Another coordinator's folder, configuration and addresses; it is not started. */
   readonly prepare: (id: string, wish?: { readonly bootstrap?: readonly string[] }) => Promise<TierProcess>;
 };
@@ -129,10 +130,14 @@ export async function startCoordinatorTier(
       });
       return of(found);
     },
-    settled: async () => {
+    settled: async (level = FEATURE_LEVEL) => {
       await eventually("the configuration", async () => {
         const { code, out } = await duckctl("config", "show");
         return code === 0 && out.includes("clusters:");
+      });
+      await eventually(`feature level ${level}`, async () => {
+        const { out } = await duckctl("status", "-o", "json");
+        return (JSON.parse(out || "{}") as { featureLevel?: number }).featureLevel === level;
       });
     },
     prepare: async (id, wish = {}) => {

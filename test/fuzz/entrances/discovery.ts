@@ -1,4 +1,4 @@
-/** Programs that ask an agent where services are: DNS by UDP and TCP, and HTTP. */
+/** Programs that ask an agent where services are: DNS by UDP and TCP, HTTP, and HAProxy's agent checks. */
 import { createSocket } from "node:dgram";
 import { connect } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
@@ -30,9 +30,13 @@ const QUESTION_BYTES_MAX = 60_000;
 const ANSWER_BYTES_MAX = 1_232;
 const ANSWERED_MS = 30;
 
-export const openDiscovery: OpenEntrance = async ({ discovery: { dns, http } }) => ({
+export const openDiscovery: OpenEntrance = async ({ discovery: { dns, http, agentCheck }, well }) => ({
   name: "discovery",
   talk: async (chance) => {
+    if (chance.oneIn(5)) {
+      await send(connect(agentCheck, HOST), mangledText(`well/${well}\n`, chance, REQUESTS));
+      return;
+    }
     if (chance.oneIn(3)) {
       await send(connect(http, HOST), mangledText(chance.pick(REQUESTS), chance, REQUESTS));
       return;

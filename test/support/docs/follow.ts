@@ -36,7 +36,7 @@ const STARTS_COORDINATOR =
 const ASKS_COORDINATOR = /\bduckctl (?!tls |contexts )|:8484\b/;
 /** Commands that only look: what they show may need a moment to become true. */
 const LOOKS =
-  /^(npx )?(duckctl|duck-coordinator (status|log)|duck-agent (status|log)|curl|dig|cat|grep|head|tail|ls)\b/;
+  /^(npx )?(duckctl|duck-coordinator (status|log)|duck-agent (status|log)|curl|dig|redis-cli -p \d+ SENTINEL get-master-addr-by-name|cat|grep|head|tail|ls)\b/;
 const CHANGES =
   /^(npx )?duck\S* .*(?<!-)\b(add|remove|rm|enable|disable|drain|undrain|maintenance|promote|apply|revert|edit|save|run|insert-node|delete-node)\b/;
 
