@@ -46,6 +46,18 @@ test("what killed programs have left is removed; whoever listens, and whoever is
   assert.deepEqual(readdirSync(folder).sort(), ["7400.sock", "7401.sock", "7404.sock", "haproxy.sock"]);
 });
 
+test("a dead socket that a neighbour removes at the same moment keeps nobody from listening", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "clusterduck-socket-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const path = join(folder, "7400.sock");
+  await leaveDead(path);
+
+  const listening = listenAtSocket(new Server(), [path], null);
+  rmSync(path);
+
+  (await listening).close();
+});
+
 /** As SIGKILL does: under another name it is not found by whoever would remove it. */
 async function leaveDead(path: string): Promise<void> {
   const server = createServer().listen(`${path}.new`);

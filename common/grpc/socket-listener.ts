@@ -1,4 +1,4 @@
-import { chownSync, chmodSync, readFileSync, unlinkSync } from "node:fs";
+import { chownSync, chmodSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import type { Server as NetServer, Socket } from "node:net";
 import { dirname } from "node:path";
@@ -78,7 +78,8 @@ async function firstFree(paths: readonly string[]): Promise<string> {
 async function isAnswered(path: string): Promise<boolean> {
   const connection = await connectionTo(path);
   if (connection === "open") return true;
-  if (connection === "ECONNREFUSED") unlinkSync(path);
+  // Whoever starts beside us removes it, too.
+  if (connection === "ECONNREFUSED") rmSync(path, { force: true });
   else if (connection !== "ENOENT") throw new Error(`what is there is no socket of ours (${connection})`);
   return false;
 }

@@ -1,4 +1,4 @@
-import { readdirSync, statSync, unlinkSync } from "node:fs";
+import { readdirSync, rmSync, statSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 
@@ -14,7 +14,7 @@ export async function removeDeadSockets(folder: string): Promise<void> {
     if ((await connectionTo(path)) !== "ECONNREFUSED") continue;
     // Looked at now: whoever came meanwhile has put a new one there.
     const found = statSync(path, { throwIfNoEntry: false });
-    if (found?.isSocket() === true && Date.now() - found.mtimeMs >= AGE_MIN_MS) unlinkSync(path);
+    if (found?.isSocket() === true && Date.now() - found.mtimeMs >= AGE_MIN_MS) rmSync(path, { force: true });
   }
 }
 
