@@ -69,9 +69,10 @@ export async function runUnderFaults(options: RunOptions): Promise<RunReport> {
     ...{ size: SIZE, clusters, smallDiskOf },
     snapshotEntries: SNAPSHOT_ENTRIES,
   });
+  let clients: Clients | null = null;
   try {
     await writableOn(tier, BEGINS_WITHIN_MS, "begin");
-    const clients = new Clients({ tier, count: CLIENTS, seed, durationMs: loadMs });
+    clients = new Clients({ tier, count: CLIENTS, seed, durationMs: loadMs });
     const lanes = [seededRandom(seed + 1_000_003), seededRandom(seed + 2_000_003)] as const;
     const struck = await strike({ tier, randoms: lanes, durationMs, tell });
     const healedMs = performance.now();
@@ -113,6 +114,8 @@ export async function runUnderFaults(options: RunOptions): Promise<RunReport> {
     if (problems.length > 0) throw new RunFailure(`${problems.join("\n\n")}\n${JSON.stringify(report)}`);
     return report;
   } finally {
+    // After a failure they would go on, and their program never end.
+    await clients?.end().catch(() => undefined);
     const { logFolder } = options;
     if (logFolder !== undefined) {
       for (const member of tier.members) writeFileSync(join(logFolder, `${member.id}.log`), member.words());
