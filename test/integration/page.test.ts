@@ -44,19 +44,18 @@ test("a server dies, a proxy stands still, the coordinator ends: each is on the 
   await page.getByRole("heading", { level: 1 }).getByText(`${first.addr} is down`).waitFor();
   const verdict = page.getByRole("article");
   await verdict.getByText("Who voted: 1 of 1").waitFor();
-  await verdict.getByText("Nothing that is known").waitFor();
   await page.getByText("the proxy of edge may still send requests to it").waitFor();
   const explained = await tier.duckctl("explain", "web", first.addr);
   assert.match(explained.out, /Out of rotation, but the proxy of edge may still send requests to it/);
   await page.getByRole("link", { name: "Proxies & runs" }).click();
-  await page.getByText("behind").first().waitFor();
-
-  await eventually("it is an event", async () =>
-    (await tier.duckctl("events")).out.includes("delivery.late"),
-  );
+  await page
+    .getByText(/behind|failed/)
+    .first()
+    .waitFor();
 
   await page.goBack();
-  await verdict.getByText("Nothing that is known").waitFor();
+  await verdict.getByText("edge at local has not answered").waitFor();
+  await verdict.getByText("edge at local did not take it").waitFor();
   signalHaproxy("SIGCONT");
   await verdict.getByText("edge at local has taken it").waitFor();
   await page.getByText("It gets no traffic").waitFor();

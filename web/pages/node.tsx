@@ -4,6 +4,7 @@ import { roleWord } from "../../common/role-word.js";
 import { ask } from "../live/ask.js";
 import { keyOf } from "../live/model.js";
 import type { Event, Explanation } from "../live/model.js";
+import { newestOnly } from "../live/newest.js";
 import { consequenceIndex, nodes, nowMs, proxyStates, status } from "../live/store.js";
 import type { Changed } from "../live/store.js";
 import { Command } from "../parts/command.js";
@@ -25,25 +26,24 @@ export function NodePage({ cluster, addr, cut: wantedCut }: NodeRoute) {
   const [explanation, setExplanation] = useState<Explanation | null>(null);
   const [followers, setFollowers] = useState<readonly Event[]>([]);
   const [problem, setProblem] = useState("");
+  const [newestExplanation] = useState(newestOnly);
+  const [newestFollowers] = useState(newestOnly);
   const path = `nodes/${encodeURIComponent(cluster)}/${encodeURIComponent(addr)}`;
   const cuts = explanation?.cuts ?? [];
   const cut = cuts.find(({ index }) => index === wantedCut) ?? cuts[0];
 
   useEffect(() => {
     if (node === undefined) return;
-    ask<Explanation>(`${path}/explain`).then(
-      (answer) => {
-        setExplanation(answer);
-        setProblem("");
-      },
+    newestExplanation(ask<Explanation>(`${path}/explain`), setExplanation).then(
+      () => setProblem(""),
       (thrown: unknown) => setProblem(messageOf(thrown)),
     );
     // What is known of it changes with each of its cuts, and with what proxies make of them.
   }, [path, node?.cutIndex, node?.rotation, node?.overlay, consequenceIndex.value, proxyStates.value]);
   useEffect(() => {
     if (cut === undefined) return;
-    ask<readonly Changed[]>(`events?since=${cut.index}&type=run&type=delivery`).then(
-      (changes) => setFollowers(changes.flatMap(({ events }) => events)),
+    const asked = ask<readonly Changed[]>(`events?since=${cut.index}&type=run&type=delivery`);
+    newestFollowers(asked, (changes) => setFollowers(changes.flatMap(({ events }) => events))).catch(
       () => undefined,
     );
   }, [cut?.index, consequenceIndex.value]);

@@ -2,6 +2,7 @@ import { useEffect, useState } from "preact/hooks";
 
 import { ask } from "../live/ask.js";
 import type { Balancer, Run } from "../live/model.js";
+import { newestOnly } from "../live/newest.js";
 import { index, nowMs, status } from "../live/store.js";
 import { Command } from "../parts/command.js";
 import { Mark } from "../parts/mark.js";
@@ -13,9 +14,10 @@ const RUNS = 30;
 /** What the proxies run, and what the triggers did. */
 export function ProxiesPage() {
   const [runs, setRuns] = useState<readonly Run[]>([]);
+  const [newest] = useState(newestOnly);
   // Runs begin and end with entries of the log.
   useEffect(() => {
-    ask<readonly Run[]>(`runs?limit=${RUNS}`).then(setRuns, () => undefined);
+    newest(ask<readonly Run[]>(`runs?limit=${RUNS}`), setRuns).catch(() => undefined);
   }, [index.value]);
   return (
     <>

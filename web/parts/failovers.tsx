@@ -2,6 +2,7 @@ import { useEffect, useState } from "preact/hooks";
 
 import { ask } from "../live/ask.js";
 import type { Failover } from "../live/model.js";
+import { newestOnly } from "../live/newest.js";
 import { consequenceIndex, nowMs } from "../live/store.js";
 import { clockTime, duration, offset } from "../words/time.js";
 
@@ -10,11 +11,11 @@ const SHOWN = 5;
 /** The newest changes of a cluster's primary, with their steps and what they cost; nothing where there were none. */
 export function Failovers({ cluster }: { readonly cluster: string }) {
   const [failovers, setFailovers] = useState<readonly Failover[]>([]);
+  const [newest] = useState(newestOnly);
   const load = (): void =>
-    void ask<readonly Failover[]>(`failovers?cluster=${encodeURIComponent(cluster)}`).then(
-      (all) => setFailovers(all.slice(0, SHOWN)),
-      () => undefined,
-    );
+    void newest(ask<readonly Failover[]>(`failovers?cluster=${encodeURIComponent(cluster)}`), (all) =>
+      setFailovers(all.slice(0, SHOWN)),
+    ).catch(() => undefined);
   useEffect(load, [cluster, consequenceIndex.value]);
   if (failovers.length === 0) return null;
   return (

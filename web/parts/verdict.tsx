@@ -1,6 +1,7 @@
 import type { Balancer, Event, Explanation } from "../live/model.js";
 import { nowMs } from "../live/store.js";
 import type { Kind } from "../wake/lane.js";
+import { consequencesOf } from "../words/consequences.js";
 import { clockTime, offset } from "../words/time.js";
 
 type Cut = Explanation["cuts"][number];
@@ -19,7 +20,11 @@ export function Verdict({
   const [transition] = cut.transitions;
   if (transition === undefined || cut.decidedAt === null) return null;
   const { to, cause, ballots } = transition;
-  const consequences = consequencesOf(cut, followers, balancers);
+  const consequences = consequencesOf(followers, {
+    decidedAt: cut.decidedAt,
+    cluster: transition.node?.cluster ?? "",
+    balancers: balancers.map(({ name }) => name),
+  });
   const kind: Kind = to === "healthy" ? "calm" : to === "down" || to === "degraded" ? to : "unknown";
   return (
     <article class={`panel verdict ${kind}`}>
@@ -52,8 +57,8 @@ export function Verdict({
         ))}
       </Column>
       <Column title="What followed" none={consequences.length === 0 ? "Nothing that is known" : ""}>
-        {consequences.map(({ key, ms, text }) => (
-          <Line key={key} time={offset(ms)}>
+        {consequences.map(({ ms, text }) => (
+          <Line key={text} time={offset(ms)}>
             {text}
           </Line>
         ))}
@@ -98,29 +103,4 @@ function evidenceOf(ballots: readonly Ballot[]): Ballot["evidence"] {
     if (before === undefined || each.ageMs < before.ageMs) known.set(key, each);
   }
   return [...known.values()].sort((left, right) => right.ageMs - left.ageMs);
-}
-
-/** How long after a decision something may still be called its consequence. Milliseconds. */
-const FOLLOWS_MS = 60_000;
-
-function consequencesOf(
-  { decidedAt, transitions: [transition] }: Cut,
-  events: readonly Event[],
-  balancers: readonly Balancer[],
-): readonly { readonly key: string; readonly ms: number; readonly text: string }[] {
-  const served = new Set(balancers.map(({ name }) => name));
-  const seen = new Set<string>();
-  return events.flatMap(({ type, time, data }) => {
-    const ms = Date.parse(time) - Date.parse(decidedAt ?? "");
-    const { message, cluster } = data;
-    const { balancer = "", target = "" } = data as { readonly balancer?: string; readonly target?: string };
-    const isRun = type === "run.finished" && cluster === transition?.node?.cluster;
-    const isDelivery = /^delivery\.(converged|failed)$/.test(type) && served.has(balancer);
-    const key = isRun ? message : `${balancer} ${target}`;
-    if (!(isRun || isDelivery) || ms > FOLLOWS_MS || seen.has(key)) return [];
-    seen.add(key);
-    if (isRun) return [{ key, ms, text: message }];
-    const isTaken = type === "delivery.converged";
-    return [{ key, ms, text: `${balancer} at ${target} ${isTaken ? "has taken it" : "did not take it"}` }];
-  });
 }

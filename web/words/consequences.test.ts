@@ -1,0 +1,31 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import type { Event } from "../live/model.js";
+import { consequencesOf } from "./consequences.js";
+
+test("a proxy is followed until it has taken a decision, and no further", () => {
+  const at = (seconds: number): string => new Date(seconds * 1_000).toISOString();
+  const happened = [
+    [1, "quick", "converged"],
+    [5, "stuck", "failed"],
+    [9, "stuck", "failed"],
+    [20, "quick", "failed"],
+    [90, "stuck", "converged"],
+    [95, "new", "converged"],
+  ] as const;
+  const events = happened.map(
+    ([seconds, target, what]) =>
+      ({
+        type: `delivery.${what}`,
+        time: at(seconds),
+        data: { balancer: "edge", target },
+      }) as unknown as Event,
+  );
+
+  assert.deepEqual(consequencesOf(events, { decidedAt: at(0), cluster: "web", balancers: ["edge"] }), [
+    { ms: 1_000, text: "edge at quick has taken it" },
+    { ms: 5_000, text: "edge at stuck did not take it" },
+    { ms: 90_000, text: "edge at stuck has taken it" },
+  ]);
+});
