@@ -3,7 +3,6 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { createServer as createMailServer } from "node:net";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -14,6 +13,8 @@ import { formatAddress } from "../../common/model/address.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { freePort } from "../../test/support/free-port.js";
 import { listening } from "../../test/support/listening.js";
+import { mailServer } from "../../test/support/mail-server.js";
+import { until } from "../../test/support/until.js";
 import { runNotify } from "./notify.js";
 
 const SINCE_MS = Date.UTC(2026, 0, 1, 3, 7);
@@ -129,6 +130,25 @@ test("a mail reaches its server, after a login", async (t) => {
   assert.match(mails[0] ?? "", /10\.0\.0\.1:80 of web has been down since 03:07:00 UTC/);
 });
 
+test("a mail that is given up leaves no connection open", async (t) => {
+  let isClosed = false;
+  const silent = createMailServer((socket) =>
+    socket
+      .on("close", () => (isClosed = true))
+      .resume()
+      .write("220 test\r\n"),
+  );
+  const server = `smtp://${formatAddress((await listening(t, silent)).address)}`;
+
+  const { error } = await run(
+    { ...COMMON, via: "mail", server, from: "a@b.c", to: ["d@e.f"], timeoutMs: 300 },
+    "opened",
+  );
+
+  assert.match(error, /no answer within/);
+  await until(() => isClosed, "its connection has ended");
+});
+
 function run(action: NotifyAction, phase: IncidentPhase, atMs = SINCE_MS + 300_000) {
   const example = { addr: "10.0.0.1:80", state: "down", cause: "<refused>" } as const;
   const incident: IncidentNews = {
@@ -160,31 +180,4 @@ async function receiver(t: TestContext, status: number | null) {
   });
   const { address } = await listening(t, server);
   return { url: `http://${formatAddress(address)}`, received };
-}
-
-/** As much of SMTP (RFC 5321, and 4954 for the login) as a mail takes. */
-async function mailServer(t: TestContext, password: string) {
-  const mails: string[] = [];
-  const login = Buffer.from(`\0duck\0${password}`).toString("base64");
-  const server = createMailServer((socket) => {
-    let mail: string[] | null = null;
-    const answer = (line: string): string => {
-      if (/^EHLO/i.test(line)) return "250-test\r\n250 AUTH PLAIN";
-      if (/^AUTH/i.test(line)) return line === `AUTH PLAIN ${login}` ? "235 welcome" : "535 wrong";
-      if (/^DATA/i.test(line)) mail = [];
-      return /^DATA/i.test(line) ? "354 go on" : "250 ok";
-    };
-    socket.write("220 test\r\n");
-    createInterface({ input: socket, crlfDelay: Infinity }).on("line", (line) => {
-      if (mail === null) socket.write(`${answer(line)}\r\n`);
-      else if (line !== ".") mail.push(line);
-      else {
-        mails.push(mail.join("\r\n"));
-        mail = null;
-        socket.write("250 taken\r\n");
-      }
-    });
-  });
-  const { address } = await listening(t, server);
-  return { server: `smtp://${formatAddress(address)}`, mails };
 }

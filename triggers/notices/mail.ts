@@ -1,3 +1,5 @@
+import { once } from "node:events";
+import { connect } from "node:net";
 import { createTransport } from "nodemailer";
 import type { NotifyAction } from "../../common/config/model.js";
 import { formatDuration } from "../../common/duration.js";
@@ -7,6 +9,9 @@ import { NOTHING_DONE } from "../actions/action.js";
 import type { ActionContext, ActionOutcome } from "../actions/action.js";
 import { hintOf } from "./notice.js";
 import type { Notice } from "./notice.js";
+
+/** What a server says stands in the run's record. A line has 512 at most (RFC 5321, section 4.5.3.1.5). */
+const RESPONSE_MAX_BYTES = 8 * 1024;
 
 /**
  * Hands one mail to a server. Beyond this host it goes over TLS wherever the server can, and a password never without.
@@ -23,7 +28,11 @@ export async function sendMail(
   const isSecure = protocol === "smtps:";
   const port = Number(written) || (isSecure ? 465 : 25);
   const isLocal = !isSecure && isLoopbackHost(host);
+  // Ours, for the transport lets a mail that was given up keep its connection for as long as the server likes.
+  const connection = connect({ host, port }).on("error", () => undefined);
   const transport = createTransport({
+    connection,
+    maxResponseSize: RESPONSE_MAX_BYTES,
     ...{ host, port, secure: isSecure, ignoreTLS: isLocal, requireTLS: !isLocal && username !== undefined },
     ...(username === undefined ? {} : { auth: { user: username, pass: password } }),
   });
@@ -35,6 +44,7 @@ export async function sendMail(
   signal.addEventListener("abort", onAbort);
   const cancel = clock.after(timeoutMs, () => give(`no answer within ${formatDuration(timeoutMs)}`));
   try {
+    await Promise.race([once(connection, "connect"), givenUp]);
     const sent = transport.sendMail({
       ...{ from, to: [...to], subject: notice.title },
       text: [notice.text, ...hintOf(notice), ""].join("\n\n"),
@@ -53,6 +63,6 @@ export async function sendMail(
   } finally {
     cancel();
     signal.removeEventListener("abort", onAbort);
-    transport.close();
+    connection.destroy();
   }
 }
