@@ -13,6 +13,7 @@ import { openDiscovery } from "./entrances/discovery.js";
 import { openHttp } from "./entrances/http.js";
 import { openJoins } from "./entrances/join.js";
 import { openRaw } from "./entrances/raw.js";
+import { openReceivers } from "./entrances/receivers.js";
 import { openSentinel } from "./entrances/sentinel.js";
 import { openEnvoys, openMembers, openOperators } from "./entrances/services.js";
 import { startTarget } from "./target.js";
@@ -22,7 +23,7 @@ import type { Usage } from "./watched.js";
 
 const ENTRANCES: readonly OpenEntrance[] = [
   ...[openAgents, openMembers, openEnvoys, openOperators],
-  ...[openHttp, openSentinel, openConfigurations, openRaw, openDiscovery, openJoins],
+  ...[openHttp, openSentinel, openConfigurations, openRaw, openDiscovery, openJoins, openReceivers],
 ];
 
 export type FuzzOptions = {
@@ -59,12 +60,12 @@ export async function fuzz(t: Pick<TestContext, "after">, options: FuzzOptions):
     ({ name }) => only.length === 0 || only.includes(name),
   );
   const findings: string[] = [];
-  const usage = new Map<string, Usage[]>([...target.programs.keys()].map((name) => [name, []]));
+  const usage = new Map<string, Usage[]>([...target.pids.keys()].map((name) => [name, []]));
   const next = new Map(entrances.map(({ name }) => [name, seed]));
   const deadlineMs = performance.now() + durationMs;
   let isOver = (): boolean => performance.now() >= deadlineMs || findings.length > 20;
   // The start is no part of it.
-  for (const program of target.programs.values()) await usageOf(program, target.watchFolder);
+  for (const pid of target.pids.values()) await usageOf(pid, target.watchFolder);
 
   const talks = Array.from({ length: LANES }, () => entrances)
     .flat()
@@ -81,11 +82,13 @@ export async function fuzz(t: Pick<TestContext, "after">, options: FuzzOptions):
     await delay(Math.min(durationMs / LOOKS, LOOK_EVERY_MAX_MS));
     const since = [...before].map(([name, from]) => `${name} ${from} to ${next.get(name)}`).join(", ");
     before = new Map(next);
-    for (const [name, program] of target.programs) {
-      const found = await usageOf(program, target.watchFolder).catch(() => null);
+    for (const [name, pid] of target.pids) {
+      const found = await usageOf(pid, target.watchFolder).catch(() => null);
       if (found === null) {
         isOver = () => true;
-        findings.push(`${name} is gone after ${since}:\n${program.text().slice(-4_000)}`);
+        findings.push(
+          `${name} is gone after ${since}:\n${target.programs.get(name)?.text().slice(-4_000) ?? ""}`,
+        );
       } else {
         usage.get(name)?.push(found);
         if (found.longestTurnMs > longestTurnMs)

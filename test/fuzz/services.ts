@@ -1,4 +1,4 @@
-/** What the checks of every type look at, each behind a hostile relay, and their configuration. */
+/** What the checks of every type look at and what triggers write to, each behind a hostile relay, and their configuration. */
 import { createServer as createHttpServer } from "node:http";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
@@ -8,6 +8,7 @@ import { brotliCompressSync, deflateSync, gzipSync } from "node:zlib";
 import { WebSocketServer } from "ws";
 import { atEnd } from "../support/at-end.js";
 import { listening } from "../support/listening.js";
+import { mailServer } from "../support/mail-server.js";
 import { startRedis } from "../support/redis-server.js";
 import type { TestCertificate } from "../support/certificates.js";
 import { Chance } from "./chance.js";
@@ -40,7 +41,7 @@ export async function startServices(t: Ending, seed: number, certificate: TestCe
   const sockets = await startWebSockets(t);
   let started = 0;
   const behind = async (port: number, isEncrypted = false): Promise<string> =>
-    `"127.0.0.1:${await startHostileService(t, port, new Chance(seed + ++started), isEncrypted ? tls : null)}"`;
+    `127.0.0.1:${await startHostileService(t, port, new Chance(seed + ++started), isEncrypted ? tls : null)}`;
   const verify = "tls: {skip_verify: true}";
   const clusters: readonly (readonly [string, string, string, readonly string[]])[] = [
     ["h1", "http", await behind(web), [`type: http, redirects: 3, fresh_every: 5, ${BODY}`]],
@@ -68,11 +69,18 @@ export async function startServices(t: Ending, seed: number, certificate: TestCe
     ["cache", "redis", await behind(redis.port), ["type: basic", "type: info, canary: fuzz"]],
     ["cachetls", "redis", await behind(redis.port, true), [`type: info, ${verify}`]],
   ];
+  const mail = Number(new URL((await mailServer(t, "secret")).server).port);
+  const actions = [
+    `type: webhook, url: "http://${await behind(web)}/"`,
+    `type: webhook, url: "https://${await behind(web, true)}/", ${verify}`,
+    `type: notify, via: mail, server: "smtp://${await behind(mail)}", username: duck, password: secret, from: a@example.com, to: [b@example.com]`,
+  ].map((action) => `{${action}, timeout: 1s}`);
   return clusters
     .map(([name, type, node, checks]) => {
       const all = checks.map((check) => `{${check}, ${OFTEN}}`).join(", ");
-      return `  ${name}: {type: ${type}, nodes: [${node}], health_checks: [${all}]}`;
+      return `  ${name}: {type: ${type}, nodes: ["${node}"], health_checks: [${all}]}`;
     })
+    .concat(`  told: {type: tcp, triggers: [{name: all, on: state, do: [${actions.join(", ")}]}]}`)
     .join("\n");
 }
 

@@ -25,6 +25,8 @@ export type Target = {
   /** The two that live. */
   readonly members: readonly TierProcess[];
   readonly programs: ReadonlyMap<string, RunningProgram>;
+  /** Of those, and of the coordinators' workers. */
+  readonly pids: ReadonlyMap<string, number>;
   /** Where the programs tell how they are. */
   readonly watchFolder: string;
   readonly clusterId: string;
@@ -85,11 +87,16 @@ ${clusters}
   const { clusterId } = JSON.parse(await succeed(tier, "status", "-o", "json")) as {
     readonly clusterId: string;
   };
+  const programs = new Map([["agent", agent], ...members.map(({ id, program }) => [id, program()] as const)]);
+  const pids = new Map([...programs].map(([name, { pid }]) => [name, pid]));
+  for (const { id, program } of members) {
+    const started = await program().event(({ event }) => event === "worker.started");
+    pids.set(`${id}'s worker`, Number(started["pid"]));
+  }
   return {
-    ...{ tier, played, members, watchFolder, clusterId, token, well: well.addr },
+    ...{ tier, played, members, programs, pids, watchFolder, clusterId, token, well: well.addr },
     sentinelPort: sentinels[0] ?? 0,
     discovery: { dns, http, agentCheck },
-    programs: new Map([["agent", agent], ...members.map(({ id, program }) => [id, program()] as const)]),
     certificate: async (role, name) => {
       const { ca, cert, key } = await authority.issue(role, name);
       return { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) };

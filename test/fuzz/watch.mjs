@@ -96,7 +96,11 @@ function stackOf({ callFrame: { functionName, lineNumber, columnNumber }, parent
   return [functionName || `${lineNumber + 1}:${columnNumber + 1}`, ...stackOf(parent, frames - 1)];
 }
 
-if (folder !== undefined && isMainThread && /duck-(agent|coordinator)\.js$/.test(process.argv[1] ?? "")) {
+if (
+  folder !== undefined &&
+  isMainThread &&
+  /duck-(agent|coordinator|stream-worker)\.js$/.test(process.argv[1] ?? "")
+) {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc");
   const turns = new Turns();

@@ -1,7 +1,6 @@
 /** What a program costs while it is fuzzed, as `watch.mjs` inside of it tells. */
 import { createConnection } from "node:net";
 import { text } from "node:stream/consumers";
-import type { RunningProgram } from "../support/program.js";
 
 export type Usage = {
   /** Processor time of the longest turn of its event loop since it was asked last, milliseconds. */
@@ -20,6 +19,6 @@ export function watchedEnvironment(folder: string): Readonly<Record<string, stri
   return { ...environment, DUCK_FUZZ_WATCH: folder, NODE_OPTIONS: `${NODE_OPTIONS} --import ${script}` };
 }
 
-export async function usageOf({ pid }: Pick<RunningProgram, "pid">, folder: string): Promise<Usage> {
+export async function usageOf(pid: number, folder: string): Promise<Usage> {
   return JSON.parse(await text(createConnection(`${folder}/${pid}`))) as Usage;
 }

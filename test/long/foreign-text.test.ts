@@ -1,6 +1,6 @@
 /** What services and their checks send or leave behind reaches nobody unchecked: against the built programs over TLS. */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
@@ -8,8 +8,10 @@ import { test } from "node:test";
 import { identify } from "../../common/daemon/processes.js";
 import type { TriggerEvent } from "../../common/extension/api.js";
 import { atEnd } from "../support/at-end.js";
+import { succeed } from "../support/duckctl.js";
 import { startFakeServer } from "../support/fake-server.js";
 import { startInstallation } from "../support/installation.js";
+import { runProgram } from "../support/program.js";
 import { until } from "../support/until.js";
 
 const KEEP_EVENT = "[{type: shell, commands: ['cat > FOLDER/draft && mv FOLDER/draft FOLDER/event']}]";
@@ -70,4 +72,34 @@ test("an exec check leaves no child in the background", async (t) => {
 
   const pid = Number(await written(tier.folder, "child"));
   await until(() => identify(pid) === null, "the child has ended");
+});
+
+test("what a neighbour has left, a pid file or a link in a draft's place, turns no program against others", async (t) => {
+  const balancer =
+    '{type: haproxy, name: edge, mode: file, bind: "127.0.0.1:1", path: FOLDER/edge.cfg, reload: {command: "true"}}';
+  const { tier, coordinator } = await startInstallation(
+    t,
+    `clusters: {web: {type: tcp, pass_without_checks: true, nodes: ["10.0.0.1:80"], balancers: [${balancer}]}}`,
+  );
+  const at = (name: string): string => join(tier.folder, name);
+  const holds = (addr: string) =>
+    until(async () => (await written(tier.folder, "edge.cfg")).includes(addr), `the file has ${addr}`);
+  await holds("10.0.0.1:80");
+  await succeed(tier, "wait", "balancers", "--timeout", "1m");
+
+  await t.test("a draft follows no link", async () => {
+    writeFileSync(at("precious"), "untouched");
+    symlinkSync(at("precious"), at(".edge.cfg.clusterduck-new"));
+    await succeed(tier, "nodes", "add", "web", "10.0.0.2:80");
+    await holds("10.0.0.2:80");
+    assert.equal(readFileSync(at("precious"), "utf8"), "untouched");
+  });
+  await t.test("stop ends no process that did not write the pid file", async () => {
+    writeFileSync(at("agent.pid"), `${coordinator.pid}\n`);
+    writeFileSync(at("agent.yaml"), "agent: {id: a1, state_dir: a1, pid_file: agent.pid}");
+    const stop = runProgram("duck-agent", ["stop", "-c", at("agent.yaml")]);
+    await stop.ended;
+    assert.notEqual(identify(coordinator.pid), null);
+    assert.match(stop.text(), /no running process/);
+  });
 });
