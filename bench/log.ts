@@ -95,7 +95,7 @@ async function measure(
 
 async function dropEntries(log: ReplicatedLog): Promise<void> {
   const { term } = log.leadership();
-  await log.saveSnapshot({ last: { index: log.status().commitIndex, term }, data: new Uint8Array(1) });
+  await log.saveSnapshot({ last: { index: log.status().commitIndex, term }, data: [new Uint8Array(1)] });
 }
 
 function agentFound(at: number): Command {

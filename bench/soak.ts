@@ -57,6 +57,7 @@ async function run(): Promise<number> {
   const tier = await startFleetTier(context, { yaml: yamlOf(0), env: clock.env });
   const life = new FleetLife(tier.coordinators, yamlOf);
   atEnd(context, () => life.close());
+  await life.fillHistory();
   let flaps = 0;
   const flapping = setInterval(() => services[flaps++ % SERVICES]?.turn(), FLAP_EVERY_MS);
   atEnd(context, () => clearInterval(flapping));

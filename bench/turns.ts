@@ -17,7 +17,7 @@ import type { ObserverCandidate } from "../coordinator/observe/observers.js";
 import { encodeCommand } from "../coordinator/state/codec.js";
 import type { Command } from "../coordinator/state/commands.js";
 import { FEATURE_LEVEL } from "../coordinator/state/features.js";
-import { StateMachine } from "../coordinator/state/machine.js";
+import { capture, StateMachine } from "../coordinator/state/machine.js";
 import { aReport, PASSED, REFUSED } from "../test/support/decision-fixtures.js";
 import { clusterOf, nodeOf, triggerOf } from "../test/support/cluster-config.js";
 import { readOptions, rounded, textTable } from "./support/figures.js";
@@ -169,7 +169,7 @@ for (const [at, { id }] of agents.entries())
   });
 turn("chores", () => nodeChores(machine.view, nowMs));
 for (
-  const steps = machine.capture()[Symbol.iterator]();
+  const steps = capture(machine.view)[Symbol.iterator]();
   turn("snapshot: a piece", () => steps.next()).done !== true;
 );
 

@@ -13,6 +13,7 @@ import { createGrpcClient } from "../../common/grpc/client.js";
 import type { ServiceClient } from "../../common/grpc/service.js";
 import { silentLogger } from "../../common/logger.js";
 import { systemRandom } from "../../common/random.js";
+import { MAX_AUDIT, MAX_FORMER_CONFIGS } from "../../coordinator/state/bounds.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { AggregatedDiscoveryService } from "../../proto/gen/envoy/service/discovery/v3/ads_pb.js";
 import { LoadReportingService } from "../../proto/gen/envoy/service/load_stats/v3/lrs_pb.js";
@@ -27,6 +28,7 @@ const HOUR_MS = 3_600_000;
 const STAY_ROUNDS = 3;
 /** While something else takes the machine, nobody may lead. */
 const PATIENCE_MS = 300_000;
+const FILLING_LANES = 20;
 const CLUSTERS = "type.googleapis.com/envoy.config.cluster.v3.Cluster";
 
 export class FleetLife {
@@ -42,6 +44,19 @@ export class FleetLife {
     this.#tier = tier;
     this.#yamlOf = yamlOf;
     for (const { id, grpc } of tier.members) this.#clients.set(id, createGrpcClient(ControlService, grpc));
+  }
+
+  /** As in a fleet that is not new: in lists that still fill up, nobody could tell what leaks. */
+  async fillHistory(): Promise<void> {
+    for (let at = 0; at < MAX_FORMER_CONFIGS; at++) await this.#configure(++this.round);
+    const lanes = Array.from({ length: FILLING_LANES }, async (_, lane) => {
+      const node = { cluster: "containers", addr: `10.8.0.${lane + 1}:80` };
+      for (let count = 0; count < MAX_AUDIT / FILLING_LANES; count += 2) {
+        await this.ask((control) => control.addNode({ node, isIdempotent: true }));
+        await this.#noting(this.ask((control) => control.removeNode({ node })));
+      }
+    });
+    await Promise.all(lanes);
   }
 
   /** Everything comes once, and what came some rounds ago leaves. */

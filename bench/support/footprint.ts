@@ -3,8 +3,7 @@ import { join } from "node:path";
 
 import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ServiceClient } from "../../common/grpc/service.js";
-import { decodeSnapshot } from "../../coordinator/log/storage/snapshot-file.js";
-import { MAX_LIST_SIZE } from "../../coordinator/state/bounds.js";
+import { savedState } from "../../test/support/snapshots.js";
 import type { FastClock } from "./fast-clock.js";
 import type { FleetTier } from "./fleet-tier.js";
 import { familyOf, usageOf } from "./process-usage.js";
@@ -15,13 +14,14 @@ export type Footprint = Readonly<Record<string, number>>;
 /** What each kind of number may grow by: a share, and something for chance. */
 const MARGINS: Readonly<Record<string, { readonly share: number; readonly more: number }>> = {
   "RSS MB": { share: 0.25, more: 30 },
-  "heap MB": { share: 0.25, more: 20 },
+  "heap MB": { share: 0.1, more: 3 },
   files: { share: 0.1, more: 10 },
   threads: { share: 0, more: 2 },
   "snapshot KB": { share: 0.1, more: 100 },
-  // Each list has a bound of its own, and fills up to that.
-  "history KB": { share: 0, more: MAX_LIST_SIZE / 1024 },
-  "disk MB": { share: 0.25, more: 40 },
+  // Tokens, refusals and incidents are rare: their lists take longer than a month to fill.
+  "history KB": { share: 0.25, more: 300 },
+  // A segment of the log.
+  "disk MB": { share: 0.1, more: 8 },
   "metrics lines": { share: 0.1, more: 20 },
   "HAProxy workers": { share: 0, more: 1 },
 };
@@ -81,13 +81,11 @@ export function growth([first = {}, ...later]: readonly Footprint[]): readonly s
 async function stateSize(
   control: ServiceClient<typeof ControlService>,
 ): Promise<{ readonly kept: number; readonly history: ReadonlyMap<string, number> }> {
-  const chunks: Uint8Array[] = [];
-  for await (const { chunk } of control.saveSnapshot({})) chunks.push(chunk);
-  const decoded = decodeSnapshot(Buffer.concat(chunks));
-  if (!decoded.isIntact) throw new Error(`The snapshot has ${decoded.found}`);
   let kept = 0;
   const history = new Map<string, number>();
-  for (const line of Buffer.from(decoded.data).toString().split("\n")) {
+  for (const line of Buffer.from(await savedState(control))
+    .toString()
+    .split("\n")) {
     const list = HISTORY.exec(line)?.[1];
     if (list === undefined) kept += line.length;
     else history.set(list, (history.get(list) ?? 0) + line.length);

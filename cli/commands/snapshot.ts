@@ -1,7 +1,7 @@
-import { stat } from "node:fs/promises";
+import { randomBytes } from "node:crypto";
+import { open, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Command } from "commander";
-import writeFileAtomic from "write-file-atomic";
 
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { irregularFile } from "../../common/irregular-file.js";
@@ -17,29 +17,41 @@ export function addSnapshotCommands(snapshot: Command, context: CommandContext):
     .action((file: string, _options, command: Command) =>
       inSession(context, command, async (session) => {
         await assertWritablePlace(file);
-        const chunks: Uint8Array[] = [];
-        for await (const { chunk } of session.control.saveSnapshot({}, session.call)) chunks.push(chunk);
-        const data = Buffer.concat(chunks);
-        await assertWritablePlace(file);
-        try {
-          await writeFileAtomic(file, data, { mode: 0o600 });
-        } catch (thrown) {
-          throw new ClusterduckError("COMMAND_FAILED", `Cannot write "${file}": ${messageOf(thrown)}`, {
-            cause: thrown,
-          });
-        }
+        const bytes = await save(session.control.saveSnapshot({}, session.call), file);
         const { io, format } = session;
         if (format === "json" || format === "yaml") {
-          printData(io, format, { file, bytes: data.length });
+          printData(io, format, { file, bytes });
           return;
         }
-        io.err(`Saved ${data.length} bytes\n`);
+        io.err(`Saved ${bytes} bytes\n`);
         io.out(`${file}\n`);
       }),
     );
 }
 
-/** What the system says of these, after everything has been fetched, names a file that nobody has heard of. */
+/** Writes the chunks as they come, into a draft that takes the file's place when it is whole. @returns how many bytes. */
+async function save(chunks: AsyncIterable<{ readonly chunk: Uint8Array }>, file: string): Promise<number> {
+  const path = `${file}.${randomBytes(4).toString("hex")}.tmp`;
+  const fail = (cause: unknown): never => {
+    throw new ClusterduckError("COMMAND_FAILED", `Cannot write "${file}": ${messageOf(cause)}`, { cause });
+  };
+  const draft = await open(path, "wx", 0o600).catch(fail);
+  try {
+    let bytes = 0;
+    for await (const { chunk } of chunks) {
+      await draft.appendFile(chunk).catch(fail);
+      bytes += chunk.length;
+    }
+    await draft.sync().catch(fail);
+    await assertWritablePlace(file);
+    await rename(path, file).catch(fail);
+    return bytes;
+  } finally {
+    await Promise.allSettled([draft.close(), rm(path, { force: true })]);
+  }
+}
+
+/** What the system says of these names a file that nobody has heard of. */
 async function assertWritablePlace(file: string): Promise<void> {
   const isFolder = async (path: string): Promise<boolean> => {
     const found = await stat(path).catch(() => null);

@@ -46,8 +46,8 @@ export type ControlContext = {
   readonly extensions: Readonly<Record<string, string>>;
   /** Configuration files that their coordinators could not take, by coordinator. */
   readonly fileTroubles: () => ReadonlyMap<string, FileTrouble>;
-  /** The position of the newest snapshot and its bytes. */
-  readonly takeSnapshot: () => Promise<Uint8Array>;
+  /** A snapshot file of what is committed, in pieces that fit into messages. */
+  readonly takeSnapshot: () => AsyncIterable<Uint8Array>;
   readonly tier: TierControl;
   readonly sessions: Pick<Sessions, "createCode">;
   /** Of this coordinator's own log. */

@@ -37,7 +37,6 @@ import { eventView } from "./views/event.js";
 import { runView, triggerViews } from "./views/run.js";
 
 const RUNS_LIMIT = 50;
-const SNAPSHOT_CHUNK_BYTES = 1024 * 1024;
 
 /** The service behind duckctl. Reads wait until everything acknowledged before them is applied here. */
 export function controlService(context: ControlContext): BoundService {
@@ -156,10 +155,7 @@ export function controlService(context: ControlContext): BoundService {
 
     saveSnapshot: async function* (request) {
       await upToDate(replica, request);
-      const data = await context.takeSnapshot();
-      for (let at = 0; at < data.length; at += SNAPSHOT_CHUNK_BYTES) {
-        yield { chunk: data.subarray(at, at + SNAPSHOT_CHUNK_BYTES) };
-      }
+      for await (const chunk of context.takeSnapshot()) yield { chunk };
     },
   };
   return bindService(ControlService, handlers, ["client"], ["getStatus"]);

@@ -1,6 +1,7 @@
 import type { ServiceHandlers } from "../../common/grpc/service.js";
 import { ballotToWire } from "../../common/wire/ballot.js";
 import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import { MAX_CUTS_PER_NODE } from "../state/bounds.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { lateProxies } from "./consequences.js";
 import type { ControlContext } from "./context.js";
@@ -13,7 +14,6 @@ import { nodeView } from "./views/node.js";
 import { runView } from "./views/run.js";
 import { upToDate } from "./up-to-date.js";
 
-const CUTS_SHOWN = 10;
 const RUNS_SHOWN = 10;
 const FAILOVERS_SHOWN = 3;
 
@@ -81,7 +81,7 @@ function cutsOf(node: NodeRecord, state: StateView): StateView["cuts"] {
       ),
     }))
     .filter((cut) => cut.transitions.length > 0)
-    .slice(-CUTS_SHOWN)
+    .slice(-MAX_CUTS_PER_NODE)
     .reverse();
 }
 

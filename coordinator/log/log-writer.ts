@@ -54,7 +54,7 @@ export class LogWriter {
           diskWatch.ended();
           throw thrown;
         }
-        this.#refused(thrown);
+        this.refused(thrown);
       }
       this.#retry = new AbortController();
       await underEither([this.#retry.signal, signal], (either) => clock.sleep(DISK_FULL_RETRY_MS, either));
@@ -66,8 +66,7 @@ export class LogWriter {
     const { storage, arrivals, diskWatch } = this.#parts;
     const { snapshot, entries, truncateAfter, hardState } = write;
     if (snapshot !== undefined && storage.base.index < snapshot.last.index) {
-      const data = arrivals.dataOf(snapshot);
-      await storage.installSnapshot({ last: snapshot.last, data }, snapshot.membership);
+      await storage.installSnapshot(arrivals.draftOf(snapshot));
     }
     if (entries.length === 0 && truncateAfter === undefined && hardState === undefined) return;
     // A whole snapshot may take its time; this may not.
@@ -79,7 +78,8 @@ export class LogWriter {
     });
   }
 
-  #refused(error: ClusterduckError): void {
+  /** The disk counts as full until it has taken a write. */
+  refused(error: ClusterduckError): void {
     const { diskWatch, logger, onDiskFull } = this.#parts;
     const isFirst = diskWatch.full === null;
     diskWatch.refused(error);

@@ -89,7 +89,7 @@ test("readers get committed entries, then new ones, and end when the log closes"
 test("entries that a snapshot has replaced are refused to readers", async () => {
   const log = await openOn(newDisk());
   await log.propose(bytes("a"));
-  await log.saveSnapshot({ last: { index: 3, term: 2 }, data: bytes("s") });
+  await log.saveSnapshot({ last: { index: 3, term: 2 }, data: [bytes("s")] });
 
   await assert.rejects(read(log, 0, 1), { code: "CONFLICT", message: /a snapshot has replaced/ });
   assert.deepEqual(log.status().firstIndex, 4);

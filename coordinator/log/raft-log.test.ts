@@ -6,6 +6,7 @@ import type { Logger } from "../../common/logger.js";
 import { seededRandom } from "../../common/random.js";
 import { MemoryNetwork } from "../../test/support/memory-network.js";
 import { SimulatedDisk } from "../../test/support/simulated-disk.js";
+import { whole } from "../../test/support/snapshots.js";
 import { until } from "../../test/support/until.js";
 import { openRaftLog } from "./open-raft-log.js";
 import type { RaftLog } from "./raft-log.js";
@@ -104,7 +105,7 @@ test("a member is added, caught up with a snapshot, promoted, and removed", asyn
   const { term } = leader.leadership();
   for (const log of tier.logs()) {
     await until(() => log.status().appliedIndex >= index, "all is applied");
-    await log.saveSnapshot({ last: { index, term }, data: bytes("the state") });
+    await log.saveSnapshot({ last: { index, term }, data: [bytes("the state")] });
   }
   // A restart drops what the core keeps before the snapshot.
   for (const id of ["c1", "c2", "c3"]) await tier.restart(id);
@@ -118,10 +119,7 @@ test("a member is added, caught up with a snapshot, promoted, and removed", asyn
   }, "the new member has caught up");
   await next.changeMembership({ kind: "promote", id: "c4" });
 
-  assert.equal(
-    new TextDecoder().decode((await joined.loadSnapshot())?.data ?? bytes("entries")),
-    "the state",
-  );
+  assert.equal(new TextDecoder().decode(await whole((await joined.loadSnapshot())?.data)), "the state");
   assert.deepEqual(next.members(), ["c1", "c2", "c3", "c4"]);
   const removed = tier.followers().find((log) => log !== joined)!;
   await next.changeMembership({ kind: "remove", id: tier.idOf(removed) });
@@ -139,7 +137,7 @@ test("a snapshot that a member cannot read of its own is not read at every heart
   const tier = await openTier(context, 1, { logger });
   const alone = await tier.leader();
   const last = await alone.propose(bytes("a"));
-  await alone.saveSnapshot({ last, data: bytes("the state") });
+  await alone.saveSnapshot({ last, data: [bytes("the state")] });
   await tier.restart("c1");
   const leader = await tier.leader();
   const disk = tier.disk("c1");
@@ -159,6 +157,25 @@ test("a snapshot that a member cannot read of its own is not read at every heart
   await until(() => joined.status().commitIndex >= last.index, "it is sent");
 });
 
+test("a member without room for a snapshot says so, and takes it once there is", async (context) => {
+  const tier = await openTier(context, 1);
+  const alone = await tier.leader();
+  const last = await alone.propose(bytes("a"));
+  await alone.saveSnapshot({ last, data: [new Uint8Array(5_000)] });
+  await tier.restart("c1");
+  const joined = await tier.open("c2", null);
+  const disk = tier.disk("c2");
+  disk.capacityBytes = disk.usedBytes() + 1_000;
+
+  await (await tier.leader()).changeMembership({ kind: "add", id: "c2", address: "c2:1" });
+  await until(() => joined.status().trouble?.kind === "disk-full", "it says so");
+  disk.capacityBytes = Infinity;
+
+  await until(() => joined.status().appliedIndex >= last.index, "it is installed");
+  assert.equal(joined.status().trouble, undefined);
+  await until(() => !disk.paths().some((path) => path.endsWith(".tmp")), "no draft is left");
+});
+
 test("a snapshot that arrives while a member stops is refused, and not left without an answer", async () => {
   const tier = new Tier(1, {});
   let handler: TransportHandler | null = null;
@@ -176,15 +193,20 @@ test("a snapshot that arrives while a member stops is refused, and not left with
         last: { index, term: 2 },
         membership,
       },
-      bytes("the state"),
+      [bytes("the state")],
     );
 
   tier.disk("c2").holdSyncs();
   const early = assert.rejects(Promise.resolve(take(9)), { code: "STOPPING" });
+  await until(() => tier.disk("c2").heldSyncCount() > 0, "it has arrived");
+  tier.disk("c2").releaseSyncs();
+  tier.disk("c2").holdSyncs();
+  await until(() => tier.disk("c2").heldSyncCount() > 0, "it is being installed");
+  const arriving = assert.rejects(Promise.resolve(take(11)), { code: "STOPPING" });
   const closing = log.close();
   await early;
   tier.disk("c2").releaseSyncs();
-  await closing;
+  await Promise.all([closing, arriving]);
 
   await assert.rejects(Promise.resolve(take(10)), { code: "STOPPING" });
 });

@@ -147,9 +147,8 @@ export class LogOverRaft implements RaftLog {
     return barrier;
   }
 
-  async loadSnapshot(): Promise<LogSnapshot | null> {
-    const snapshot = await this.#parts.storage.loadSnapshot();
-    return snapshot === null ? null : { last: snapshot.last, data: snapshot.data };
+  loadSnapshot(): Promise<LogSnapshot | null> {
+    return this.#parts.storage.loadSnapshot();
   }
 
   async saveSnapshot(snapshot: LogSnapshot): Promise<void> {

@@ -14,8 +14,10 @@ import type { Message, MessageOf, SnapshotMark } from "./raft/message.js";
 import { isIdle } from "./raft/ready.js";
 import type { LeadershipView, Ready, Write } from "./raft/ready.js";
 import type { ReadBarriers } from "./read-barriers.js";
+import type { Pieces } from "./replicated-log.js";
 import { SnapshotArrivals, SnapshotSending } from "./snapshots.js";
-import type { LogStorage } from "./storage/log-storage.js";
+import { isDiskFull } from "./storage/disk.js";
+import type { LogStorage, SnapshotDraft } from "./storage/log-storage.js";
 import { Ticker } from "./timing.js";
 import type { PeerTransport, TransportHandler } from "./transport/peer-transport.js";
 
@@ -114,15 +116,28 @@ export class RaftRunner implements TransportHandler {
     this.wake();
   }
 
-  async onSnapshot(message: MessageOf<"installSnapshot">, data: Uint8Array): Promise<void> {
+  async onSnapshot(message: MessageOf<"installSnapshot">, data: Pieces): Promise<void> {
     const { core, storage } = this.#parts;
-    const { last, membership } = message;
+    const { last, membership, term } = message;
+    const draft = await storage.draftSnapshot({ last, data }, membership).catch((thrown: unknown) => {
+      if (storage.failure !== null) this.#fail(storage.failure);
+      // Who lacks entries writes again, and finds out by that when there is room.
+      const isNeeded = term >= core.term && last.index > core.last.index;
+      if (isDiskFull(thrown) && isNeeded) this.#writer.refused(thrown);
+      throw thrown;
+    });
+    await this.#offer(message, draft).finally(() => void storage.discardSnapshot(draft));
+  }
+
+  async #offer(message: MessageOf<"installSnapshot">, draft: SnapshotDraft): Promise<void> {
+    const { core, storage } = this.#parts;
+    const { last } = message;
     let installed = Promise.resolve();
     this.#guarded(() => {
       this.#step(message);
       const isTaken = core.base.index === last.index && core.last.index === last.index;
       if (isTaken && last.index > storage.base.index) {
-        installed = this.#arrivals.add({ last, membership }, data);
+        installed = this.#arrivals.add(draft);
       }
     });
     if (this.#isStopped) throw notInstalled();

@@ -13,7 +13,10 @@ export const MAX_ENTRY_BYTES = 16 * 1024 * 1024;
 
 export type LogPosition = { readonly index: number; readonly term: number };
 
-export type LogSnapshot = { readonly last: LogPosition; readonly data: Uint8Array };
+/** Bytes that nobody holds whole: they are made, or read, as they are asked for. Where a piece ends means nothing. */
+export type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+export type LogSnapshot = { readonly last: LogPosition; readonly data: Pieces };
 
 export type Leadership = {
   /** Null while nobody is known to lead. */
@@ -91,7 +94,7 @@ export interface ReplicatedLog {
    * @throws ClusterduckError UNREACHABLE within some seconds when no leader confirms it, OVERLOADED, STOPPING.
    */
   readBarrier(): Promise<number>;
-  /** The newest snapshot, or null. */
+  /** The newest snapshot, or null. Its data is to be read at once: later ones take its place. */
   loadSnapshot(): Promise<LogSnapshot | null>;
   /** Replaces all entries up to the snapshot's position, durably and atomically. */
   saveSnapshot(snapshot: LogSnapshot): Promise<void>;

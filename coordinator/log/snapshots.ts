@@ -4,7 +4,8 @@ import type { Logger } from "../../common/logger.js";
 import type { RaftCore } from "./raft/core.js";
 import type { MessageOf, SnapshotMark } from "./raft/message.js";
 import type { LogPosition } from "./replicated-log.js";
-import type { LogStorage } from "./storage/log-storage.js";
+import type { LogStorage, SnapshotDraft } from "./storage/log-storage.js";
+import { membersOf } from "./storage/snapshot-file.js";
 import type { PeerTransport } from "./transport/peer-transport.js";
 
 /**
@@ -43,9 +44,14 @@ export class SnapshotSending {
       const snapshot = await storage.loadSnapshot();
       this.#unreadableMs = UNREADABLE_MIN_MS;
       if (snapshot === null) return false;
-      const { last, data, membership } = snapshot;
-      logger.info("raft.snapshot_sending", { to: message.to, index: last.index, bytes: data.length });
-      const isInstalled = await transport.sendSnapshot({ ...message, last, membership }, data);
+      const { last, data, header, checksum } = snapshot;
+      const { bytes } = header;
+      const membership = membersOf(header);
+      logger.info("raft.snapshot_sending", { to: message.to, index: last.index, bytes });
+      const isInstalled = await transport.sendSnapshot(
+        { ...message, last, membership },
+        { data, bytes, checksum },
+      );
       logger.info("raft.snapshot_sent", { to: message.to, index: last.index, isInstalled });
       return isInstalled;
     } catch (error) {
@@ -59,39 +65,38 @@ export class SnapshotSending {
 }
 
 type Arrival = {
-  readonly mark: SnapshotMark;
-  readonly data: Uint8Array;
+  readonly draft: SnapshotDraft;
   readonly resolve: () => void;
   readonly reject: (error: ClusterduckError) => void;
 };
 
 /**
- * Snapshots of the leader that are not on the disk yet. The core deals with their marks only; the data waits here
+ * Snapshots of the leader that are not installed yet. The core deals with their marks only; the draft waits here
  * for the write that installs it, and the leader for its end.
  */
 export class SnapshotArrivals {
   #arrivals: Arrival[] = [];
 
   /** Resolves when that snapshot, or a later one, is installed. */
-  add(mark: SnapshotMark, data: Uint8Array): Promise<void> {
+  add(draft: SnapshotDraft): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#arrivals.push({ mark, data, resolve, reject });
+      this.#arrivals.push({ draft, resolve, reject });
     });
   }
 
-  /** The data of a snapshot that the core wants installed. */
-  dataOf({ last }: SnapshotMark): Uint8Array {
+  /** The draft of a snapshot that the core wants installed. */
+  draftOf({ last }: SnapshotMark): SnapshotDraft {
     const arrival = this.#arrivals.find(
-      ({ mark }) => mark.last.index === last.index && mark.last.term === last.term,
+      ({ draft }) => draft.last.index === last.index && draft.last.term === last.term,
     );
     if (arrival === undefined) throw new Error(`The data of snapshot ${last.index} is not there`);
-    return arrival.data;
+    return arrival.draft;
   }
 
   /** A snapshot of this index is on the disk. */
   onInstalled(index: number): void {
-    const installed = this.#arrivals.filter(({ mark }) => mark.last.index <= index);
-    this.#arrivals = this.#arrivals.filter(({ mark }) => mark.last.index > index);
+    const installed = this.#arrivals.filter(({ draft }) => draft.last.index <= index);
+    this.#arrivals = this.#arrivals.filter(({ draft }) => draft.last.index > index);
     for (const { resolve } of installed) resolve();
   }
 

@@ -63,7 +63,7 @@ async function withLog(
     const { index, term } = entry;
     await storage.append({ entries: [entry], hardState: { term, vote: null, commit: index } });
     if (hasSnapshot === true) {
-      await storage.saveSnapshot({ last: { index, term }, data: new Uint8Array(8) }, members);
+      await storage.saveSnapshot({ last: { index, term }, data: [new Uint8Array(8)] }, members);
     }
   }
   await storage.close();

@@ -24,7 +24,9 @@ export async function bringIntoEtcd({
   readonly isAgreed: boolean;
 }): Promise<LogPosition> {
   const { last, data } = await readSnapshotFile(realDisk, file);
-  const { clusterId, members } = StateMachine.restore(data).view;
+  const machine = new StateMachine();
+  await machine.load(data);
+  const { clusterId, members } = machine.view;
   const present = [...members.values()].filter(({ removedAtMs }) => removedAtMs === null);
   const removed = [...members.values()].filter(({ removedAtMs }) => removedAtMs !== null);
   await restoreIntoEtcd({

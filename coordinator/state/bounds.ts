@@ -8,6 +8,8 @@ export const MAX_FORMER_CONFIGS = 100;
 /** Of their texts, in characters: the newest of those before stays whatever it holds. */
 export const MAX_FORMER_CONFIGS_SIZE = 8 * 1024 * 1024;
 export const MAX_CUTS = 2_000;
+/** Those that `explain` tells of. */
+export const MAX_CUTS_PER_NODE = 10;
 /** Changes of primaries that are over. */
 export const MAX_FAILOVERS = 200;
 /** Of each; later ones are left out. */

@@ -1,6 +1,6 @@
 import { nodeKey } from "../../common/model/node.js";
 import type { Transition } from "../../common/model/cut.js";
-import { keepLast, MAX_CUTS } from "./bounds.js";
+import { keepLast, MAX_CUTS, MAX_CUTS_PER_NODE } from "./bounds.js";
 import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
@@ -33,6 +33,25 @@ export function applyCut(context: Context, command: Extract<Command, { type: "cu
   context.state.cuts.push({ index, term, atMs, transitions: applied });
   keepLast(context.state.cuts, MAX_CUTS);
   return ACCEPTED;
+}
+
+/** Drops the transitions that `explain` shows no more: those of nodes that are gone, and all but the newest of the others. */
+export function forgetEvidence({ state }: Context): void {
+  if (!allows(state, "forgottenEvidence")) return;
+  const counts = new Map<NodeRecord, number>();
+  const isShown = (transition: Transition): boolean => {
+    const node = state.nodes.get(nodeKey(transition.node));
+    if (node?.epoch !== transition.epoch) return false;
+    const newer = counts.get(node) ?? 0;
+    counts.set(node, newer + 1);
+    return newer < MAX_CUTS_PER_NODE;
+  };
+  const newestFirst = state.cuts.toReversed().flatMap((cut) => {
+    const transitions = cut.transitions.filter(isShown);
+    if (transitions.length === cut.transitions.length) return cut;
+    return transitions.length === 0 ? [] : { ...cut, transitions };
+  });
+  state.cuts = newestFirst.reverse();
 }
 
 function fits(node: NodeRecord, transition: Transition): boolean {

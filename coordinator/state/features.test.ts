@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VERSION } from "../../common/version.js";
+import { restore, snapshotOf } from "../../test/support/snapshots.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
 import { commonLevel, FEATURE_LEVEL } from "./features.js";
@@ -26,7 +27,7 @@ test("the level rises when all present members know it, and never falls", () => 
 
   const expected = { level: 1, version: "1.2.0" };
   assert.deepEqual(machine.view.featureLevel, expected);
-  assert.deepEqual(StateMachine.restore(machine.snapshot()).view.featureLevel, expected);
+  assert.deepEqual(restore(snapshotOf(machine)).view.featureLevel, expected);
 });
 
 test("whoever knows less than the tier's level does not become a member, nor comes back as one, and is told why", () => {
@@ -52,21 +53,21 @@ test("a program stops at a level that it does not know, and names both versions"
   const { machine, propose } = tier();
   assert.throws(() => propose(raise(FEATURE_LEVEL + 1)), words);
 
-  const [head = "", ...rest] = new TextDecoder().decode(machine.snapshot()).split("\n");
+  const [head = "", ...rest] = new TextDecoder().decode(snapshotOf(machine)).split("\n");
   const newer = {
     ...(JSON.parse(head) as object),
     featureLevel: { level: FEATURE_LEVEL + 1, version: "1.2.0" },
   };
   const snapshot = new TextEncoder().encode([JSON.stringify(newer), ...rest].join("\n"));
-  assert.throws(() => StateMachine.restore(snapshot), words);
+  assert.throws(() => restore(snapshot), words);
 });
 
 test("a snapshot from before there were levels is one of level 0", () => {
-  const [head = "", ...rest] = new TextDecoder().decode(new StateMachine().snapshot()).split("\n");
+  const [head = "", ...rest] = new TextDecoder().decode(snapshotOf(new StateMachine())).split("\n");
   const { featureLevel: _none, ...older } = JSON.parse(head) as Record<string, unknown>;
   const snapshot = new TextEncoder().encode([JSON.stringify(older), ...rest].join("\n"));
 
-  assert.deepEqual(StateMachine.restore(snapshot).view.featureLevel, { level: 0, version: "" });
+  assert.deepEqual(restore(snapshot).view.featureLevel, { level: 0, version: "" });
 });
 
 function tier() {

@@ -9,7 +9,7 @@ import type { CommandResult, FeatureLevel, MemberRecord, StateView } from "./mod
  * say below from which level on that is put there. Programs of two levels then form one tier: nobody proposes what is
  * new before all of them know it.
  */
-export const FEATURE_LEVEL: number = 13;
+export const FEATURE_LEVEL: number = 14;
 
 /** From which level on something may stand in the log. */
 export const SINCE = {
@@ -75,6 +75,8 @@ export const SINCE = {
   incidentDeaths: 13,
   /** Triggers that wait for another primary find it among the active addresses. */
   primaryAddrs: 13,
+  /** Evidence that nobody can ask for any more leaves the state. */
+  forgottenEvidence: 14,
 } as const;
 
 export type Feature = keyof typeof SINCE;

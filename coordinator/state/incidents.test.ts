@@ -4,6 +4,7 @@ import { incidentWords } from "../../common/incident-words.js";
 import type { ClusterConfig, TriggerConfig } from "../../common/config/model.js";
 import type { NodeState, Overlay } from "../../common/model/node.js";
 import { clusterOf, nodeOf } from "../../test/support/cluster-config.js";
+import { restore, snapshotOf } from "../../test/support/snapshots.js";
 import { nodeChores } from "../decide/housekeeping.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
@@ -184,7 +185,7 @@ test("a snapshot keeps incidents, and before all members know them there are non
   const tier = new Tier(cluster("web", 3));
   tier.judge("web", "down", addrs(2));
   tier.pass(MINUTE_MS);
-  const restored = StateMachine.restore(tier.machine.snapshot());
+  const restored = restore(snapshotOf(tier.machine));
   assert.deepEqual([...restored.view.incidents], [...tier.machine.view.incidents]);
   assert.equal(restored.view.incidents.size, 1);
 

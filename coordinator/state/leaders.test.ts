@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { restore, snapshotOf } from "../../test/support/snapshots.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
 import { StateMachine } from "./machine.js";
@@ -52,7 +53,7 @@ test("who leads is told once a term, with what became of the one before", () => 
     'leader: Coordinator "c1" leads since 12:00:00 UTC (term 2)',
     'leader: Coordinator "c2" leads since 12:00:10 UTC (term 3), after "c1": it handed over',
   ]);
-  assert.deepEqual(StateMachine.restore(machine.snapshot()).view.leader, machine.view.leader);
+  assert.deepEqual(restore(snapshotOf(machine)).view.leader, machine.view.leader);
 });
 
 test("a lost majority is told once, with who was missing from when to when", () => {

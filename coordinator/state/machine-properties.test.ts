@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterConfig } from "../../common/config/model.js";
+import { restore, snapshotOf } from "../../test/support/snapshots.js";
 import type { LogEntry } from "../log/replicated-log.js";
 import type { NodeState, OverlayKind } from "../../common/model/node.js";
 import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.js";
@@ -110,7 +111,7 @@ test("the same entries give the same state, to the byte", () => {
       const other = new StateMachine();
       for (const entry of entries) other.apply(entry);
 
-      assert.deepEqual(other.snapshot(), machine.snapshot());
+      assert.deepEqual(snapshotOf(other), snapshotOf(machine));
     }),
   );
 });
@@ -123,11 +124,11 @@ test("a snapshot, restored, goes on exactly as the state it was taken of", () =>
       const before = new StateMachine();
       for (const entry of entries.slice(0, at)) before.apply(entry);
 
-      const restored = StateMachine.restore(before.snapshot());
+      const restored = restore(snapshotOf(before));
       const applied = entries.slice(at).map((entry) => [restored.apply(entry), before.apply(entry)]);
 
       for (const [one, other] of applied) assert.deepEqual(one, other);
-      assert.deepEqual(restored.snapshot(), machine.snapshot());
+      assert.deepEqual(snapshotOf(restored), snapshotOf(machine));
     }),
   );
 });
@@ -195,7 +196,7 @@ test("a request that comes again changes nothing, whenever that is, and gets the
 });
 
 function withoutPosition(machine: StateMachine): unknown {
-  const [head = "", ...records] = new TextDecoder().decode(machine.snapshot()).split("\n");
+  const [head = "", ...records] = new TextDecoder().decode(snapshotOf(machine)).split("\n");
   const { index: _index, term: _term, atMs: _atMs, ...rest } = JSON.parse(head) as Record<string, unknown>;
   return [rest, records];
 }

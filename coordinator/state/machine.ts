@@ -1,4 +1,4 @@
-import type { LogEntry, LogPosition } from "../log/replicated-log.js";
+import type { LogEntry, LogPosition, Pieces } from "../log/replicated-log.js";
 import { assertNever } from "../../common/errors.js";
 import { addAccessToken, audit, noteAccess, revokeAccess } from "./access.js";
 import { agentFound, agentLost, removeAgent } from "./agents.js";
@@ -7,7 +7,7 @@ import { decodeCommand, encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
 import { noteCondition } from "./conditions.js";
 import { ACCEPTED, Context, refused } from "./context.js";
-import { applyCut } from "./cuts.js";
+import { applyCut, forgetEvidence } from "./cuts.js";
 import { recordDelivery } from "./deliveries.js";
 import { beginFailover, endFailover, noteFailover } from "./failovers.js";
 import { assertKnown } from "./features.js";
@@ -28,7 +28,7 @@ import { moveRollout } from "./rollouts.js";
 import { RunRecords } from "./run-records.js";
 import { dropRunsOfGone, finishRun, startRun } from "./runs.js";
 import { settle } from "./settle.js";
-import { decodeState, decodeSteps, encodeState } from "./snapshot.js";
+import { encodeState, StateDecoder } from "./snapshot.js";
 import { emptyState } from "./state.js";
 import type { State } from "./state.js";
 import { runTrigger } from "./triggers.js";
@@ -61,26 +61,19 @@ export type Applied = {
 export class StateMachine {
   readonly #state: State = emptyState();
 
-  /** Continues from a snapshot. @throws ClusterduckError VERSION_UNSUPPORTED or LOG_CORRUPT. */
-  static restore(snapshot: Uint8Array): StateMachine {
-    const machine = new StateMachine();
-    machine.load(snapshot);
-    return machine;
-  }
-
   /** Live: it changes with every applied entry. */
   get view(): StateView {
     return this.#state;
   }
 
-  /** Replaces everything by a snapshot; `view` stays the same object. @throws as `restore`. */
-  load(snapshot: Uint8Array): void {
-    Object.assign(this.#state, decodeState(snapshot));
-  }
-
-  /** The same in steps, between which others may run and read: the state changes with the last one. @throws as `restore`. */
-  *loading(snapshot: Uint8Array): Generator<void> {
-    Object.assign(this.#state, yield* decodeSteps(snapshot));
+  /**
+   * Replaces everything by a snapshot, once all of it is read; `view` stays the same object.
+   * @throws ClusterduckError VERSION_UNSUPPORTED or LOG_CORRUPT, or as `snapshot`.
+   */
+  async load(snapshot: Pieces): Promise<void> {
+    const decoder = new StateDecoder();
+    for await (const piece of snapshot) decoder.write(piece);
+    Object.assign(this.#state, decoder.end());
   }
 
   /** @throws ClusterduckError VERSION_UNSUPPORTED: this member must stop, or it would differ from the others. */
@@ -107,7 +100,10 @@ export class StateMachine {
     const places = MOVES_RUNS.has(command.type) ? placesOf(state, agentId) : null;
     const result = execute(context, command);
     // Where nothing happens, nothing grows either.
-    if (isNewHour) dropRunsOfGone(context);
+    if (isNewHour) {
+      dropRunsOfGone(context);
+      forgetEvidence(context);
+    }
     audit(context, command, result);
     const newClusters = Object.keys(state.config.value.clusters).filter(
       (name) => !Object.hasOwn(configured, name),
@@ -117,22 +113,12 @@ export class StateMachine {
     if (requestId !== undefined) rememberRequest(context, requestId, { command, result });
     return { position, command, result, events: context.events };
   }
+}
 
-  snapshot(): Uint8Array {
-    const pieces = [...this.capture()];
-    const bytes = new Uint8Array(pieces.reduce((sum, piece) => sum + piece.length, 0));
-    let at = 0;
-    for (const piece of pieces) {
-      bytes.set(piece, at);
-      at += piece.length;
-    }
-    return bytes;
-  }
-
-  /** The same in pieces, of the state as it is at this call: applying may go on between them. */
-  capture(): Iterable<Uint8Array> {
-    return encodeState(copyOf(this.#state));
-  }
+/** A snapshot of a state as it is at this call: applying may go on between its pieces. The same each time it is gone through. */
+export function capture(state: StateView): Iterable<Uint8Array> {
+  const copy = copyOf(state);
+  return { [Symbol.iterator]: () => encodeState(copy) };
 }
 
 /** What a command would make of a state, which stays as it is. */

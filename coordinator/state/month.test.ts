@@ -6,9 +6,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { BalancerConfig, ClusterConfig } from "../../common/config/model.js";
+import { nodeKey } from "../../common/model/node.js";
 import type { NodeState } from "../../common/model/node.js";
 import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.js";
 import { haproxyConfig } from "../../test/support/haproxy-views.js";
+import { snapshotOf } from "../../test/support/snapshots.js";
 import { nodeChores } from "../decide/housekeeping.js";
 import { MAX_AUDIT, MAX_CUTS, MAX_FAILOVERS, MAX_FORMER_CONFIGS, MAX_INCIDENTS } from "./bounds.js";
 import { encodeCommand } from "./codec.js";
@@ -41,9 +43,26 @@ test("after a month the state is no larger than after three days", () => {
   assert.ok(sum(late) <= sum(early) * 1.1, `${sum(early)} to ${sum(late)} bytes`);
 });
 
+test("after a day there is only the evidence that can be asked for: the newest, of nodes that are still there", () => {
+  const fleet = new Fleet();
+
+  fleet.live();
+
+  const { cuts, nodes } = fleet.state;
+  const told = cuts.flatMap(({ index, transitions }) => transitions.map(({ node }) => ({ index, ...node })));
+  assert.deepEqual(
+    told.filter((node) => !nodes.has(nodeKey(node))),
+    [],
+  );
+  const key = nodeKey({ cluster: "web", addr: "10.0.0.1:80" });
+  const own = told.filter((node) => nodeKey(node) === key);
+  assert.deepEqual([own.length, own.at(-1)?.index], [10, nodes.get(key)?.cutIndex]);
+});
+
 /** Everything gets a name of its own, as where machines and containers come and go. */
 class Fleet {
   readonly #machine = new StateMachine();
+  readonly state = this.#machine.view;
   #atMs = Date.UTC(2026, 0, 1);
   #round = 0;
 
@@ -76,12 +95,13 @@ class Fleet {
       this.#ask();
       this.#pass(DAY_MS / ROUNDS);
     }
+    this.#note(1);
   }
 
   /** Bytes of the snapshot by kind of record. */
   sizes(): ReadonlyMap<string, number> {
     const sizes = new Map<string, number>();
-    for (const line of new TextDecoder().decode(this.#machine.snapshot()).split("\n").slice(1)) {
+    for (const line of new TextDecoder().decode(snapshotOf(this.#machine)).split("\n").slice(1)) {
       const kind = /^\["(\w+)"/.exec(line)?.[1] ?? "";
       sizes.set(kind, (sizes.get(kind) ?? 0) + line.length);
     }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clusterOf } from "../../test/support/cluster-config.js";
+import { restore, snapshotOf } from "../../test/support/snapshots.js";
 import { MAX_REQUESTS, REQUESTS_KEPT_MS } from "./bounds.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
@@ -15,11 +16,11 @@ test("an answer is remembered with what was made of the node, also after the nod
   const first = propose(add, "r1");
   propose(remove, "r2");
 
-  const restored = StateMachine.restore(machine.snapshot());
+  const restored = restore(snapshotOf(machine));
 
   const { index, node: made, result } = restored.view.requests.get("r1") ?? {};
   assert.deepEqual([index, made?.addr, result], [first.position.index, node.addr, { isAccepted: true }]);
-  assert.deepEqual(restored.snapshot(), machine.snapshot());
+  assert.deepEqual(snapshotOf(restored), snapshotOf(machine));
   assert.equal(propose(add, "r1").result.isAccepted, true);
   assert.equal(machine.view.nodes.size, 0);
 });
@@ -32,7 +33,7 @@ test("attributes are not kept with every answer: thousands of them would fill me
     propose(remove, `remove-${at}`);
   }
 
-  assert.ok(machine.snapshot().length < 30_000, `${machine.snapshot().length} bytes`);
+  assert.ok(snapshotOf(machine).length < 30_000, `${snapshotOf(machine).length} bytes`);
 });
 
 test("a refusal is an answer, too: what was refused once is not done by asking again", () => {

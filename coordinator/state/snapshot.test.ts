@@ -4,13 +4,14 @@ import { test } from "node:test";
 import { longTest } from "../../test/support/effort.js";
 import type { NodeState } from "../../common/model/node.js";
 import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.js";
+import { restore, snapshotOf } from "../../test/support/snapshots.js";
 import { keepLast, sizeOf } from "./bounds.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
 import { FEATURE_LEVEL } from "./features.js";
 import { StateMachine } from "./machine.js";
 import type { EventRecord } from "./model.js";
-import { decodeState, encodeState } from "./snapshot.js";
+import { encodeState } from "./snapshot.js";
 import { emptyState } from "./state.js";
 
 longTest("a snapshot that is longer than any string can be comes back as it was", async () => {
@@ -18,15 +19,31 @@ longTest("a snapshot that is longer than any string can be comes back as it was"
   const message = "x".repeat(constants.MAX_STRING_LENGTH / 4);
   const events = Array.from({ length: 5 }, (_, at): EventRecord => ({ ...EVENT, index: at + 1, message }));
 
-  const bytes = Buffer.concat([...encodeState({ ...emptyState(), clusterId: "t", events })]);
-  const { clusterId, events: restored } = decodeState(bytes);
+  const machine = new StateMachine();
+  await machine.load(encodeState({ ...emptyState(), clusterId: "t", events }));
 
-  assert.ok(bytes.length > constants.MAX_STRING_LENGTH);
+  const { clusterId, events: restored } = machine.view;
   assert.equal(clusterId, "t");
   assert.deepEqual(
     restored.map(({ index, message: text }) => [index, text.length]),
     events.map(({ index }) => [index, message.length]),
   );
+});
+
+test("a snapshot may be cut into pieces anywhere, and one that ends early changes nothing", async () => {
+  const events = [{ ...EVENT, message: "healthy → down 🦆" }];
+  const bytes = [...Buffer.concat([...encodeState({ ...emptyState(), events })])].map((byte) =>
+    Buffer.of(byte),
+  );
+  const machine = new StateMachine();
+
+  await assert.rejects(machine.load(bytes.slice(0, -2)), {
+    code: "LOG_CORRUPT",
+    message: /ends after 1 records/,
+  });
+  assert.equal(machine.view.events.length, 0);
+  await machine.load(bytes);
+  assert.deepEqual(machine.view.events, events);
 });
 
 test("runs that thousands of nodes have called for at once take no more room than the nodes do", () => {
@@ -54,13 +71,13 @@ test("runs that thousands of nodes have called for at once take no more room tha
     nodes.filter((_, at) => at % 2 === 0),
   );
 
-  const bytes = machine.snapshot();
-  const restored = StateMachine.restore(bytes);
+  const bytes = snapshotOf(machine);
+  const restored = restore(bytes);
 
   assert.equal(machine.view.runs.size, 1_000);
   assert.ok(bytes.length < 3_000_000, `${bytes.length} bytes`);
   assert.deepEqual([...restored.view.runs], [...machine.view.runs]);
-  assert.deepEqual(restored.snapshot(), bytes);
+  assert.deepEqual(snapshotOf(restored), bytes);
 });
 
 test("a list keeps the newest that fit, by number and by what they hold, however it came to be", () => {

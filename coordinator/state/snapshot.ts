@@ -12,7 +12,7 @@ import type { State } from "./state.js";
  */
 const FORMAT = "clusterduck-state";
 const VERSION = 1;
-/** Encoded, or read, in one go: some milliseconds. Characters and bytes. */
+/** Encoded in one go: some milliseconds. Characters. */
 const PIECE_SIZE = 256 * 1024;
 
 const NEWLINE = 10;
@@ -58,63 +58,55 @@ export function* encodeState(state: State): Generator<Uint8Array> {
   yield encoder.encode(`${JSON.stringify(["end", count])}\n`);
 }
 
-/** @throws ClusterduckError VERSION_UNSUPPORTED or LOG_CORRUPT. */
-export function decodeState(bytes: Uint8Array): State {
-  const steps = decodeSteps(bytes);
-  for (;;) {
-    const step = steps.next();
-    if (step.done === true) return step.value;
-  }
-}
+/** Reads a state as its pieces come. Both methods throw ClusterduckError VERSION_UNSUPPORTED or LOG_CORRUPT. */
+export class StateDecoder {
+  readonly #text = new TextDecoder("utf-8", { fatal: true });
+  /** Of addresses, by their numbers. */
+  readonly #lists: (readonly string[])[] = [];
+  /** Of a line that has not ended yet. */
+  readonly #begun: Uint8Array[] = [];
+  #state: State | null = null;
+  #count = 0;
+  #isWhole = false;
 
-/** The same in steps, so that the caller can let others run in between. @throws as `decodeState`. */
-export function* decodeSteps(bytes: Uint8Array): Generator<void, State> {
-  try {
-    const decoder = new TextDecoder("utf-8", { fatal: true });
+  write(piece: Uint8Array): void {
     let at = 0;
-    const nextLine = (): string => {
-      const newline = bytes.indexOf(NEWLINE, at);
-      const end = newline === -1 ? bytes.length : newline;
-      const line = decoder.decode(bytes.subarray(at, end));
+    for (let end = piece.indexOf(NEWLINE); end !== -1; end = piece.indexOf(NEWLINE, at)) {
+      const rest = piece.subarray(at, end);
+      this.#takeLine(this.#begun.length === 0 ? rest : Buffer.concat([...this.#begun.splice(0), rest]));
       at = end + 1;
-      return line;
-    };
-    const state = decodeHead(JSON.parse(nextLine()) as Head);
-    let count = 0;
-    let pauseAt = PIECE_SIZE;
-    const lists: (readonly string[])[] = [];
-    while (at < bytes.length) {
-      const record = JSON.parse(nextLine()) as readonly [string, ...unknown[]];
-      if (record[0] === "end" && record[1] === count) return state;
-      take(state, record, lists);
-      count++;
-      if (at < pauseAt) continue;
-      yield;
-      pauseAt = at + PIECE_SIZE;
     }
-    throw new Error(`it ends after ${count} records`);
-  } catch (thrown) {
-    if (thrown instanceof ClusterduckError) throw thrown;
-    throw new ClusterduckError("LOG_CORRUPT", `Cannot read the state in the snapshot: ${messageOf(thrown)}`, {
-      cause: thrown,
-      hint: "Use another snapshot: duck-coordinator snapshot restore FILE",
-    });
+    if (at < piece.length) this.#begun.push(piece.subarray(at));
+  }
+
+  end(): State {
+    if (this.#state !== null && this.#isWhole) return this.#state;
+    throw unreadable(new Error(`it ends after ${this.#count} records`));
+  }
+
+  #takeLine(line: Uint8Array): void {
+    try {
+      const value: unknown = JSON.parse(this.#text.decode(line));
+      if (this.#state === null) this.#state = decodeHead(value as Head);
+      else this.#takeRecord(this.#state, value as readonly [string, ...unknown[]]);
+    } catch (thrown) {
+      throw thrown instanceof ClusterduckError ? thrown : unreadable(thrown);
+    }
+  }
+
+  #takeRecord(state: State, record: readonly [string, ...unknown[]]): void {
+    this.#isWhole = record[0] === "end" && record[1] === this.#count;
+    if (record[0] === "end") return;
+    take(state, record, this.#lists);
+    this.#count++;
   }
 }
 
-/**
- * The same bytes for whoever keeps them elsewhere, without what join tokens are signed with: a tier that begins from
- * them makes a secret of its own, and a lost file lets nobody in. Tokens that were open are worth nothing there.
- */
-export function withoutJoinSecret(bytes: Uint8Array): Uint8Array {
-  const rest = bytes.subarray(bytes.indexOf(NEWLINE) + 1);
-  const line = bytes.subarray(0, bytes.length - rest.length);
-  const head = { ...(JSON.parse(new TextDecoder().decode(line)) as Head), joinSecret: "" };
-  const first = new TextEncoder().encode(`${JSON.stringify(head)}\n`);
-  const result = new Uint8Array(first.length + rest.length);
-  result.set(first);
-  result.set(rest, first.length);
-  return result;
+function unreadable(cause: unknown): ClusterduckError {
+  return new ClusterduckError("LOG_CORRUPT", `Cannot read the state in the snapshot: ${messageOf(cause)}`, {
+    cause,
+    hint: "Use another snapshot: duck-coordinator snapshot restore FILE",
+  });
 }
 
 type Head = Pick<State, "clusterId" | "index" | "term" | "atMs" | "config"> & {

@@ -3,11 +3,11 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { seededRandom } from "../../common/random.js";
-import { decodeSnapshot } from "../../coordinator/log/storage/snapshot-file.js";
 import { realDisk } from "../../coordinator/log/storage/disk.js";
 import { readDirectory } from "../../coordinator/log/storage/read-directory.js";
 import { judge } from "../support/linearizability/checker.js";
 import { formatHistory } from "../support/linearizability/history.js";
+import { restore, savedState } from "../support/snapshots.js";
 import { until } from "../support/until.js";
 import { Clients, clustersFor } from "./clients.js";
 import { idsOf, startDistantTier } from "./distant-tier.js";
@@ -232,11 +232,8 @@ async function savedBy(
     tier,
     id,
     async ({ control }) => {
-      const chunks: Uint8Array[] = [];
-      for await (const { chunk } of control.saveSnapshot({})) chunks.push(chunk);
-      const decoded = decodeSnapshot(Buffer.concat(chunks));
-      if (!decoded.isIntact) return null;
-      return { index: decoded.header.last.index, state: Buffer.from(decoded.data).toString() };
+      const state = await savedState(control);
+      return { index: restore(state).view.index, state: Buffer.from(state).toString() };
     },
     true,
   );

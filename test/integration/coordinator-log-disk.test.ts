@@ -15,19 +15,20 @@ import type { Command } from "../../coordinator/state/commands.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
+import { whole } from "../support/snapshots.js";
 
 test("entries, snapshots and rolled segments survive a restart on the real disk", async (context) => {
   const dir = join(await temporaryFolder(context), "deeper", "data");
   const log = await openIn(dir);
   for (let at = 0; at < 40; at++) await log.propose(new Uint8Array(4096).fill(65 + (at % 26)));
-  await log.saveSnapshot({ last: { index: 30, term: 2 }, data: new Uint8Array(3_000_000).fill(7) });
+  await log.saveSnapshot({ last: { index: 30, term: 2 }, data: [new Uint8Array(3_000_000).fill(7)] });
   await log.close();
 
   const again = await openIn(dir);
   const report = await verifyLog(dir);
 
   assert.equal(again.status().commitIndex, 43);
-  assert.equal((await again.loadSnapshot())?.data.length, 3_000_000);
+  assert.equal((await whole((await again.loadSnapshot())?.data)).length, 3_000_000);
   assert.ok(report.segments.length > 1);
   assert.deepEqual(report.damages, []);
   assert.deepEqual(report.last, { index: 43, term: 3 });
@@ -95,7 +96,7 @@ test("a snapshot saved to a file starts another data directory", async (context)
   const path = join(parent, "backup.snap");
   const snapshot = { last: { index: 12, term: 3 }, data: new TextEncoder().encode("the state") };
   const origin = { memberId: "c1", clusterId: "01A", members: ["c1"], createdAtMs: 1 };
-  await writeFile(path, encodeSnapshot({ ...origin, last: snapshot.last }, snapshot.data));
+  await writeFile(path, encodeSnapshot({ ...origin, last: snapshot.last }, [snapshot.data]));
 
   const header = await inspectSnapshot(path);
   const dir = join(parent, "restored");
@@ -103,7 +104,7 @@ test("a snapshot saved to a file starts another data directory", async (context)
   const log = await openIn(dir);
 
   assert.deepEqual(header.last, snapshot.last);
-  assert.deepEqual((await log.loadSnapshot())?.data, snapshot.data);
+  assert.deepEqual(await whole((await log.loadSnapshot())?.data), snapshot.data);
   assert.deepEqual([log.status().commitIndex, log.leadership().term], [13, 3 + 2 ** 20 + 1]);
   await log.close();
 });

@@ -12,6 +12,7 @@ import { openSingleMemberLog } from "../../coordinator/log/open-raft-log.js";
 import type { Disk } from "../../coordinator/log/storage/disk.js";
 import { effort } from "../support/effort.js";
 import { SimulatedDisk } from "../support/simulated-disk.js";
+import { whole } from "../support/snapshots.js";
 
 const SEEDS = effort("SEEDS", { usual: 20, all: 60 });
 const FIRST_SEED = Number(process.env["SEED"] ?? "1");
@@ -103,7 +104,7 @@ async function work(machine: Machine, random: Random, witness: Witness, round: s
 async function snapshot(log: ReplicatedLog, index: number, witness: Witness): Promise<void> {
   const { term } = log.leadership();
   try {
-    await log.saveSnapshot({ last: { index, term }, data: new TextEncoder().encode(`up to ${index}`) });
+    await log.saveSnapshot({ last: { index, term }, data: [new TextEncoder().encode(`up to ${index}`)] });
     witness.snapshotIndex = Math.max(witness.snapshotIndex, index);
   } catch (thrown) {
     // Another caller's was newer.
@@ -114,7 +115,7 @@ async function snapshot(log: ReplicatedLog, index: number, witness: Witness): Pr
 async function check(log: ReplicatedLog, witness: Witness): Promise<void> {
   const saved = await log.loadSnapshot();
   const base = saved?.last.index ?? 0;
-  if (saved !== null) assert.equal(new TextDecoder().decode(saved.data), `up to ${base}`);
+  if (saved !== null) assert.equal(new TextDecoder().decode(await whole(saved.data)), `up to ${base}`);
   assert.ok(
     base >= witness.snapshotIndex,
     `snapshot ${witness.snapshotIndex} was acknowledged, ${base} is there`,

@@ -13,6 +13,7 @@ import type { Membership } from "../../coordinator/log/raft/membership.js";
 import { encodeCommand, Machine } from "../simulation/raft/machine.js";
 import type { Command, Result } from "../simulation/raft/machine.js";
 import type { Value } from "./linearizability/history.js";
+import { whole } from "./snapshots.js";
 
 export type MemberRequest = { readonly id: number } & (
   | { readonly command: Command }
@@ -115,7 +116,7 @@ async function apply(): Promise<void> {
   for (;;) {
     const snapshot = await log.loadSnapshot();
     if (snapshot !== null && snapshot.last.index > machine.appliedIndex) {
-      machine.restore(snapshot.data);
+      machine.restore(await whole(snapshot.data));
       wake();
     }
     let base = snapshot?.last.index ?? 0;
@@ -124,7 +125,7 @@ async function apply(): Promise<void> {
         applyOne(entry);
         if (entry.index - base < SNAPSHOT_ENTRIES) continue;
         base = entry.index;
-        await log.saveSnapshot({ last: { index: entry.index, term: entry.term }, data: machine.save() });
+        await log.saveSnapshot({ last: { index: entry.index, term: entry.term }, data: [machine.save()] });
       }
       return;
     } catch (thrown) {

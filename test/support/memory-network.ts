@@ -17,7 +17,7 @@ export class MemoryNetwork {
       send: (messages) => {
         for (const message of messages) this.#carry(message);
       },
-      sendSnapshot: async (message, data) => {
+      sendSnapshot: async (message, { data }) => {
         const { to } = message;
         if (!this.#isLinked(id, to)) return false;
         try {

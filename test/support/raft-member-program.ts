@@ -15,6 +15,7 @@ import { createGrpcTransport } from "../../coordinator/log/transport/grpc-transp
 import type { Membership, MembershipChange } from "../../coordinator/log/raft/membership.js";
 import { decodePut, encodePut, KV_PATHS } from "./raft-kv.js";
 import type { LoadAnswer, LoadRequest, MemberAnswer } from "./raft-kv.js";
+import { whole } from "./snapshots.js";
 
 export type MemberOptions = {
   readonly id: string;
@@ -171,7 +172,7 @@ async function apply(): Promise<void> {
         if (options.snapshotEntries > 0 && ++sinceSnapshot >= options.snapshotEntries) {
           sinceSnapshot = 0;
           const data = Buffer.from(JSON.stringify([...values]));
-          await log.saveSnapshot({ last: { index, term }, data });
+          await log.saveSnapshot({ last: { index, term }, data: [data] });
         }
       }
       return;
@@ -182,7 +183,7 @@ async function apply(): Promise<void> {
       }
       const snapshot = await log.loadSnapshot();
       if (snapshot === null) throw thrown;
-      values = new Map(JSON.parse(Buffer.from(snapshot.data).toString()) as [string, string][]);
+      values = new Map(JSON.parse(Buffer.from(await whole(snapshot.data)).toString()) as [string, string][]);
       applied = snapshot.last.index;
       for (const [index, wake] of waiting) if (index <= applied) wake();
     }

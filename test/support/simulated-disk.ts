@@ -51,6 +51,15 @@ export class SimulatedDisk {
       makeDirectory: () => step("write", () => undefined),
       list: (path) => step("read", () => this.#list(path)),
       read: (path) => step("read", () => this.#visible(path)),
+      openReader: (path) =>
+        step("read", () => {
+          const bytes = Buffer.from(this.#visible(path));
+          let at = 0;
+          return {
+            read: (length) => step("read", () => bytes.subarray(at, (at += length))),
+            close: () => step("read", () => undefined),
+          };
+        }),
       open: (path, mode) =>
         step("write", () => {
           if (mode === "create") this.#put(path, { durable: new Uint8Array(0), pending: [] });

@@ -11,6 +11,7 @@ import { createAuthority } from "../../../test/support/certificates.js";
 import { temporaryFolder } from "../../../test/support/coordinator-program.js";
 import { longTest } from "../../../test/support/effort.js";
 import { EtcdTier } from "../../../test/support/etcd-tier.js";
+import { whole } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
 import type { LogEntry, ReplicatedLog } from "../replicated-log.js";
 import { EtcdClient } from "./client.js";
@@ -92,11 +93,12 @@ longTest(
     assert.deepEqual((await read(log, 0))[1]?.payload, large);
 
     const data = Buffer.from("x".repeat(5_000_000));
-    await log.saveSnapshot({ last, data });
+    await log.saveSnapshot({ last, data: [data] });
     await log.propose(Buffer.from("after"));
 
     const late = await open("c2");
-    assert.deepEqual(await late.loadSnapshot(), { last, data });
+    const loaded = await late.loadSnapshot();
+    assert.deepEqual([loaded?.last, data.equals(await whole(loaded?.data))], [last, true]);
     assert.deepEqual(textsOf(await read(late, last.index)), ["after"]);
     await assert.rejects(read(late, 0), { code: "CONFLICT" });
     const client = new EtcdClient(config);
@@ -237,7 +239,7 @@ longTest("a tier begins with a snapshot once nobody runs, in a later term", asyn
   const { config, open } = newTier(t);
   const before = await open("c1");
   await before.propose(Buffer.from("forgotten"));
-  const snapshot = { last: { index: 70, term: 3_000_000 }, data: Buffer.from("state") };
+  const snapshot = { last: { index: 70, term: 3_000_000 }, data: [Buffer.from("state")] };
   const restore = () =>
     restoreIntoEtcd({
       ...{ etcd: config, snapshot, clusterId: "tier", removed: ["c9"] },
@@ -250,7 +252,8 @@ longTest("a tier begins with a snapshot once nobody runs, in a later term", asyn
   await restore();
 
   const log = await open("c1");
-  assert.deepEqual(await log.loadSnapshot(), snapshot);
+  const loaded = await log.loadSnapshot();
+  assert.deepEqual([loaded?.last, await whole(loaded?.data)], [snapshot.last, await whole(snapshot.data)]);
   assert.deepEqual(log.members(), ["c1", "c2"]);
   const { index, term } = await log.propose(Buffer.from("next"));
   assert.equal(index, 71);

@@ -1,5 +1,4 @@
-import { gunzip } from "node:zlib";
-import { promisify } from "node:util";
+import { createGunzip } from "node:zlib";
 import type { Clock } from "../../../common/clock.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logger.js";
@@ -30,8 +29,6 @@ import { isAbsent, isThere, isUnchanged, put, remove, removeAll } from "./operat
 import { readParts, writeSnapshot } from "./parts.js";
 import { Session } from "./session.js";
 import type { Leader, TierRecord } from "./tier-record.js";
-
-const unpack = promisify(gunzip);
 
 export type EtcdLogParts = {
   readonly client: EtcdClient;
@@ -182,7 +179,8 @@ export class LogInEtcd implements ReplicatedLog {
       const packed = await this.#surely(() =>
         readParts(client, keys, ["snapshots", place.index, place.name], place.parts),
       );
-      if (packed !== null) return { last: position(place), data: await unpack(packed) };
+      // Packed it is fetched at once, for its parts go as soon as there is a newer one.
+      if (packed !== null) return { last: position(place), data: unpacked(packed) };
       // A newer one has taken its place meanwhile.
       record.reset(await this.#surely(() => client.range(keys.tier)));
     }
@@ -547,4 +545,8 @@ export class LogInEtcd implements ReplicatedLog {
 /** Null: before all entries. */
 function position(place: LogPosition | null): LogPosition {
   return { index: place?.index ?? 0, term: place?.term ?? 0 };
+}
+
+async function* unpacked(packed: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield* createGunzip().end(packed);
 }

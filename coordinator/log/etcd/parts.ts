@@ -1,13 +1,13 @@
 import { randomBytes } from "node:crypto";
-import { promisify } from "node:util";
-import { gzip } from "node:zlib";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
+import { createGzip } from "node:zlib";
 import type { LogSnapshot } from "../replicated-log.js";
 import type { EtcdClient } from "./client.js";
 import type { Keys } from "./keys.js";
 import { put } from "./operations.js";
 import type { SnapshotPlace } from "./tier-record.js";
-
-const pack = promisify(gzip);
 
 /** etcd takes requests of 1.5 MiB, unless it was told otherwise. Bytes. */
 const PART_BYTES = 1024 * 1024;
@@ -38,7 +38,7 @@ export async function writeSnapshot(
   { last, data }: LogSnapshot,
 ): Promise<SnapshotPlace> {
   const name = randomBytes(8).toString("hex");
-  const packed = await pack(data, { level: 1 });
+  const packed = await pipeline(Readable.from(data, { objectMode: false }), createGzip({ level: 1 }), buffer);
   return { ...last, name, parts: await writeParts(client, keys, ["snapshots", last.index, name], packed) };
 }
 

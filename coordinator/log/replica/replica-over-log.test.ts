@@ -9,6 +9,7 @@ import { seededRandom } from "../../../common/random.js";
 import { clusterOf } from "../../../test/support/cluster-config.js";
 import { fc, runs } from "../../../test/support/properties.js";
 import { SimulatedDisk } from "../../../test/support/simulated-disk.js";
+import { snapshotOf } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
 import { encodeCommand } from "../../state/codec.js";
 import { StateMachine } from "../../state/machine.js";
@@ -100,7 +101,7 @@ test("where the entries in between are gone, another member's snapshot takes the
   other.apply({ ...last, payload: encodeCommand({ atMs: 1, by: "leader", command: first }) });
   let isInstalled = false;
   const log: Partial<ReplicatedLog> = {
-    loadSnapshot: async () => (isInstalled ? { last, data: other.snapshot() } : null),
+    loadSnapshot: async () => (isInstalled ? { last, data: [snapshotOf(other)] } : null),
     status: () => ({ commitIndex: 0 }) as ReturnType<ReplicatedLog["status"]>,
     entries: async function* (afterIndex, signal) {
       while (!isInstalled) await delay(1, undefined, { signal });

@@ -42,7 +42,8 @@ const MAX_OUTCOMES = 65_536;
 export async function openReplica(options: ReplicaOptions): Promise<OpenReplica> {
   const { log } = options;
   const snapshot = await log.loadSnapshot();
-  const machine = snapshot === null ? new StateMachine() : StateMachine.restore(snapshot.data);
+  const machine = new StateMachine();
+  if (snapshot !== null) await machine.load(snapshot.data);
   const replica = new LogReplica(options, machine);
   await replica.start(log.status().commitIndex);
   return replica;
@@ -220,7 +221,7 @@ class LogReplica implements OpenReplica {
   async #loadSnapshot(reason: ClusterduckError): Promise<void> {
     const snapshot = await this.#options.log.loadSnapshot();
     if (snapshot === null || snapshot.last.index <= this.state.index) throw reason;
-    for (const _ of this.#machine.loading(snapshot.data)) await nextTurn();
+    await this.#machine.load(snapshot.data);
     this.#options.logger.info("replica.snapshot_loaded", { index: snapshot.last.index });
     for (const listener of this.#replacedListeners) this.#tell(listener);
     this.#wake(snapshot.last.index);

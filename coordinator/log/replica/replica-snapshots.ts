@@ -2,8 +2,8 @@ import type { Clock } from "../../../common/clock.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logger.js";
 import { nextTurn } from "../../../common/next-turn.js";
+import { capture } from "../../state/machine.js";
 import type { StateMachine } from "../../state/machine.js";
-import { withoutJoinSecret } from "../../state/snapshot.js";
 import type { ReplicatedLog } from "../replicated-log.js";
 import { encodeSnapshot } from "../storage/snapshot-file.js";
 import type { OpenReplica } from "./replica.js";
@@ -85,36 +85,44 @@ export class Snapshotter {
     if (index < this.#log.status().firstIndex) return;
     const startedAtMs = clock.monotonicMs();
     this.#beginAnew();
-    const pieces: Uint8Array[] = [];
-    for (const piece of this.#machine.capture()) {
-      pieces.push(piece);
-      await nextTurn();
-    }
-    const data = Buffer.concat(pieces);
+    let bytes = 0;
+    const data = inTurns(capture(this.#machine.view), (piece) => (bytes += piece.length));
     await this.#log.saveSnapshot({ last: { index, term }, data });
     const durationMs = Math.round(clock.monotonicMs() - startedAtMs);
-    logger.info("replica.snapshot_saved", { index, bytes: data.length, durationMs });
+    logger.info("replica.snapshot_saved", { index, bytes, durationMs });
   }
 }
 
-/** Everything that is committed now, but for what lets coordinators join, as the bytes of a snapshot file. */
-export async function exportSnapshot(
-  replica: OpenReplica,
-  log: Pick<ReplicatedLog, "loadSnapshot" | "members">,
-  options: { readonly memberId: string; readonly clock: Clock },
-): Promise<Uint8Array> {
+/**
+ * Everything that is committed now as a snapshot file, without what join tokens are signed with: a tier that begins from it
+ * makes a secret of its own, and a lost file lets nobody in. Tokens that were open are worth nothing there.
+ */
+export async function* exportSnapshot(
+  replica: Pick<OpenReplica, "state" | "saveSnapshot">,
+  log: Pick<ReplicatedLog, "members">,
+  { memberId, clock }: { readonly memberId: string; readonly clock: Clock },
+): AsyncGenerator<Uint8Array> {
   await replica.saveSnapshot();
-  const snapshot = await log.loadSnapshot();
-  if (snapshot === null)
-    throw new ClusterduckError("NOT_FOUND", "There is nothing to save yet: the log is empty");
-  return encodeSnapshot(
-    {
-      clusterId: replica.state.clusterId,
-      memberId: options.memberId,
-      last: snapshot.last,
-      members: log.members(),
-      createdAtMs: options.clock.wallMs(),
-    },
-    withoutJoinSecret(snapshot.data),
+  const { clusterId, index, term } = replica.state;
+  if (index === 0) throw new ClusterduckError("NOT_FOUND", "There is nothing to save yet: the log is empty");
+  yield* encodeSnapshot(
+    { clusterId, memberId, last: { index, term }, members: log.members(), createdAtMs: clock.wallMs() },
+    inTurns(capture({ ...replica.state, joinSecret: "" })),
   );
+}
+
+/** Lets others run after each piece. */
+function inTurns(
+  pieces: Iterable<Uint8Array>,
+  onPiece?: (piece: Uint8Array) => void,
+): AsyncIterable<Uint8Array> {
+  return {
+    async *[Symbol.asyncIterator]() {
+      for (const piece of pieces) {
+        onPiece?.(piece);
+        yield piece;
+        await nextTurn();
+      }
+    },
+  };
 }

@@ -6,6 +6,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { silentLogger } from "../../../common/logger.js";
 import { seededRandom } from "../../../common/random.js";
 import type { Random } from "../../../common/random.js";
+import { whole } from "../../../test/support/snapshots.js";
 import type { Entry } from "../raft/entry.js";
 import { SimulatedDisk } from "../../../test/support/simulated-disk.js";
 import { fc, runs } from "../../../test/support/properties.js";
@@ -114,7 +115,7 @@ async function written(seed: number): Promise<SimulatedDisk> {
     const index = hardState.commit;
     const position = { index, term: storage.termAt(index) ?? 0 };
     if (index <= base.index) continue;
-    await storage.saveSnapshot({ last: position, data: text(2_000, random) }, MEMBERS);
+    await storage.saveSnapshot({ last: position, data: [text(2_000, random)] }, MEMBERS);
   }
   await storage.close();
   return disk;
@@ -131,7 +132,8 @@ async function contentOf(disk: SimulatedDisk): Promise<unknown> {
   const storage = await open(disk);
   const { hardState, base, membership, entries } = storage;
   const snapshot = await storage.loadSnapshot();
-  const content = { hardState, base, membership, entries: [...entries], snapshot };
+  const data = await whole(snapshot?.data);
+  const content = { hardState, base, membership, entries: [...entries], header: snapshot?.header, data };
   await storage.close();
   return content;
 }

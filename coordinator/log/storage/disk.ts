@@ -16,6 +16,8 @@ export interface Disk {
   /** Names in a directory, sorted; none when it does not exist. */
   list(path: string): Promise<readonly string[]>;
   read(path: string): Promise<Uint8Array>;
+  /** For a file that is too large to be read at once. */
+  openReader(path: string): Promise<DiskReader>;
   /** `create` makes an empty file (or empties one); `update` opens one that exists. */
   open(path: string, mode: "create" | "update"): Promise<DiskFile>;
   rename(from: string, to: string): Promise<void>;
@@ -27,6 +29,12 @@ export interface Disk {
   freeBytes(path: string): Promise<number>;
   /** @throws ClusterduckError LOG_LOCKED while a living process holds the directory. */
   lock(directory: string): Promise<DiskLock>;
+}
+
+export interface DiskReader {
+  /** The next bytes; fewer only where the file ends. */
+  read(length: number): Promise<Buffer>;
+  close(): Promise<void>;
 }
 
 export interface DiskFile {
@@ -64,6 +72,13 @@ export const realDisk: Disk = {
     }
   },
   read: (path) => attempt("read", path, () => readFile(path)),
+  openReader: async (path) => {
+    const handle = await attempt("read", path, () => open(path, "r"));
+    return {
+      read: (length) => attempt("read", path, () => readAll(handle, length)),
+      close: () => attempt("close", path, () => handle.close()),
+    };
+  },
   open: async (path, mode) => {
     const flags = mode === "create" ? "w" : "r+";
     const handle = await attempt("open", path, () => open(path, flags, 0o600));
@@ -108,6 +123,17 @@ function realFile(handle: FileHandle, path: string): DiskFile {
       if (other !== null) await attempt("close", path, () => other.close());
     },
   };
+}
+
+async function readAll(handle: FileHandle, length: number): Promise<Buffer> {
+  const bytes = Buffer.allocUnsafe(length);
+  let done = 0;
+  while (done < length) {
+    const { bytesRead } = await handle.read(bytes, done, length - done);
+    if (bytesRead === 0) break;
+    done += bytesRead;
+  }
+  return bytes.subarray(0, done);
 }
 
 async function writeAll(
@@ -174,19 +200,49 @@ export async function createWhole(
   path: string,
   fill: (file: DiskFile) => Promise<void>,
 ): Promise<void> {
-  const temporary = `${path}${INCOMPLETE}`;
+  const draft = await createDraft(disk, path, fill);
+  try {
+    await draft.publish();
+  } catch (thrown) {
+    if (isDiskFull(thrown)) await draft.discard();
+    throw thrown;
+  }
+}
+
+/** A file that is whole and on the medium, and has yet to get its name. */
+export type Draft = {
+  /** Gives it that name, durably. May be repeated. */
+  readonly publish: () => Promise<void>;
+  /** Does nothing to one that has its name. Never rejects: the next start removes what is left. */
+  readonly discard: () => Promise<void>;
+};
+
+/** The first half of `createWhole`. `tag` tells several drafts of one file apart. @throws as that, and as `fill`. */
+export async function createDraft(
+  disk: Disk,
+  path: string,
+  fill: (file: DiskFile) => Promise<void>,
+  tag = "",
+): Promise<Draft> {
+  const temporary = `${path}${tag}${INCOMPLETE}`;
+  const discard = (): Promise<void> => disk.remove(temporary).catch(() => undefined);
   const file = await disk.open(temporary, "create");
   try {
     await fill(file);
     await file.sync();
     await file.close();
-    await disk.rename(temporary, path);
-    await disk.syncDirectory(dirname(path));
   } catch (thrown) {
     await file.close().catch(() => undefined);
-    if (isDiskFull(thrown)) await disk.remove(temporary);
+    await discard();
     throw thrown;
   }
+  let hasName = false;
+  const publish = async (): Promise<void> => {
+    if (!hasName) await disk.rename(temporary, path);
+    hasName = true;
+    await disk.syncDirectory(dirname(path));
+  };
+  return { publish, discard };
 }
 
 /** Whether a process died before this file was whole. */

@@ -5,15 +5,34 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { silentLogger } from "../../../common/logger.js";
 import { seededRandom } from "../../../common/random.js";
 import { SimulatedDisk } from "../../../test/support/simulated-disk.js";
+import { whole } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
 import type { Entry, HardState } from "../raft/entry.js";
+import type { LogSnapshot } from "../replicated-log.js";
+import { createWhole } from "./disk.js";
 import { LogStorage } from "./log-storage.js";
 import type { LogStorageOptions } from "./log-storage.js";
-import { writeSnapshotFile } from "./snapshot-file.js";
+import { encodeSnapshot } from "./snapshot-file.js";
 import { restoreSnapshot } from "./restore-snapshot.js";
 import { verifyLog } from "./verify.js";
 
 const MEMBERS = [{ id: "c1", role: "voter", address: "" }] as const;
+
+test("a snapshot is on the disk piece by piece, and one whose source fails leaves nothing but a log that goes on", async () => {
+  const disk = new SimulatedDisk({ random: seededRandom(1) });
+  const storage = await openOn(disk);
+  await storage.append({ entries: [entry(1)] });
+  const before = disk.usedBytes();
+  function* data(): Generator<Uint8Array> {
+    yield new Uint8Array(5_000);
+    throw new Error(disk.usedBytes() - before > 5_000 ? "the sender is gone" : "it is held in memory");
+  }
+
+  await assert.rejects(storage.saveSnapshot({ ...snapshot(1), data: data() }, MEMBERS), /the sender is gone/);
+
+  assert.equal(disk.usedBytes(), before);
+  await storage.saveSnapshot(snapshot(1), MEMBERS);
+});
 
 test("what was appended is there after opening again", async () => {
   const disk = newDisk();
@@ -241,14 +260,14 @@ test("a snapshot from elsewhere, beyond the log, replaces it", async () => {
   const storage = await openOn(disk);
   await storage.append({ entries: [entry(1), entry(2)] });
 
-  await storage.saveSnapshot({ last: { index: 100, term: 4 }, data: new Uint8Array([1, 2, 3]) }, MEMBERS);
+  await storage.saveSnapshot({ last: { index: 100, term: 4 }, data: [new Uint8Array([1, 2, 3])] }, MEMBERS);
   await storage.append({ entries: [entry(101, 4)] });
   await storage.close();
   const again = await openOn(disk);
 
   assert.deepEqual(again.base, { index: 100, term: 4 });
   assert.equal(again.last.index, 101);
-  assert.deepEqual((await again.loadSnapshot())?.data, new Uint8Array([1, 2, 3]));
+  assert.deepEqual(await whole((await again.loadSnapshot())?.data), new Uint8Array([1, 2, 3]));
 });
 
 test("a directory serves one process and one member", async () => {
@@ -270,7 +289,7 @@ test("a restored snapshot begins a log, and what was there is kept aside", async
   const disk = newDisk();
   const storage = await openOn(disk);
   for (let index = 1; index <= 9; index++) await storage.append({ entries: [entry(index, 2)] });
-  await storage.saveSnapshot({ last: { index: 8, term: 2 }, data: new Uint8Array([8]) }, MEMBERS);
+  await storage.saveSnapshot({ last: { index: 8, term: 2 }, data: [new Uint8Array([8])] }, MEMBERS);
   await storage.close();
 
   const restored = await restoreSnapshot({
@@ -285,7 +304,7 @@ test("a restored snapshot begins a log, and what was there is kept aside", async
   assert.deepEqual(restored.last, { index: 8, term: 2 });
   assert.deepEqual(again.last, { index: 8, term: 2 });
   assert.ok(again.hardState.term >= 2);
-  assert.deepEqual((await again.loadSnapshot())?.data, new Uint8Array([8]));
+  assert.deepEqual(await whole((await again.loadSnapshot())?.data), new Uint8Array([8]));
   assert.ok(disk.paths().some((path) => path.startsWith(restored.movedTo ?? "?") && path.endsWith(".wal")));
 });
 
@@ -293,7 +312,7 @@ test("a restored log begins with a term far beyond all that the snapshot and the
   const disk = newDisk();
   const storage = await openOn(disk);
   await storage.append({ entries: [entry(1, 2)], hardState: { term: 7, vote: "c1", commit: 1 } });
-  await storage.saveSnapshot({ last: { index: 1, term: 2 }, data: new Uint8Array([1]) }, MEMBERS);
+  await storage.saveSnapshot({ last: { index: 1, term: 2 }, data: [new Uint8Array([1])] }, MEMBERS);
   await storage.close();
   const path = "/log/snapshot-0000000000000001-2.snap";
 
@@ -330,7 +349,8 @@ test("a restore that a crash interrupts, at any step, leaves the old log or the 
       await storage.append({ entries: Array.from({ length: 10 }, (_, at) => entry(first + at)) });
     }
     await storage.close();
-    await writeSnapshotFile(disk.attach(), "/backup.snap", BACKUP, new Uint8Array([30]));
+    const backup = await whole(encodeSnapshot(BACKUP, [new Uint8Array([30])]));
+    await createWhole(disk.attach(), "/backup.snap", (file) => file.write(backup, 0));
     const crashed = new Promise<string>((resolve) => disk.crashAfter(operations, () => resolve("crashed")));
 
     const first = await Promise.race([crashed, restoreOn(disk, "/backup.snap").then(() => "done")]);
@@ -413,8 +433,8 @@ function entry(index: number, term = 1, bytes = 300): Entry {
   return { index, term, kind: "command", payload: new Uint8Array(bytes).fill(65 + (index % 26)) };
 }
 
-function snapshot(index: number, bytes = 100): { last: { index: number; term: number }; data: Uint8Array } {
-  return { last: { index, term: 1 }, data: new Uint8Array(bytes).fill(index) };
+function snapshot(index: number, bytes = 100): LogSnapshot {
+  return { last: { index, term: 1 }, data: [new Uint8Array(bytes).fill(index)] };
 }
 
 function segments(disk: SimulatedDisk): readonly string[] {

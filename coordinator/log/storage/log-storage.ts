@@ -4,22 +4,18 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logger.js";
 import type { Entry, HardState } from "../raft/entry.js";
 import type { Membership } from "../raft/membership.js";
+import type { SnapshotMark } from "../raft/message.js";
 import { MAX_ENTRY_BYTES } from "../replicated-log.js";
 import type { LogPosition, LogSnapshot } from "../replicated-log.js";
 import type { DiskLock } from "./directory-lock.js";
-import type { Disk } from "./disk.js";
+import type { Disk, Draft } from "./disk.js";
 import type { LogRecord } from "./record.js";
 import { recover } from "./recover.js";
 import type { Recovered } from "./recover.js";
 import { FailStop, SegmentWriter } from "./segment-writer.js";
 import { SEGMENT_BYTES } from "./segment.js";
-import {
-  headerMembers,
-  membersOf,
-  readSnapshotFile,
-  snapshotPath,
-  writeSnapshotFile,
-} from "./snapshot-file.js";
+import { draftSnapshotFile, headerMembers, readSnapshotFile, snapshotPath } from "./snapshot-file.js";
+import type { SnapshotFile } from "./snapshot-file.js";
 
 /** Left free for snapshots, which let old segments go, and for the operator. */
 const RESERVE_BYTES = 32 * 1024 * 1024;
@@ -35,6 +31,9 @@ export type LogStorageOptions = {
   readonly segmentBytes?: number;
   readonly reserveBytes?: number;
 };
+
+/** A snapshot that is on the disk, and does not count yet. */
+export type SnapshotDraft = SnapshotMark & { readonly file: Draft };
 
 /**
  * A member's log on disk: a write-ahead log in segments, and snapshots. Entries since the newest snapshot
@@ -160,23 +159,46 @@ export class LogStorage {
    * @throws ClusterduckError DISK_FULL: nothing happened. CONFLICT: a newer one is there. DISK_FAILED. STOPPING.
    */
   saveSnapshot(snapshot: LogSnapshot, membership: Membership): Promise<void> {
-    return this.#afterSnapshots(() => this.#saveSnapshot(snapshot, membership, false));
+    return this.#afterSnapshots(async () => {
+      const draft = await this.draftSnapshot(snapshot, membership);
+      await this.#publish(draft, false).finally(draft.file.discard);
+    });
   }
 
   /**
-   * Makes another member's snapshot durable; it takes the place of the whole log.
+   * Writes a snapshot as it comes, however slowly, and holds up nothing else. Whoever gets the draft discards it in the end.
+   * @throws ClusterduckError DISK_FULL, DISK_FAILED, STOPPING, or what its data throws; nothing is left behind.
+   */
+  async draftSnapshot({ last, data }: LogSnapshot, membership: Membership): Promise<SnapshotDraft> {
+    this.#refuseUnlessOpen("save a snapshot");
+    const { disk, directory, memberId, clusterId, clock } = this.#options;
+    const origin = { memberId, clusterId, last, ...headerMembers(membership), createdAtMs: clock.wallMs() };
+    try {
+      return { last, membership, file: await draftSnapshotFile(disk, directory, origin, data) };
+    } catch (thrown) {
+      const isOfDisk = thrown instanceof ClusterduckError && thrown.code === "DISK_FAILED";
+      throw isOfDisk ? this.#failStop.fail(thrown) : thrown;
+    }
+  }
+
+  /**
+   * Another member's snapshot takes the place of the whole log, durably.
    * @throws ClusterduckError as `saveSnapshot`.
    */
-  installSnapshot(snapshot: LogSnapshot, membership: Membership): Promise<void> {
-    return this.#afterSnapshots(() => this.#saveSnapshot(snapshot, membership, true));
+  installSnapshot(draft: SnapshotDraft): Promise<void> {
+    return this.#afterSnapshots(() => this.#publish(draft, true));
+  }
+
+  /** Does nothing to one that is installed, or is about to be. Never rejects. */
+  discardSnapshot(draft: SnapshotDraft): Promise<void> {
+    return this.#afterSnapshots(draft.file.discard);
   }
 
   /** @throws ClusterduckError LOG_CORRUPT naming file and offset. */
-  async loadSnapshot(): Promise<(LogSnapshot & { readonly membership: Membership }) | null> {
+  async loadSnapshot(): Promise<SnapshotFile | null> {
     if (this.#base.index === 0) return null;
     const { disk, directory } = this.#options;
-    const { last, data, header } = await readSnapshotFile(disk, snapshotPath(directory, this.#base));
-    return { last, data, membership: membersOf(header) };
+    return readSnapshotFile(disk, snapshotPath(directory, this.#base));
   }
 
   /** Waits for what was begun, then lets the directory go. */
@@ -197,8 +219,7 @@ export class LogStorage {
 
   #serially<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#appending.then(() => {
-      this.#failStop.refuseAfterFailure();
-      if (this.#isClosed) throw new ClusterduckError("STOPPING", "Cannot append to the log: it is closed");
+      this.#refuseUnlessOpen("append");
       return work();
     });
     this.#appending = result.catch(() => undefined);
@@ -209,19 +230,19 @@ export class LogStorage {
     return this.#writer.write(records, { hardState: this.#hardState, firstIndex: this.last.index + 1 });
   }
 
-  async #saveSnapshot(snapshot: LogSnapshot, membership: Membership, replacesLog: boolean): Promise<void> {
+  #refuseUnlessOpen(action: string): void {
     this.#failStop.refuseAfterFailure();
-    if (this.#isClosed) throw new ClusterduckError("STOPPING", "Cannot save a snapshot: the log is closed");
-    const { disk, directory, memberId, clusterId, clock } = this.#options;
-    const { last, data } = snapshot;
+    if (this.#isClosed) throw new ClusterduckError("STOPPING", `Cannot ${action}: the log is closed`);
+  }
+
+  async #publish({ last, membership, file }: SnapshotDraft, replacesLog: boolean): Promise<void> {
+    this.#refuseUnlessOpen("save a snapshot");
     if (last.index <= this.#base.index) {
       const message = `Cannot save a snapshot of index ${last.index}: there is one of index ${this.#base.index}`;
       throw new ClusterduckError("CONFLICT", message);
     }
-    const members = headerMembers(membership);
-    const header = { memberId, clusterId, last, ...members, createdAtMs: clock.wallMs() };
     try {
-      await writeSnapshotFile(disk, snapshotPath(directory, last), header, data);
+      await file.publish();
     } catch (thrown) {
       throw this.#failStop.failUnlessFull(thrown);
     }

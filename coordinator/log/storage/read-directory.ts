@@ -10,7 +10,7 @@ import type { FrameEnd } from "./frame.js";
 import type { LogRecord, SegmentHeader } from "./record.js";
 import { parseSegmentFile, readSegment } from "./segment.js";
 import type { SegmentContent } from "./segment.js";
-import { decodeSnapshot, listSnapshots, membersOf } from "./snapshot-file.js";
+import { checkSnapshotFile, listSnapshots, membersOf } from "./snapshot-file.js";
 import type { SnapshotName } from "./snapshot-file.js";
 
 /** Everything a data directory holds, read but not judged. */
@@ -71,10 +71,10 @@ export async function readMembersOf(
   if (replay.damage !== null) return null;
   const newest = snapshots.at(-1);
   if (newest === undefined) return newestMembers(NO_MEMBERS, replay.entries);
-  const decoded = decodeSnapshot(await disk.read(join(directory, newest.file)));
-  if (!decoded.isIntact) return null;
+  const checked = await checkSnapshotFile(disk, join(directory, newest.file));
+  if (!checked.isIntact) return null;
   const since = replay.entries.filter(({ index }) => index > newest.last.index);
-  return newestMembers(membersOf(decoded.header), since);
+  return newestMembers(membersOf(checked.header), since);
 }
 
 /** A place in a file where the log is not as it was written. */

@@ -11,7 +11,7 @@ import { readDirectory } from "./read-directory.js";
 import type { Damage, DirectoryContent } from "./read-directory.js";
 import { createSegment } from "./segment.js";
 import type { Segment, SegmentName } from "./segment.js";
-import { decodeSnapshot, snapshotCorrupt } from "./snapshot-file.js";
+import { checkSnapshotFile, snapshotCorrupt } from "./snapshot-file.js";
 import { assertNoUnfinishedRestore } from "./restore-snapshot.js";
 
 export type RecoverOptions = {
@@ -158,9 +158,9 @@ async function joinSnapshot(
     );
   }
   const path = join(directory, newest.file);
-  const decoded = decodeSnapshot(await disk.read(path));
-  if (!decoded.isIntact) throw snapshotCorrupt(path, decoded, await wayAround(options, content, path));
-  const { last, membership = null } = decoded.header;
+  const checked = await checkSnapshotFile(disk, path);
+  if (!checked.isIntact) throw snapshotCorrupt(path, checked, await wayAround(options, content, path));
+  const { last, membership = null } = checked.header;
   if (base.index > last.index) {
     const found = `a snapshot up to entry ${last.index}, though the log begins with entry ${base.index + 1}`;
     throw corrupt({ file: path, offset: 0, found }, content, options);
@@ -178,9 +178,9 @@ async function wayAround(options: RecoverOptions, content: DirectoryContent, pat
   const away = `Move "${path}" away and start again:`;
   if (base.index === 0) return `${away} the log still holds every entry, nothing is lost`;
   for (const older of content.snapshots.slice(0, -1).reverse()) {
-    const decoded = decodeSnapshot(await options.disk.read(join(options.directory, older.file)));
-    if (decoded.isIntact && base.index <= decoded.header.last.index) {
-      return `${away} the snapshot of entry ${decoded.header.last.index} and the log after it are whole, nothing is lost`;
+    const checked = await checkSnapshotFile(options.disk, join(options.directory, older.file));
+    if (checked.isIntact && base.index <= checked.header.last.index) {
+      return `${away} the snapshot of entry ${checked.header.last.index} and the log after it are whole, nothing is lost`;
     }
   }
   return isOfTier(options) ? replaceMember(options) : RESTORE;

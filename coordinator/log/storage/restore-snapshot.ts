@@ -8,13 +8,7 @@ import { createWhole, realDisk } from "./disk.js";
 import type { Disk } from "./disk.js";
 import { readDirectory } from "./read-directory.js";
 import { createSegment, parseSegmentFile, SEGMENT_BYTES } from "./segment.js";
-import {
-  headerMembers,
-  parseSnapshotFile,
-  readSnapshotFile,
-  snapshotPath,
-  writeSnapshotFile,
-} from "./snapshot-file.js";
+import { draftSnapshotFile, headerMembers, parseSnapshotFile, readSnapshotFile } from "./snapshot-file.js";
 import type { SnapshotHeader } from "./snapshot-file.js";
 
 type RestoreOptions = {
@@ -49,9 +43,6 @@ export async function restoreSnapshot(
   const lock = await disk.lock(directory);
   try {
     const term = Math.max(last.term, await lastTermIn(disk, directory));
-    await beginRestore(disk, directory, term);
-    await options.beforeReplacing?.();
-    const movedTo = await moveAside(disk, directory, clock.wallMs());
     const wish = {
       memberId,
       clusterId: header.clusterId,
@@ -59,7 +50,12 @@ export async function restoreSnapshot(
       ...headerMembers(membership),
       createdAtMs: header.createdAtMs,
     };
-    await writeSnapshotFile(disk, snapshotPath(directory, last), wish, data);
+    // First, for the file may be one of those that are moved aside.
+    const draft = await draftSnapshotFile(disk, directory, wish, data);
+    await beginRestore(disk, directory, term);
+    await options.beforeReplacing?.();
+    const movedTo = await moveAside(disk, directory, clock.wallMs());
+    await draft.publish();
     const segment = await createSegment({
       disk,
       directory,

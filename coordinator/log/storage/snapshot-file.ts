@@ -1,11 +1,12 @@
+import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { ClusterduckError } from "../../../common/errors.js";
 import { voterIds } from "../raft/membership.js";
 import type { Membership } from "../raft/membership.js";
-import type { LogPosition, LogSnapshot } from "../replicated-log.js";
-import { createWhole } from "./disk.js";
-import type { Disk } from "./disk.js";
+import type { LogPosition, LogSnapshot, Pieces } from "../replicated-log.js";
+import { createDraft } from "./disk.js";
+import type { Disk, DiskFile, DiskReader, Draft } from "./disk.js";
 
 /*
  * A snapshot file: "DUCKSNAP", header length u32, header crc u32, header (JSON), then chunks of
@@ -15,6 +16,9 @@ const MAGIC = Buffer.from("DUCKSNAP");
 const VERSION = 1;
 /** Small enough that a damaged place is named closely. */
 const CHUNK_BYTES = 1024 * 1024;
+const HEADER_BYTES_MAX = 32 * 1024 * 1024;
+/** Room in the header for the number of bytes, which is known last. */
+const SIZE_DIGITS = 16;
 
 export type SnapshotHeader = {
   readonly version: number;
@@ -44,9 +48,18 @@ export function membersOf({ membership, members }: SnapshotHeader): Membership {
 
 export type SnapshotName = { readonly file: string; readonly last: LogPosition };
 
-export type DecodedSnapshot =
-  | { readonly isIntact: true; readonly header: SnapshotHeader; readonly data: Uint8Array }
-  | { readonly isIntact: false; readonly offset: number; readonly found: string };
+/** What the writer of a snapshot says in its header. */
+type SnapshotOrigin = Omit<SnapshotHeader, "version" | "bytes">;
+
+/** A file that was found intact. Each time that its data is asked for it is read, and checked, again. */
+export type SnapshotFile = LogSnapshot & {
+  readonly header: SnapshotHeader;
+  /** CRC-32 of the data. */
+  readonly checksum: number;
+};
+
+type Intact = { readonly isIntact: true } & Pick<SnapshotFile, "header" | "checksum">;
+type Damaged = { readonly isIntact: false; readonly offset: number; readonly found: string };
 
 export function snapshotFile(last: LogPosition): string {
   return `snapshot-${String(last.index).padStart(16, "0")}-${last.term}.snap`;
@@ -59,40 +72,56 @@ export function parseSnapshotFile(file: string): SnapshotName | null {
 }
 
 /**
- * Writes a snapshot so that the file either is there and whole, or is not there at all.
- * @throws ClusterduckError DISK_FULL (nothing is left behind) or DISK_FAILED.
+ * Writes a snapshot into a data directory as its data comes.
+ * @throws ClusterduckError DISK_FULL or DISK_FAILED, or what `data` throws; nothing is left behind.
  */
-export async function writeSnapshotFile(
+export function draftSnapshotFile(
   disk: Disk,
-  path: string,
-  header: Omit<SnapshotHeader, "version" | "bytes">,
-  data: Uint8Array,
-): Promise<void> {
-  await createWhole(disk, path, async (file) => {
-    let at = 0;
-    for (const piece of encode({ version: VERSION, bytes: data.length, ...header }, data)) {
-      await file.write(piece, at);
-      at += piece.length;
+  directory: string,
+  origin: SnapshotOrigin,
+  data: Pieces,
+): Promise<Draft> {
+  const fill = async (file: DiskFile): Promise<void> => {
+    let at = encodeHeader(origin, 0).length;
+    let bytes = 0;
+    for await (const chunk of encodeChunks(data)) {
+      await file.write(chunk, at);
+      at += chunk.length;
+      bytes += chunk.readUInt32BE(0);
     }
-  });
+    await file.write(encodeHeader(origin, bytes), 0);
+  };
+  return createDraft(disk, snapshotPath(directory, origin.last), fill, `.${randomBytes(4).toString("hex")}`);
 }
 
-/** The bytes of a snapshot file, for whoever keeps them elsewhere. */
-export function encodeSnapshot(
-  header: Omit<SnapshotHeader, "version" | "bytes">,
-  data: Uint8Array,
-): Uint8Array {
-  return Buffer.concat([...encode({ version: VERSION, bytes: data.length, ...header }, data)]);
+/** A snapshot file for whoever keeps it elsewhere, in pieces of about a MiB at most. Goes through `data` twice. */
+export async function* encodeSnapshot(origin: SnapshotOrigin, data: Pieces): AsyncGenerator<Uint8Array> {
+  let bytes = 0;
+  for await (const piece of data) bytes += piece.length;
+  yield encodeHeader(origin, bytes);
+  yield* encodeChunks(data);
 }
 
-/** Reads and checks a whole snapshot. @throws ClusterduckError LOG_CORRUPT naming file, offset and what was found. */
-export async function readSnapshotFile(
-  disk: Disk,
-  path: string,
-): Promise<LogSnapshot & { readonly header: SnapshotHeader }> {
-  const decoded = decodeSnapshot(await disk.read(path));
-  if (!decoded.isIntact) throw snapshotCorrupt(path, decoded);
-  return { last: decoded.header.last, data: decoded.data, header: decoded.header };
+/** @throws ClusterduckError LOG_CORRUPT naming file, offset and what was found, as its data may; as `checkSnapshotFile`. */
+export async function readSnapshotFile(disk: Disk, path: string): Promise<SnapshotFile> {
+  const checked = await checkSnapshotFile(disk, path);
+  if (!checked.isIntact) throw snapshotCorrupt(path, checked);
+  const { header, checksum } = checked;
+  async function* read(): AsyncGenerator<Uint8Array> {
+    const end = yield* scan(disk, path);
+    if (!end.isIntact) throw snapshotCorrupt(path, end);
+    if (end.checksum !== checksum) throw snapshotCorrupt(path, damaged(0, "other data than a moment ago"));
+  }
+  return { last: header.last, header, checksum, data: { [Symbol.asyncIterator]: read } };
+}
+
+/** Checks every checksum. @throws ClusterduckError DISK_FAILED; VERSION_UNSUPPORTED when a newer version wrote it. */
+export async function checkSnapshotFile(disk: Disk, path: string): Promise<Intact | Damaged> {
+  const chunks = scan(disk, path);
+  for (;;) {
+    const step = await chunks.next();
+    if (step.done === true) return step.value;
+  }
 }
 
 export function snapshotCorrupt(
@@ -107,44 +136,61 @@ export function snapshotCorrupt(
   );
 }
 
-/** Checks every checksum. Pure. @throws ClusterduckError VERSION_UNSUPPORTED when a newer version wrote it. */
-export function decodeSnapshot(file: Uint8Array): DecodedSnapshot {
-  const bytes = Buffer.from(file.buffer, file.byteOffset, file.byteLength);
-  const damaged = (offset: number, found: string): DecodedSnapshot => ({ isIntact: false, offset, found });
-  if (bytes.length < 16 || !bytes.subarray(0, 8).equals(MAGIC)) return damaged(0, "no snapshot header");
-  const headerEnd = 16 + bytes.readUInt32BE(8);
-  if (headerEnd > bytes.length) return damaged(8, "a header that is longer than the file");
-  const headerBytes = bytes.subarray(16, headerEnd);
-  if (crc32(headerBytes) !== bytes.readUInt32BE(12)) return damaged(16, "a header with a wrong checksum");
-  const header = JSON.parse(headerBytes.toString()) as SnapshotHeader;
-  if (header.version > VERSION) {
-    throw new ClusterduckError(
-      "VERSION_UNSUPPORTED",
-      `Cannot read the snapshot: it has format ${header.version}, this version reads up to ${VERSION}`,
-      { hint: "A newer version wrote it: start that version again" },
-    );
+/** The data of a file up to its first damage; then what it is like. */
+async function* scan(disk: Disk, path: string): AsyncGenerator<Uint8Array, Intact | Damaged> {
+  const file = await disk.openReader(path);
+  try {
+    const lead = await file.read(16);
+    if (lead.length < 16 || !lead.subarray(0, 8).equals(MAGIC)) return damaged(0, "no snapshot header");
+    const length = lead.readUInt32BE(8);
+    const text = await file.read(Math.min(length, HEADER_BYTES_MAX));
+    if (text.length < length) return damaged(8, `a header of ${length} bytes, which is too long`);
+    if (crc32(text) !== lead.readUInt32BE(12)) return damaged(16, "a header with a wrong checksum");
+    if (length === 0) return damaged(8, "an empty header");
+    return yield* scanChunks(file, decodeHeader(text), 16 + length);
+  } finally {
+    await file.close();
   }
-  const chunks: Buffer[] = [];
-  let at = headerEnd;
+}
+
+function decodeHeader(text: Buffer): SnapshotHeader {
+  const header = JSON.parse(text.toString()) as SnapshotHeader;
+  if (header.version <= VERSION) return header;
+  throw new ClusterduckError(
+    "VERSION_UNSUPPORTED",
+    `Cannot read the snapshot: it has format ${header.version}, this version reads up to ${VERSION}`,
+    { hint: "A newer version wrote it: start that version again" },
+  );
+}
+
+async function* scanChunks(
+  file: DiskReader,
+  header: SnapshotHeader,
+  offset: number,
+): AsyncGenerator<Uint8Array, Intact | Damaged> {
+  let [at, bytes, checksum] = [offset, 0, 0];
   for (;;) {
-    if (at + 8 > bytes.length) return damaged(at, "the end of the file in the middle of the data");
-    const length = bytes.readUInt32BE(at);
-    const crc = bytes.readUInt32BE(at + 4);
+    const lead = await file.read(8);
+    if (lead.length < 8) return damaged(at, "the end of the file in the middle of the data");
+    const [length, crc] = [lead.readUInt32BE(0), lead.readUInt32BE(4)];
     if (length === 0) {
-      const data = Buffer.concat(chunks);
-      if (data.length !== header.bytes)
-        return damaged(at, `${data.length} bytes of data, not ${header.bytes}`);
-      if (crc32(data) !== crc) return damaged(at, "a wrong checksum of the whole");
-      if (at + 8 !== bytes.length) return damaged(at + 8, "bytes after the end");
-      return { isIntact: true, header, data: new Uint8Array(data.buffer, data.byteOffset, data.length) };
+      if (bytes !== header.bytes) return damaged(at, `${bytes} bytes of data, not ${header.bytes}`);
+      if (checksum !== crc) return damaged(at, "a wrong checksum of the whole");
+      if ((await file.read(1)).length > 0) return damaged(at + 8, "bytes after the end");
+      return { isIntact: true, header, checksum };
     }
-    const chunk = bytes.subarray(at + 8, at + 8 + length);
+    if (length > CHUNK_BYTES) return damaged(at, `a chunk of ${length} bytes, which is too long`);
+    const chunk = await file.read(length);
     if (chunk.length < length)
       return damaged(at, `a chunk of ${length} bytes, of which ${chunk.length} are there`);
     if (crc32(chunk) !== crc) return damaged(at, `a chunk of ${length} bytes with a wrong checksum`);
-    chunks.push(chunk);
-    at += 8 + length;
+    [at, bytes, checksum] = [at + 8 + length, bytes + length, crc32(chunk, checksum)];
+    yield chunk;
   }
+}
+
+function damaged(offset: number, found: string): Damaged {
+  return { isIntact: false, offset, found };
 }
 
 export function listSnapshots(files: readonly string[]): readonly SnapshotName[] {
@@ -158,20 +204,21 @@ export function snapshotPath(directory: string, last: LogPosition): string {
   return join(directory, snapshotFile(last));
 }
 
-function* encode(header: SnapshotHeader, data: Uint8Array): Generator<Uint8Array> {
-  const text = Buffer.from(JSON.stringify(header));
-  const lead = Buffer.alloc(16);
-  MAGIC.copy(lead);
-  lead.writeUInt32BE(text.length, 8);
-  lead.writeUInt32BE(crc32(text), 12);
-  yield lead;
-  yield text;
+/** Of the same length whatever `bytes` is: spaces fill it up. */
+function encodeHeader(origin: SnapshotOrigin, bytes: number): Buffer {
+  const header: SnapshotHeader = { version: VERSION, bytes, ...origin };
+  const text = Buffer.from(JSON.stringify(header) + " ".repeat(SIZE_DIGITS - String(bytes).length));
+  return Buffer.concat([MAGIC, pair(text.length, crc32(text)), text]);
+}
+
+async function* encodeChunks(data: Pieces): AsyncGenerator<Buffer> {
   let whole = 0;
-  for (let at = 0; at < data.length; at += CHUNK_BYTES) {
-    const chunk = data.subarray(at, at + CHUNK_BYTES);
-    whole = crc32(chunk, whole);
-    yield pair(chunk.length, crc32(chunk));
-    yield chunk;
+  for await (const piece of data) {
+    for (let at = 0; at < piece.length; at += CHUNK_BYTES) {
+      const chunk = piece.subarray(at, at + CHUNK_BYTES);
+      whole = crc32(chunk, whole);
+      yield Buffer.concat([pair(chunk.length, crc32(chunk)), chunk]);
+    }
   }
   yield pair(0, whole);
 }

@@ -5,7 +5,7 @@ import { realDisk } from "./disk.js";
 import type { Disk } from "./disk.js";
 import { readDirectory } from "./read-directory.js";
 import type { Damage, DirectoryContent } from "./read-directory.js";
-import { decodeSnapshot } from "./snapshot-file.js";
+import { checkSnapshotFile } from "./snapshot-file.js";
 import { UNFINISHED_RESTORE } from "./restore-snapshot.js";
 
 /** What `duck-coordinator log verify` prints. */
@@ -102,8 +102,8 @@ async function checkSnapshots(
     const path = join(directory, file);
     let damage: Damage | null = null;
     try {
-      const decoded = decodeSnapshot(await disk.read(path));
-      if (!decoded.isIntact) damage = { file: path, offset: decoded.offset, found: decoded.found };
+      const checked = await checkSnapshotFile(disk, path);
+      if (!checked.isIntact) damage = { file: path, offset: checked.offset, found: checked.found };
     } catch (thrown) {
       damage = { file: path, offset: 0, found: messageOf(thrown) };
     }

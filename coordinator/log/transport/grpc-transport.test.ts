@@ -9,6 +9,7 @@ import type { GrpcServer } from "../../../common/grpc/server.js";
 import { createLogger, silentLogger } from "../../../common/logger.js";
 import { systemRandom } from "../../../common/random.js";
 import { RaftMessageSchema, RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
+import { contentOf, whole } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
 import type { Entry } from "../raft/entry.js";
 import type { Message, MessageOf } from "../raft/message.js";
@@ -89,7 +90,7 @@ test("members of different incarnations of a tier refuse each other, and both en
   const [seen] = two.transport.links();
   assert.deepEqual([seen?.id, seen?.isRefused, seen?.isConnected], ["c1", true, false]);
   assert.match(seen?.problem ?? "", words);
-  const snapshot = await one.transport.sendSnapshot(snapshotTo("c2"), new Uint8Array(1));
+  const snapshot = await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(1)));
   assert.equal(snapshot, false);
   assert.deepEqual([two.messages, two.snapshots], [[], []]);
 });
@@ -150,7 +151,7 @@ test("one that was removed is shut out in words, at once and for ever; to it, wo
   await until(() => one.transport.links()[0]?.problem != null, "it is told why");
 
   assert.match(one.transport.links()[0]?.problem ?? "", /"c1" was removed from this tier\. Stop it/);
-  assert.equal(await one.transport.sendSnapshot(snapshotTo("c2"), new Uint8Array(10)), false);
+  assert.equal(await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10))), false);
   two.transport.send([heartbeatReply("c2", "c1", 3)]);
   await until(() => one.messages.length === 1, "it is told that it was removed");
   assert.deepEqual([two.messages.length, two.snapshots.length], [1, 0]);
@@ -172,14 +173,14 @@ test("who is no member by name or proof is not heard, neither with messages nor 
   await until(() => one.transport.links()[0]?.problem != null, "it is told why");
 
   assert.match(one.transport.links()[0]?.problem ?? "", /"c1" is no member of this tier\. Let it join/);
-  assert.equal(await one.transport.sendSnapshot(snapshotTo("c2"), new Uint8Array(10)), false);
+  assert.equal(await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10))), false);
   assert.deepEqual([two.messages.length, two.snapshots.length], [0, 0]);
 
   key.add("c1");
   await until(() => one.transport.links()[0]?.isConnected === true, "it has proved that it is one");
   one.transport.send([heartbeatReply("c1", "c2", 2)]);
   await until(() => two.messages.length === 1, "it is heard");
-  assert.equal(await one.transport.sendSnapshot(snapshotTo("c2"), new Uint8Array(10)), true);
+  assert.equal(await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10))), true);
 });
 
 test("an address that leads to another member is told", async (context) => {
@@ -250,7 +251,7 @@ test("a snapshot of many chunks arrives as it was", async (context) => {
   one.follow([two]);
   const data = new Uint8Array(5_500_000).map((_, at) => at % 251);
 
-  const isInstalled = await one.transport.sendSnapshot(snapshotTo("c2"), data);
+  const isInstalled = await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(data));
 
   assert.equal(isInstalled, true);
   assert.deepEqual(two.snapshots[0]?.message, snapshotTo("c2"));
@@ -263,7 +264,7 @@ test("a snapshot that nobody takes is reported as not installed", async (context
   one.follow([two]);
   await two.server.close(0);
 
-  const sending = one.transport.sendSnapshot(snapshotTo("c2"), new Uint8Array(10));
+  const sending = one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10)));
   one.transport.follow([]);
   await one.transport.close();
 
@@ -338,7 +339,7 @@ async function join(
     onMessages: (arrived) => void messages.push(...arrived),
     onUnreachable: (peer) => void unreachable.push(peer),
     onDisconnected: (peer) => void disconnected.push(peer),
-    onSnapshot: async (message, data) => void snapshots.push({ message, data }),
+    onSnapshot: async (message, data) => void snapshots.push({ message, data: await whole(data) }),
   });
   const server = await createGrpcServer({
     listen: { host: "127.0.0.1", port: wish.port ?? 0 },

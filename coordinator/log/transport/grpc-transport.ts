@@ -16,7 +16,7 @@ import { NO_PROOF } from "./codec.js";
 import { InboundStream } from "./inbound-stream.js";
 import { PeerConnection } from "./peer-connection.js";
 import type { Connecting } from "./peer-connection.js";
-import type { Peer, PeerLink, PeerTransport, TransportHandler } from "./peer-transport.js";
+import type { Peer, PeerLink, PeerTransport, SnapshotContent, TransportHandler } from "./peer-transport.js";
 import { SnapshotReceiver } from "./snapshot-transfer.js";
 
 export type GrpcTransportOptions = OwnName & {
@@ -142,7 +142,7 @@ class Transport implements GrpcTransport {
     for (const peer of overrun) setImmediate(() => this.#handler?.onUnreachable(peer));
   }
 
-  async sendSnapshot(message: MessageOf<"installSnapshot">, data: Uint8Array): Promise<boolean> {
+  async sendSnapshot(message: MessageOf<"installSnapshot">, content: SnapshotContent): Promise<boolean> {
     const connection = this.#connections.get(message.to);
     if (connection === undefined) return false;
     const { own, membershipProof } = this.#connecting;
@@ -152,7 +152,7 @@ class Transport implements GrpcTransport {
       membershipProof: membershipProof(),
       ...(incarnation === undefined ? {} : { incarnation }),
       message,
-      data,
+      ...content,
     });
   }
 

@@ -5,6 +5,7 @@ import { systemClock } from "../../../common/clock.js";
 import { createGrpcServer } from "../../../common/grpc/server.js";
 import { silentLogger } from "../../../common/logger.js";
 import { systemRandom } from "../../../common/random.js";
+import { contentOf } from "../../../test/support/snapshots.js";
 import { createTlsTier } from "../../../test/support/tls.js";
 import type { TestTlsTier } from "../../../test/support/tls.js";
 import { until } from "../../../test/support/until.js";
@@ -53,7 +54,7 @@ test("an address that is none makes a peer unreachable, and harms nobody else", 
     { id: "c3", address: "no address" },
   ]);
   one.transport.send([vote("c1", "c2")]);
-  const isInstalled = await one.transport.sendSnapshot(snapshotTo("c3"), new Uint8Array(10));
+  const isInstalled = await one.transport.sendSnapshot(snapshotTo("c3"), contentOf(new Uint8Array(10)));
 
   await until(() => two.messages.length === 1, "the other one is heard");
   assert.match(one.transport.links()[1]?.problem ?? "", /Cannot connect to "no address": Invalid address/);
@@ -65,7 +66,7 @@ test("a snapshot goes to nobody else than the member that lacks it", async (t) =
   const impostor = await join(t, { id: "c2", certificate: "c3" });
   one.transport.follow([{ id: "c2", address: impostor.address }]);
 
-  const isInstalled = await one.transport.sendSnapshot(snapshotTo("c2"), new Uint8Array(10));
+  const isInstalled = await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10)));
 
   assert.equal(isInstalled, false);
   assert.deepEqual(impostor.snapshots, []);

@@ -1,4 +1,5 @@
 import type { Message, MessageOf } from "../raft/message.js";
+import type { Pieces } from "../replicated-log.js";
 
 export type Peer = { readonly id: string; readonly address: string };
 
@@ -16,15 +17,24 @@ export type PeerLink = {
   readonly unknownMessages: number;
 };
 
+export type SnapshotContent = {
+  /** Read from its beginning for each attempt. */
+  readonly data: Pieces;
+  readonly bytes: number;
+  /** CRC-32 of the whole. */
+  readonly checksum: number;
+};
+
 /** What the network brings. None of these may throw, though a snapshot may be refused. */
 export interface TransportHandler {
   /** Messages to this member, of one that its certificate names, in order. */
   onMessages(messages: readonly Message[]): void;
   /**
-   * A snapshot, complete and checked. Resolves when it is durable, or not needed.
-   * @throws ClusterduckError STOPPING
+   * A snapshot, as it arrives: `data` ends only when it is complete and checked, and throws otherwise. Resolves when it
+   * is durable, or not needed.
+   * @throws ClusterduckError STOPPING, DISK_FULL, DISK_FAILED, or as `data`.
    */
-  onSnapshot(message: MessageOf<"installSnapshot">, data: Uint8Array): Promise<void>;
+  onSnapshot(message: MessageOf<"installSnapshot">, data: Pieces): Promise<void>;
   /** What was sent to this peer lately may be lost. */
   onUnreachable(peer: string): void;
   /** A stream from or to this peer that was up has ended, and this member did not end it. */
@@ -42,7 +52,7 @@ export interface PeerTransport {
   follow(peers: readonly Peer[]): void;
   send(messages: readonly Message[]): void;
   /** Resolves with whether the peer has it all and has said so. Never rejects. */
-  sendSnapshot(message: MessageOf<"installSnapshot">, data: Uint8Array): Promise<boolean>;
+  sendSnapshot(message: MessageOf<"installSnapshot">, content: SnapshotContent): Promise<boolean>;
   /** Also those that were refused and are no peers of this member. Sorted by id. */
   links(): readonly PeerLink[];
   close(): Promise<void>;

@@ -4,12 +4,14 @@ import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { CallContext, ServiceClient } from "../../../common/grpc/service.js";
+import { nextTurn } from "../../../common/next-turn.js";
 import { VirtualClock } from "../../../common/virtual-clock.js";
 import {
   InstallSnapshotRequestSchema,
   InstallSnapshotResponseSchema,
 } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
+import { contentOf, whole } from "../../../test/support/snapshots.js";
 import type { MessageOf } from "../raft/message.js";
 import { sendSnapshotOnce, SNAPSHOT_CHUNK_BYTES, SnapshotReceiver } from "./snapshot-transfer.js";
 import type { OutgoingSnapshot } from "./snapshot-transfer.js";
@@ -26,7 +28,8 @@ test("a snapshot whose stream breaks goes on where it ended, not from the beginn
   const second = connect(receiver, {});
 
   await assert.rejects(sendSnapshotOnce(first.call, snapshotOf(3), {}), /the cable/);
-  const isInstalled = await sendSnapshotOnce(second.call, snapshotOf(3), {});
+  const data = [DATA.subarray(0, 1_000), DATA.subarray(1_000)];
+  const isInstalled = await sendSnapshotOnce(second.call, { ...snapshotOf(3), data }, {});
 
   assert.equal(isInstalled, true);
   assert.deepEqual(
@@ -107,14 +110,36 @@ test("a snapshot that no tier can have is refused before anything of it is taken
   assert.deepEqual(offsets, []);
 });
 
-function receiverOf(memberId: string) {
+test("chunks that are right one by one, and wrong together, never come to an end for who takes them", async () => {
+  const { receiver, installed } = receiverOf("c2");
+
+  await assert.rejects(
+    sendSnapshotOnce(connect(receiver, {}).call, { ...snapshotOf(3), checksum: 7 }, {}),
+    /the snapshot does not have its checksum/,
+  );
+  assert.deepEqual(installed, []);
+});
+
+test("no more is sent than the receiver's disk takes, and the sender hears why that took no more", async () => {
+  const { receiver } = receiverOf("c2", async (data) => {
+    await (data as AsyncIterable<Uint8Array>)[Symbol.asyncIterator]().next();
+    await nextTurn();
+    throw new Error("no space is left");
+  });
+  const { call, offsets } = connect(receiver, {});
+
+  await assert.rejects(sendSnapshotOnce(call, snapshotOf(3), {}), /no space is left/);
+  assert.ok(offsets.length <= 3, `${offsets.length} chunks were sent`);
+});
+
+function receiverOf(memberId: string, take = whole) {
   const clock = new VirtualClock();
   const installed: Buffer[] = [];
   const receiver = new SnapshotReceiver({
     own: { memberId, clusterId: "t" },
     roll: () => ({ isMember: () => true, isRemoved: () => false, proofFor: () => new Uint8Array() }),
     clock,
-    onSnapshot: async (_message, data) => void installed.push(Buffer.from(data)),
+    onSnapshot: async (_message, data) => void installed.push(Buffer.from(await take(data))),
   });
   return { receiver, installed, clock };
 }
@@ -153,5 +178,5 @@ function snapshotOf(index: number, data: Uint8Array = DATA): OutgoingSnapshot {
     last: { index, term: 2 },
     membership,
   };
-  return { clusterId: "t", message, data };
+  return { clusterId: "t", message, ...contentOf(data) };
 }

@@ -1,3 +1,5 @@
+import { PassThrough } from "node:stream";
+import { isDeepStrictEqual } from "node:util";
 import { crc32 } from "node:zlib";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../../common/clock.js";
@@ -13,22 +15,23 @@ import type {
   SnapshotOpening,
 } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { MessageOf } from "../raft/message.js";
+import type { Pieces } from "../replicated-log.js";
 import { admit, refuseOutsider } from "./admit-member.js";
 import type { OwnName, Roll } from "./admit-member.js";
 import { encodeMark, NO_PROOF } from "./codec.js";
 import { decodeMark, decodeTerm } from "./decode-message.js";
+import type { SnapshotContent, TransportHandler } from "./peer-transport.js";
 
 type Request = MessageInitShape<typeof InstallSnapshotRequestSchema>;
 
 export const SNAPSHOT_CHUNK_BYTES = 1024 * 1024;
 
-export type OutgoingSnapshot = {
+export type OutgoingSnapshot = SnapshotContent & {
   readonly clusterId: string;
   /** As `OwnName.incarnation`. */
   readonly incarnation?: string;
   readonly membershipProof?: Uint8Array;
   readonly message: MessageOf<"installSnapshot">;
-  readonly data: Uint8Array;
 };
 
 /**
@@ -55,7 +58,7 @@ export async function sendSnapshotOnce(
 }
 
 function openingOf(snapshot: OutgoingSnapshot): Request {
-  const { clusterId, incarnation = "", membershipProof = NO_PROOF, message, data } = snapshot;
+  const { clusterId, incarnation = "", membershipProof = NO_PROOF, message, bytes, checksum } = snapshot;
   const { from, to, term } = message;
   const value = {
     clusterId,
@@ -64,23 +67,27 @@ function openingOf(snapshot: OutgoingSnapshot): Request {
     to,
     term: toUint64(term),
     mark: encodeMark(message),
-    bytes: toUint64(data.length),
-    checksum: crc32(data),
+    bytes: toUint64(bytes),
+    checksum,
     membershipProof,
   };
   return { message: { case: "opening", value } };
 }
 
-function* chunksOf(data: Uint8Array, from: number): Generator<Request> {
-  for (let offset = from; offset < data.length; offset += SNAPSHOT_CHUNK_BYTES) {
-    const chunk = data.subarray(offset, offset + SNAPSHOT_CHUNK_BYTES);
-    const value = { offset: toUint64(offset), data: chunk, checksum: crc32(chunk) };
-    yield { message: { case: "chunk", value } };
+async function* chunksOf(data: Pieces, from: number): AsyncGenerator<Request> {
+  let start = 0;
+  for await (const piece of data) {
+    for (let at = Math.max(0, from - start); at < piece.length; at += SNAPSHOT_CHUNK_BYTES) {
+      const chunk = piece.subarray(at, at + SNAPSHOT_CHUNK_BYTES);
+      const value = { offset: toUint64(start + at), data: chunk, checksum: crc32(chunk) };
+      yield { message: { case: "chunk", value } };
+    }
+    start += piece.length;
   }
 }
 
 type Response = MessageInitShape<typeof InstallSnapshotResponseSchema>;
-/** Held in memory while it arrives, and applied from there: a larger one is no state of a tier. */
+/** What one sender may put on the disk: a larger one is no state of a tier. */
 const SNAPSHOT_BYTES_MAX = 1024 * 1024 * 1024;
 /** A sender that is cut off tries again within seconds. One that does not has given up, or leads no more. Milliseconds. */
 const PARTIAL_KEPT_MS = 60_000;
@@ -91,18 +98,19 @@ type Opening = {
   readonly checksum: number;
 };
 
-/** What has arrived of one snapshot. Outlives a broken stream, so that the next one goes on where it ended. */
+/** One snapshot on its way to the disk. Outlives a broken stream, so that the next one goes on where it ended. */
 class PartialSnapshot {
-  readonly #chunks: Uint8Array[] = [];
-  #opening: Opening;
+  readonly opening: Opening;
+  /** Whoever reads it hears of its errors. */
+  readonly #data = new PassThrough().on("error", () => undefined);
+  readonly #taken: Promise<void>;
   #received = 0;
+  #checksum = 0;
 
-  constructor(opening: Opening) {
-    this.#opening = opening;
-  }
-
-  get opening(): Opening {
-    return this.#opening;
+  constructor(opening: Opening, take: TransportHandler["onSnapshot"]) {
+    this.opening = opening;
+    this.#taken = take(opening.message, this.#data);
+    this.#taken.catch(() => this.giveUp());
   }
 
   get received(): number {
@@ -113,19 +121,17 @@ class PartialSnapshot {
     return this.#received === this.opening.bytes;
   }
 
-  /** Goes on under another opening, if that is of the same bytes. Its sender's term may have grown. */
-  resume(opening: Opening): boolean {
-    const own = this.#opening;
-    const isSame =
-      own.message.last.index === opening.message.last.index &&
-      own.message.last.term === opening.message.last.term &&
-      own.bytes === opening.bytes &&
-      own.checksum === opening.checksum;
-    if (isSame) this.#opening = opening;
-    return isSame;
+  /** Neither finished nor given up. */
+  get isOpen(): boolean {
+    return this.#data.writable;
   }
 
-  add({ offset, data, checksum }: SnapshotChunk): void {
+  goesOnWith(opening: Opening): boolean {
+    return this.isOpen && isDeepStrictEqual(opening, this.opening);
+  }
+
+  /** Resolves when there is room for more. @throws ClusterduckError INVALID_ARGUMENT, or as whoever takes it. */
+  async add({ offset, data, checksum }: SnapshotChunk): Promise<void> {
     const at = fromUint64(offset, "a chunk's offset");
     if (at !== this.#received) throw invalid(`a chunk is of byte ${at}, expected byte ${this.#received}`);
     if (data.length === 0) throw invalid(`the chunk at byte ${at} is empty`);
@@ -133,15 +139,24 @@ class PartialSnapshot {
       throw invalid(`the chunk at byte ${at} ends after the snapshot's ${this.opening.bytes} bytes`);
     }
     if (crc32(data) !== checksum) throw invalid(`the chunk at byte ${at} does not have its checksum`);
-    this.#chunks.push(data);
     this.#received += data.length;
+    this.#checksum = crc32(data, this.#checksum);
+    await Promise.race([this.#taken, new Promise((resolve) => this.#data.write(data, resolve))]);
   }
 
-  /** @throws ClusterduckError INVALID_ARGUMENT unless the whole is as it was. */
-  data(): Uint8Array {
-    const whole = Buffer.concat(this.#chunks);
-    if (crc32(whole) !== this.opening.checksum) throw invalid("the snapshot does not have its checksum");
-    return whole;
+  /** Resolves when it is taken. @throws as `add`. */
+  async finish(): Promise<void> {
+    if (this.#checksum === this.opening.checksum) this.#data.end();
+    else this.#data.destroy(invalid("the snapshot does not have its checksum"));
+    await this.#taken;
+  }
+
+  /** Does nothing to one that is finished. */
+  giveUp(): void {
+    if (this.isOpen)
+      this.#data.destroy(
+        new ClusterduckError("CONFLICT", "Cannot take this snapshot any more: it was given up"),
+      );
   }
 }
 
@@ -149,7 +164,7 @@ type SnapshotReceiverOptions = {
   readonly own: OwnName;
   readonly roll: () => Roll;
   readonly clock: Clock;
-  readonly onSnapshot: (message: MessageOf<"installSnapshot">, data: Uint8Array) => Promise<void>;
+  readonly onSnapshot: TransportHandler["onSnapshot"];
 };
 
 /** Takes snapshots of other members. Of several streams of one sender the newest counts. */
@@ -167,7 +182,7 @@ export class SnapshotReceiver {
   close(): void {
     for (const cancel of this.#forgetting.values()) cancel();
     this.#forgetting.clear();
-    this.#partials.clear();
+    for (const from of this.#partials.keys()) this.#forget(from);
   }
 
   /** @throws ClusterduckError for what does not fit; the sender gets to read it. */
@@ -189,14 +204,12 @@ export class SnapshotReceiver {
         } else if (message.case === "chunk") {
           if (partial === null) throw invalid("a chunk before the opening");
           if (stream?.signal.aborted === true) throw replaced();
-          partial.add(message.value);
+          await partial.add(message.value);
         }
         if (partial?.isComplete === true) break;
       }
       if (partial?.isComplete !== true) return;
-      const { message } = partial.opening;
-      this.#partials.delete(message.from);
-      await this.#options.onSnapshot(message, partial.data());
+      await partial.finish();
       yield { message: { case: "installed", value: {} } };
     } finally {
       const from = partial?.opening.message.from ?? "";
@@ -234,18 +247,25 @@ export class SnapshotReceiver {
     this.#forgetting.get(from)?.();
     this.#forgetting.delete(from);
     const known = this.#partials.get(from);
-    const partial = known?.resume(opening) === true ? known : new PartialSnapshot(opening);
+    if (known?.goesOnWith(opening) === true) return known;
+    this.#forget(from);
+    const partial = new PartialSnapshot(opening, this.#options.onSnapshot);
     this.#partials.set(from, partial);
     return partial;
   }
 
   #forgetLater(from: string): void {
-    if (!this.#partials.has(from)) return;
+    if (this.#partials.get(from)?.isOpen !== true) return this.#forget(from);
     const cancel = this.#options.clock.after(PARTIAL_KEPT_MS, () => {
       this.#forgetting.delete(from);
-      this.#partials.delete(from);
+      this.#forget(from);
     });
     this.#forgetting.set(from, cancel);
+  }
+
+  #forget(from: string): void {
+    this.#partials.get(from)?.giveUp();
+    this.#partials.delete(from);
   }
 }
 

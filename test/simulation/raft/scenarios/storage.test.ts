@@ -12,6 +12,7 @@ import type { ReplicatedLog } from "../../../../coordinator/log/replicated-log.j
 import { Snapshotter } from "../../../../coordinator/log/replica/replica-snapshots.js";
 import { StateMachine } from "../../../../coordinator/state/machine.js";
 import { SimulatedDisk } from "../../../support/simulated-disk.js";
+import { whole } from "../../../support/snapshots.js";
 import { command, openStorage } from "./steps.js";
 
 const MEMBERS = [{ id: "c1", role: "voter", address: "" }] as const;
@@ -71,7 +72,7 @@ test("etcd-13766: the index of what is applied is durable with the data it belon
     const saving = (async () => {
       for (const index of [5, 10, 15, 20]) {
         const data = new TextEncoder().encode(`as of ${index}`);
-        await storage.saveSnapshot({ last: { index, term: 1 }, data }, MEMBERS);
+        await storage.saveSnapshot({ last: { index, term: 1 }, data: [data] }, MEMBERS);
       }
     })();
     await Promise.race([crashed, saving]);
@@ -80,7 +81,7 @@ test("etcd-13766: the index of what is applied is durable with the data it belon
     const again = await openStorage(disk);
     const snapshot = await again.loadSnapshot();
 
-    const text = new TextDecoder().decode(snapshot?.data);
+    const text = new TextDecoder().decode(await whole(snapshot?.data));
     assert.equal(text, snapshot === null ? "" : `as of ${snapshot.last.index}`, `seed ${seed}`);
     assert.equal(again.last.index, 20, `seed ${seed}`);
     for (let index = again.base.index + 1; index <= 20; index++)
@@ -117,7 +118,9 @@ test("camunda-10202: a leader's snapshot takes the place of a log that is shorte
   await storage.append({ entries: [command(1, 1), command(2, 1)] });
 
   const data = new TextEncoder().encode("as of 9");
-  await storage.installSnapshot({ last: { index: 9, term: 3 }, data }, MEMBERS);
+  await storage.installSnapshot(
+    await storage.draftSnapshot({ last: { index: 9, term: 3 }, data: [data] }, MEMBERS),
+  );
   await storage.append({ entries: [command(10, 3)] });
   disk.crash();
   const again = await openStorage(disk);
@@ -149,7 +152,7 @@ test("arcadedb-5345: large entries call for a snapshot before there are many, an
   for (let index = 1; index <= 200; index++) {
     await storage.append({ entries: [command(index, 1, "x".repeat(1000))] });
     if (index % 20 !== 0) continue;
-    await storage.saveSnapshot({ last: { index, term: 1 }, data: new Uint8Array(100) }, MEMBERS);
+    await storage.saveSnapshot({ last: { index, term: 1 }, data: [new Uint8Array(100)] }, MEMBERS);
     most = Math.max(most, disk.usedBytes());
   }
   assert.ok(most < 100_000, `${most} bytes for 200 entries of 1000`);

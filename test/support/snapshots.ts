@@ -1,0 +1,48 @@
+/** Snapshots in one piece, as only tests can afford them. */
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { crc32 } from "node:zlib";
+import type { ServiceClient } from "../../common/grpc/service.js";
+import type { Pieces } from "../../coordinator/log/replicated-log.js";
+import { realDisk } from "../../coordinator/log/storage/disk.js";
+import { readSnapshotFile } from "../../coordinator/log/storage/snapshot-file.js";
+import type { SnapshotContent } from "../../coordinator/log/transport/peer-transport.js";
+import { capture, StateMachine } from "../../coordinator/state/machine.js";
+import { StateDecoder } from "../../coordinator/state/snapshot.js";
+import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
+
+export async function whole(pieces: Pieces = []): Promise<Uint8Array> {
+  const all: Uint8Array[] = [];
+  for await (const piece of pieces) all.push(piece);
+  return new Uint8Array(Buffer.concat(all));
+}
+
+export function contentOf(bytes: Uint8Array): SnapshotContent {
+  return { data: [bytes], bytes: bytes.length, checksum: crc32(bytes) };
+}
+
+export function snapshotOf(machine: StateMachine): Uint8Array {
+  return Buffer.concat([...capture(machine.view)]);
+}
+
+export function restore(snapshot: Uint8Array): StateMachine {
+  const decoder = new StateDecoder();
+  decoder.write(snapshot);
+  const machine = new StateMachine();
+  Object.assign(machine.view, decoder.end());
+  return machine;
+}
+
+/** The state in the snapshot that a coordinator hands out. */
+export async function savedState(control: ServiceClient<typeof ControlService>): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  for await (const { chunk } of control.saveSnapshot({})) chunks.push(chunk);
+  const folder = await mkdtemp(join(tmpdir(), "duck-snapshot-"));
+  try {
+    await writeFile(join(folder, "saved"), chunks);
+    return await whole((await readSnapshotFile(realDisk, join(folder, "saved"))).data);
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+}
