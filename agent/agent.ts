@@ -118,8 +118,9 @@ class Agent {
   readonly #startedMs: number;
   readonly #primaries: PrimariesTold;
   readonly #services: KnownServices;
-  /** Null: they are saved as they are. */
+  /** The newest write of them; it ends after all earlier ones. */
   #savingServices: Promise<void> | null = null;
+  /** Null: they are saved, or being saved, as they are. */
   #cancelSavingServices: (() => void) | null = null;
   #config: AgentConfig;
   readonly #proxyHealth: ProxyHealthLog;
@@ -264,8 +265,7 @@ class Agent {
       this.#triggerRuns.close();
       await this.#pool.close();
       await this.#saving;
-      await this.#savingServices;
-      if (this.#cancelSavingServices !== null) await this.#saveServices();
+      await (this.#cancelSavingServices === null ? this.#savingServices : this.#saveServices());
     }
   }
 

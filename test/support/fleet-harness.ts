@@ -6,6 +6,7 @@ import type { RunningAgent } from "../../agent/agent.js";
 import type { ApplierFactory } from "../../appliers/applier.js";
 import type { Schedule, ScheduledNode } from "../../checks/schedule.js";
 import { systemClock } from "../../common/clock.js";
+import type { Clock } from "../../common/clock.js";
 import type { AgentConfig, CheckConfig } from "../../common/config/model.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
 import { createLogger, silentLogger } from "../../common/logger.js";
@@ -282,6 +283,7 @@ export async function startAgent(
     readonly config?: Partial<AgentConfig>;
     readonly createApplier?: ApplierFactory;
     readonly connect?: Connect;
+    readonly clock?: Clock;
     readonly observeEveryMs?: number;
   },
 ): Promise<HandAgent> {
@@ -312,7 +314,7 @@ export async function startAgent(
   const started = new Promise<RunningAgent>((resolve) => (onStarted = resolve));
   const run = runAgentOf({
     config,
-    clock: systemClock,
+    clock: options.clock ?? systemClock,
     // Reconnects at once: the tests are about what happens then, not when.
     random: () => systemRandom() / 10,
     logger: silentLogger,
