@@ -47,6 +47,9 @@ export class ClusterduckError extends Error {
 
 /** The message of anything thrown, on one line. */
 export function messageOf(thrown: unknown): string {
+  // A name with several addresses fails with an error for each of them, and no words of its own.
+  if (thrown instanceof AggregateError && thrown.message === "")
+    return [...new Set(thrown.errors.map(messageOf))].join("; ");
   const message = thrown instanceof Error ? thrown.message || thrown.name : wordsOf(thrown);
   return message.replaceAll(/\s+/g, (blanks) => (blanks.includes("\n") ? " " : blanks));
 }

@@ -109,7 +109,7 @@ function decoded(text: string): string {
 /** What a call to `address` threw, as a ClusterduckError; one that the server sent comes back as it was. */
 export function errorFromStatus(thrown: unknown, address: string): ClusterduckError {
   if (!isStatus(thrown)) {
-    return new ClusterduckError("UNREACHABLE", `Cannot reach ${address}: ${reasonOf(thrown)}`, {
+    return new ClusterduckError("UNREACHABLE", `Cannot reach ${address}: ${messageOf(thrown)}`, {
       cause: thrown,
     });
   }
@@ -126,12 +126,6 @@ export function isAnswer(error: ClusterduckError): boolean {
 /** Whether the server that was called has no such service, or no such method of it. */
 export function isUnknownCall(error: ClusterduckError): boolean {
   return isStatus(error.cause) && error.cause.code === "UNIMPLEMENTED" && !isAnswer(error);
-}
-
-/** A name with several addresses fails with an error for each of them, and no words of its own. */
-function reasonOf(thrown: unknown): string {
-  const errors = thrown instanceof AggregateError ? (thrown.errors as unknown[]) : [thrown];
-  return errors.map(messageOf).join("; ");
 }
 
 /** What gRPC itself says, in our words. */

@@ -56,7 +56,7 @@ export async function send(
       ? `The request to ${to} was stopped: its program is stopping`
       : end.signal.aborted
         ? `${to} did not answer within the timeout of ${formatDuration(message.timeoutMs)}`
-        : `Cannot reach ${to}: ${withoutSecrets(reasonOf(thrown), message)}`;
+        : `Cannot reach ${to}: ${withoutSecrets(messageOf(thrown), message)}`;
     return { ...NOTHING_DONE, isSuccess: false, error };
   } finally {
     cancel();
@@ -132,10 +132,4 @@ function retryAfter(headers: Dispatcher.ResponseData["headers"], nowMs: number):
   const value = String(headers["retry-after"] ?? "").trim();
   const waitMs = /^\d+$/.test(value) ? Number(value) * 1_000 : Date.parse(value) - nowMs;
   return Number.isFinite(waitMs) ? Math.max(0, waitMs) : 0;
-}
-
-/** All that was tried stands in what was thrown. */
-function reasonOf(thrown: unknown): string {
-  const causes = thrown instanceof AggregateError ? (thrown.errors as readonly unknown[]) : [thrown];
-  return [...new Set(causes.map(messageOf))].join("; ");
 }
