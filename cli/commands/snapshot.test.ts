@@ -1,10 +1,16 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { lstatSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { once } from "node:events";
+import { lstatSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { formatAddress } from "../../common/model/address.js";
+import { temporaryFolder } from "../../test/support/at-end.js";
 import { runDuckctl } from "../../test/support/duckctl.js";
+import { listening } from "../../test/support/listening.js";
+import { runProgram } from "../../test/support/program.js";
 
 test("a snapshot takes no place of what is no regular file, whether or not a coordinator answers", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "duck-snapshot-"));
@@ -25,4 +31,17 @@ test("a snapshot takes no place of what is no regular file, whether or not a coo
     assert.ok(!lstatSync(file).isFile());
   }
   assert.equal((await save(join(folder, "new"))).code, 4);
+});
+
+test("a snapshot that is ended on its way leaves no draft", async (t) => {
+  const folder = await temporaryFolder(t);
+  const silent = createServer((socket) => socket.resume());
+  const address = formatAddress((await listening(t, silent)).address);
+  const save = runProgram("duckctl", ["-s", address, "snapshot", "save", join(folder, "saved")]);
+  await once(silent, "connection");
+  assert.equal(readdirSync(folder).length, 1);
+
+  save.signal("SIGTERM");
+
+  assert.deepEqual([await save.ended, readdirSync(folder)], [null, []]);
 });

@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { rmSync } from "node:fs";
 import { open, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Command } from "commander";
@@ -36,6 +37,12 @@ async function save(chunks: AsyncIterable<{ readonly chunk: Uint8Array }>, file:
     throw new ClusterduckError("COMMAND_FAILED", `Cannot write "${file}": ${messageOf(cause)}`, { cause });
   };
   const draft = await open(path, "wx", 0o600).catch(fail);
+  // It holds passwords, and whoever backs up every night would find more and more of them.
+  const leave = (signal: NodeJS.Signals): void => {
+    rmSync(path, { force: true });
+    process.kill(process.pid, signal);
+  };
+  process.once("SIGTERM", leave).once("SIGHUP", leave);
   try {
     let bytes = 0;
     for await (const { chunk } of chunks) {
@@ -48,6 +55,7 @@ async function save(chunks: AsyncIterable<{ readonly chunk: Uint8Array }>, file:
     return bytes;
   } finally {
     await Promise.allSettled([draft.close(), rm(path, { force: true })]);
+    process.off("SIGTERM", leave).off("SIGHUP", leave);
   }
 }
 

@@ -3,6 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "../../../common/clock.js";
+import { ClusterduckError } from "../../../common/errors.js";
 import { temporaryFolder } from "../../../test/support/at-end.js";
 import { encodeCommand } from "../../state/codec.js";
 import type { Command } from "../../state/commands.js";
@@ -11,7 +12,7 @@ import { realDisk } from "../storage/disk.js";
 import { readSnapshotFile } from "../storage/snapshot-file.js";
 import { exportSnapshot } from "./replica-snapshots.js";
 
-test("a snapshot that leaves the tier is of one moment, and holds all but the join secret", async (t) => {
+test("a snapshot that leaves the tier is of one moment, holds all but the join secret, and needs no room on the disk", async (t) => {
   const machine = new StateMachine();
   const apply = (command: Command): unknown =>
     machine.apply({
@@ -23,7 +24,10 @@ test("a snapshot that leaves the tier is of one moment, and holds all but the jo
     apply({ type: "addJoinToken", token: { id, coordinatorId: "c2", expiresAtMs: 9 } });
   apply({ type: "setJoinSecret", secret: "hush" });
   addToken("early");
-  const replica = { state: machine.view, saveSnapshot: async () => undefined };
+  const replica = {
+    state: machine.view,
+    saveSnapshot: () => Promise.reject(new ClusterduckError("DISK_FULL", "full")),
+  };
   const pieces: Uint8Array[] = [];
 
   for await (const piece of exportSnapshot(

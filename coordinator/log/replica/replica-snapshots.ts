@@ -5,6 +5,7 @@ import { nextTurn } from "../../../common/next-turn.js";
 import { capture } from "../../state/machine.js";
 import type { StateMachine } from "../../state/machine.js";
 import type { ReplicatedLog } from "../replicated-log.js";
+import { isDiskFull } from "../storage/disk.js";
 import { encodeSnapshot } from "../storage/snapshot-file.js";
 import type { OpenReplica } from "./replica.js";
 
@@ -102,7 +103,10 @@ export async function* exportSnapshot(
   log: Pick<ReplicatedLog, "members">,
   { memberId, clock }: { readonly memberId: string; readonly clock: Clock },
 ): AsyncGenerator<Uint8Array> {
-  await replica.saveSnapshot();
+  // Who has a full disk needs a copy elsewhere all the more.
+  await replica.saveSnapshot().catch((thrown: unknown) => {
+    if (!isDiskFull(thrown)) throw thrown;
+  });
   const { clusterId, index, term } = replica.state;
   if (index === 0) throw new ClusterduckError("NOT_FOUND", "There is nothing to save yet: the log is empty");
   yield* encodeSnapshot(
