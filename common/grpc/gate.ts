@@ -9,10 +9,10 @@ import { authorise } from "./authorise.js";
 import { tokenOf } from "./caller.js";
 import type { ReadToken, Way } from "./caller.js";
 import { callerCertificate } from "./caller-identity.js";
+import type { HeldMessages } from "./held-messages.js";
 import type { BoundService } from "./service.js";
 import { methodPath } from "./service.js";
 import { RefusalLog } from "./refusals.js";
-import { UnfinishedMessages } from "./unfinished-messages.js";
 import { grpcStatus } from "./serve-call.js";
 
 export type GateOptions = {
@@ -29,7 +29,7 @@ export type GateOptions = {
 };
 
 /** Answers whoever may not call before anything of what it sends is read. */
-export function gate(way: Way, options: GateOptions): ServerInterceptor {
+export function gate(way: Way, held: HeldMessages, options: GateOptions): ServerInterceptor {
   const { services, logger, readToken } = options;
   const tls = options.tls ?? null;
   const refusalLog = new RefusalLog(logger);
@@ -41,26 +41,28 @@ export function gate(way: Way, options: GateOptions): ServerInterceptor {
       desc.methods.filter(({ localName }) => names.includes(localName)).map(methodPath),
     ),
   );
-  const refusalFor = (
+  /** The name that a caller is let in by, empty where it needs none; or why it is not. */
+  const nameOrRefusal = (
     path: string,
     metadata: Metadata,
     call: ServerInterceptingCallInterface,
-  ): ClusterduckError | null => {
+  ): string | ClusterduckError => {
+    if (isCompressed(call)) return compressedError();
     const service = path.split("/")[1] ?? "";
     const takes = callers.get(service) ?? null;
-    if (takes === "anybody") return null;
+    if (takes === "anybody") return "";
     const isForOperators = takes?.includes("client") ?? true;
     const token = tokenOf(metadata);
     if (token !== null && readToken !== undefined && isForOperators) {
       const refusal = tokenRefusal(() => readToken(token, call.getPeer()));
       if (refusal === null) options.admit(call.getPeer());
-      return refusal;
+      return refusal ?? token;
     }
     if (way === "port") {
-      if (isForOperators || options.hasSocket !== true) return null;
+      if (isForOperators || options.hasSocket !== true) return "";
       return options.isStarting() ? startingError() : atSocketOnly(service);
     }
-    if (tls === null || way === "socket") return null;
+    if (tls === null || way === "socket") return "";
     const stranger = options.refusalOf(call.getPeer());
     if (stranger !== null) return stranger;
     const caller = callerCertificate(call)?.identity ?? null;
@@ -71,8 +73,8 @@ export function gate(way: Way, options: GateOptions): ServerInterceptor {
       caller,
       own: tls.material.identity,
     });
-    if (denied === null) return null;
     const certificate = caller === null ? "none of ours" : describeIdentity(caller);
+    if (denied === null) return certificate;
     refusalLog.tell(`${certificate} ${service}`, "tls.denied", {
       from: call.getPeer(),
       certificate,
@@ -81,19 +83,36 @@ export function gate(way: Way, options: GateOptions): ServerInterceptor {
     });
     return denied;
   };
-  const unfinished = new UnfinishedMessages();
   return (method, call) => {
-    unfinished.watch(call);
+    let own: Metadata;
     const listener = new ServerListenerBuilder()
       .withOnReceiveMetadata((metadata, next) => {
-        const refusal = refusalFor(method.path, metadata, call);
-        if (refusal === null) next(metadata);
-        else call.sendStatus(grpcStatus(refusal));
+        const name = nameOrRefusal(method.path, metadata, call);
+        if (name instanceof ClusterduckError) return call.sendStatus(grpcStatus(name));
+        own = metadata;
+        held.watch(metadata, call, name);
+        next(metadata);
+      })
+      .withOnReceiveMessage((message: Uint8Array, next) => {
+        if (!method.requestStream) held.onOnlyRequest(own, message);
+        next(message);
       })
       .build();
     const responder = new ResponderBuilder().withStart((next) => next(listener)).build();
     return new ServerInterceptingCall(call, responder);
   };
+}
+
+/** grpc-js keeps that header to itself, and would unpack all that has come at once: a thousand times as much. */
+function isCompressed(call: object): boolean {
+  const { incomingEncoding = "identity" } = call as { readonly incomingEncoding?: string };
+  return incomingEncoding !== "identity";
+}
+
+function compressedError(): ClusterduckError {
+  return new ClusterduckError("INVALID_ARGUMENT", "Cannot take compressed requests", {
+    hint: "Call without grpc-encoding",
+  });
 }
 
 function tokenRefusal(read: () => unknown): ClusterduckError | null {

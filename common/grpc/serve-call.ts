@@ -21,6 +21,7 @@ import { encodeAnswer } from "./answers.js";
 import { USER_KEY, callerWithout, tokenOf } from "./caller.js";
 import type { ReadToken, Way } from "./caller.js";
 import { callerCertificate } from "./caller-identity.js";
+import type { HeldMessages } from "./held-messages.js";
 import type { CallContext } from "./service.js";
 import { methodPath } from "./service.js";
 import { readRequest } from "./read-request.js";
@@ -35,6 +36,7 @@ export type ServeOptions = {
   readonly way: Way;
   readonly readToken: ReadToken | undefined;
   readonly onSent: (who: Caller, bytes: number) => void;
+  readonly held: Pick<HeldMessages, "onStream">;
   /** Takes streams in both directions as they are, in place of their handlers. */
   readonly onCall?: ((call: RawCall) => void) | undefined;
 };
@@ -75,6 +77,7 @@ export function serve(method: DescMethod, handler: unknown, options: ServeOption
       };
     case "bidi_streaming":
       return (call: ServerDuplexStream<Bytes, Bytes>) => {
+        options.held.onStream(call);
         if (options.onCall !== undefined) {
           const context = contextOf(call, options);
           return options.onCall({

@@ -12,6 +12,7 @@ import type { ReadToken, Way } from "./caller.js";
 import { gate } from "./gate.js";
 import type { GateOptions } from "./gate.js";
 import { healthOf } from "./health.js";
+import { HeldMessages } from "./held-messages.js";
 import type { BoundService } from "./service.js";
 import { grpcServiceDefinition, serve } from "./serve-call.js";
 import type { ServeOptions } from "./serve-call.js";
@@ -155,6 +156,7 @@ type ServerOptions = GateOptions &
 function makeServer(options: ServerOptions, stopping: AbortSignal, way: Way): Server {
   const { logger, services } = options;
   const keepaliveMs = options.keepaliveMs ?? KEEPALIVE_MS;
+  const held = new HeldMessages();
   const server = new Server({
     "grpc.max_receive_message_length": options.messageBytesMax ?? MESSAGE_BYTES_MAX,
     "grpc.max_send_message_length": -1,
@@ -162,11 +164,11 @@ function makeServer(options: ServerOptions, stopping: AbortSignal, way: Way): Se
     "grpc.keepalive_time_ms": keepaliveMs,
     "grpc.keepalive_timeout_ms": keepaliveMs,
     "grpc.enable_channelz": 0,
-    interceptors: [gate(way, options)],
+    interceptors: [gate(way, held, options)],
   });
   for (const { desc, handlers } of [...services, healthOf(services)]) {
     const { readToken, onCall, onSent = () => undefined } = options;
-    const serving = { logger, stopping, way, readToken, onSent, onCall };
+    const serving = { logger, stopping, way, readToken, onSent, onCall, held };
     const implementation = desc.methods.map((method) => [
       method.localName,
       serve(method, handlers[method.localName], serving),

@@ -27,11 +27,18 @@ type AgentDoorOptions = {
 
 /** Strangers that are remembered; beyond it they are told anew. */
 const STRANGERS_MAX = 1_000;
+/** An agent says hello again whenever its servers change. One that never stops must leave the others their turns. */
+const OWN_TURNS = { perSecond: 10, burst: 50 };
+const OWN_WAIT_MAX_MS = 1_000;
+/** Agents whose turns are remembered; beyond it all begin anew. */
+const OWN_TURNS_MAX = 1_000;
 
 /** Where agents come in: each says who it is, and waits for its turn when many come at once. */
 export class AgentDoor {
   readonly #options: AgentDoorOptions;
   readonly #turns: Turns;
+  /** Key: the agent. */
+  readonly #ownTurns = new Map<string, Turns>();
   /** Agents of other clusters that were refused, and their clusters: told once. */
   readonly #strangers = new Map<string, string>();
 
@@ -50,16 +57,15 @@ export class AgentDoor {
     const hello = decodeHello(first.message.value);
     assertOwnName(hello, context.identity);
     assertCompatible(hello.version, this.#options.version);
-    const { clock, coordinatorId, replica, stopping } = this.#options;
-    const { admitWaitMaxMs } = this.#options.tuning;
-    const waitMs = this.#turns.book(clock.monotonicMs(), admitWaitMaxMs);
-    if (waitMs === null) {
-      throw new ClusterduckError(
-        "UNREACHABLE",
-        `Too many agents connect at once: more than ${admitWaitMaxMs} ms to wait`,
-      );
-    }
-    if (waitMs > 0) await clock.sleep(waitMs, context.signal);
+    const { clock, coordinatorId, replica, stopping, tuning } = this.#options;
+    const awaitTurn = async (turns: Turns, waitMaxMs: number, trouble: string): Promise<void> => {
+      const waitMs = turns.book(clock.monotonicMs(), waitMaxMs);
+      if (waitMs === null)
+        throw new ClusterduckError("UNREACHABLE", `${trouble}: more than ${waitMaxMs} ms to wait`);
+      if (waitMs > 0) await clock.sleep(waitMs, context.signal);
+    };
+    await awaitTurn(this.#turnsOf(hello.id), OWN_WAIT_MAX_MS, `Agent "${hello.id}" connects too often`);
+    await awaitTurn(this.#turns, tuning.admitWaitMaxMs, "Too many agents connect at once");
     if (replica.state.clusterId === "") {
       throw new ClusterduckError(
         "UNREACHABLE",
@@ -71,6 +77,15 @@ export class AgentDoor {
       throw new ClusterduckError("STOPPING", "The stream ended before it was admitted");
     }
     return hello;
+  }
+
+  #turnsOf(id: string): Turns {
+    const known = this.#ownTurns.get(id);
+    if (known !== undefined) return known;
+    if (this.#ownTurns.size >= OWN_TURNS_MAX) this.#ownTurns.clear();
+    const turns = new Turns(OWN_TURNS);
+    this.#ownTurns.set(id, turns);
+    return turns;
   }
 
   /** The same stranger again and again is one event. @throws ClusterduckError CONFLICT */

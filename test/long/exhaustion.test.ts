@@ -3,11 +3,16 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
+import type { ClientHttp2Session, ClientHttp2Stream } from "node:http2";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import { connect as connectTls } from "node:tls";
+import { create, toBinary } from "@bufbuild/protobuf";
 
 import { parseAddress } from "../../common/model/address.js";
-import { framed } from "../fuzz/caller.js";
+import { VERSION } from "../../common/version.js";
+import { ConnectRequestSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import { OFFERS, framed } from "../fuzz/caller.js";
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { startFakeServer } from "../support/fake-server.js";
@@ -40,30 +45,60 @@ test("a service that answers a pattern with a megabyte freezes none of its watch
 });
 
 test("of thousands of streams on one connection a hundred are open at a time", async (t) => {
-  const { tier, tls, member } = await startInstallation(t, EMPTY);
-  const files = await tls.issue("agent", "a1");
-  const own = { ca: tls.ca, cert: readFileSync(files.cert), key: readFileSync(files.key) };
+  const { tier, connectAs } = await startForAgents(t);
   // It does not wait to hear how many it may have.
-  const session = connectHttp2(`https://${member.grpc}`, { ...own, peerMaxConcurrentStreams: 20_000 });
-  atEnd(t, () => session.destroy());
-  session.on("error", () => undefined);
-  const path = "/clusterduck.v1.AgentService/Connect";
+  const session = await connectAs("a1", { peerMaxConcurrentStreams: 20_000 });
 
-  const streams = Array.from({ length: 2_000 }, () =>
-    session.request({ ":method": "POST", ":path": path, "content-type": "application/grpc" }),
-  );
   let taken = 0;
-  for (const stream of streams) {
-    stream
-      .on("error", () => undefined)
-      .on("response", () => taken++)
-      .resume();
-    stream.write(framed(Buffer.alloc(0), 1));
-  }
+  const streams = Array.from({ length: 2_000 }, () =>
+    say(session, framed(Buffer.alloc(0), 1)).on("response", () => taken++),
+  );
 
   await until(() => streams.filter(({ destroyed }) => !destroyed).length <= 100, "the others are refused");
   assert.ok(taken <= 100, `${taken} were taken`);
   await succeed(tier, "nodes", "list");
+});
+
+for (const [at, holder] of ["a coordinator", "a worker"].entries())
+  test(`an agent that talks and does not listen cannot fill ${holder}`, async (t) => {
+    const { tier, coordinator, startAgent, connectAs } = await startForAgents(t, `, stream_workers: ${at}`);
+    await startAgent("a0");
+    if (at > 0) await coordinator.event(({ event }) => event === "worker.started");
+    const deaf = { settings: { initialWindowSize: 0 }, maxSessionMemory: 1_000 };
+    const session = await connectAs("a1", deaf, OFFERS[at]);
+    const streams: ClientHttp2Stream[] = [];
+    // Each is taken over by the next, and can never be told so.
+    while (streams.length < 4) {
+      const stream = say(session, helloOf("a1"));
+      await once(stream, "response");
+      streams.push(stream);
+    }
+
+    const long = framed(Buffer.alloc(8 * 1024 * 1024));
+    const older = streams.slice(0, 3);
+    for (const stream of older) for (let count = 0; count < 12; count++) stream.write(long);
+
+    await until(() => older.some(({ destroyed }) => destroyed), "it has lost streams");
+    await succeed(tier, "nodes", "list");
+  });
+
+test("an agent that says hello without end leaves the others their turns", async (t) => {
+  const { connectAs } = await startForAgents(t);
+  const sessions = await Promise.all(Array.from({ length: 10 }, () => connectAs("a1")));
+  const other = await connectAs("a2");
+  let refusals = 0;
+
+  for (const session of sessions)
+    for (let count = 0; count < 100; count++)
+      say(session, helloOf("a1")).on("response", (headers) => {
+        if (decodeURI(String(headers["grpc-message"])).includes("connects too often")) refusals++;
+      });
+
+  await until(
+    () => refusals > 500,
+    () => `most are refused, not ${refusals}`,
+  );
+  await once(say(other, helloOf("a2")), "data");
 });
 
 test("strangers keep no connection, not by going on from an earlier one either, and operators get in", async (t) => {
@@ -119,3 +154,39 @@ test("behind a trigger that hangs only ten runs wait", async (t) => {
   const waiting = runs.filter(({ outcome }) => outcome === "pending").length;
   assert.ok(waiting > 0 && waiting <= 10, `${waiting} wait`);
 });
+
+/** An installation, and connections to it with agents' certificates that do as the test likes. */
+async function startForAgents(t: TestContext, settings = "") {
+  const installation = await startInstallation(t, EMPTY, settings);
+  const { tls, member } = installation;
+  const keys = new Map<string, ReturnType<typeof tls.issue>>();
+  const connectAs = async (
+    id: string,
+    options: object = {},
+    protocols = ["h2"],
+  ): Promise<ClientHttp2Session> => {
+    const issued = keys.get(id) ?? tls.issue("agent", id);
+    keys.set(id, issued);
+    const { cert, key } = await issued;
+    const own = { ca: tls.ca, cert: readFileSync(cert), key: readFileSync(key), ALPNProtocols: protocols };
+    const createConnection = () => connectTls({ ...parseAddress(member.grpc), ...own });
+    const session = connectHttp2(`https://${member.grpc}`, { ...options, createConnection });
+    atEnd(t, () => session.destroy());
+    return session.on("error", () => undefined);
+  };
+  return { ...installation, connectAs };
+}
+
+function say(session: ClientHttp2Session, first: Buffer): ClientHttp2Stream {
+  const path = "/clusterduck.v1.AgentService/Connect";
+  const stream = session.request({ ":method": "POST", ":path": path, "content-type": "application/grpc" });
+  stream.on("error", () => undefined).write(first);
+  return stream.resume();
+}
+
+function helloOf(id: string): Buffer {
+  const value = { agentId: id, bootId: "boot", host: id, version: VERSION, firstSequence: 1n };
+  return framed(
+    toBinary(ConnectRequestSchema, create(ConnectRequestSchema, { message: { case: "hello", value } })),
+  );
+}

@@ -1,0 +1,97 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect, constants } from "node:http2";
+import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { gzipSync } from "node:zlib";
+import { Server, ServerCredentials } from "@grpc/grpc-js";
+import type { ServerDuplexStream, sendUnaryData } from "@grpc/grpc-js";
+import { framed } from "../../test/fuzz/caller.js";
+import { silentLogger } from "../logger.js";
+import { gate } from "./gate.js";
+import { HeldMessages } from "./held-messages.js";
+
+const MIB = 1024 * 1024;
+const WHOLE = framed(Buffer.alloc(MIB));
+const HALF = framed(Buffer.alloc(MIB), 2 * MIB);
+
+const GREED: Readonly<Record<string, (from: ClientHttp2Session) => readonly ClientHttp2Stream[]>> = {
+  "begins messages and ends none": (from) => times(5, () => send(from, "take", HALF)),
+  "sends requests and does not end their calls": (from) => times(5, () => send(from, "take", WHOLE)),
+  "sends to a handler that does not read": (from) => [send(from, "talk", ...times(5, () => WHOLE))],
+  "takes no answers": (from) => times(5, () => send(from, "give").pause()),
+  "takes none of the answers that wait behind another": (from) => times(2, () => send(from, "flood").pause()),
+  "opens calls without end": (from) => times(300, () => send(from, "take")),
+};
+
+for (const [words, begin] of Object.entries(GREED))
+  test(`whoever ${words} loses them, and others go on`, { timeout: 60_000 }, async (t) => {
+    const port = await serve(t, new HeldMessages(4.5 * MIB));
+    const slow = send(session(t, port, "127.0.0.2"), "take", HALF);
+
+    const calls = begin(session(t, port, "127.0.0.1"));
+
+    const code = await Promise.race(
+      calls.map((call) => new Promise((resolve) => call.once("error", () => resolve(call.rstCode)))),
+    );
+    assert.equal(code, constants.NGHTTP2_ENHANCE_YOUR_CALM);
+    slow.end(Buffer.alloc(MIB));
+    const [headers] = (await once(slow, "trailers")) as [IncomingHttpHeaders];
+    assert.equal(headers["grpc-status"], "0");
+  });
+
+test("nothing is unpacked: a few bytes would become many", async (t) => {
+  const from = session(t, await serve(t, new HeldMessages()), "127.0.0.1");
+  const packed = gzipSync(Buffer.alloc(MIB));
+
+  const call = from.request({ ...headersOf("take"), "grpc-encoding": "gzip" }).on("error", () => undefined);
+  call.end(framed(packed, packed.length, 1));
+
+  const [headers] = (await once(call, "response")) as [IncomingHttpHeaders];
+  assert.match(decodeURI(String(headers["grpc-message"])), /Cannot take compressed requests/);
+});
+
+/** `take` answers with nothing. The others are streams that read nothing: `give` writes a large answer, `flood` three. */
+async function serve(t: TestContext, held: HeldMessages): Promise<number> {
+  const open = { refusalOf: () => null, admit: () => undefined, isStarting: () => false };
+  const server = new Server({
+    interceptors: [gate("port", held, { ...open, logger: silentLogger, services: [] })],
+  });
+  const writing = (count: number) => (call: ServerDuplexStream<Buffer, Buffer>) => {
+    held.onStream(call);
+    call.read(0);
+    times(count, () => call.write(Buffer.alloc(MIB)));
+  };
+  const take = (_call: unknown, answer: sendUnaryData<Buffer>): void => answer(null, Buffer.alloc(0));
+  const same = (value: Buffer): Buffer => value;
+  server.register("/test/take", take, same, same, "unary");
+  for (const [name, count] of Object.entries({ talk: 0, give: 1, flood: 3 }))
+    server.register(`/test/${name}`, writing(count), same, same, "bidi");
+  t.after(() => server.forceShutdown());
+  return new Promise((resolve, reject) => {
+    server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (error, port) =>
+      error === null ? resolve(port) : reject(error),
+    );
+  });
+}
+
+function session(t: TestContext, port: number, localAddress: string): ClientHttp2Session {
+  const made = connect(`http://127.0.0.1:${port}`, { localAddress, maxSessionMemory: 100 } as object);
+  t.after(() => made.destroy());
+  return made.on("error", () => undefined);
+}
+
+function send(from: ClientHttp2Session, method: string, ...frames: readonly Buffer[]): ClientHttp2Stream {
+  const call = from.request(headersOf(method)).on("error", () => undefined);
+  for (const frame of frames) call.write(frame);
+  return call.resume();
+}
+
+function headersOf(method: string) {
+  return { ":method": "POST", ":path": `/test/${method}`, "content-type": "application/grpc" };
+}
+
+function times<Made>(count: number, make: () => Made): readonly Made[] {
+  return Array.from({ length: count }, make);
+}
