@@ -34,7 +34,8 @@ export function addSnapshotCommands(snapshot: Command, context: CommandContext):
 async function save(chunks: AsyncIterable<{ readonly chunk: Uint8Array }>, file: string): Promise<number> {
   const path = `${file}.${randomBytes(4).toString("hex")}.tmp`;
   const fail = (cause: unknown): never => {
-    throw new ClusterduckError("COMMAND_FAILED", `Cannot write "${file}": ${messageOf(cause)}`, { cause });
+    const why = messageOf(cause).replace(path, () => file);
+    throw new ClusterduckError("COMMAND_FAILED", `Cannot write "${file}": ${why}`, { cause });
   };
   const draft = await open(path, "wx", 0o600).catch(fail);
   // It holds passwords, and whoever backs up every night would find more and more of them.

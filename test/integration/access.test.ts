@@ -84,7 +84,7 @@ longTest("other users of the host look at everything but secrets, and change not
     ["access", "create", "me", "--role", "admin"],
     ["tokens", "create", "c2"],
     ["dashboard"],
-    ["snapshot", "save", "-"],
+    ["snapshot", "save", `/tmp/duck-guest-${process.pid}.snap`],
   ]) {
     const { code, err } = await nobody(...args);
     assert.notEqual(code, 0, args.join(" "));
