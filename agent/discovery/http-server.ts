@@ -9,6 +9,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { limitConnections } from "../../common/net/connection-limit.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { isNamedByAddress } from "../../common/net/named-by-address.js";
+import { takeRequest } from "../../common/net/pipelining.js";
 import type { KnownServices, Role } from "./known-services.js";
 
 /** As Consul has them. Milliseconds. */
@@ -16,8 +17,6 @@ const WAIT_DEFAULT_MS = 300_000;
 const WAIT_MAX_MS = 600_000;
 /** Which state of a cluster's nodes an answer shows. */
 const INDEX_HEADER = "clusterduck-index";
-/** On one connection. Node takes any number while the first one waits. */
-const UNANSWERED_MAX = 4;
 
 type Around = { readonly services: KnownServices; readonly clock: Clock };
 type Answer = { readonly status: number; readonly body: unknown; readonly index?: number };
@@ -27,13 +26,8 @@ export async function serveHttp(
   { host, port }: ListenConfig,
   around: Around,
 ): Promise<{ close(): Promise<void> }> {
-  const unanswered = new WeakMap<Socket, number>();
   const server = createServer((request, response) => {
-    const { socket } = request;
-    const count = (): number => unanswered.get(socket) ?? 0;
-    if (count() >= UNANSWERED_MAX) return void socket.destroy();
-    unanswered.set(socket, count() + 1);
-    response.once("finish", () => unanswered.set(socket, count() - 1));
+    if (!takeRequest(request, response)) return;
     void answerTo(request, around).then((answer) => {
       if (answer !== null) send(response, answer);
     });

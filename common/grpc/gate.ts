@@ -88,10 +88,12 @@ export function gate(way: Way, held: HeldMessages, options: GateOptions): Server
     const listener = new ServerListenerBuilder()
       .withOnReceiveMetadata((metadata, next) => {
         const name = nameOrRefusal(method.path, metadata, call);
-        if (name instanceof ClusterduckError) return call.sendStatus(grpcStatus(name));
+        const isRefused = name instanceof ClusterduckError;
         own = metadata;
-        held.watch(metadata, call, name);
-        next(metadata);
+        // One that is refused stays open too, for as long as its caller likes.
+        held.watch(metadata, call, isRefused ? "refused" : name);
+        if (isRefused) call.sendStatus(grpcStatus(name));
+        else next(metadata);
       })
       .withOnReceiveMessage((message: Uint8Array, next) => {
         if (!method.requestStream) held.onOnlyRequest(own, message);

@@ -22,6 +22,10 @@ const GREED: Readonly<Record<string, (from: ClientHttp2Session) => readonly Clie
   "sends to a handler that does not read": (from) => [send(from, "talk", ...times(5, () => WHOLE))],
   "takes no answers": (from) => times(5, () => send(from, "give").pause()),
   "takes none of the answers that wait behind another": (from) => times(2, () => send(from, "flood").pause()),
+  "leaves calls open that were refused": (from) =>
+    times(300, () =>
+      from.request({ ...headersOf("take"), "grpc-encoding": "gzip" }).on("error", () => undefined),
+    ),
   "opens calls without end": (from) => times(300, () => send(from, "take")),
 };
 
@@ -40,6 +44,18 @@ for (const [words, begin] of Object.entries(GREED))
     const [headers] = (await once(slow, "trailers")) as [IncomingHttpHeaders];
     assert.equal(headers["grpc-status"], "0");
   });
+
+test("a message that comes byte by byte counts with what its pieces cost", { timeout: 60_000 }, async (t) => {
+  const from = session(t, await serve(t, new HeldMessages(MIB / 16)), "127.0.0.1");
+  const call = send(from, "take", framed(Buffer.alloc(0), MIB));
+  const closed = once(call, "error");
+
+  for (let count = 0; count < 1_000 && !call.destroyed; count++)
+    await new Promise((resolve) => call.write("x", resolve));
+
+  await closed;
+  assert.equal(call.rstCode, constants.NGHTTP2_ENHANCE_YOUR_CALM);
+});
 
 test("nothing is unpacked: a few bytes would become many", async (t) => {
   const from = session(t, await serve(t, new HeldMessages()), "127.0.0.1");

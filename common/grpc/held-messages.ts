@@ -6,12 +6,14 @@ import type { Metadata } from "@grpc/grpc-js";
 const BYTES_MAX = 128 * 1024 * 1024;
 /** About what an open call costs without any message. */
 const CALL_BYTES = 16 * 1024;
+/** And a piece of one without its bytes. */
+const PART_BYTES = 256;
 const LOOK_EVERY_MS = 500;
 
 /** What grpc-js knows of a call, by the names in its own code; undefined where these have changed. */
 type Inside = {
   readonly stream?: ServerHttp2Stream;
-  readonly decoder?: { readonly readMessageSize: number; readonly readMessageRemaining: number };
+  readonly decoder?: { readonly readPartialMessage: Uint8Array[]; readonly readMessageRemaining: number };
   readonly readQueue?: readonly { readonly compressedMessage: Uint8Array | null }[];
 };
 
@@ -32,8 +34,8 @@ type Held = Required<Inside> & {
 /**
  * Bounds what callers make a server hold, which flow control does for one call, and only in part.
  * - Requests that have begun, or wait to be read, of all callers together: beyond the bound the address that has most loses them.
- * - Calls and the answers that they do not take, of each caller by itself, for a whole fleet may be told something at once: beyond
- *   the bound it loses them all.
+ * - Calls and the answers that they do not take, of each caller by itself, for a whole fleet may be told something at once: it
+ *   loses its newest, as far as they go beyond the bound.
  */
 export class HeldMessages {
   readonly #bytesMax: number;
@@ -81,24 +83,34 @@ export class HeldMessages {
     const unsent = new Map<string, number>();
     let sum = 0;
     for (const held of this.#calls.values()) {
+      // grpc-js keeps the parts of a whole message until the next one begins.
+      if (held.decoder.readMessageRemaining === 0) held.decoder.readPartialMessage.length = 0;
       const bytes = unreadBytes(held);
       sum += bytes;
       if (bytes > 0) unread.set(held.address, (unread.get(held.address) ?? 0) + bytes);
-      unsent.set(held.caller, (unsent.get(held.caller) ?? 0) + CALL_BYTES + unsentBytes(held));
+      const own = (unsent.get(held.caller) ?? 0) + CALL_BYTES + unsentBytes(held);
+      if (own > this.#bytesMax) cutOff(held);
+      else unsent.set(held.caller, own);
     }
-    const [most] = sum > this.#bytesMax ? ([...unread].sort(([, a], [, b]) => b - a)[0] ?? []) : [];
-    for (const held of this.#calls.values()) {
-      const isTooMuch =
-        (held.address === most && unreadBytes(held) > 0) || (unsent.get(held.caller) ?? 0) > this.#bytesMax;
-      if (isTooMuch) held.stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
-    }
+    if (sum <= this.#bytesMax) return;
+    const [most] = [...unread].toSorted(([, left], [, right]) => right - left)[0] ?? [];
+    for (const held of this.#calls.values()) if (held.address === most && unreadBytes(held) > 0) cutOff(held);
   }
+}
+
+function cutOff({ stream }: Held): void {
+  stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
 }
 
 function unreadBytes({ decoder, readQueue, buffers, requestBytes }: Held): number {
   let bytes = requestBytes;
-  if (decoder.readMessageRemaining > 0) bytes += decoder.readMessageSize - decoder.readMessageRemaining;
-  for (const { compressedMessage } of readQueue) bytes += compressedMessage?.length ?? 0;
+  let before: ArrayBufferLike | null = null;
+  // Each part, be it of one byte, keeps all that was read from the network with it.
+  for (const { buffer } of decoder.readPartialMessage) {
+    bytes += PART_BYTES + (buffer === before ? 0 : buffer.byteLength);
+    before = buffer;
+  }
+  for (const { compressedMessage } of readQueue) bytes += PART_BYTES + (compressedMessage?.length ?? 0);
   for (const message of buffers.readableBuffer ?? []) bytes += message?.length ?? 0;
   return bytes;
 }

@@ -30,14 +30,12 @@ const STRANGERS_MAX = 1_000;
 /** An agent says hello again whenever its servers change. One that never stops must leave the others their turns. */
 const OWN_TURNS = { perSecond: 10, burst: 50 };
 const OWN_WAIT_MAX_MS = 1_000;
-/** Agents whose turns are remembered; beyond it all begin anew. */
-const OWN_TURNS_MAX = 1_000;
 
 /** Where agents come in: each says who it is, and waits for its turn when many come at once. */
 export class AgentDoor {
   readonly #options: AgentDoorOptions;
   readonly #turns: Turns;
-  /** Key: the agent. */
+  /** Of agents that have come lately, the latest last. */
   readonly #ownTurns = new Map<string, Turns>();
   /** Agents of other clusters that were refused, and their clusters: told once. */
   readonly #strangers = new Map<string, string>();
@@ -80,10 +78,12 @@ export class AgentDoor {
   }
 
   #turnsOf(id: string): Turns {
-    const known = this.#ownTurns.get(id);
-    if (known !== undefined) return known;
-    if (this.#ownTurns.size >= OWN_TURNS_MAX) this.#ownTurns.clear();
-    const turns = new Turns(OWN_TURNS);
+    const turns = this.#ownTurns.get(id) ?? new Turns(OWN_TURNS);
+    this.#ownTurns.delete(id);
+    for (const [other, theirs] of this.#ownTurns) {
+      if (!theirs.isAsNew(this.#options.clock.monotonicMs())) break;
+      this.#ownTurns.delete(other);
+    }
     this.#ownTurns.set(id, turns);
     return turns;
   }
@@ -145,6 +145,10 @@ export class Turns {
     if (waitMs > waitMaxMs) return null;
     this.#dueMs = dueMs + this.#everyMs;
     return waitMs;
+  }
+
+  isAsNew(nowMs: number): boolean {
+    return this.#dueMs <= nowMs;
   }
 }
 

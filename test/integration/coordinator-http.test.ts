@@ -21,6 +21,7 @@ import { parseExposition } from "../support/exposition.js";
 import type { Family } from "../support/exposition.js";
 import { startTestTier } from "../support/test-tier.js";
 import type { TestTier } from "../support/test-tier.js";
+import { until } from "../support/until.js";
 
 let tier: TestTier;
 
@@ -124,6 +125,36 @@ test("whatever cannot be answered is refused in the same form, and nothing chang
     assert.equal(refusal["status"], status, what);
     assert.ok(title !== "Failed" && detail !== "", what);
   }
+});
+
+test("requests that stand behind others are answered in turn, and cost nothing once their connection has ended", async () => {
+  const http = tier.coordinator.httpAddress ?? "";
+  const { hostname, port } = new URL(`http://${http}`);
+  const ask = (...paths: readonly string[]) => {
+    const socket = connect(Number(port), hostname).on("error", () => undefined);
+    socket.write(paths.map((path) => `GET ${path} HTTP/1.1\r\nhost: ${http}\r\n\r\n`).join(""));
+    return socket;
+  };
+
+  // More than the streams that guests may have open.
+  for (let count = 0; count < 160; count++) {
+    const socket = ask("/api/v1/events", "/api/v1/events");
+    await once(socket, "data");
+    socket.destroy();
+  }
+  const followers = [ask("/api/v1/events"), ask("/api/v1/events")];
+  const heads = await Promise.all(followers.map((socket) => once(socket, "data")));
+  for (const socket of followers) socket.destroy();
+  for (const head of heads) assert.match(String(head), /^HTTP\/1.1 200 /);
+
+  await once(ask(...Array<string>(5).fill("/api/v1/events")).resume(), "close");
+  let answers = "";
+  const two = ask("/api/v1/nodes", "/livez").on("data", (data) => (answers += String(data)));
+  await until(
+    () => /10\.0\.0\.1:80.*\r\n\r\nok\n$/s.test(answers),
+    () => answers,
+  );
+  two.destroy();
 });
 
 /** Clients mend what they send, or do not send it. */

@@ -13,6 +13,7 @@ import { authorise } from "../../../common/grpc/authorise.js";
 import type { BoundService } from "../../../common/grpc/service.js";
 import { limitConnections } from "../../../common/net/connection-limit.js";
 import { isLoopbackHost } from "../../../common/net/loopback.js";
+import { takeRequest } from "../../../common/net/pipelining.js";
 import { readCertificate } from "../../../common/tls/certificate.js";
 import { assertMayListen } from "../../../common/tls/demand.js";
 import { serverOptions } from "../../../common/tls/material.js";
@@ -97,6 +98,7 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpParts): P
           },
         });
   limitConnections(server.server, { isLoopback: isLoopbackHost(listen.host) });
+  answerInTurn(server);
   server.setNotFoundHandler((request, reply) => refuse(reply, refusalOf(nothingAt(request))));
   refuseStrangers(server, parts.access, secure !== null);
   addRoutes(server, parts, secure);
@@ -125,6 +127,16 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpParts): P
       { cause: thrown, hint: "set another port with `coordinator: {http: HOST:PORT}`" },
     );
   }
+}
+
+/** An answer that stands behind another one never hears that its connection has ended: what was begun for it would stay. */
+function answerInTurn(server: FastifyInstance): void {
+  server.addHook("onRequest", (request, { raw }, begin) => {
+    if (!takeRequest(request.raw, raw)) return;
+    if (raw.socket === null)
+      raw.once("socket", () => setImmediate(() => request.raw.socket.destroyed || begin()));
+    else begin();
+  });
 }
 
 function httpsOptions(tls: TlsSource) {
