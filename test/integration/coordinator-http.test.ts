@@ -147,7 +147,8 @@ test("requests that stand behind others are answered in turn, and cost nothing o
   for (const socket of followers) socket.destroy();
   for (const head of heads) assert.match(String(head), /^HTTP\/1.1 200 /);
 
-  await once(ask(...Array<string>(5).fill("/api/v1/events")).resume(), "close");
+  const many = ask(...Array<string>(5).fill("/api/v1/events")).resume();
+  await until(() => many.destroyed, "one with too many has ended");
   let answers = "";
   const two = ask("/api/v1/nodes", "/livez").on("data", (data) => (answers += String(data)));
   await until(
