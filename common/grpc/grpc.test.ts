@@ -63,6 +63,28 @@ test("a unary call carries typed messages both ways", async (t) => {
   assert.equal(answer.index, 11n);
 });
 
+test("a long list is answered whole and in order, and others have their turns meanwhile", async (t) => {
+  let turn = 0;
+  let ticking = setImmediate(function tick() {
+    turn++;
+    ticking = setImmediate(tick);
+  });
+  t.after(() => clearImmediate(ticking));
+  const turns = new Set<number>();
+  const names = Array.from({ length: 1_200 }, (_, at) => `user ${at}`);
+  const entries = names.map((name) => ({
+    get by() {
+      turns.add(turn);
+      return name;
+    },
+  }));
+  const { client } = await startControl(t, { listAudit: async () => ({ entries }) });
+
+  const answer = await client.call.listAudit({});
+
+  assert.deepEqual([answer.entries.map(({ by }) => by), turns.size], [names, 3]);
+});
+
 longTest(
   "thousands of quick calls go over one connection, which the server does not take for an attack",
   async (t) => {

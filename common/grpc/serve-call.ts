@@ -11,13 +11,13 @@ import type {
   UntypedHandleCall,
   sendUnaryData,
 } from "@grpc/grpc-js";
-import type { DescMessage, DescMethod, DescService, Message } from "@bufbuild/protobuf";
+import type { DescMethod, DescService, Message } from "@bufbuild/protobuf";
 import { ClusterduckError, messageOf } from "../errors.js";
 import type { Logger } from "../logger.js";
 import { isOwnMade } from "../tls/certificate.js";
 import { LOOKING, describeCaller } from "../access.js";
 import type { Caller } from "../access.js";
-import { encodeAnswer } from "./answers.js";
+import { encodeAnswer, encodeInTurns } from "./answers.js";
 import { USER_KEY, callerWithout, tokenOf } from "./caller.js";
 import type { ReadToken, Way } from "./caller.js";
 import { callerCertificate } from "./caller-identity.js";
@@ -61,8 +61,8 @@ export function serve(method: DescMethod, handler: unknown, options: ServeOption
         // Settled inside: a rejection has become the callback's error.
         void Promise.resolve()
           .then(() => run(readRequest(method.input, call.request), context))
-          .then((answer) => {
-            const message = encode(method.output, answer);
+          .then(async (answer) => {
+            const message = asBuffer(await encodeInTurns(method.output, answer));
             options.onSent(context.who, message.length);
             callback(null, message);
           })
@@ -121,7 +121,7 @@ async function respond(
   try {
     for await (const answer of run(context)) {
       if (signal.aborted) break;
-      const message = encode(method.output, answer);
+      const message = asBuffer(encodeAnswer(method.output, answer));
       options.onSent(context.who, message.length);
       await writeOne(call, message, signal);
     }
@@ -205,10 +205,6 @@ export function errorForCaller(thrown: unknown, { name }: DescMethod, logger: Lo
 export function grpcStatus(error: ClusterduckError): StatusObject {
   const { trailers, ...status } = statusFromError(error);
   return { ...status, metadata: Metadata.fromHttp2Headers(trailers) };
-}
-
-function encode(desc: DescMessage, init: Init): Buffer {
-  return asBuffer(encodeAnswer(desc, init));
 }
 
 /**

@@ -3,9 +3,18 @@ import { isAfter, placeText } from "../../common/events/place.js";
 import type { EventPlace } from "../../common/events/place.js";
 import type { EventRecord, StateView } from "../state/model.js";
 
+/** Told in one turn, with the rest of their last entry: some milliseconds. */
+const EVENTS_AT_ONCE = 250;
+
 /** The kept events that come after a place. They are in order, and there may be many. */
 export function eventsAfter(events: readonly EventRecord[], place: EventPlace): readonly EventRecord[] {
   return events.slice(countUpTo(events, place));
+}
+
+/** The first of the events, in whole entries: as many as are told in one turn. */
+export function firstEntries(events: readonly EventRecord[]): readonly EventRecord[] {
+  const index = events[EVENTS_AT_ONCE]?.index;
+  return index === undefined ? events : events.slice(0, countUpTo(events, { index, ordinal: Infinity }));
 }
 
 /** How many of the events do not come after a place. */

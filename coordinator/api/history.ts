@@ -1,6 +1,7 @@
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, OverlayKind } from "../../common/model/node.js";
 import type { EventRecord, NodeRecord, StateView } from "../state/model.js";
+import { countUpTo } from "./event-places.js";
 import { nodesInOrder } from "./lookup.js";
 
 /** How a node stood over a while, for a line that people see at a glance. Times in ISO 8601. */
@@ -49,9 +50,7 @@ export function lanesOf(
 }
 
 function knownSinceMs(node: NodeRecord, events: readonly EventRecord[]): number {
-  const oldest = events[0];
-  if (oldest === undefined) return node.sinceMs;
-  const added = oldest.index >= node.epoch ? oldest : events.find(({ index }) => index >= node.epoch);
+  const added = events[countUpTo(events, { index: node.epoch - 1, ordinal: Infinity })];
   return Math.min(node.sinceMs, added?.atMs ?? node.sinceMs);
 }
 

@@ -8,6 +8,7 @@ import { EVERYTHING } from "../../../common/access.js";
 import type { Caller, Grant } from "../../../common/access.js";
 import { CONFIG_LIMITS } from "../../../common/config/defaults.js";
 import { ClusterduckError } from "../../../common/errors.js";
+import { sliced } from "../../../common/grpc/answers.js";
 import type { BoundService, CallContext, ServiceHandlers } from "../../../common/grpc/service.js";
 import { toPlain } from "../../../common/wire/plain.js";
 import type { Plain } from "../../../common/wire/plain.js";
@@ -169,7 +170,11 @@ export async function callRoute(
     request: Message,
     call: CallContext,
   ) => Promise<Record<string, unknown>>;
-  const whole = toPlain(method.output, create(method.output, await handler(request, call)));
+  const plainOf = (init: Record<string, unknown>) => toPlain(method.output, create(method.output, init));
+  const { rest, slices } = sliced(await handler(request, call));
+  const whole = plainOf(rest);
+  for await (const [field, items] of slices)
+    (whole[field] as Plain[]).push(...(plainOf({ [field]: items })[field] as Plain[]));
   const part = route.answer === undefined ? whole : (whole[route.answer] ?? null);
   return route.isOne === true ? ((part as readonly Plain[])[0] ?? null) : part;
 }

@@ -34,6 +34,21 @@ test("many readers hear all in order, whoever joins late too, and other work com
   feed.close();
 });
 
+test("a long past is told in turns, and nothing that happens meanwhile is lost or doubled", async () => {
+  const { feed, clock, apply, join } = scene();
+  const all = Array.from({ length: 1_001 }, (_, at) => at + 1);
+  for (const index of all.slice(0, -1)) apply(index);
+
+  const late = join(0);
+  const atOnce = late.heard().length;
+  apply(1_001);
+  for (let turn = 0; turn < 4; turn++) await clock.advance(100);
+
+  assert.ok(atOnce < 500, `${atOnce} were told at once`);
+  assert.deepEqual(late.heard(), all);
+  feed.close();
+});
+
 test("whoever knows more than this coordinator hears what follows as soon as that is known here", async () => {
   const { feed, clock, apply, join } = scene();
   const ahead = join(2);

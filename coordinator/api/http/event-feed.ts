@@ -6,7 +6,7 @@ import type { EventPlace } from "../../../common/events/place.js";
 import { GetStatusResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { EventRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
-import { eventsAfter } from "../event-places.js";
+import { eventsAfter, firstEntries } from "../event-places.js";
 import { changesOf, plainFor } from "./change-message.js";
 import type { Wish } from "./change-message.js";
 import { fingerprintOf } from "./fingerprint.js";
@@ -78,6 +78,8 @@ export class EventFeed {
   readonly #channels = new Map<string, Channel>();
   /** They know more than this coordinator does yet. */
   readonly #ahead = new Map<Reader, { readonly wish: Wish; readonly since: EventPlace }>();
+  /** They are told a long past, in turns. */
+  readonly #behind = new Set<Reader>();
   readonly #unsubscribe: readonly (() => void)[];
   readonly #outgoing: Outgoing[] = [];
   #newestIndex: number;
@@ -105,33 +107,41 @@ export class EventFeed {
   }
 
   get readerCount(): number {
-    return [...this.#channels.values()].reduce((sum, { readers }) => sum + readers.size, this.#ahead.size);
+    return [...this.#channels.values()].reduce(
+      (sum, { readers }) => sum + readers.size,
+      this.#ahead.size + this.#behind.size,
+    );
   }
 
-  /** What comes after a place; the status first. Ends with `remove`. */
+  /** What comes after a place; the status first, unless that is long ago. Ends with `remove`. */
   add(reader: Reader, wish: Wish, since: EventPlace): void {
     const { context } = this.#options;
     if (since.index > this.#newestIndex) {
       this.#ahead.set(reader, { wish, since });
       return;
     }
+    const events = eventsAfter(context.replica.state.events, since);
+    const first = firstEntries(events);
+    const past = changesOf(first, wish, context).map(changeText).join("");
+    if (first.length < events.length) {
+      reader.write(Buffer.from(past));
+      return this.#goOnSoon(reader, wish, first.at(-1)?.index ?? 0);
+    }
     const key = JSON.stringify(wish);
     const channel = this.#channels.get(key) ?? {
       ...{ wish, readers: new Map<Reader, Place>(), waiting: [], sent: 0, status: NO_STATUS },
     };
     this.#channels.set(key, channel);
-    const past = changesOf(eventsAfter(context.replica.state.events, since), wish, context);
-    const text = Buffer.from(
-      `retry: 1000\n\n${channel.status.text}${this.#beatText()}${past.map(changeText).join("")}`,
-    );
+    const text = Buffer.from(`retry: 1000\n\n${channel.status.text}${this.#beatText()}${past}`);
     const begins = channel.sent + channel.waiting.length;
-    channel.readers.set(reader, { lyingMax: text.length + WAITING_MAX, begins });
+    channel.readers.set(reader, { lyingMax: reader.writableLength + text.length + WAITING_MAX, begins });
     reader.write(text);
     if (channel.status === NO_STATUS) void this.#lookAtStatus({ isUrgent: true });
   }
 
   remove(reader: Reader): void {
     this.#ahead.delete(reader);
+    this.#behind.delete(reader);
     for (const [key, { readers }] of this.#channels) {
       if (readers.delete(reader) && readers.size === 0) this.#channels.delete(key);
     }
@@ -141,6 +151,16 @@ export class EventFeed {
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
     this.#cancelBeat();
     this.#cancelSend?.();
+  }
+
+  #goOnSoon(reader: Reader, wish: Wish, index: number): void {
+    this.#behind.add(reader);
+    setImmediate(() => {
+      if (!this.#behind.delete(reader)) return;
+      // It comes again, and is told that something is missing.
+      if (this.#options.context.replica.state.eventsLostTo > index) reader.destroy();
+      else this.add(reader, wish, { index, ordinal: Infinity });
+    });
   }
 
   #take(index: number, events: readonly EventRecord[]): void {

@@ -5,9 +5,11 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { readEventType } from "../../../common/events/choose.js";
 import { readPlace } from "../../../common/events/place.js";
 import type { EventPlace } from "../../../common/events/place.js";
+import { nextTurn } from "../../../common/next-turn.js";
+import type { EventRecord } from "../../state/model.js";
 import type { Stays } from "../access/stays.js";
 import type { ControlContext } from "../context.js";
-import { assertKept, eventsAfter } from "../event-places.js";
+import { assertKept, eventsAfter, firstEntries } from "../event-places.js";
 import { lanesOf } from "../history.js";
 import { requireCluster } from "../lookup.js";
 import { changesOf } from "./change-message.js";
@@ -51,8 +53,8 @@ export function addEvents(server: FastifyInstance, options: EventsOptions): void
       return refuse(reply, refusalOf(gone, 410));
     }
     if (!isStream) {
-      const changes = changesOf(eventsAfter(state.events, since), wish, context);
-      return reply.headers(knownHeaders(context)).type("application/json").send(JSON.stringify(changes));
+      reply.headers(knownHeaders(context)).type("application/json");
+      return reply.send(await changesInTurns(eventsAfter(state.events, since), wish, context));
     }
     if (feed.readerCount >= READERS_MAX)
       throw new ClusterduckError("OVERLOADED", `${READERS_MAX} readers follow this coordinator already`, {
@@ -74,6 +76,22 @@ export function addEvents(server: FastifyInstance, options: EventsOptions): void
     );
     return reply.headers(knownHeaders(context)).type("application/json").send(JSON.stringify(lanes));
   });
+}
+
+/** As a list in JSON. */
+async function changesInTurns(
+  events: readonly EventRecord[],
+  wish: Wish,
+  context: ControlContext,
+): Promise<string> {
+  const texts: string[] = [];
+  for (let rest = events; rest.length > 0;) {
+    const first = firstEntries(rest);
+    texts.push(...changesOf(first, wish, context).map((change) => JSON.stringify(change)));
+    rest = rest.slice(first.length);
+    if (rest.length > 0) await nextTurn();
+  }
+  return `[${texts.join(",")}]`;
 }
 
 /** @throws ClusterduckError NOT_FOUND, INVALID_ARGUMENT that list what there is. */
