@@ -157,6 +157,7 @@ decide("all come up");
 nowMs += 60_000;
 see(nodes, true);
 decide("quiet");
+see(nodes, true);
 see(failing, false);
 decide("many fail");
 
