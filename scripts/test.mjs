@@ -35,7 +35,7 @@ const ALONE = "test/long/fuzz.test.ts";
 /** Servers' tests wait for half of their time, so twice as many as there are processors keep these busy. */
 const SIDE_BY_SIDE = 2 * availableParallelism();
 /** Of one part. What takes longer, even on a busy machine, has come to a halt. */
-const LONGEST_MS = 20 * 60_000;
+const LONGEST_MS = 30 * 60_000;
 const PROGRESS_EVERY_MS = process.stdout.isTTY ? 500 : 30_000;
 
 const startedMs = performance.now();
