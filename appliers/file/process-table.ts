@@ -10,6 +10,11 @@ import type { ProcessId } from "../../common/daemon/processes.js";
 
 /** Start times in seconds are rounded on both sides. */
 const START_TOLERANCE_SEC = 2;
+/**
+ * A worker tells when its master began to load, and is forked when that is done: 10,000 servers take 2.5 s, and a worker
+ * that stands still is waited for a second.
+ */
+const LOADING_MAX_SEC = 30;
 /** Linux counts process times in hundredths for everybody, whatever the kernel uses inside. */
 const TICKS_PER_SEC = 100;
 
@@ -35,8 +40,8 @@ async function seenOf(worker: string | null): Promise<Stat | null> {
   const found = await readStat(Number(pid));
   if (found === null || startSec === "") return null;
   const bootSec = Number(/^btime (\d+)$/m.exec(await textOf("/proc/stat"))?.[1]);
-  const ageDifference = Math.abs(bootSec + found.startTicks / TICKS_PER_SEC - Number(startSec));
-  return ageDifference <= START_TOLERANCE_SEC ? found : null;
+  const laterSec = bootSec + found.startTicks / TICKS_PER_SEC - Number(startSec);
+  return laterSec >= -START_TOLERANCE_SEC && laterSec <= LOADING_MAX_SEC ? found : null;
 }
 
 /** The master in a pid file's first line; null when there is none. */
