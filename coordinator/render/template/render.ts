@@ -25,6 +25,8 @@ const liquid = new Liquid({
   strictFilters: true,
   // It could read files of the coordinator's host.
   templates: {},
+  // Only dates would need it, and to ask the system for one takes 40 ms of every start.
+  locale: "en-US",
   renderLimit: RENDER_MS_MAX,
   parseLimit: 1_000_000,
   memoryLimit: MEMORY_MAX,
