@@ -4,6 +4,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { Replica } from "../log/replica/replica.js";
+import { replacedPrimary } from "../state/failovers.js";
 import type { Servers } from "./cluster-servers.js";
 import { hasOwnData } from "./form.js";
 import { release } from "./hand-over.js";
@@ -57,14 +58,18 @@ async function haveFollow(
   server: RedisServer,
   primary: RedisServer,
   roles: Roles,
-  { logger, history, look }: AlignOptions,
+  { replica, logger, history, look }: AlignOptions,
 ): Promise<void> {
   const role = roles.get(server.addr) ?? null;
-  // Redis itself takes a minute to notice that a host is gone.
   const isLost =
     role?.kind === "replica" &&
     role.primary !== primary.addr &&
-    (role.link !== "connected" || roles.get(role.primary) === null || isInCircle(server.addr, roles));
+    (role.link !== "connected" ||
+      // Redis itself takes a minute to notice that a host is gone.
+      roles.get(role.primary) === null ||
+      // It has missed the last change. Other chains are somebody's wish.
+      role.primary === replacedPrimary(replica.state, cluster) ||
+      isInCircle(server.addr, roles));
   if (role?.kind !== "primary" && !isLost) {
     if (role !== null && (await server.showPassword(primary.addr))) await server.keepRole();
     return;

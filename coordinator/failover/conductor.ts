@@ -205,7 +205,7 @@ export class Failovers {
   /** @param usurper It leads, and is not to. */
   async #replaceAmong(cluster: string, servers: Servers, usurper = ""): Promise<void> {
     const { logger, replica } = this.#options;
-    const open = failoverUnderWay(replica.state, cluster);
+    const open = await this.#leftOpen(cluster);
     if (open !== undefined) return this.#finish(open, servers);
     const told = await this.#servers.ask(cluster, servers);
     const leaders = told.filter(({ role }) => role?.kind === "primary").map(({ addr }) => addr);
@@ -241,8 +241,8 @@ export class Failovers {
     if (this.#servers.isBusy(cluster)) return this.#again(cluster);
     this.#servers
       .exclusively(cluster, async (servers) => {
+        const open = await this.#leftOpen(cluster);
         const { state } = replica;
-        const open = failoverUnderWay(state, cluster);
         if (open !== undefined) return this.#finish(open, servers);
         const chosen = chosenPrimary(state, cluster);
         const primary = chosen === null ? undefined : servers.get(chosen);
@@ -279,6 +279,13 @@ export class Failovers {
     const isGuarded = clusterNodes(state, cluster).some((node) => this.#leases.isGuarded(node));
     if (chosen?.run === undefined || !isGuarded) return false;
     return (await primary.run()) !== chosen.run;
+  }
+
+  /** A change that nobody carries out. The leader before may have ended it by an entry that this one has yet to apply. */
+  async #leftOpen(cluster: string): Promise<FailoverRecord | undefined> {
+    const { replica } = this.#options;
+    if (failoverUnderWay(replica.state, cluster) !== undefined) await replica.readBarrier();
+    return failoverUnderWay(replica.state, cluster);
   }
 
   async #finish(open: FailoverRecord, servers: Servers): Promise<void> {

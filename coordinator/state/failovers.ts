@@ -31,6 +31,15 @@ export function chosenPrimary(state: Pick<StateView, "failovers">, cluster: stri
   return newestFailover(state, cluster)?.addr ?? null;
 }
 
+/** Who led before the chosen primary; null: nobody is known to have. */
+export function replacedPrimary(state: Pick<StateView, "failovers">, cluster: string): string | null {
+  const chosen = chosenPrimary(state, cluster);
+  const led = [...state.failovers.values()].flatMap(({ cluster: of, from, to, end }) =>
+    of === cluster && end?.isDone === true ? [from, to] : [],
+  );
+  return led.findLast((addr) => addr !== null && addr !== chosen) ?? null;
+}
+
 /**
  * It was never part of its cluster, which has another primary: should it be one, too, then with data of its own, and
  * nobody is to take it for the cluster's.

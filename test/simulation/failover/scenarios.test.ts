@@ -6,7 +6,7 @@ import { NOBODY_ADDR } from "../../../checks/redis/redis-server.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { encodeCommand } from "../../../coordinator/state/codec.js";
 import { UNATTENDED } from "../../../coordinator/failover/due.js";
-import { failoverUnderWay } from "../../../coordinator/state/failovers.js";
+import { chosenPrimary, failoverUnderWay } from "../../../coordinator/state/failovers.js";
 import { effort } from "../../support/effort.js";
 import { begin, settled } from "./run.js";
 import type { SimulatedRedis } from "./redis.js";
@@ -555,3 +555,37 @@ for (const [name, cause] of Object.entries(CAUSES)) {
     }
   });
 }
+
+test("a replica that could not be told of a change does not go on following by way of the old primary", async () => {
+  const { world, servers } = await start();
+  const [old, next, other] = servers;
+  const leader = world.tier.leader as Member;
+
+  world.promote(next.addr);
+  await until(world, 0.1, () => chosenPrimary(leader.state, "cache") === next.addr);
+  cutOff(world, other);
+  await world.run(100);
+  // With all that it has still to send.
+  leader.process.kill();
+  await world.run(5_000);
+  assert.deepEqual([other.primary, other.link], [old.addr, "connected"]);
+  for (const { id } of world.tier.members.filter((each) => each !== leader)) {
+    world.network.mend(id, other.host);
+    world.network.mend(other.host, id);
+  }
+
+  await until(world, 100, () => other.primary === next.addr);
+});
+
+test("a new leader does not stumble over a change that the one before has ended with its last entry", async () => {
+  const { world, servers } = await start();
+  const [, next] = servers;
+  const leader = world.tier.leader as Member;
+
+  world.promote(next.addr);
+  await until(world, 0.1, () => chosenPrimary(leader.state, "cache") === next.addr);
+  leader.process.kill();
+  await settled(world, "with the next leader");
+
+  assert.doesNotMatch(world.trace.lines().join("\n"), /failover.not_aligned/);
+});
