@@ -38,6 +38,9 @@ const SIDE_BY_SIDE = 2 * availableParallelism();
 const LONGEST_MS = 30 * 60_000;
 const PROGRESS_EVERY_MS = process.stdout.isTTY ? 500 : 30_000;
 
+/** Node reads a whole file of authorities at every start, for a fifth of a second; no test reaches beyond this host. */
+const { NODE_EXTRA_CA_CERTS: _authorities, ...environment } = process.env;
+
 const startedMs = performance.now();
 const named = process.argv.slice(2).filter((argument) => !argument.startsWith("--"));
 const files = await chooseFiles();
@@ -218,7 +221,7 @@ function run({ name, command: [program, ...args] }) {
     cwd: root,
     stdio: ["ignore", output, output],
     env: {
-      ...process.env,
+      ...environment,
       DUCK_TESTS_BUILT: folder,
       DUCK_TEST_RUN: folder,
       ...(isAll ? { DUCK_TESTS_ALL: "1" } : {}),

@@ -1,21 +1,24 @@
 /**
  * What Redis Sentinel's own suite plays, with clusterduck in Sentinel's place; and all of it again with a leader that dies at
- * each step of the failover. Source: https://github.com/redis/redis/tree/7.0/tests/sentinel/tests (names of scenarios).
+ * a step of the failover. Source: https://github.com/redis/redis/tree/7.0/tests/sentinel/tests (names of scenarios).
  */
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { after, before, describe, test } from "node:test";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { timestampNow } from "@bufbuild/protobuf/wkt";
 import { Redis } from "ioredis";
 
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import { atEnd } from "../support/at-end.js";
 import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
 import { effort } from "../support/effort.js";
 import { runProgram } from "../support/program.js";
+import type { RunningProgram } from "../support/program.js";
 import { startRedis } from "../support/redis-server.js";
 import type { RedisServer, RedisServerOptions } from "../support/redis-server.js";
 import { until } from "../support/until.js";
@@ -46,18 +49,17 @@ const SCENARIOS: readonly Scenario[] = [
     name: "basic failover: a crashed primary is replaced, the others are re-pointed, and it returns as a replica",
     play: async ({ servers: [old, ...others], client, restart }) => {
       await old.kill("SIGKILL");
-      const next = await led(client, others);
-      await follow(client, others, next);
-      await follow(client, [await restart(old)], next);
+      await followed(client, others, others);
+      await followed(client, [await restart(old), ...others], others);
     },
   },
   {
     name: "a primary that stands still is replaced",
     play: async ({ servers: [old, ...others], client }) => {
       await old.kill("SIGSTOP");
-      const next = await led(client, others);
+      await led(client, others);
       await old.kill("SIGCONT");
-      await follow(client, [old, ...others], next);
+      await followed(client, [old, ...others], others);
     },
   },
   {
@@ -76,8 +78,8 @@ const SCENARIOS: readonly Scenario[] = [
     play: async ({ servers: [old, one, two], client, restart }) => {
       await two.kill("SIGKILL");
       await old.kill("SIGKILL");
-      const next = await led(client, [one]);
-      await follow(client, [await restart(two, { config: { replicaof: `127.0.0.1 ${old.port}` } })], next);
+      await led(client, [one]);
+      await followed(client, [await restart(two, { config: { replicaof: `127.0.0.1 ${old.port}` } })], [one]);
     },
   },
   {
@@ -99,9 +101,10 @@ const SCENARIOS: readonly Scenario[] = [
     check: ", password: [new, old]",
     play: async ({ servers: [old, one, two], client }) => {
       await client(one).config("SET", "requirepass", "new");
+      // A server that is fenced hangs up.
+      client(one).options.password = "new";
       await old.kill("SIGKILL");
-      const next = await led(client, [one, two]);
-      await follow(client, [one, two], next);
+      await followed(client, [one, two], [one, two]);
     },
   },
   {
@@ -122,7 +125,7 @@ const SCENARIOS: readonly Scenario[] = [
       if (err !== "") assert.match(err, /The primary is who it was/);
       if (err !== "") assert.equal((await promote()).err, "");
       assert.equal(await client(one).get("last"), "1");
-      await follow(client, [old, two], one);
+      await followed(client, [old, two], [one]);
     },
   },
   {
@@ -130,8 +133,7 @@ const SCENARIOS: readonly Scenario[] = [
     play: async ({ servers, client }) => {
       const [old, one] = servers;
       await client(old).replicaof("127.0.0.1", one.port);
-      const next = await led(client, servers);
-      await follow(client, servers, next);
+      await followed(client, servers, servers);
     },
   },
   {
@@ -158,8 +160,7 @@ const SCENARIOS: readonly Scenario[] = [
     play: async ({ servers: [old, ...others], client, restart }) => {
       await old.kill("SIGKILL");
       const back = await restart(old, { config: { "rename-command": "PING NOBODY-KNOWS" } });
-      const next = await led(client, others);
-      await follow(client, [back, ...others], next);
+      await followed(client, [back, ...others], others);
     },
   },
   {
@@ -167,7 +168,7 @@ const SCENARIOS: readonly Scenario[] = [
     host: "localhost",
     play: async ({ servers: [old, ...others], client }) => {
       await old.kill("SIGKILL");
-      await follow(client, others, await led(client, others));
+      await followed(client, others, others);
     },
   },
   {
@@ -178,7 +179,7 @@ const SCENARIOS: readonly Scenario[] = [
     check: ", username: duck, password: secret",
     play: async ({ servers: [old, ...others], client }) => {
       await old.kill("SIGKILL");
-      await follow(client, others, await led(client, others));
+      await followed(client, others, others);
     },
   },
   {
@@ -207,7 +208,7 @@ const SCENARIOS: readonly Scenario[] = [
       await client(back)
         .config("SET", "key-load-delay", "0")
         .catch(() => undefined);
-      await follow(client, [back], next);
+      await followed(client, [back], others);
     },
   },
   {
@@ -236,82 +237,99 @@ const STEPS = {
   "re-pointing": seenInRoles((roles, ports) => roles.some(([, , port]) => ports.includes(Number(port)))),
 } satisfies Readonly<Record<string, Step>>;
 
-/** Each takes minutes. `ROUNDS=4` plays all. */
-const PLAYED = Object.entries(STEPS).slice(0, effort("ROUNDS", { usual: 2, all: 2 }));
+/** In each of them every scenario has another step, and every step has some scenarios. `ROUNDS=4` plays all with all. */
+const ROUNDS = Array.from({ length: effort("ROUNDS", { usual: 1, all: 1 }) }, (_, at) => at);
 
-for (const [moment, step] of [[null, null] as const, ...PLAYED]) {
-  describe(moment === null ? "as Redis Sentinel's suite has it" : `crash after ${moment}`, () => {
-    const endings: (() => unknown)[] = [];
-    const stages = new Map<Scenario, Stage>();
-    const context = { after: (ending: unknown) => void endings.push(ending as () => unknown) };
-
-    before(async () => {
-      const casts = await Promise.all(SCENARIOS.map((scenario) => cast(scenario, context)));
-      const clusters = casts.map(({ yaml }, at) => `  s${at}: ${yaml}`).join("\n");
-      const tier = await startCoordinatorTier(context, { yaml: `clusters:\n${clusters}` });
+for (const round of [null, ...ROUNDS]) {
+  void test(
+    round === null ? "as Redis Sentinel's suite has it" : `with crashes, round ${round + 1}`,
+    async (t) => {
+      const tier = await startCoordinatorTier(t, { yaml: "clusters: {}" });
       const file = join(tier.folder, "agent.yaml");
       const coordinators = JSON.stringify(tier.members.map(({ grpc }) => grpc));
       await writeFile(file, `agent: {id: a1, state_dir: agent, coordinators: ${coordinators}}\n`);
       const agent = runProgram("duck-agent", ["-c", file]);
-      context.after(() => agent.kill());
-      for (const [at, scenario] of SCENARIOS.entries())
-        stages.set(scenario, { ...(casts[at] as Cast), tier, cluster: `s${at}` });
-      await until(async () => {
-        const { out } = await tier.duckctl("failovers", "list", "-o", "json");
-        const failovers = JSON.parse(out || "[]") as { cluster: string }[];
-        return new Set(failovers.map(({ cluster }) => cluster)).size === SCENARIOS.length;
-      }, "every cluster has its primary");
-      let unwell = "";
-      const isWell = async (): Promise<boolean> => {
-        const { out } = await tier.duckctl("nodes", "list", "-o", "json");
-        if (out === "") return false;
-        const nodes = JSON.parse(out) as { state: string }[];
-        unwell = JSON.stringify(nodes.filter(({ state }) => state !== "healthy"));
-        return unwell === "[]";
-      };
-      await until(isWell, () => `all are healthy: ${unwell}`);
-    });
-    after(async () => {
-      for (const ending of endings.reverse()) await ending();
-    });
+      atEnd(t, () => agent.kill());
+      await tier.settled();
 
-    let killed = 0;
-    for (const scenario of SCENARIOS) {
-      test(scenario.name, async () => {
-        const stage = stages.get(scenario) as Stage;
-        // On a busy machine another one may have taken over while all of them started.
-        const first = `${scenario.host ?? "127.0.0.1"}:${stage.servers[0].port}`;
-        await eventually(
-          `${first} is the primary`,
-          async () => (await stage.tier.duckctl("nodes", "promote", stage.cluster, first)).err === "",
+      let killed = 0;
+      for (const [at, scenario] of SCENARIOS.entries()) {
+        const steps = Object.entries(STEPS);
+        const [moment, step] = (round === null ? undefined : steps[(at + round) % steps.length]) ?? [];
+        await t.test(
+          `${scenario.name}${moment === undefined ? "" : `; crash after ${moment}`}`,
+          async (context) => {
+            const stage = { ...(await cast(scenario, context)), tier, cluster: `s${at}` };
+            await prepare(stage, agent, scenario);
+            const hasStruck = step === undefined ? null : await killAfter(step, stage);
+            try {
+              await scenario.play(stage);
+            } catch (thrown) {
+              context.diagnostic(
+                (await tier.duckctl("events", "--cluster", stage.cluster, "--since", "5m")).out,
+              );
+              throw thrown;
+            } finally {
+              if ((await hasStruck?.()) === true) killed++;
+            }
+          },
         );
-        const hasStruck = step === null ? null : await killAfter(step, stage);
-        await scenario.play(stage);
-        if ((await hasStruck?.()) === true) killed++;
-      });
-    }
-    // In one nobody leads, and one changes nothing before it ends.
-    if (moment !== null)
-      test("leaders have died", () => assert.ok(killed >= SCENARIOS.length - 3, `${killed}`));
-  });
+      }
+      // In one nobody leads, and one changes nothing before it ends.
+      if (round !== null) assert.ok(killed >= SCENARIOS.length - 3, `${killed} leaders have died`);
+    },
+  );
 }
 
-type Cast = Pick<Stage, "servers" | "client" | "restart"> & { readonly yaml: string };
+/** Its cluster is the only one, all is well with it, and the first server leads under the eyes of the agent. */
+async function prepare(
+  { tier, cluster, servers, client }: Stage,
+  agent: RunningProgram,
+  { check = "", host = "127.0.0.1" }: Scenario,
+): Promise<void> {
+  const addrs = servers.map(({ port }) => `${host}:${port}`);
+  const [first = ""] = addrs;
+  const file = join(tier.folder, "clusters.yaml");
+  const checks = `[{type: info, every: 300ms${check}}]`;
+  await writeFile(
+    file,
+    `clusters: {${cluster}: {type: redis, failover: auto, nodes: ${JSON.stringify(addrs)}, health_checks: ${checks}}}\n`,
+  );
+  const succeeds = async (...args: readonly string[]): Promise<boolean> =>
+    (await tier.duckctl(...args)).code === 0;
+  const seen = agent.events.length;
+  await eventually("the configuration", () => succeeds("config", "apply", file, "--yes"));
+  await until(() => agent.events.slice(seen).some(({ event }) => event === "guard.granted"), "a lease");
+  // On a busy machine another one may have taken over meanwhile.
+  await eventually(`${first} is the primary`, () => succeeds("nodes", "promote", cluster, first));
+  await eventually("all are healthy", async () => {
+    const nodes = JSON.parse((await tier.duckctl("nodes", "list", "-o", "json")).out || "[]") as Listed[];
+    return nodes.filter(({ state }) => state === "healthy").length === servers.length;
+  });
+  // Where nobody has data, whoever comes back without any is as good as the others.
+  const primary = client(servers[0]);
+  await primary.set("first", "1");
+  await until(async () => (await primary.wait(2, 500)) === 2, "all have its data");
+}
+
+type Listed = { readonly state: string };
 
 async function cast(
-  { config = {}, check = "", host = "127.0.0.1" }: Scenario,
-  context: { readonly after: (ending: () => unknown) => void },
-): Promise<Cast> {
+  { config = {}, host = "127.0.0.1" }: Scenario,
+  context: TestContext,
+): Promise<Pick<Stage, "servers" | "client" | "restart">> {
+  const start = async (options: RedisServerOptions): Promise<RedisServer> => {
+    const server = await startRedis(options);
+    atEnd(context, () => server.stop());
+    return server;
+  };
   const options = { "repl-diskless-sync-delay": "0", ...config };
-  const first = await startRedis({ config: options });
+  const first = await start({ config: options });
   const replica = { config: { ...options, replicaof: `${host} ${first.port}` } };
-  const servers = [first, await startRedis(replica), await startRedis(replica)] as const;
-  for (const server of servers) context.after(() => server.stop());
   const clients = new Map<number, Redis>();
   const password = "requirepass" in config ? "old" : undefined;
-  const nodes = servers.map(({ port }) => `"${host}:${port}"`).join(", ");
   return {
-    servers,
+    servers: [first, await start(replica), await start(replica)],
     client: ({ port }) => {
       const known = clients.get(port);
       if (known !== undefined) return known;
@@ -320,16 +338,11 @@ async function cast(
         ...(password === undefined ? {} : { password }),
       });
       made.on("error", () => undefined);
-      context.after(() => made.disconnect());
+      atEnd(context, () => made.disconnect());
       clients.set(port, made);
       return made;
     },
-    restart: async (server, more = {}) => {
-      const again = await startRedis({ port: server.port, dir: server.dir, ...more });
-      context.after(() => again.stop());
-      return again;
-    },
-    yaml: `{type: redis, failover: auto, nodes: [${nodes}], health_checks: [{type: info, every: 500ms${check}}]}`,
+    restart: (server, more = {}) => start({ port: server.port, dir: server.dir, ...more }),
   };
 }
 
@@ -349,23 +362,28 @@ function led(client: Stage["client"], among: readonly RedisServer[]): Promise<Re
   return until(async () => (await leaderOf(client, among)) ?? false, "one of them takes writes");
 }
 
-async function follow(
+/**
+ * Resolves with the one of `among` that takes writes and that all of `servers` follow. That need not be the first to take some:
+ * one whose promotion a dying leader never confirms is fenced again.
+ */
+function followed(
   client: Stage["client"],
   servers: readonly RedisServer[],
-  primary: RedisServer,
-): Promise<void> {
-  for (const server of servers) {
-    if (server.port === primary.port) continue;
-    const isFollowing = async (): Promise<boolean> => {
-      const role = String(
-        await client(server)
-          .role()
-          .catch(() => ""),
+  among: readonly RedisServer[],
+): Promise<RedisServer> {
+  let roles: readonly string[] = [];
+  const roleOf = (server: RedisServer): Promise<string> => client(server).role().then(String, String);
+  return until(
+    async () => {
+      const primary = await leaderOf(client, among);
+      roles = await Promise.all(servers.map(roleOf));
+      const following = new RegExp(`^slave,[^,]*,${primary?.port},connected`);
+      return (
+        servers.every(({ port }, at) => port === primary?.port || following.test(roles[at] ?? "")) && primary
       );
-      return new RegExp(`^slave,[^,]*,${primary.port},connected`).test(role);
-    };
-    await until(isFollowing, () => `${server.addr} follows ${primary.addr}`);
-  }
+    },
+    () => `one leads and all follow it:\n${servers.map(({ addr }, at) => `${addr} ${roles[at]}`).join("\n")}`,
+  );
 }
 
 /** SIGKILL to the leader. Returns what waits until it is back, and tells whether it came to that. */
