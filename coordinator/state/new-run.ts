@@ -1,6 +1,6 @@
 import type { Context } from "./context.js";
 import type { RunRecord, StateView, TriggerEventData } from "./model.js";
-import { activeAddrs, clusterNodes } from "./state.js";
+import { activeAddrs, allAddrs } from "./state.js";
 
 /** A run that nobody has begun. */
 export function newRun(
@@ -42,8 +42,6 @@ export function addrsOf(
   state: StateView,
   cluster: string,
 ): Pick<TriggerEventData, "activeAddrs" | "allAddrs"> {
-  const allAddrs = clusterNodes(state, cluster)
-    .map((node) => node.addr)
-    .sort();
-  return { activeAddrs: activeAddrs(state, cluster), allAddrs };
+  // A snapshot shows which runs share a list, and that must not depend on when a member has started.
+  return { activeAddrs: activeAddrs(state, cluster), allAddrs: [...allAddrs(state, cluster)] };
 }

@@ -25,6 +25,13 @@ test("the nodes of a cluster and of an agent are those that a look at all finds,
       all.filter(({ cluster }) => cluster === "c0"),
     );
     assert.deepEqual(
+      records.addrsOf("c0"),
+      records
+        .ofCluster("c0")
+        .map(({ addr }) => addr)
+        .sort(),
+    );
+    assert.deepEqual(
       new Set(records.declaredBy("a")),
       new Set(all.filter(({ declaredBy }) => declaredBy === "a")),
     );

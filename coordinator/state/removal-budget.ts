@@ -15,30 +15,35 @@ const BAD_ZONE_SLOWER = 10;
 
 export class RemovalBudget {
   readonly #state: Pick<StateView, "nodes">;
-  readonly #atMs: number;
   readonly #allowed: number;
   readonly #burst: number;
-  /** When each of those that it keeps out left. */
-  readonly #leftAtMs: number[];
+  /** How many it keeps out, how many of them left lately, and how many at the pace of a bad zone. */
+  readonly #taken: { all: number; lately: number; latelyInBadZone: number };
   #badZones: ReadonlySet<string> | null = null;
 
   /** `counted`: those of the cluster that it protects. `share`: `policy.removalBudget`, 0 to 1. */
   constructor(state: Pick<StateView, "nodes">, counted: readonly NodeRecord[], share: number, atMs: number) {
     this.#state = state;
-    this.#atMs = atMs;
     this.#allowed = allowedRemovals(counted.length, share);
     this.#burst = Math.max(1, Math.floor(counted.length * BURST_SHARE));
-    this.#leftAtMs = counted.filter(isTaken).map(({ rotation }) => rotation.sinceMs);
+    const agesMs = counted.filter(isTaken).map(({ rotation }) => atMs - rotation.sinceMs);
+    const within = (paceMs: number): number => agesMs.filter((ageMs) => ageMs < paceMs * this.#burst).length;
+    this.#taken = {
+      all: agesMs.length,
+      lately: within(PACE_MS),
+      latelyInBadZone: within(PACE_MS * BAD_ZONE_SLOWER),
+    };
   }
 
   /** Takes one removal, or says what forbids it. */
   take({ zone }: NodeRecord): "budget" | "pace" | null {
-    if (this.#leftAtMs.length >= this.#allowed) return "budget";
+    const taken = this.#taken;
+    if (taken.all >= this.#allowed) return "budget";
     this.#badZones ??= badZones(this.#state);
-    const paceMs = this.#badZones.has(zone) ? PACE_MS * BAD_ZONE_SLOWER : PACE_MS;
-    const lately = this.#leftAtMs.filter((leftAtMs) => this.#atMs - leftAtMs < paceMs * this.#burst);
-    if (lately.length >= this.#burst) return "pace";
-    this.#leftAtMs.push(this.#atMs);
+    if ((this.#badZones.has(zone) ? taken.latelyInBadZone : taken.lately) >= this.#burst) return "pace";
+    taken.all++;
+    taken.lately++;
+    taken.latelyInBadZone++;
     return null;
   }
 }

@@ -128,12 +128,19 @@ export function isActive({ rotation }: Pick<NodeRecord, "rotation">): boolean {
   return rotation.place === "in";
 }
 
-/** Addresses of a cluster that traffic goes to, sorted. */
-export function activeAddrs(state: Pick<StateView, "nodes">, cluster: string): readonly string[] {
+/** Addresses of a cluster, sorted. */
+export function allAddrs(state: Pick<StateView, "nodes">, cluster: string): readonly string[] {
+  if (state.nodes instanceof NodeRecords) return state.nodes.addrsOf(cluster);
   return clusterNodes(state, cluster)
-    .filter(isActive)
-    .map((node) => node.addr)
+    .map(({ addr }) => addr)
     .sort();
+}
+
+/** Those that traffic goes to, sorted. */
+export function activeAddrs(state: Pick<StateView, "nodes">, cluster: string): readonly string[] {
+  const others = new Set<string>();
+  for (const node of clusterNodes(state, cluster)) if (!isActive(node)) others.add(node.addr);
+  return allAddrs(state, cluster).filter((addr) => !others.has(addr));
 }
 
 /**
