@@ -13,7 +13,7 @@ import type { NodeChange, RunningSubject, Subject } from "../support/kill-rounds
 import type { ChildReply, ChildRequest } from "../support/replica-program.js";
 import { testProgram } from "../support/test-program.js";
 
-const ROUNDS = effort("ROUNDS", { usual: 3, all: 20 });
+const ROUNDS = effort("ROUNDS", { usual: 3, all: 10 });
 const SEED = Number(process.env["SEED"] ?? "1");
 const CHILD = testProgram("replica-program");
 

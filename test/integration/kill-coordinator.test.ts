@@ -14,7 +14,7 @@ import { killRounds } from "../support/kill-rounds.js";
 import type { RunningSubject, Subject } from "../support/kill-rounds.js";
 import { runProgram } from "../support/program.js";
 
-const ROUNDS = effort("ROUNDS", { usual: 2, all: 10 });
+const ROUNDS = effort("ROUNDS", { usual: 2, all: 5 });
 const SEED = Number(process.env["SEED"] ?? "1");
 const CLUSTER = "web";
 

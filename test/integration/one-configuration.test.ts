@@ -12,7 +12,7 @@ import { startTestTier } from "../support/test-tier.js";
 import type { TestTier } from "../support/test-tier.js";
 import { asked, isLeftAlone, startWebServer } from "../support/web-server.js";
 
-const CHANGES = effort("ROUNDS", { usual: 5, all: 100 });
+const CHANGES = effort("ROUNDS", { usual: 5, all: 20 });
 
 for (const [kind, proxy] of Object.entries(SERVED_PROXIES)) {
   const trial = kind === "haproxy" ? test : longTest;

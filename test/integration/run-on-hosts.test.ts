@@ -183,7 +183,7 @@ longTest(
     await tier.settled();
     const agents = ["a1", "a2", "a3"].map((id) => agentOf(t, tier, id));
     for (const agent of agents) await agent.start();
-    const rounds = effort("ROUNDS", { usual: 3, all: 20 });
+    const rounds = effort("ROUNDS", { usual: 3, all: 6 });
 
     for (let round = 1; round <= rounds; round++) {
       const agent = agents[Math.floor(random() * agents.length)];

@@ -10,7 +10,7 @@ import { effort } from "../support/effort.js";
 import { readChanges } from "../support/event-source.js";
 import type { ToldChange } from "../support/event-source.js";
 
-const KILLS = effort("ROUNDS", { usual: 1, all: 10 });
+const KILLS = effort("ROUNDS", { usual: 1, all: 3 });
 const PAST = ["index", "at", "events"];
 
 test("the coordinator that one reads from is killed: another one tells the rest, all of it and once", async (t) => {

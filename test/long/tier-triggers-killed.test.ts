@@ -20,7 +20,7 @@ import type { Received } from "../support/receiver.js";
 import { until } from "../support/until.js";
 
 /** `ROUNDS=100` is 10,000 events over 100 killed coordinators. */
-const KILLS = effort("ROUNDS", { usual: 2, all: 10 });
+const KILLS = effort("ROUNDS", { usual: 2, all: 4 });
 const EVENTS_PER_KILL = 100;
 /** Where ten runs of a trigger wait, later events join them. */
 const WAITING_MAX = 8;

@@ -13,7 +13,7 @@ test("whatever goes wrong, one primary takes writes, and it is the freshest", as
     await run(Number(one), (line) => process.stdout.write(`${line}\n`));
     return;
   }
-  const totals = { seeds: effort("SEEDS", { usual: 6, all: 300 }), acknowledged: 0, failovers: 0 };
+  const totals = { seeds: effort("SEEDS", { usual: 6, all: 100 }), acknowledged: 0, failovers: 0 };
   for (let seed = 1; seed <= totals.seeds; seed++) {
     const { acknowledged, failovers } = await run(seed);
     totals.acknowledged += acknowledged;

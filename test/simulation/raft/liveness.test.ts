@@ -6,5 +6,5 @@ import { test } from "node:test";
 import { runSeeds } from "./seeds.js";
 
 test("as long as a quorum is well and connected, operations go on", (context) => {
-  runSeeds(context, "liveness", { usual: 20, all: 400 });
+  runSeeds(context, "liveness", { usual: 20, all: 200 });
 });

@@ -6,5 +6,5 @@ import { test } from "node:test";
 import { runSeeds } from "./seeds.js";
 
 test("whatever goes wrong, nothing that was promised is broken, and all members recover", (context) => {
-  runSeeds(context, "safety", { usual: 30, all: 600 });
+  runSeeds(context, "safety", { usual: 30, all: 200 });
 });

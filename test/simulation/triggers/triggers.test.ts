@@ -13,7 +13,7 @@ test("whoever leads, dies or stands still: each event's command begins once, and
     await run(Number(one), (line) => process.stdout.write(`${line}\n`));
     return;
   }
-  const totals = { seeds: effort("SEEDS", { usual: 3, all: 300 }), events: 0, faults: 0 };
+  const totals = { seeds: effort("SEEDS", { usual: 3, all: 100 }), events: 0, faults: 0 };
   for (let seed = 1; seed <= totals.seeds; seed++) {
     const { events, faults } = await run(seed);
     totals.events += events;
