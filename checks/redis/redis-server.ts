@@ -42,6 +42,8 @@ export type Standing = {
   readonly role: RedisRole;
   /** Its own wish: whoever has the lowest number takes over before others, and one with 0 never does. */
   readonly priority: number;
+  /** It has no keys. Asked only of a replica at offset 0, which says nothing of its data. */
+  readonly isEmpty?: boolean;
 };
 
 /** Offsets are bytes of the replication stream. */
@@ -143,6 +145,7 @@ export class RedisServer {
     return {
       role: role.kind === "replica" ? { ...role, offset } : role,
       priority: numberOf(fields, "slave_priority") ?? PRIORITY_DEFAULT,
+      ...(role.kind === "replica" && offset === 0 ? { isEmpty: (await this.facts()).keys === "0" } : {}),
     };
   }
 

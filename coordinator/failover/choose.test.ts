@@ -93,3 +93,11 @@ test("a chosen primary that has started empty gives way to a replica, though bot
   const choice = judgeCandidate("a", nodes);
   assert.match(choice.kind === "refused" ? choice.problem : "", /^b may have data that a, which has just/);
 });
+
+test("a fenced primary whose data no replica has yet leads again, though it has counted no offset", () => {
+  const isFenced: RedisRole = { kind: "replica", primary: "127.0.0.1:0", link: "connect", offset: 0 };
+  const nodes = [told("a", isFenced), told("b", replicaAt(0, "connect"), { isEmpty: true })];
+
+  assert.equal(bestCandidate(nodes, "a"), "a");
+  assert.equal(judgeCandidate("b", nodes).kind, "refused");
+});

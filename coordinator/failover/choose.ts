@@ -71,7 +71,7 @@ export function judgeCandidate(to: string, nodes: readonly Told[]): Choice {
   return refuse(
     bytes > 0
       ? `${ahead.addr} has ${bytes} bytes that ${to} lacks`
-      : `${ahead.addr} may have data that ${to}, which has just started, lacks`,
+      : `${ahead.addr} may have data that ${to}, which ${candidate.isEmpty === true ? "is empty" : "has just started"}, lacks`,
     `Promote ${ahead.addr}, or stop it if its data do not count`,
   );
 }
@@ -102,10 +102,14 @@ export function thoseThatCount(nodes: readonly Told[], chosen: string | null): r
   );
 }
 
-/** A primary counts only from when it has a replica: one at 0 may have data, unless it has just started and waits for its role. */
-function offsetOf({ role }: Told): number {
+/**
+ * A primary counts only from when it has a replica. Of those at 0 whoever has keys comes first; then a replica before one that
+ * waits for its role, for that may have just started with what it found on its disk.
+ */
+function offsetOf({ role, isEmpty }: Told): number {
   if (role?.kind !== "replica") return -1;
-  return role.offset === 0 && role.primary === NOBODY_ADDR ? -0.5 : role.offset;
+  if (role.offset !== 0) return role.offset;
+  return (isEmpty === true ? -0.5 : 0) - (role.primary === NOBODY_ADDR ? 0.25 : 0);
 }
 
 function wordOf(role: RedisRole): string {

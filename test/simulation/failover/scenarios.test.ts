@@ -589,3 +589,17 @@ test("a new leader does not stumble over a change that the one before has ended 
 
   assert.doesNotMatch(world.trace.lines().join("\n"), /failover.not_aligned/);
 });
+
+test("a primary that is fenced before any replica has its data does not give way to an empty one", async () => {
+  const world = new World(1);
+  const [primary, ...others] = world.servers as unknown as Three;
+  // Without a replica Redis counts nothing.
+  Object.assign(primary, { entries: [{ write: -1, end: 0 }], write: () => undefined, copyDelayMs: 5_000 });
+  for (const each of others) Object.assign(each, { write: () => undefined });
+  await until(world, 10, () => others.every((each) => each.primary === primary.addr));
+
+  world.asStranger(primary, "REPLICAOF", ...NOBODY_ADDR.split(":"));
+  await settled(world, "after the fence");
+
+  mustHave(-1, world.servers);
+});
