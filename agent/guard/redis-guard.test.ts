@@ -58,6 +58,20 @@ test("a primary goes on while it has a lease, and then while all others follow i
   }
 });
 
+test("without coordinators a replica that is late now and then stops no writes, and one that is gone does in time", async () => {
+  const { clock, guard, redis, stop } = await guarded({ others: ["b:1"], followers: [] });
+  let questions = 0;
+  Object.assign(redis, { followers: async () => new Set(questions++ % 2 === 0 ? [] : ["b:1"]) });
+
+  await clock.advance(10 * LEASE_MS);
+  assert.equal(guard.state, "leading");
+
+  Object.assign(redis, { followers: async () => new Set() });
+  await clock.advance(FOLLOWED_MS + 1);
+  assert.equal(guard.state, "fenced");
+  stop();
+});
+
 test("a replica goes on following when its agent starts, whoever is the primary", async () => {
   const { clock, guard, stop } = await guarded({ others: ["b:1"], followers: [], place: "following" });
 

@@ -19,6 +19,11 @@ const REPLACED = "another one is the primary";
 const PROMOTED_MS = 300;
 /** One that is replaced, and does not say within this time that it follows, is fenced unseen. Milliseconds. */
 const LAST_LOOK_MS = 50;
+/**
+ * With so much of its lease left, replicas are asked ahead, so that one of them may be late twice. Coordinators renew it long
+ * before, and the last question, when it is over, waits for no other. Milliseconds.
+ */
+const ASK_AHEAD_MS = { from: 700, until: 100 };
 
 export type RedisGuardOptions = {
   readonly redis: GuardedRedis;
@@ -176,7 +181,11 @@ export class RedisGuard {
       if (hasYielded) this.#options.onNews();
       return this.#become("leading");
     }
-    if (nowMs < this.#leaseUntilMs) return this.#become("leading");
+    const leftMs = this.#leaseUntilMs - nowMs;
+    if (leftMs > 0) {
+      this.#become("leading");
+      if (leftMs > ASK_AHEAD_MS.from || leftMs < ASK_AHEAD_MS.until) return;
+    }
     if (await this.#isFollowed()) this.#leaseUntilMs = Math.max(this.#leaseUntilMs, nowMs + FOLLOWED_MS);
     else if (clock.monotonicMs() >= this.#leaseUntilMs)
       await this.#fence("no coordinator has confirmed it as the primary, and not all others follow it");
