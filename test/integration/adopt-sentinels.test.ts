@@ -56,6 +56,11 @@ test("Sentinels are relieved, the primary is replaced without them, and they tak
   assert.match(await succeed(tier, "config", "show"), /^# ours\n.*failover: auto/s);
   // Whoever takes the servers over tells replicas their password again, and they connect anew.
   await tier.eventually(["nodes", "promote", "cache", next.addr], ({ code }) => code === 0);
+  // With `failover: off` nobody would lift a fence.
+  await until(
+    async () => /role:master[^]*state=online/.test(await follower.info("replication").catch(() => "")),
+    "the old one follows",
+  );
 
   await succeed(tier, "sentinels", "restore", saved);
   assert.deepEqual(

@@ -106,7 +106,7 @@ longTest(
   async (t) => {
     const { tier, servers, agents } = await startGuarded(t);
     const [primary, one, two] = servers;
-    const writer = startWriter(client(t, primary));
+    const writer = startWriter(client(t, primary, 60_000));
     atEnd(t, () => writer.stop());
 
     // Its agent may cut this off.
@@ -201,8 +201,9 @@ async function startGuarded(t: TestContext): Promise<{
   readonly servers: readonly [RedisServer, RedisServer, RedisServer];
   readonly agents: readonly [RunningProgram, RunningProgram];
 }> {
-  const first = await startRedis();
-  const config = { replicaof: `127.0.0.1 ${first.port}`, "repl-diskless-sync-delay": "0" };
+  const atOnce = { "repl-diskless-sync-delay": "0" };
+  const first = await startRedis({ config: atOnce });
+  const config = { ...atOnce, replicaof: `127.0.0.1 ${first.port}` };
   const servers = [first, await startRedis({ config }), await startRedis({ config })] as const;
   atEnd(t, () => Promise.all(servers.map((server) => server.stop())));
   const tier = await startCoordinatorTier(t, {
@@ -246,10 +247,10 @@ async function startAgent(
   return program;
 }
 
-function client(t: TestContext, server: RedisServer): Redis {
+function client(t: TestContext, server: RedisServer, commandTimeout = 1_000): Redis {
   const made = new Redis(server.port, "127.0.0.1", {
     maxRetriesPerRequest: 0,
-    commandTimeout: 1_000,
+    commandTimeout,
     enableOfflineQueue: true,
   });
   made.on("error", () => undefined);

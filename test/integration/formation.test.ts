@@ -133,6 +133,9 @@ test("a replica of a stranger, and one of another replica, are named as what the
   const of = ({ port }: RedisServer) => ({ config: { replicaof: `127.0.0.1 ${port}` } });
   const [first, theirs] = await servers(t, [of(primary), of(stranger)]);
   const [second] = await servers(t, [of(first)]);
+  // One without a link is re-pointed.
+  for (const each of [first, second, theirs].map((server) => client(t, server)))
+    await until(async () => (await each.info("replication")).includes("master_link_status:up"), "it follows");
   const tier = await startTier(t, [primary, first, second, theirs]);
 
   await tier.eventually(
@@ -161,11 +164,14 @@ longTest(
       "they follow",
     );
     await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
+    // Until its first copy a replica is down.
+    const earlier = await succeed(tier, "events");
     const file = join(tier.folder, "next.yaml");
     await writeFile(file, clusterYaml(nodes, "password: [new, old], every: 100ms"));
     await succeed(tier, "config", "apply", file, "--yes");
 
     await one.call("CONFIG", "SET", "requirepass", "new");
+    one.options.password = "new";
     await one.call("CLIENT", "KILL", "TYPE", "replica");
     await one.set("after", "1");
 
@@ -175,11 +181,15 @@ longTest(
     );
     await tier.eventually(["status"], ({ out }) => out.includes("old password"));
     await Promise.all([two, three].map((each) => each.call("CONFIG", "SET", "requirepass", "new")));
+    for (const each of [two, three]) each.options.password = "new";
     await one.set("last", "1");
     await until(async () => (await three.get("last")) === "1", "they still follow");
     await tier.eventually(["status"], ({ out }) => !out.includes("old password"));
     const events = await succeed(tier, "events");
-    assert.doesNotMatch(events, /→ (down|unknown)/);
+    assert.doesNotMatch(
+      events.split("\n").slice(earlier.trimEnd().split("\n").length).join("\n"),
+      /→ (down|unknown)/,
+    );
   },
 );
 

@@ -18,12 +18,14 @@ import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
 import { effort } from "../support/effort.js";
 import { runProgram } from "../support/program.js";
-import type { RunningProgram } from "../support/program.js";
+import type { LoggedEvent, RunningProgram } from "../support/program.js";
 import { startRedis } from "../support/redis-server.js";
 import type { RedisServer, RedisServerOptions } from "../support/redis-server.js";
 import { until } from "../support/until.js";
 
 const LAST_STEPS_MS = 1_000;
+/** After a failover that a busy machine has caused, the next one waits for a minute. */
+const PATIENCE_MS = 120_000;
 
 type Stage = {
   readonly tier: CoordinatorTier;
@@ -255,7 +257,8 @@ for (const round of [null, ...ROUNDS]) {
       let killed = 0;
       for (const [at, scenario] of SCENARIOS.entries()) {
         const steps = Object.entries(STEPS);
-        const [moment, step] = (round === null ? undefined : steps[(at + round) % steps.length]) ?? [];
+        // The planned change begins with the earliest, where it has most to lose.
+        const [moment, step] = (round === null ? undefined : steps[(at + round + 1) % steps.length]) ?? [];
         await t.test(
           `${scenario.name}${moment === undefined ? "" : `; crash after ${moment}`}`,
           async (context) => {
@@ -297,19 +300,25 @@ async function prepare(
   );
   const succeeds = async (...args: readonly string[]): Promise<boolean> =>
     (await tier.duckctl(...args)).code === 0;
-  const seen = agent.events.length;
   await eventually("the configuration", () => succeeds("config", "apply", file, "--yes"));
-  await until(() => agent.events.slice(seen).some(({ event }) => event === "guard.granted"), "a lease");
-  // On a busy machine another one may have taken over meanwhile.
-  await eventually(`${first} is the primary`, () => succeeds("nodes", "promote", cluster, first));
+  const isOurs = ({ event, addr }: LoggedEvent): boolean =>
+    event === "guard.granted" && addrs.includes(String(addr));
+  await agent.event(isOurs);
   await eventually("all are healthy", async () => {
     const nodes = JSON.parse((await tier.duckctl("nodes", "list", "-o", "json")).out || "[]") as Listed[];
     return nodes.filter(({ state }) => state === "healthy").length === servers.length;
   });
-  // Where nobody has data, whoever comes back without any is as good as the others.
   const primary = client(servers[0]);
-  await primary.set("first", "1");
-  await until(async () => (await primary.wait(2, 500)) === 2, "all have its data");
+  await eventually(`${first} leads, and all have its data`, async () => {
+    // On a busy machine another one may have taken over meanwhile.
+    if (!(await succeeds("nodes", "promote", cluster, first))) return false;
+    // Where nobody has data, whoever comes back without any is as good as the others.
+    const having = await primary
+      .set("first", "1")
+      .then(() => primary.wait(2, 500))
+      .catch(() => 0);
+    return having === 2;
+  });
 }
 
 type Listed = { readonly state: string };
@@ -359,7 +368,7 @@ async function leaderOf(client: Stage["client"], among: readonly RedisServer[]):
 }
 
 function led(client: Stage["client"], among: readonly RedisServer[]): Promise<RedisServer> {
-  return until(async () => (await leaderOf(client, among)) ?? false, "one of them takes writes");
+  return until(async () => (await leaderOf(client, among)) ?? false, "one of them takes writes", PATIENCE_MS);
 }
 
 /**
@@ -383,6 +392,7 @@ function followed(
       );
     },
     () => `one leads and all follow it:\n${servers.map(({ addr }, at) => `${addr} ${roles[at]}`).join("\n")}`,
+    PATIENCE_MS,
   );
 }
 

@@ -85,11 +85,12 @@ test("over IPv6 and TLS, with a user of few rights, a primary is chosen, guarded
       PATIENCE_MS,
     );
 
-  const first = await isReplicated("before");
+  await isReplicated("before");
   await until(
     async () => ((await tier.duckctl("nodes", "list")).out.match(/ replica /g)?.length ?? 0) === 2,
     "two replicas",
   );
+  const first = await isReplicated("before");
   await servers[first - 1]?.kill("SIGSTOP");
   await isReplicated("after");
   await servers[first - 1]?.kill("SIGCONT");
