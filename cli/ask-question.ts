@@ -5,6 +5,8 @@ import { isPassing, pause, saysNoLeader } from "./reconnect.js";
 import { timeLeft } from "./time-left.js";
 
 const TURN_MS = 1_000;
+/** What a server that is far away or busy may need to connect and answer, before it counts as silent. Milliseconds. */
+export const SILENT_AFTER_MS = 2_000;
 
 export type Question = {
   readonly servers: number;
@@ -20,7 +22,8 @@ type End = { readonly turn: number } & ({ readonly answer: unknown } | { readonl
 /**
  * Asks one server after the other until one answers. A slow one is not given up: the next is asked beside it, for what
  * stands still must not cost the whole time, and who waits for a leader takes longer to say that there is none.
- * Once one has said that, the others have only their turn: those that stand still may be the reason.
+ * Once one has said that, the others have only `SILENT_AFTER_MS`: those that stand still may be the reason, but it
+ * may also be cut off from them.
  * @throws ClusterduckError what was said that tells most.
  */
 export async function askQuestion({
@@ -47,8 +50,8 @@ export async function askQuestion({
       if (next < servers) asked.set(next, { end: begin(next++), atMs: performance.now() });
       if (asked.size === 0) throw telling;
       const open = [...asked.values()];
-      const isPatient = next >= servers && !saysNoLeader(telling);
-      const turnEndsMs = isPatient ? Infinity : Math.max(...open.map(({ atMs }) => atMs)) + turnMs;
+      const lastTurnMs = saysNoLeader(telling) ? SILENT_AFTER_MS : Infinity;
+      const turnEndsMs = Math.max(...open.map(({ atMs }) => atMs)) + (next < servers ? turnMs : lastTurnMs);
       const end = await firstOf(
         open.map((each) => each.end),
         turnEndsMs - performance.now(),

@@ -26,7 +26,7 @@ function bench(answers: readonly (ClusterduckError | "done")[], changes: Partial
       turns.questions++;
       return true;
     },
-    hasLeader: async () => true,
+    outlook: async () => "led",
     options: { timeoutMs: 5_000 },
     ...changes,
   };
@@ -60,7 +60,7 @@ test("where no server is there, or none has a majority, that is said at once", a
   await assert.rejects(alone.answer(), { code: "UNREACHABLE", message: "No leader" });
   assert.equal(alone.ids.length, 3);
 
-  const lost = bench([NO_QUORUM()], { hasLeader: async () => false });
+  const lost = bench([NO_QUORUM()], { outlook: async () => "no-majority" });
   await assert.rejects(lost.answer(), { code: "UNREACHABLE", message: "No leader" });
   assert.equal(lost.ids.length, 1);
 });
@@ -81,12 +81,14 @@ test("a server that is cut off, or was removed, is passed over", async () => {
 test("after an election that fails, nobody is asked to make it who knows no leader", async () => {
   const electing = new ClusterduckError("NOT_LEADER", "An election is under way", { hint: "Ask again" });
   let looked = 0;
-  const { ids, turns, answer } = bench([electing, "done"], { hasLeader: async () => ++looked > 4 });
+  const { ids, turns, answer } = bench([electing, "done"], {
+    outlook: async () => (++looked > 4 ? "led" : "electing"),
+  });
   assert.equal(await answer(), "done");
   assert.deepEqual([ids.length, turns.count], [2, 5]);
 
   const never = bench([electing], {
-    hasLeader: async () => {
+    outlook: async () => {
       throw new ClusterduckError("TIMED_OUT", "No answer from s in time");
     },
     options: { timeoutMs: 700 },
@@ -119,7 +121,10 @@ test("a tier that would not recognise it is not asked twice", async () => {
 test("a repeat's answer counts, and where there is none in time the outcome is called unknown", async () => {
   const conflict = new ClusterduckError("CONFLICT", "It is there already");
   await assert.rejects(bench([BROKEN(), conflict]).answer(), { code: "CONFLICT" });
-  const left = bench([BROKEN(), NO_QUORUM()], { hasLeader: async () => false, options: { timeoutMs: 700 } });
+  const left = bench([BROKEN(), NO_QUORUM()], {
+    outlook: async () => "no-majority",
+    options: { timeoutMs: 700 },
+  });
   await assert.rejects(left.answer(), { code: "OUTCOME_UNKNOWN" });
 
   const never = bench(Array.from({ length: 100 }, BROKEN), { options: { timeoutMs: 700 } });

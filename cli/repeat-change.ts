@@ -3,13 +3,15 @@ import { ulid } from "ulid";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import type { CallOptions } from "../common/grpc/service.js";
 import { isUnsent } from "../common/grpc/unsent.js";
+import { SILENT_AFTER_MS } from "./ask-question.js";
 import { pause, saysNoLeader } from "./reconnect.js";
 import { timeLeft } from "./time-left.js";
 
 /** Between two rounds of the servers: an election takes a second or two. Milliseconds. */
 const PAUSE_MS = 200;
-/** For a question about the next server, milliseconds. */
-const QUESTION_MS = 2_000;
+
+/** How a server finds its tier: somebody leads, a majority is there to elect somebody, or none is. */
+export type Outlook = "led" | "electing" | "no-majority";
 
 export type Change = {
   /** Asks the server whose turn it is. */
@@ -24,8 +26,8 @@ export type Change = {
   readonly next: () => void;
   /** Whether the tier of the server whose turn it is recognises a change that it has made already. */
   readonly knowsRequests: (options: CallOptions) => Promise<boolean>;
-  /** Whether the server whose turn it is knows somebody who leads; asked once another one did not. */
-  readonly hasLeader: (options: CallOptions) => Promise<boolean>;
+  /** Of the server whose turn it is; asked once another one knew no leader. */
+  readonly outlook: (options: CallOptions) => Promise<Outlook>;
   readonly options: CallOptions | undefined;
 };
 
@@ -33,7 +35,7 @@ export type Change = {
  * Makes a change, again and again until its outcome is known, within the call's time. All attempts have one id, by
  * which the tier makes it once and answers it every time; where it would not, a lost answer is an error at once.
  * A server without a leader has changed nothing: the next one is asked, unless it knows none either, for waiting
- * there would use up the time and leave the outcome open.
+ * there would use up the time and leave the outcome open. None speaks for the others: it may be cut off from them.
  * @throws ClusterduckError OUTCOME_UNKNOWN; UNREACHABLE when no server is there, or none has a leader; and what the
  *   servers answer.
  */
@@ -54,13 +56,17 @@ export async function repeatChange(change: Change): Promise<unknown> {
     let thrown: unknown = leaderless;
     /** It may have happened, and may not be done again. */
     let isFinal = false;
+    let outlook: Outlook = "led";
     try {
       if (lost !== null && !isKnown) {
         isKnown = hasRequestId && (await isRecognised(change));
         isFinal = !isKnown;
       }
       if (isFinal) thrown = lost;
-      else if (leaderless === null || (await isLed(change, left()))) return await attempt(request, left());
+      else {
+        if (leaderless !== null) outlook = await outlookOf(change, left());
+        if (outlook === "led") return await attempt(request, left());
+      }
     } catch (error) {
       thrown = error;
     }
@@ -68,7 +74,8 @@ export async function repeatChange(change: Change): Promise<unknown> {
     const isWithoutLeader = saysNoLeader(thrown);
     if (mayBeDone(thrown)) lost ??= thrown;
     if (isWithoutLeader) leaderless = thrown;
-    absent = isUnsent(thrown) || (isWithoutLeader && thrown.code === "UNREACHABLE") ? absent + 1 : 0;
+    const lacksMajority = isWithoutLeader && thrown.code === "UNREACHABLE" && outlook !== "electing";
+    absent = isUnsent(thrown) || lacksMajority ? absent + 1 : 0;
     const isPassing = mayBeDone(thrown) || isUnsent(thrown) || isWithoutLeader;
     const isNobodyThere = lost === null && absent >= servers;
     const isOver = performance.now() + PAUSE_MS >= deadlineMs;
@@ -84,19 +91,19 @@ export async function repeatChange(change: Change): Promise<unknown> {
 /** @throws ClusterduckError STOPPING when it does not say so: the next one may. */
 async function isRecognised({ knowsRequests, options }: Change): Promise<boolean> {
   try {
-    return await knowsRequests({ ...options, timeoutMs: QUESTION_MS });
+    return await knowsRequests({ ...options, timeoutMs: SILENT_AFTER_MS });
   } catch (cause) {
     throw new ClusterduckError("STOPPING", messageOf(cause), { cause });
   }
 }
 
-/** What cannot be asked counts as without: nothing has been changed there. */
-async function isLed({ hasLeader }: Change, options: CallOptions): Promise<boolean> {
+/** What cannot be asked counts as without a majority: nothing has been changed there. */
+async function outlookOf({ outlook }: Change, options: CallOptions): Promise<Outlook> {
   try {
-    const { timeoutMs = QUESTION_MS } = options;
-    return await hasLeader({ ...options, timeoutMs: Math.min(QUESTION_MS, timeoutMs) });
+    const { timeoutMs = SILENT_AFTER_MS } = options;
+    return await outlook({ ...options, timeoutMs: Math.min(SILENT_AFTER_MS, timeoutMs) });
   } catch (thrown) {
-    if (thrown instanceof ClusterduckError) return false;
+    if (thrown instanceof ClusterduckError) return "no-majority";
     throw thrown;
   }
 }

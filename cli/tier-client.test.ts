@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 
 import { ClusterduckError } from "../common/errors.js";
 import { createGrpcServer } from "../common/grpc/server.js";
@@ -72,7 +73,7 @@ test("what each server did is said of that server alone", async (t) => {
 test("a coordinator that waits for a leader is heard out when the others are gone", async (t) => {
   const slow = await start(t, {
     listNodes: async () => {
-      await new Promise((resolve) => setTimeout(resolve, 3_500));
+      await delay(3_500);
       throw new ClusterduckError("UNREACHABLE", "No leader in term 3", { hint: "Start those" });
     },
   });
@@ -105,6 +106,35 @@ test("changes and questions go on past a coordinator without a leader, and stay 
   await client.control.listNodes({}, { timeoutMs: 5_000 });
 
   assert.equal(asked, 1);
+});
+
+test("one that is cut off does not speak for the others, though they are far away, or still electing", async (t) => {
+  const cutOff = await start(t, {
+    getStatus: async () => ({ coordinatorId: "c1", leaderId: "" }),
+    listCoordinators: async () => ({ coordinators: [{ state: "answers" }, {}, {}] }),
+    addNode: async () => {
+      throw new ClusterduckError("UNREACHABLE", "No leader in term 3", { hint: "Start those" });
+    },
+  });
+  const beside = async (handlers: Partial<Handlers>) => {
+    const other = await start(t, { addNode: async () => ({ index: 7n }), ...handlers });
+    const client = createTierClient({ servers: [cutOff, other], tls: null }, { isStale: false });
+    t.after(() => client.close());
+    return client.control;
+  };
+  const far = await beside({ getStatus: () => delay(400, { coordinatorId: "c2", leaderId: "c2" }) });
+  let looks = 0;
+  const electing = await beside({
+    getStatus: async () => ({ coordinatorId: "c2", leaderId: "" }),
+    listCoordinators: async () => ({
+      coordinators: [{}, { state: "answers" }, { state: "answers" }],
+      leaderId: ++looks > 2 ? "c3" : "",
+    }),
+  });
+  const [node, call] = [{ cluster: "web", addr: "10.0.0.1:80" }, { timeoutMs: 30_000 }];
+
+  assert.equal((await far.getStatus({}, call)).leaderId, "c2");
+  assert.equal((await electing.addNode({ node }, call)).index, 7n);
 });
 
 test("who cannot be told that an answer is older gets none where nobody knows a leader", async (t) => {

@@ -6,6 +6,7 @@ import { askQuestion } from "./ask-question.js";
 import type { Connection } from "./connection.js";
 import { isPassing, saysNoLeader } from "./reconnect.js";
 import { repeatChange } from "./repeat-change.js";
+import type { Outlook } from "./repeat-change.js";
 import { Servers } from "./server-turns.js";
 import type { Init, Turns } from "./server-turns.js";
 
@@ -24,7 +25,7 @@ type Method = (typeof ControlService.methods)[number];
 const REQUEST_IDS_SINCE = 1;
 /** A status is known without asking anybody, and wanted most when some stand still. Milliseconds. */
 const STATUS_TURN_MS = 300;
-const FIND_MS = 2_000;
+const FIND_MS = 3_000;
 /** These have no id: what they do is no change of the state, and stands in no snapshot. */
 const MOVES: ReadonlySet<string> = new Set(["promoteCoordinator", "transferLeadership", "reloadBalancer"]);
 
@@ -74,18 +75,24 @@ type Asked = {
 
 async function change({ servers, method }: Asked, request: Init, options?: CallOptions): Promise<unknown> {
   // One that stands still would take the change, and all the time there is.
-  const isLed = await findLeader(servers, options);
+  await findLeader(servers, options);
   const turns = servers.begin();
   return repeatChange({
     attempt: (named, call) => turns.ask(method.localName, { ...request, ...named }, call),
     hasRequestId: hasField(method, "requestId"),
-    // Where nobody knows a leader, the one that answers speaks for all.
-    servers: isLed ? servers.count : 1,
+    servers: servers.count,
     next: turns.next,
     knowsRequests: async (call) => (await coordinators(turns, call)).featureLevel >= REQUEST_IDS_SINCE,
-    hasLeader: async (call) => (await coordinators(turns, call)).leaderId !== "",
+    outlook: async (call) => outlookIn(await coordinators(turns, call)),
     options,
   });
+}
+
+function outlookIn({ leaderId, coordinators: members }: ListCoordinatorsResponse): Outlook {
+  if (leaderId !== "") return "led";
+  const voters = members.filter(({ role }) => role !== "learner");
+  const answering = voters.filter(({ state }) => state === "answers");
+  return answering.length > voters.length / 2 ? "electing" : "no-majority";
 }
 
 /** What the server whose turn it is knows itself. */
@@ -135,15 +142,11 @@ async function tellOld(
   }
 }
 
-/**
- * The next call goes to a server that answers, and knows a leader if one does. False: those that answer know none.
- * Never rejects: that call will tell.
- */
-async function findLeader(servers: Servers, { signal }: CallOptions = {}): Promise<boolean> {
-  if (servers.count < 2) return true;
+/** The next call goes to a server that answers, and knows a leader if one does. Never rejects: that call will tell. */
+async function findLeader(servers: Servers, { signal }: CallOptions = {}): Promise<void> {
+  if (servers.count < 2) return;
   const call = { ...(signal === undefined ? {} : { signal }), timeoutMs: FIND_MS };
-  const status = await statusOf(servers, call).catch(() => null);
-  return status?.leaderId !== "";
+  await statusOf(servers, call).catch(() => undefined);
 }
 
 /** Of a server that knows a leader, if there is one: what another one tells may be over. */
