@@ -35,15 +35,21 @@ const HEADERS = {
   "cross-origin-resource-policy": "same-origin",
 };
 
+/** By the names that browsers ask for them with, the better one first. */
+const COMPRESSORS = { br: promisify(brotliCompress), gzip: promisify(gzip) };
+
 type PageFile = {
   readonly type: string;
   readonly isNamedByContent: boolean;
   readonly plain: Buffer;
-  /** By the name that browsers ask for it with; empty for what is compressed already. */
-  readonly compressed: Readonly<Record<string, Buffer>>;
+  /** By encoding, as far as it was asked for; null for what is compressed already. */
+  readonly compressed: Record<string, Promise<Buffer>> | null;
 };
 
-/** Serves the page from memory, compressed beforehand; whatever else somebody opens is an address of its own. */
+/**
+ * Serves the page from memory; whatever else somebody opens is an address of its own. A file is compressed once, for
+ * the first who asks: a start does not wait for that.
+ */
 export async function addPage(server: FastifyInstance, folder = PAGE_FOLDER): Promise<void> {
   const files = await readPage(folder);
   server.get("/*", async (request, reply) => {
@@ -56,33 +62,34 @@ export async function addPage(server: FastifyInstance, folder = PAGE_FOLDER): Pr
   });
 }
 
-function send(file: PageFile, { headers }: FastifyRequest, reply: FastifyReply): FastifyReply {
+async function send(file: PageFile, { headers }: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
   const accepted = headers["accept-encoding"];
   const words = typeof accepted === "string" ? accepted.split(/[\s,;]+/) : [];
-  const encoding = Object.keys(file.compressed).find((each) => words.includes(each));
-  if (encoding !== undefined) reply.header("content-encoding", encoding);
+  const [encoding, compress] = Object.entries(COMPRESSORS).find(([name]) => words.includes(name)) ?? [];
+  let body = file.plain;
+  if (encoding !== undefined && compress !== undefined && file.compressed !== null) {
+    body = await (file.compressed[encoding] ??= compress(file.plain));
+    reply.header("content-encoding", encoding);
+  }
   return reply
     .headers(HEADERS)
     .header("vary", "accept-encoding")
     .header("cache-control", file.isNamedByContent ? "public, max-age=31536000, immutable" : "no-cache")
     .type(file.type)
-    .send(encoding === undefined ? file.plain : file.compressed[encoding]);
+    .send(body);
 }
 
 /** Empty where the page was not built. */
 async function readPage(folder: string): Promise<ReadonlyMap<string, PageFile>> {
   const files = (await rawFiles(folder))
     .filter(([name]) => extname(name) in TYPES)
-    .map(async ([name, plain]): Promise<[string, PageFile]> => {
-      const isPacked = extname(name) === ".woff2";
-      const compressed = isPacked
-        ? {}
-        : { br: await promisify(brotliCompress)(plain), gzip: await promisify(gzip)(plain) };
+    .map(([name, plain]): [string, PageFile] => {
+      const compressed = extname(name) === ".woff2" ? null : {};
       const type = TYPES[extname(name)] ?? "";
       const path = `/${name.replaceAll("\\", "/")}`;
       return [path, { type, isNamedByContent: path.startsWith("/assets/"), plain, compressed }];
     });
-  return new Map(await Promise.all(files));
+  return new Map(files);
 }
 
 async function rawFiles(folder: string): Promise<readonly (readonly [string, Buffer])[]> {
