@@ -5,7 +5,9 @@ import { connect, createServer as createTcpServer } from "node:net";
 import type { AddressInfo, Socket } from "node:net";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { Worker } from "node:worker_threads";
 
+import { longTest } from "../../test/support/effort.js";
 import { socketPathsFor } from "../net/local-socket.js";
 import { Connection } from "./connection.js";
 import { noConnectionWithin } from "./unsent.js";
@@ -31,6 +33,34 @@ test("a connection that ended is not asked whether it lives, also while it has y
   // An exception of the timer's would fail this test.
   await once(session, "close");
   assert.equal(session.destroyed, true);
+});
+
+longTest("who stands still before or after it has asked does not take the other end for gone", async (t) => {
+  const other = new Worker(
+    `const server = require("node:http2").createServer().listen(0, "127.0.0.1", () =>
+      require("node:worker_threads").parentPort.postMessage(server.address().port));`,
+    { eval: true },
+  );
+  t.after(() => other.terminate());
+  const [port] = (await once(other, "message")) as [number];
+  const keepaliveMs = 2_000;
+  const connection = new Connection(`127.0.0.1:${port}`, { connectMs: 60_000, keepaliveMs });
+  t.after(() => connection.close());
+  const session = await connection.session();
+  const standStill = () =>
+    void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, keepaliveMs + 100);
+  const stalls = [standStill, () => void setImmediate(() => setImmediate(standStill))];
+  const ping = session.ping.bind(session);
+
+  await new Promise<void>((resolve, reject) => {
+    session.once("error", reject);
+    t.mock.method(session, "ping", (onAnswer: () => void) => {
+      ping(onAnswer);
+      (stalls.shift() ?? resolve)();
+    });
+  });
+
+  assert.equal(session.destroyed, false);
 });
 
 test("after a goodbye the other end may be gone for ever, and its socket keeps nobody", async (t) => {

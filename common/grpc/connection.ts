@@ -100,18 +100,23 @@ export const CLOSED_AT_ONCE = "it closed the connection at once";
 /** A host that is gone does not say so. */
 function keepAlive(session: ClientHttp2Session, socket: Socket, everyMs: number): void {
   let isAsked = false;
-  const timer = setInterval(() => {
+  // This process may have stood still itself: what has come meanwhile is read first.
+  const timer = setTimeout(() => setImmediate(look), everyMs);
+  session.once("close", () => clearTimeout(timer));
+
+  function look(): void {
     // It would throw until it says that it closed, and waits with that for a goodbye that may never come.
     if (session.destroyed) {
       socket.destroy();
       return;
     }
+    // The other end's time begins when the question is out.
+    setImmediate(() => timer.refresh());
     if (isAsked) {
       session.destroy(new Error(`no sign of life within ${everyMs} ms`));
       return;
     }
     isAsked = true;
     session.ping(() => (isAsked = false));
-  }, everyMs);
-  session.once("close", () => clearInterval(timer));
+  }
 }
