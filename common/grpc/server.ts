@@ -100,7 +100,7 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
     try {
       socket = await listenAtSocket(
         local,
-        socketPathsFor({ host: listen.host, port }),
+        () => socketPathsFor({ host: listen.host, port }),
         listen.controlGroup ?? null,
       );
     } catch (thrown) {

@@ -1,36 +1,37 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readdirSync, renameSync, rmSync, utimesSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, utimesSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Server } from "@grpc/grpc-js";
 
+import { temporaryFolder } from "../../test/support/at-end.js";
 import { until } from "../../test/support/until.js";
-import { removeDeadSockets } from "../net/dead-sockets.js";
+import { connectionTo, removeDeadSockets } from "../net/dead-sockets.js";
 import { listenAtSocket } from "./socket-listener.js";
 
 test("whoever comes second, from another network namespace, takes the next name; a third is told", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "clusterduck-socket-"));
-  t.after(() => rmSync(folder, { recursive: true }));
+  const folder = await temporaryFolder(t);
   const paths = ["7400.sock", "7400.4026532239.sock"].map((name) => join(folder, name));
 
-  const listeners = [await listenAtSocket(new Server(), paths, null)];
-  listeners.push(await listenAtSocket(new Server(), paths, null));
+  const listeners = [await listenAtSocket(new Server(), () => paths, null)];
+  listeners.push(await listenAtSocket(new Server(), () => paths, null));
   t.after(() => listeners.forEach((listener) => listener.close()));
 
   assert.deepEqual(
     listeners.map(({ path }) => path),
     paths,
   );
-  await assert.rejects(listenAtSocket(new Server(), paths, null), /another coordinator listens there/);
+  await assert.rejects(
+    listenAtSocket(new Server(), () => paths, null),
+    /another coordinator listens there/,
+  );
 });
 
 test("what killed programs have left is removed; whoever listens, and whoever is about to, keeps its own", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "clusterduck-socket-"));
-  t.after(() => rmSync(folder, { recursive: true }));
-  const listener = await listenAtSocket(new Server(), [join(folder, "7401.sock")], null);
+  const folder = await temporaryFolder(t);
+  const listener = await listenAtSocket(new Server(), () => [join(folder, "7401.sock")], null);
   const names = ["127.0.0.2:7402.sock", "7403.4026532239.sock", "7404.sock", "haproxy.sock"];
   for (const name of names) await leaveDead(join(folder, name));
   const longAgo = new Date(Date.now() - 3_600_000);
@@ -38,7 +39,7 @@ test("what killed programs have left is removed; whoever listens, and whoever is
     if (name !== "7404.sock") utimesSync(join(folder, name), longAgo, longAgo);
   }
 
-  const newest = await listenAtSocket(new Server(), [join(folder, "7400.sock")], null);
+  const newest = await listenAtSocket(new Server(), () => [join(folder, "7400.sock")], null);
   t.after(() => [listener, newest].forEach((each) => each.close()));
   await until(() => !existsSync(join(folder, "7403.4026532239.sock")), "a dead socket is removed");
   await removeDeadSockets(folder);
@@ -47,15 +48,42 @@ test("what killed programs have left is removed; whoever listens, and whoever is
 });
 
 test("a dead socket that a neighbour removes at the same moment keeps nobody from listening", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "clusterduck-socket-"));
-  t.after(() => rmSync(folder, { recursive: true }));
+  const folder = await temporaryFolder(t);
   const path = join(folder, "7400.sock");
   await leaveDead(path);
 
-  const listening = listenAtSocket(new Server(), [path], null);
+  const listening = listenAtSocket(new Server(), () => [path], null);
   rmSync(path);
 
   (await listening).close();
+});
+
+test("two who come at the same moment both have a socket", async (t) => {
+  const folder = await temporaryFolder(t);
+  const paths = ["7400.sock", "7400.4026532239.sock"].map((name) => join(folder, name));
+
+  const listeners = await Promise.all(paths.map(() => listenAtSocket(new Server(), () => paths, null)));
+  t.after(() => listeners.forEach((listener) => listener.close()));
+
+  assert.deepEqual(new Set(listeners.map(({ path }) => path)), new Set(paths));
+});
+
+test("a socket that is removed, with its folder, is there again for its owner alone", async (t) => {
+  const folder = join(await temporaryFolder(t), "sockets");
+  const path = join(folder, "7400.sock");
+  const paths = () => {
+    mkdirSync(folder, { recursive: true });
+    return [path];
+  };
+  const listener = await listenAtSocket(new Server(), paths, null);
+  t.after(() => listener.close());
+
+  rmSync(folder, { recursive: true });
+
+  await until(async () => (await connectionTo(path)) === "open", "it is back");
+  assert.equal(statSync(path).mode & 0o777, 0o600);
+  listener.close();
+  assert.equal(existsSync(path), false);
 });
 
 /** As SIGKILL does: under another name it is not found by whoever would remove it. */

@@ -1,4 +1,5 @@
-import { chownSync, chmodSync, readFileSync, rmSync } from "node:fs";
+import { once } from "node:events";
+import { chownSync, chmodSync, existsSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import type { Server as NetServer, Socket } from "node:net";
 import { dirname } from "node:path";
@@ -18,17 +19,19 @@ export type SocketListener = {
 /** For its owner alone, from the moment that it is there. */
 const OWNER_ONLY = 0o177;
 const GROUP_TOO = 0o660;
+const LOOK_EVERY_MS = 1_000;
 
 /**
  * Takes connections at a unix socket for a gRPC server, from its owner and, if named, a group. One that a killed
- * program has left there is replaced.
- * @param paths The first one that nobody else answers at is taken.
+ * program has left there is replaced. Its own is made again when it is gone: whoever cleans /tmp, or a neighbour who
+ * took it for the dead one before it, would otherwise leave the owner a guest until the next start.
+ * @param paths Makes their folder. The first one that nobody else answers at is taken.
  * @param group Its name or number; null: none.
  * @throws ClusterduckError LISTEN_FAILED
  */
 export async function listenAtSocket(
   server: Server,
-  paths: readonly string[],
+  paths: () => readonly string[],
   group: string | null,
 ): Promise<SocketListener> {
   const gid = group === null ? null : groupId(group);
@@ -39,38 +42,68 @@ export async function listenAtSocket(
     socket.once("close", () => sockets.delete(socket)).on("error", () => undefined);
     injector.injectConnection(socket);
   });
+  // A connection that cannot be taken, for want of descriptors, is the caller's loss alone.
+  acceptor.on("error", () => undefined);
   let path = "";
-  try {
-    path = await firstFree(paths);
-    await listen(acceptor, path);
-    if (gid !== null) {
+  const open = async (): Promise<void> => {
+    try {
+      path = await listenAtFirstFree(acceptor, paths());
+      if (gid === null) return;
       chownSync(path, -1, gid);
       chmodSync(path, GROUP_TOO);
+    } catch (cause) {
+      acceptor.close();
+      if (cause instanceof ClusterduckError) throw cause;
+      throw new ClusterduckError(
+        "LISTEN_FAILED",
+        `Cannot listen on ${paths().join(" or ")}: ${messageOf(cause)}`,
+        {
+          cause,
+          ...(gid === null ? {} : { hint: `The user that runs this has to be in group ${group}` }),
+        },
+      );
     }
-    // Hundreds take their time, and are in nobody's way.
-    void removeDeadSockets(dirname(path)).catch(() => undefined);
-  } catch (cause) {
-    acceptor.close();
-    throw new ClusterduckError(
-      "LISTEN_FAILED",
-      `Cannot listen on ${path || paths.join(" or ")}: ${messageOf(cause)}`,
-      {
-        cause,
-        ...(gid === null ? {} : { hint: `The user that runs this has to be in group ${group}` }),
-      },
-    );
-  }
+  };
+  await open();
+  // Hundreds take their time, and are in nobody's way.
+  void removeDeadSockets(dirname(path)).catch(() => undefined);
+  let isClosed = false;
+  const keep = async (): Promise<void> => {
+    if (!acceptor.listening || !existsSync(path)) {
+      acceptor.close();
+      // Where it fails, the next look tries again.
+      await open().catch(() => undefined);
+    }
+    if (isClosed) acceptor.close();
+    else timer.refresh();
+  };
+  const timer = setTimeout(() => void keep(), LOOK_EVERY_MS).unref();
   return {
-    path,
-    close: () => void acceptor.close(),
+    get path() {
+      return path;
+    },
+    close: () => {
+      isClosed = true;
+      clearTimeout(timer);
+      acceptor.close();
+    },
     cut: () => {
       for (const socket of sockets) socket.destroy();
     },
   };
 }
 
-async function firstFree(paths: readonly string[]): Promise<string> {
-  for (const path of paths) if (!(await isAnswered(path))) return path;
+async function listenAtFirstFree(acceptor: NetServer, paths: readonly string[]): Promise<string> {
+  for (const path of paths) {
+    if (await isAnswered(path)) continue;
+    try {
+      await listen(acceptor, path);
+      return path;
+    } catch (thrown) {
+      // Somebody in another network namespace was faster.
+      if ((thrown as NodeJS.ErrnoException).code !== "EADDRINUSE") throw thrown;
+    }
+  }
   throw new Error("another coordinator listens there");
 }
 
@@ -85,9 +118,7 @@ async function isAnswered(path: string): Promise<boolean> {
 }
 
 async function listen(acceptor: NetServer, path: string): Promise<void> {
-  const listening = new Promise<void>((resolve, reject) => {
-    acceptor.once("error", reject).once("listening", resolve);
-  });
+  const listening = once(acceptor, "listening");
   // Node makes the socket before `listen` returns: it never is there for more people than it should be.
   const before = process.umask(OWNER_ONLY);
   try {

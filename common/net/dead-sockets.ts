@@ -1,4 +1,4 @@
-import { readdirSync, rmSync, statSync } from "node:fs";
+import { readdirSync, statSync, unlinkSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 
@@ -14,7 +14,13 @@ export async function removeDeadSockets(folder: string): Promise<void> {
     if ((await connectionTo(path)) !== "ECONNREFUSED") continue;
     // Looked at now: whoever came meanwhile has put a new one there.
     const found = statSync(path, { throwIfNoEntry: false });
-    if (found?.isSocket() === true && Date.now() - found.mtimeMs >= AGE_MIN_MS) rmSync(path, { force: true });
+    if (found?.isSocket() !== true || Date.now() - found.mtimeMs < AGE_MIN_MS) continue;
+    try {
+      // With nothing in between, not even what `rmSync` loads and looks at first.
+      unlinkSync(path);
+    } catch {
+      // A neighbour has removed it.
+    }
   }
 }
 
