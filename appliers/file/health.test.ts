@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { test } from "node:test";
 
 import { readPortUse } from "./connections.js";
 import { VirtualClock } from "../../common/virtual-clock.js";
+import { temporaryFolder } from "../../test/support/at-end.js";
 import { proxyTarget } from "../../test/support/haproxy-views.js";
 import type { ProxyDriver } from "./driver.js";
 import { collapseOf, healthWatch, rarely } from "./health.js";
@@ -61,6 +63,20 @@ test("a proxy that stands still is silent since it was last heard, two seconds l
   assert.equal((await look()).silentSinceMs, null, "it may begin anew");
   await clock.advance(1_000);
   assert.equal((await look()).silentSinceMs, endMs);
+});
+
+test("a slow command of the user's is asked again while changed settings are still watched", async (t) => {
+  const clock = new VirtualClock();
+  const well = join(await temporaryFolder(t), "well");
+  const proxy = { endpoints: () => [], traffic: async () => null } as unknown as ProxyDriver;
+  const target = proxyTarget({ path: "/nowhere/nginx.conf", health: `mkdir ${well}` });
+  const look = healthWatch(proxy, { target, clock });
+
+  const [first] = await Promise.all([look(), clock.advance(900)]);
+  await clock.advance(5_000);
+
+  assert.equal(first.problem, "");
+  assert.match((await look()).problem, /finds it unwell/);
 });
 
 test("a look that takes long is taken rarely, and its last answer stands meanwhile", async () => {

@@ -12,6 +12,8 @@ const REQUESTS_MIN = 20;
 const COLLAPSED = 0.5;
 const CALM = 0.1;
 const COMMAND_MS = 5_000;
+/** However slow the command is, it is asked several times while changed settings are watched. Milliseconds. */
+const COMMAND_PAUSE_MAX_MS = 5_000;
 
 /**
  * A proxy tells what it has done within a millisecond; one that takes this long stands still. Asked each second, it has been
@@ -75,8 +77,10 @@ export function healthWatch(
     for (const { port } of endpoints) if (!deaf.has(port)) heard.add(port);
     return { lost, connections: use.connections };
   });
-  const complain = rarely(clock, async () =>
-    target.health === "" ? "" : complaintOf({ command: target.health, timeoutMs: COMMAND_MS }),
+  const complain = rarely(
+    clock,
+    async () => (target.health === "" ? "" : complaintOf({ command: target.health, timeoutMs: COMMAND_MS })),
+    COMMAND_PAUSE_MAX_MS,
   );
 
   return async () => {
