@@ -10,7 +10,7 @@ const WRITE_COMMANDS: ReadonlySet<string> = new Set(
     "SETEX SETNX SETRANGE SPOP SREM UNLINK XADD XTRIM ZADD ZINCRBY ZREM"
   ).split(" "),
 );
-/** When to ask on another connection, and when to conclude: parts of the time limit. */
+/** When to ask on another connection, and when to conclude at the earliest: parts of the time limit. */
 const LOOK_AT = 0.5;
 const CONCLUDE_AT = 0.85;
 
@@ -31,13 +31,13 @@ export async function guardWrites(options: {
 }): Promise<Finding> {
   const { answer, session, clock, timeoutMs } = options;
   const settled = new AbortController();
+  const concludeAtMs = clock.monotonicMs() + timeoutMs * CONCLUDE_AT;
   const paused = async (): Promise<Finding> => {
     await clock.sleep(timeoutMs * LOOK_AT, settled.signal);
     if (settled.signal.aborted) return answer;
     const isAlive = isAnswering(session);
-    await clock.sleep(timeoutMs * (CONCLUDE_AT - LOOK_AT), settled.signal);
-    const hasAnswered = await Promise.race([isAlive, Promise.resolve(false)]);
-    if (settled.signal.aborted || !hasAnswered) return answer;
+    await clock.sleep(Math.max(0, concludeAtMs - clock.monotonicMs()), settled.signal);
+    if (!(await isAlive) || settled.signal.aborted) return answer;
     return {
       outcome: "degraded",
       reason: "notWritable",
