@@ -31,8 +31,8 @@ const WELCOME_TIMEOUT_MS = 30_000;
 /** Heartbeats without a word from the coordinator before it counts as gone; at least so many milliseconds. */
 const HEARTBEATS_MISSED = 3;
 const SILENCE_MIN_MS = 3_000;
-/** How long a stopping agent lets the coordinator end the stream. */
-const STOP_GRACE_MS = 500;
+/** How long a stopping agent lets the coordinator end the stream: one that is cut off counts as broken there. */
+const STOP_GRACE_MS = 2_500;
 /** How long a stream that another one takes over is kept open: its end would look like the agent's. */
 const TAKE_OVER_MS = 10_000;
 

@@ -123,6 +123,7 @@ export function enterService(options: ServiceOptions): Service {
 
   function tellWatchdog(message: DaemonMessage): void {
     if (role === null || process.send === undefined || parseMessage(message) === null) return;
-    process.send(message);
+    // Without a callback, a watchdog that has just died would be an error that ends this process too.
+    process.send(message, () => undefined);
   }
 }

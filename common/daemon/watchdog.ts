@@ -23,6 +23,9 @@ const FORWARDED = ["SIGTERM", "SIGINT", "SIGHUP"] as const;
  */
 export async function runWatchdog(role: Role, clock: Clock = systemClock): Promise<number> {
   const logger = createLogger({ program: role.program }).child("watchdog");
+  const watchdog = new Watchdog(role, logger, clock);
+  // Before the pid file, which a signal that nobody hears would leave behind.
+  for (const name of FORWARDED) process.on(name, () => watchdog.onSignal(name));
   let pidFile: PidFile;
   try {
     pidFile = claimPidFile(role.pidFile, role.program);
@@ -31,7 +34,7 @@ export async function runWatchdog(role: Role, clock: Clock = systemClock): Promi
     return 1;
   }
   try {
-    return await new Watchdog(role, logger, clock).run();
+    return await watchdog.run();
   } finally {
     pidFile.remove();
   }
@@ -54,7 +57,6 @@ class Watchdog {
   }
 
   async run(): Promise<number> {
-    for (const name of FORWARDED) process.on(name, () => this.#onSignal(name));
     const logs = new AbortController();
     void keepLogsSmall(this.#role.logs, { clock: this.#clock, logger: this.#logger, signal: logs.signal });
     try {
@@ -119,7 +121,7 @@ class Watchdog {
     });
   }
 
-  #onSignal(name: (typeof FORWARDED)[number]): void {
+  onSignal(name: (typeof FORWARDED)[number]): void {
     if (name !== "SIGHUP") this.#stopping.abort();
     this.#child?.kill(name);
   }
