@@ -1,11 +1,11 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { ServiceClient } from "../../common/grpc/service.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { atEnd } from "./at-end.js";
+import { DATA_PARENT } from "./data-parent.js";
 import { runProgram } from "./program.js";
 import type { RunningProgram } from "./program.js";
 
@@ -30,7 +30,7 @@ export function coordinatorYaml(
 }
 
 export function temporaryFolder(context: Pick<TestContext, "after">): string {
-  const folder = mkdtempSync(join(tmpdir(), "duck-hostile-"));
+  const folder = mkdtempSync(join(DATA_PARENT, "duck-hostile-"));
   // The keeper of triggers outlives its coordinator and may write a last note meanwhile.
   atEnd(context, () => rmSync(folder, { recursive: true, force: true, maxRetries: 10 }));
   return folder;

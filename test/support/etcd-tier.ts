@@ -3,9 +3,9 @@ import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestAuthority } from "./certificates.js";
+import { DATA_PARENT } from "./data-parent.js";
 import { freePorts } from "./free-port.js";
 import type { Network } from "./netns.js";
 import { RawClient } from "./raft-kv.js";
@@ -104,7 +104,7 @@ export class EtcdTier {
 
   static async start(options: EtcdOptions = {}): Promise<EtcdTier> {
     const { size = 3, heartbeatMs = 100, electionMs = 1_000 } = options;
-    const directory = await mkdtemp(join(options.parent ?? tmpdir(), "duck-etcd-"));
+    const directory = await mkdtemp(join(options.parent ?? DATA_PARENT, "duck-etcd-"));
     const ports = await freePorts(2 * size);
     const place = (at: number, port = 0): string =>
       `${options.network?.addressOf(`e${at}`) ?? "127.0.0.1"}:${port}`;

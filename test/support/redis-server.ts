@@ -2,9 +2,9 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { DATA_PARENT } from "./data-parent.js";
 import { freePort } from "./free-port.js";
 
 export type RedisServerOptions = {
@@ -37,7 +37,7 @@ const START_TIMEOUT_MS = 10_000;
 
 /** Starts a redis-server on loopback, without persistence unless `config` asks for it. */
 export async function startRedis(options: RedisServerOptions = {}): Promise<RedisServer> {
-  const dir = options.dir ?? (await mkdtemp(join(tmpdir(), "duck-redis-")));
+  const dir = options.dir ?? (await mkdtemp(join(DATA_PARENT, "duck-redis-")));
   const removeDir = async (): Promise<void> => {
     if (options.dir === undefined) await rm(dir, { recursive: true, force: true, maxRetries: 20 });
   };

@@ -1,5 +1,4 @@
 import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { systemClock } from "../../common/clock.js";
@@ -10,6 +9,7 @@ import { startCoordinator } from "../../coordinator/main/coordinator.js";
 import type { RunningCoordinator } from "../../coordinator/main/coordinator.js";
 import type { CoordinatorOptions } from "../../coordinator/main/options.js";
 import { startEmbedded } from "../../coordinator/main/dev/embedded.js";
+import { DATA_PARENT } from "./data-parent.js";
 import { runDuckctl } from "./duckctl.js";
 import type { CliResult } from "./duckctl.js";
 import { until } from "./until.js";
@@ -39,7 +39,7 @@ type TierOptions = {
 };
 
 export async function startTestTier(options: TierOptions): Promise<TestTier> {
-  const folder = mkdtempSync(join(tmpdir(), "clusterduck-tier-"));
+  const folder = mkdtempSync(join(DATA_PARENT, "clusterduck-tier-"));
   let coordinator = await start(options, folder, options.yaml, "127.0.0.1:0");
   const duckctl = (...args: readonly string[]): Promise<CliResult> =>
     runDuckctl(args, { env: { DUCK_SERVER: coordinator.grpcAddress } });
