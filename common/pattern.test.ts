@@ -3,12 +3,12 @@ import { test } from "node:test";
 
 import { Pattern, SEARCHED_CHARACTERS } from "./pattern.js";
 
-/** Far above what it takes on a busy machine, far below what trying every way takes. */
+/** Of a processor. Far above what it takes on a slow one, far below what trying every way takes. */
 const SOON_MS = 5_000;
 
 test("no text holds a pattern up", () => {
   const text = "a".repeat(1024 * 1024);
-  const startedAtMs = performance.now();
+  const before = process.cpuUsage();
 
   for (const source of [".*(ready|ok).*", "(a+)+$", "(a|aa)+b", "(.*a){9}[^a]", "a.{200}[bc]"]) {
     const pattern = new Pattern(source);
@@ -16,7 +16,8 @@ test("no text holds a pattern up", () => {
     assert.equal(pattern.endIn(text), source === "(a+)+$" ? SEARCHED_CHARACTERS : -1, source);
   }
 
-  assert.ok(performance.now() - startedAtMs < SOON_MS, `${performance.now() - startedAtMs} ms`);
+  const usedMs = process.cpuUsage(before).user / 1_000;
+  assert.ok(usedMs < SOON_MS, `${usedMs} ms`);
 });
 
 test("a match is found where it ends, in characters as JavaScript counts them", () => {

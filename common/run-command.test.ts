@@ -1,10 +1,13 @@
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 
+import { until } from "../test/support/until.js";
+import { identify } from "./daemon/processes.js";
 import { runCommand } from "./run-command.js";
 import type { CommandRequest } from "./run-command.js";
 
@@ -56,12 +59,15 @@ test("runCommand() ends the whole process group when the time is over, even one 
   const file = join(folder, "child");
   const command = `trap '' TERM; sh -c 'trap "" TERM; echo $$ > ${file}; while :; do sleep 0.05; done' & while [ ! -s ${file} ]; do sleep 0.01; done; wait; wait`;
 
-  const outcome = await runCommand(shell(command, { timeoutMs: 400, killAfterMs: 100 }));
+  // Its time begins when this returns.
+  const onStarted = () =>
+    void spawnSync("sh", ["-c", `until [ -s ${file} ]; do sleep 0.01; done`], { timeout: 60_000 });
+
+  const outcome = await runCommand(shell(command, { timeoutMs: 400, killAfterMs: 100, onStarted }));
 
   assert.equal(outcome.kind, "timedOut");
-  const child = readFileSync(file, "utf8").trim();
-  const state = existsSync(`/proc/${child}/stat`) ? readFileSync(`/proc/${child}/stat`, "utf8") : "gone";
-  assert.match(state, /^gone$|\) Z /);
+  const child = Number(readFileSync(file, "utf8"));
+  await until(() => identify(child) === null, "the child has ended");
 });
 
 test("runCommand() ends when its signal aborts", async () => {

@@ -111,6 +111,7 @@ async function buildTests() {
     entryPoints: [
       ...files,
       "test/support/processes.ts",
+      "common/net/http2-handles.ts",
       ...programs.filter((name) => name.endsWith("-program.ts")).map((name) => `test/support/${name}`),
     ],
     outdir: folder,
@@ -172,7 +173,10 @@ function testJobs() {
 /** A program that runs the tests of some files one after the other. */
 function entryOf(part, members) {
   const entry = join(folder, `${part.replaceAll("/", "-")}.entry.mjs`);
-  writeFileSync(entry, members.map((file) => `import "./${file.replace(/ts$/, "js")}";\n`).join(""));
+  const imports = members.map((file) => `import "./${file.replace(/ts$/, "js")}";\n`);
+  // As in the daemons, whose parts run here: Node would now and then end the whole process.
+  const keep = 'import { keepHttp2Handles } from "./common/net/http2-handles.js";\nkeepHttp2Handles();\n';
+  writeFileSync(entry, imports.join("") + keep);
   return entry;
 }
 

@@ -36,9 +36,9 @@ test("duckctl's errors and questions are clean, whatever their words came from",
 
 test("oneLine() takes no longer for a text of white space", () => {
   assert.equal(oneLine("x\r\n  y\n z"), "x y z");
-  const startedAtMs = performance.now();
+  const before = process.cpuUsage();
 
   oneLine(`${" ".repeat(1_000_000)}x`);
 
-  assert.ok(performance.now() - startedAtMs < 1_000);
+  assert.ok(process.cpuUsage(before).user < 1_000_000);
 });

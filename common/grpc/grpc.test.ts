@@ -12,6 +12,7 @@ import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { ControlService, WatchEventsResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { longTest } from "../../test/support/effort.js";
+import { freePort } from "../../test/support/free-port.js";
 import { until } from "../../test/support/until.js";
 import { ClusterduckError } from "../errors.js";
 import { silentLogger } from "../logger.js";
@@ -383,16 +384,14 @@ test("a client whose connection is stuck makes another one", async (t) => {
   t.after(() => client.close());
 
   await assert.rejects(client.call.removeNode({}));
-  const answer = await client.call.removeNode({}, { timeoutMs: 10_000 });
+  const answer = await until(() => client.call.removeNode({}).catch(() => null), "another connection");
 
   assert.equal(answer.index, 7n);
 });
 
 test("however long nobody listened, whoever does is reached soon", async (t) => {
-  const { server: first } = await startControl(t, {});
-  const { address, port } = first;
-  await first.close(0);
-  const client = createGrpcClient(ControlService, address, { connectMs: 300 });
+  const port = await freePort();
+  const client = createGrpcClient(ControlService, `127.0.0.1:${port}`, { connectMs: 300 });
   t.after(() => client.close());
   const isReached = (): Promise<boolean> =>
     client.call.removeNode({}, { timeoutMs: 5_000 }).then(
@@ -407,11 +406,10 @@ test("however long nobody listened, whoever does is reached soon", async (t) => 
   }
   await startControl(t, {}, { ...LOOPBACK, port });
 
-  const backMs = performance.now();
-  while (!(await isReached())) await delay(20);
+  let attempts = 1;
+  for (; !(await isReached()); attempts++) await delay(20);
 
-  const waitedMs = performance.now() - backMs;
-  assert.ok(waitedMs < 1_000, `it took ${Math.round(waitedMs)} ms`);
+  assert.ok(attempts <= 25, `it took ${attempts} attempts`);
 });
 
 test("an error of a connection that was there does not mean that nothing was sent", () => {

@@ -90,10 +90,13 @@ test("leadership is handed over on request, and when the leader closes", async (
   assert.equal(wanted.leadership().isLeader, true);
   assert.equal(first.leadership().leaderId, tier.idOf(wanted));
 
-  const before = performance.now();
+  // Time as the members count it: what a busy machine takes from them is not made up for.
+  let passedMs = 0;
+  const timer = setInterval(() => (passedMs += 10), 10);
+  context.after(() => clearInterval(timer));
   await wanted.close();
   const next = await tier.leader((log) => log !== wanted);
-  assert.ok(performance.now() - before < 250, "far below an election timeout");
+  assert.ok(passedMs < 250, "far below an election timeout");
   await next.propose(bytes("a"));
 });
 
@@ -316,7 +319,7 @@ test("changes of the members that come together follow each other", async (conte
 test("a change that a majority never takes keeps the next one waiting only so long", async (context) => {
   const tier = await openTier(context, 3, { timeoutMs: 100 });
   const leader = await tier.leader();
-  await leader.propose(bytes("a"));
+  await until(() => leader.propose(bytes("a")).catch(() => null), "its term has a commit");
   for (const follower of tier.followers()) tier.network.cutOff(tier.idOf(follower));
 
   const changes = await Promise.allSettled(

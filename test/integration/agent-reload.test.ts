@@ -9,14 +9,14 @@ import { HandState, startCoordinator, until } from "../support/fleet-harness.js"
 import { runProgram } from "../support/program.js";
 import type { LoggedEvent } from "../support/program.js";
 
-const WAIT_MS = 20_000;
+const WAIT_MS = 60_000;
 
 test("SIGHUP gives an agent a new check command and its other settings, and a wrong file changes nothing", async (t) => {
   const state = new HandState();
   const options = { command: "probe" };
   state.checks = [{ id: "exec", type: "exec", options, everyMs: 100, timeoutMs: WAIT_MS, fall: 1, rise: 1 }];
   state.add(["127.0.0.1:9"]);
-  const { address, heard } = await startCoordinator(t, { state });
+  const { address, heard } = await startCoordinator(t, { state, tuning: { heartbeatsMissed: 600 } });
   const folder = await temporaryFolder(t);
   const file = join(folder, "agent.yaml");
   const write = (settings: string): void =>

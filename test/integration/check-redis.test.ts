@@ -58,7 +58,8 @@ function check(
   });
 }
 
-function run(made: Check, timeoutMs = TIMEOUT_MS): Promise<Observation> {
+/** Left out, the time is that of an answer which is expected, on a busy machine. */
+function run(made: Check, timeoutMs = 10_000): Promise<Observation> {
   return made.run(AbortSignal.timeout(timeoutMs));
 }
 
@@ -253,7 +254,7 @@ test("a frozen server times out, overlapping runs do not hurt, and it passes aga
   assert.equal(summary(await run(made)), "passed");
   await redis.kill("SIGSTOP");
 
-  const seen = await Promise.all([run(made), run(made), run(made)]);
+  const seen = await Promise.all(Array.from({ length: 3 }, () => run(made, TIMEOUT_MS)));
   await redis.kill("SIGCONT");
 
   assert.deepEqual(seen.map(summary), ["failed/timedOut", "failed/timedOut", "failed/timedOut"]);
@@ -433,7 +434,7 @@ test("paused writes are degraded rather than timed out, and a wholly paused serv
   assert.equal(summary(await run(set)), "passed");
 
   await admin.call("CLIENT", "PAUSE", "60000", "ALL");
-  assert.equal(summary(await run(set)), "failed/timedOut");
+  assert.equal(summary(await run(set, TIMEOUT_MS)), "failed/timedOut");
 });
 
 test("info collects facts, checks the role and sees a replica through its life", async (t) => {
@@ -540,7 +541,7 @@ test("replies without end, huge arrays and trickles cost bounded time and memory
 
   assert.equal(summary(await run(check(t, "basic", endless.addr, {}))), "failed/tooLarge");
   assert.equal(summary(await run(check(t, "basic", array.addr, {}))), "failed/protocol");
-  const seen = await run(check(t, "basic", trickle.addr, {}));
+  const seen = await run(check(t, "basic", trickle.addr, {}), TIMEOUT_MS);
 
   assert.equal(summary(seen), "failed/timedOut");
   assert.ok(seen.latencyMs < 2 * TIMEOUT_MS);

@@ -46,7 +46,8 @@ balancers:
     });
     atEnd(t, () => tier.stop());
     const drain = ["agents", "drain", "a1"];
-    await succeed(tier, "wait", "nodes", "echo", "--timeout", "1m");
+    for (const cluster of ["echo", "cache"]) await succeed(tier, "wait", "nodes", cluster, "--timeout", "1m");
+    await tier.eventually(["agents", "list"], ({ out }) => /^a1 /m.test(out));
     const alone = await tier.duckctl(...drain);
     assert.equal(alone.code, 6);
     assert.match(alone.err, new RegExp(`cluster "echo" would have no node left but ${here}`));

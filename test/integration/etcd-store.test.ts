@@ -26,8 +26,8 @@ longTest(
     const killedAtMs = performance.now();
     await addNode(tier, "10.0.0.2:80");
     t.diagnostic(`leader killed to an accepted write: ${Math.round(performance.now() - killedAtMs)} ms`);
-    const { out: status } = await tier.duckctl("status");
-    assert.match(status, /No majority is left.*\nerror: coordinators: .*A node that dies keeps its traffic/s);
+    const words = /No majority is left.*\nerror: coordinators: .*A node that dies keeps its traffic/s;
+    await eventually("the word on the majority", async () => words.test((await tier.duckctl("status")).out));
     for (const member of tier.members) await member.program().kill();
     for (const member of tier.members) member.launch();
 

@@ -32,7 +32,7 @@ clusters:
   await succeed(tier, "nodes", "promote", "cache", next.addr);
   const planned = await succeed(tier, "failovers", "show");
   assert.match(planned, new RegExp(`^${next.addr} as the primary of cache in place of ${old.addr}: done\n`));
-  assert.match(planned, /Cost: no writes for \d+ ms; none was lost\n/);
+  assert.match(planned, /Cost: no writes for \d[^;\n]*; none was lost\n/);
   assert.match(planned, new RegExp(`ms  ${old.addr} holds writes back.*ms  ${next.addr} leads\n`, "s"));
 
   await until(async () => (await one.info("replication")).includes("master_link_status:up"), "it follows");

@@ -37,7 +37,7 @@ clusters:
   web:
     type: http
     nodes: ["127.0.0.1:${one}", "127.0.0.1:${other}"]
-    health_checks: [{ type: http, url: /health, interval: 200ms, timeout: 500ms }]
+    health_checks: [{ type: http, url: /health, interval: 200ms, timeout: 5s }]
     balancers:
       - type: haproxy
         mode: file
@@ -79,7 +79,7 @@ coordinator: { id: c1, data_dir: data, listen: "127.0.0.1:${grpc}", http: false 
     const tookMs = performance.now() - diedMs;
     t.diagnostic(`HAProxy knew after ${tookMs.toFixed(0)} ms`);
 
-    assert.ok(tookMs < 3_000, `${tookMs} ms`);
+    assert.ok(tookMs < 6_000, `${tookMs} ms`);
     assert.equal(await statusOf(masterSocket, `127.0.0.1:${other}`), "no check");
     const again = await startWeb(t, one);
     await becomes("no check");

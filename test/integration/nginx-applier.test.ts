@@ -363,6 +363,7 @@ async function places(t: TestContext, home?: string): Promise<Places> {
   const path = join(home ?? folder, "nginx.conf");
   const pidFile = join(folder, "nginx.pid");
   const port = await freePort();
+  let running: NginxServer | null = null;
   return {
     folder,
     path,
@@ -385,9 +386,14 @@ async function places(t: TestContext, home?: string): Promise<Places> {
     start: async (file = path) => {
       const nginx = await startNginx({ file, pidFile });
       atEnd(t, () => nginx.stop());
+      running = nginx;
       return nginx;
     },
-    answering: () => answers(port, 12),
+    answering: async () => {
+      // The first old worker that leaves proves a reload; the other one may need a moment.
+      await until(async () => ((await running?.workers())?.length ?? 0) <= 2, "the old workers take no more");
+      return answers(port, 12);
+    },
   };
 }
 

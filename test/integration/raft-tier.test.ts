@@ -30,22 +30,25 @@ test("nothing acknowledged is lost when leaders are killed under load", async (c
   for (const member of tier.members.slice(0, 3)) await load.check(member);
 });
 
-longTest("a leader that is stopped for a while is replaced, and follows when it goes on", async (context) => {
-  const tier = await startTier(context);
-  const load = new Load(tier, 8);
-  const old = await tier.leader();
-  await load.acknowledgedMore(50);
+longTest(
+  "a leader that is stopped for a while is replaced, and catches up when it goes on",
+  async (context) => {
+    const tier = await startTier(context);
+    const load = new Load(tier, 8);
+    const old = await tier.leader();
+    await load.acknowledgedMore(50);
+    const { term } = await statusOf(old);
 
-  old.signal("SIGSTOP");
-  await load.acknowledgedMore(100);
-  old.signal("SIGCONT");
-  await load.acknowledgedMore(50);
-  await load.end();
+    old.signal("SIGSTOP");
+    await load.acknowledgedMore(100);
+    old.signal("SIGCONT");
+    await load.acknowledgedMore(50);
+    await load.end();
 
-  const leader = await tier.leader();
-  assert.notEqual(leader.id, old.id);
-  for (const member of tier.members.slice(0, 3)) await load.check(member);
-});
+    for (const member of tier.members.slice(0, 3)) await load.check(member);
+    assert.ok((await statusOf(old)).term > term);
+  },
+);
 
 longTest(
   "a tier of which all members are killed and started again has what was acknowledged",

@@ -149,16 +149,17 @@ test(
     const { seen, isDisturbed } = watch([nodeAt(addr)], { processWatcher: watcher });
     await until(() => seen.length >= 1, "a first pass");
 
-    const killedMs = performance.now();
+    // To end, it needs a processor.
+    const gone = once(child, "exit").then(() => performance.now());
     child.kill("SIGKILL");
     await until(() => seen.some(({ report }) => report.hasProcessExited), "the exit is told");
 
     const told = seen.find(({ report }) => report.hasProcessExited);
     assert.ok(told?.report.observation.outcome === "failed");
     assert.match(told.report.observation.detail, /process \d+ has exited and nobody listens/);
-    const tookMs = told.atMs - killedMs;
+    const tookMs = told.atMs - (await gone);
     assert.ok(tookMs < 250 || isDisturbed(), `${tookMs} ms`);
-    t.diagnostic(`SIGKILL to report: ${tookMs.toFixed(1)} ms`);
+    t.diagnostic(`exit to report: ${tookMs.toFixed(1)} ms`);
   },
 );
 
@@ -238,7 +239,8 @@ test("a stopped process fails three times in a row about 1.25 s after the first 
   // A machine that keeps us from running stretches what we measure, rightly: then it is measured again.
   for (let attempt = 1; ; attempt++) {
     const { seen, isDisturbed } = watch([nodeAt(`127.0.0.1:${port}`)]);
-    await until(() => seen.length >= 2, "two passes");
+    await until(() => seen.length >= 2 && seen.at(-1)?.report.observation.outcome === "passed", "two passes");
+    seen.length = 0;
 
     child.kill("SIGSTOP");
     const isThird = ({ report }: Observed): boolean =>

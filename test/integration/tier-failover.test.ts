@@ -48,7 +48,13 @@ balancers:
     return lines.at(-1) === JSON.stringify([first.addr, second.addr].sort()) && lines;
   });
   await eventually("HAProxy converged", () => isConverged(tier));
-  const known = (await eventsOf(tier)).length;
+  const known = await eventually("that is on record", async () => {
+    const events = await eventsOf(tier);
+    return (
+      events.findLast(({ type }) => type.startsWith("delivery."))?.type === "delivery.converged" &&
+      events.length
+    );
+  });
 
   const leader = await tier.leader();
   const killedAtMs = performance.now();
@@ -66,14 +72,14 @@ balancers:
   await delay(3_000);
 
   const since = (await eventsOf(tier)).slice(known);
-  const cuts = since.filter(
-    ({ type, data }) => type === "state" && data.addr === second.addr && /down/.test(data.message),
-  );
-  assert.equal(cuts.length, 1, JSON.stringify(cuts));
-  assert.match(cuts[0]?.data.message ?? "", /→ down/);
   // A busy machine may doubt itself for a while: nothing is known then, and the traffic stays as it is.
-  const others = since.filter(({ type, data }) => type === "state" && !/unknown/.test(data.message));
-  assert.equal(others.length, 1, `no other node changed: ${JSON.stringify(others)}`);
+  const movesOf = ({ addr }: { readonly addr: string }) =>
+    since
+      .filter(({ type, data }) => type === "state" && data.addr === addr && data["to"] !== "unknown")
+      .map(({ data }) => data["to"])
+      .filter((to, at, all) => to !== (all[at - 1] ?? "healthy"));
+  assert.deepEqual([movesOf(first), movesOf(second)], [[], ["down"]], JSON.stringify(since));
+  assert.ok(since.filter(({ data }) => data.message.includes("healthy → down")).length <= 1);
   assert.equal(since.filter(({ type }) => type === "delivery.converged").length, 1);
   assert.deepEqual(
     since.filter(({ type }) => type === "delivery.failed"),

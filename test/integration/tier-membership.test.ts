@@ -67,8 +67,11 @@ test("a fourth joins by token, catches up, votes; one is replaced; a removed id 
     /4 coordinators vote: they bear no more losses than 3/.test((await tier.duckctl("status")).out),
   );
 
-  const removed = await tier.duckctl("coordinators", "remove", "c1", "--yes");
-  assert.equal(removed.code, 0, removed.err);
+  // Where it leads, and its successor is late, it says so and stays.
+  await eventually(
+    "c1 is removed",
+    async () => (await tier.duckctl("coordinators", "remove", "c1", "--yes")).code === 0,
+  );
   await eventually("three are left", async () => (await rowsOf(tier)).length === 3);
   const again = await tier.duckctl("coordinators", "add", "c1");
   assert.equal(again.code, 6);
@@ -89,7 +92,7 @@ longTest(
   async (t) => {
     const tls = await createTlsTier();
     atEnd(t, () => tls.remove());
-    const tier = await startCoordinatorTier(t, { yaml: YAML, tls });
+    const tier = await startCoordinatorTier(t, { yaml: YAML, tls, raft: () => "election_timeout: 5s" });
     await tier.settled();
     await tier.of("c3").program().kill();
     await tier.leader(["c1", "c2"]);

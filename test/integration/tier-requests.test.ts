@@ -54,7 +54,10 @@ longTest(
 );
 
 test("a leader that stood still, and was followed, answers nothing that is not true any more", async (t) => {
-  const tier = await startCoordinatorTier(t, { yaml: "clusters: {web: {type: tcp}}" });
+  const tier = await startCoordinatorTier(t, {
+    yaml: "clusters: {web: {type: tcp}}",
+    raft: () => (IS_IN_ETCD ? "" : "election_timeout: 3s"),
+  });
   await tier.settled();
   const leader = await tier.leader();
   const others = tier.members.map(({ id }) => id).filter((id) => id !== leader.id);
@@ -69,7 +72,7 @@ test("a leader that stood still, and was followed, answers nothing that is not t
   atEnd(t, () => {
     for (const client of clients) client.close();
   });
-  await Promise.all(clients.map(({ call }) => call.listJoinTokens({})));
+  const before = await Promise.all(clients.map(({ call }) => call.listCoordinators({})));
 
   leader.program().signal("SIGSTOP");
   const questions = Promise.all(
@@ -81,16 +84,15 @@ test("a leader that stood still, and was followed, answers nothing that is not t
     eventually(args.join(" "), async () => (await tier.ask(others[0] ?? "", ...args)).code === 0);
   await change("nodes", "disable", "web", "10.0.0.1:80");
   if (token !== null) await change("tokens", "revoke", token);
-  const successor = await tier.leader(others);
   leader.program().signal("SIGCONT");
 
-  for (const [{ tokens }, { leaderId }, { nodes }] of await questions) {
+  for (const [{ tokens }, { term }, { nodes }] of await questions) {
     assert.deepEqual(
       tokens.map(({ id, state }) => [id, state]),
       token === null ? [] : [[token, "revoked"]],
     );
     assert.equal(nodes[0]?.overlay, "disabled");
-    assert.equal(leaderId, successor.id);
+    assert.ok(before.every((known) => term > known.term));
   }
 });
 

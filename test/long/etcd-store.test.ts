@@ -46,7 +46,7 @@ async function strikeAll(
     for (const member of members) member.kill();
   });
   const processes = etcd.members.map((member) => ({
-    kill: () => member.signal("SIGKILL"),
+    kill: () => member.kill(),
     stop: () => member.signal("SIGSTOP"),
     heal: () => (member.isRunning ? member.signal("SIGCONT") : member.start()),
   }));

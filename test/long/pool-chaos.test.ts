@@ -11,7 +11,7 @@ import { NodeState } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import { atEnd } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
 import { effort } from "../support/effort.js";
-import { freePorts } from "../support/free-port.js";
+import { freePortPair } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
 import { until } from "../support/until.js";
@@ -30,7 +30,7 @@ test(`a pool is whole again within ${BACK_WITHIN_MS} ms, whoever is killed`, asy
     t,
     coordinatorYaml(`clusters: {cache: {type: redis, health_checks: [${check}], ${pool}}}`),
   );
-  const agents = (await freePorts(3)).map((port, at) => {
+  const agents = (await Promise.all(Array.from({ length: 3 }, freePortPair))).map((port, at) => {
     const id = `a${at + 1}`;
     const home = join(folder, id);
     mkdirSync(home);

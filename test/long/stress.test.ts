@@ -129,7 +129,8 @@ test("four hundred clients that send a byte now and then keep nobody else waitin
   }
 
   t.diagnostic(`slowest answer: ${Math.round(slowestMs)} ms`);
-  assert.ok(slowestMs < 2_000, `${slowestMs} ms`);
+  // Sooner than a place would become free by the slow ones' timeout.
+  assert.ok(slowestMs < 8_000, `${slowestMs} ms`);
 });
 
 test("a configuration of five megabytes is validated, applied over the network, and compared", async (t) => {

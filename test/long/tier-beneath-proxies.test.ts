@@ -61,6 +61,7 @@ test("the leader dies, then the whole tier, and no request fails behind HAProxy,
   for (const member of tier.members) await member.program().kill();
   await asked(second, 300);
   await Promise.all(tier.members.map((member) => member.start()));
+  await tier.settled();
   await drainAndReturn();
 
   for (const { kind, load } of loads) {

@@ -21,7 +21,8 @@ for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
       (await tier.ask(left.id, "nodes", "list", "--stale")).out.includes("127.0.0.1:1"),
     );
 
-    for (const { program } of [leader, other]) {
+    // The leader last, or the two others begin an election.
+    for (const { program } of [other, leader]) {
       program().signal(signal);
       atEnd(t, () => void program().signal("SIGCONT"));
     }

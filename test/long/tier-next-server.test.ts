@@ -10,7 +10,9 @@ import type { CliResult } from "../support/duckctl.js";
 const YAML = "clusters: {web: {type: tcp}}";
 
 test("a coordinator that was removed is passed over by changes and questions; a lost answer is called unknown", async (t) => {
-  const tier = await startCoordinatorTier(t, { yaml: YAML });
+  // Its leader is to go on for as long as duckctl waits.
+  const raft = () => (IS_IN_ETCD ? "" : "election_timeout: 5s");
+  const tier = await startCoordinatorTier(t, { yaml: YAML, raft });
   await tier.settled();
   const [first, second] = [tier.of("c1"), tier.of("c2")];
   const ask = (...args: readonly string[]): Promise<CliResult> =>
@@ -20,7 +22,7 @@ test("a coordinator that was removed is passed over by changes and questions; a 
     /no leader/i.test((await tier.ask("c1", "status", "--stale")).out),
   );
   // It may have led, and where nobody leads duckctl does not wait.
-  await eventually("c2 has one", async () => (await tier.ask("c2", "nodes", "list")).code === 0);
+  await eventually("c2 has one", async () => (await tier.ask("c2", "nodes", "list")).err === "");
 
   const added = await ask("nodes", "add", "web", "10.0.0.1:80");
   const listed = await ask("nodes", "list", "web", "-o", "name");

@@ -113,15 +113,14 @@ test("who guesses is not listened to any more, and others of the same user are t
     raft: (id) => `passphrase: "${id === "c1" ? RIGHT : WRONG}"`,
   });
   await tier.settled();
-  const guesser = await tier.prepare("c2");
-  for (let at = 0; at < 5; at++) {
-    const run = command(t, guesser, "join", tier.of("c1").raft);
+  const guess = async (id: string) => command(t, await tier.prepare(id), "join", tier.of("c1").raft);
+  // Side by side: a guess is remembered for a minute only.
+  for (const run of await Promise.all(["c2", "c3", "c4", "c5", "c6"].map(guess))) {
     assert.equal(await run.ended, 7, run.text());
     assert.match(run.text(), /is not this tier's/);
-    await rm(join(guesser.folder, "data"), { recursive: true });
   }
 
-  const sixth = command(t, guesser, "join", tier.of("c1").raft);
+  const sixth = await guess("c7");
 
   assert.equal(await sixth.ended, 1);
   assert.match(sixth.text(), /Too many wrong passphrases from user "\w+": none is looked at for \d+s/);

@@ -59,8 +59,10 @@ test("coordinators are killed under triggers: each event's action begins once, a
       )
       .join("")}`.replaceAll("URL", url),
     env: (id) => ({ ...process.env, ID: id }),
+    isStarted: false,
   });
   writeFileSync(join(tier.folder, "note.mjs"), MODULE);
+  await Promise.all(tier.members.map((member) => member.start()));
   await tier.settled();
   await startAgent(t, tier);
   const client = createTierClient(

@@ -26,6 +26,8 @@ test("two versions work together, the level rises with the last upgrade, and the
   const tier = await startCoordinatorTier(t, {
     yaml: "clusters: {web: {type: tcp}}",
     programs: (id) => (isOld.has(id) ? older : undefined),
+    // At level 0 a change that meets an election is not made again.
+    raft: () => "election_timeout: 5s",
   });
   await tier.settled(0);
   await eventually(
@@ -62,6 +64,10 @@ test("two versions work together, the level rises with the last upgrade, and the
   });
   assert.equal(await repeated(t, tier.of("c1"), "10.0.1.2:80"), "the same index");
 
+  await eventually(
+    "c3 has applied it",
+    async () => (await tier.ask("c3", "nodes", "list", "web")).err === "",
+  );
   const third = tier.of("c3");
   third.program().signal("SIGTERM");
   await third.program().ended;

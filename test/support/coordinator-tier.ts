@@ -132,8 +132,9 @@ export async function startCoordinatorTier(
     },
     settled: async (level = FEATURE_LEVEL) => {
       await eventually("the configuration", async () => {
-        const { code, out } = await duckctl("config", "show");
-        return code === 0 && out.includes("clusters:");
+        // Without a leader it answers too, with a warning.
+        const { code, out, err } = await duckctl("config", "show");
+        return code === 0 && !err.includes("No leader") && out.includes("clusters:");
       });
       await eventually(`feature level ${level}`, async () => {
         const { out } = await duckctl("status", "-o", "json");

@@ -26,6 +26,14 @@ export async function freePorts(count: number): Promise<readonly number[]> {
   return found.sort((left, right) => left - right);
 }
 
+/** As `freePort`, with the port after it. */
+export async function freePortPair(): Promise<number> {
+  for (;;) {
+    const port = await freePort();
+    if ((await reserve(port + 1)) && (await canListen(port + 1))) return port;
+  }
+}
+
 /**
  * The UDP port of the same number stands for the TCP port: the system gives it to one process only, and takes it
  * back whichever way that process ends.
