@@ -75,10 +75,11 @@ async function tellReload(socket: string, clock: Clock, signal: AbortSignal): Pr
 async function patiently(socket: string, clock: Clock, signal: AbortSignal): Promise<Processes> {
   const deadlineMs = clock.monotonicMs() + START_MS;
   for (;;) {
+    const isLast = clock.monotonicMs() >= deadlineMs;
     try {
       return await processes(socket);
     } catch (thrown) {
-      if (clock.monotonicMs() >= deadlineMs || signal.aborted) throw thrown;
+      if (isLast || signal.aborted) throw thrown;
       await clock.sleep(10 * POLL_MS, signal);
     }
   }

@@ -17,7 +17,7 @@ type NodeCondition = (typeof NODE_CONDITIONS)[number];
 /** What runs at a proxy is no entry of the log that could be awaited. */
 const LOOK_EVERY_MS = 200;
 /** The last question of a short wait gets this long all the same. */
-const ANSWER_MS = 1_000;
+const ANSWER_MS = 5_000;
 const NAMED = 5;
 
 export function defineWait(wait: Command, context: CommandContext): void {

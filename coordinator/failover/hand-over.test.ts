@@ -20,6 +20,23 @@ function server(addr: string, role: readonly unknown[], lineage: string, sent: s
   return new RedisServer({ addr, checks: [], clock: systemClock, isSilent: false, connect: () => line });
 }
 
+test("a replica is not refused for an answer that lay unread while we stood still", async () => {
+  const from = server("a:1", ["master", 80, []], "x", []);
+  const role = ["slave", "a", 1, "connected", 70];
+  const to = server("b:1", role, "x", []);
+  let nowMs = 0;
+  const ask = to.role.bind(to);
+  to.role = async () => {
+    const answer = await ask();
+    [role[4], nowMs] = [80, 1_100];
+    return answer;
+  };
+  const clock = { ...systemClock, monotonicMs: () => nowMs };
+
+  const onFollowing = () => assert.fail("it has come so far");
+  await assert.rejects(handOver(from, to, { clock, confirm: async () => undefined, onFollowing }), /come so far/);
+});
+
 test("a replica of somebody else takes over from nobody, however far it is", async () => {
   const sent: string[] = [];
   const from = server("a:1", ["master", 80, []], "x", sent);

@@ -73,11 +73,13 @@ async function caughtUp(from: RedisServer, to: RedisServer, clock: Clock): Promi
       hint: "Wait until it is, or promote another one",
     });
   for (;;) {
+    // Before the question: its answer may lie unread for long, where we stand still.
+    const isLast = clock.monotonicMs() >= deadlineMs;
     const now = await to.role();
     if (now.kind !== "replica") throw new ClusterduckError("CONFLICT", `${to.addr} is no replica any more`);
     const missing = wanted.offset - now.offset;
     if (missing <= 0) return;
-    if (clock.monotonicMs() >= deadlineMs) {
+    if (isLast) {
       const message = `${to.addr} still lacked ${missing} bytes after ${CATCH_UP_MS} ms`;
       throw new ClusterduckError("CONFLICT", message, { hint: "Try again when it lags less" });
     }

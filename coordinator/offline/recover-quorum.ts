@@ -134,8 +134,8 @@ export type MemberAnswer = {
   readonly state: "answers" | "removed" | "silent";
 };
 
-/** How long all are waited for together, milliseconds: those that are there answer within some hundredths. */
-const PATIENCE_MS = 2_500;
+/** How long all are waited for together, milliseconds: to take a busy one for lost would begin a second tier. */
+const PATIENCE_MS = 10_000;
 
 /** Introduces this member, which does not run, to all others at the same time. Never rejects. */
 export async function askMembers(options: {

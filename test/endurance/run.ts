@@ -75,6 +75,7 @@ export async function runUnderFaults(options: RunOptions): Promise<RunReport> {
     clients = new Clients({ tier, count: CLIENTS, seed, durationMs: loadMs });
     const lanes = [seededRandom(seed + 1_000_003), seededRandom(seed + 2_000_003)] as const;
     const struck = await strike({ tier, randoms: lanes, durationMs, tell });
+    await Promise.all(tier.members.map((member) => member.started(BEGINS_WITHIN_MS)));
     const healedMs = performance.now();
     await writableOn(tier, HEALS_WITHIN_MS, "healed");
     const takenByAllMs = performance.now() - healedMs;
