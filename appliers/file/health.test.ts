@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { readPortUse } from "./connections.js";
+import { systemClock } from "../../common/clock.js";
 import { VirtualClock } from "../../common/virtual-clock.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { proxyTarget } from "../../test/support/haproxy-views.js";
@@ -63,6 +64,21 @@ test("a proxy that stands still is silent since it was last heard, two seconds l
   assert.equal((await look()).silentSinceMs, null, "it may begin anew");
   await clock.advance(1_000);
   assert.equal((await look()).silentSinceMs, endMs);
+});
+
+test("a proxy is not silent because each of our own turns takes long", async () => {
+  const clock = new VirtualClock();
+  const busy = { ...systemClock, sleep: (ms: number) => clock.sleep(Math.max(ms, 200)) };
+  const traffic = async () => {
+    for (let turn = 0; turn < 20; turn++) await busy.sleep(0);
+    return null;
+  };
+  const proxy = { endpoints: () => [], traffic } as unknown as ProxyDriver;
+  const look = healthWatch(proxy, { target: proxyTarget({ path: "/nowhere/nginx.conf" }), clock: busy });
+
+  const [seen] = await Promise.all([look(), clock.advance(5_000)]);
+
+  assert.equal(seen.silentSinceMs, null);
 });
 
 test("a slow command of the user's is asked again while changed settings are still watched", async (t) => {

@@ -20,6 +20,7 @@ const COMMAND_PAUSE_MAX_MS = 5_000;
  * silent for two by then. Milliseconds.
  */
 const SILENCE_MS = 1_000;
+const SILENCE_PARTS = 50;
 /** For how long nobody may be there to be asked. Milliseconds. */
 const GONE_MS = 2_000;
 
@@ -61,10 +62,10 @@ export function healthWatch(
     return running;
   }
 
-  /** In two halves: where it was us who stood still, the answer lies there unread when the first one ends. */
+  /** In many parts: a question takes dozens of our own turns, and what these take on a busy host is not the proxy's silence. */
   async function patience(signal: AbortSignal): Promise<void> {
-    await clock.sleep(SILENCE_MS / 2, signal);
-    await clock.sleep(SILENCE_MS / 2, signal);
+    for (let part = 0; part < SILENCE_PARTS && !signal.aborted; part++)
+      await clock.sleep(SILENCE_MS / SILENCE_PARTS, signal);
   }
 
   const lookAtPorts = rarely(clock, async () => {

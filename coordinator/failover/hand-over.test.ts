@@ -34,7 +34,10 @@ test("a replica is not refused for an answer that lay unread while we stood stil
   const clock = { ...systemClock, monotonicMs: () => nowMs };
 
   const onFollowing = () => assert.fail("it has come so far");
-  await assert.rejects(handOver(from, to, { clock, confirm: async () => undefined, onFollowing }), /come so far/);
+  await assert.rejects(
+    handOver(from, to, { clock, confirm: async () => undefined, onFollowing }),
+    /come so far/,
+  );
 });
 
 test("a replica of somebody else takes over from nobody, however far it is", async () => {
