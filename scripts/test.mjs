@@ -224,6 +224,9 @@ function run({ name, command: [program, ...args] }) {
   const child = spawn(program, args, {
     cwd: root,
     stdio: ["ignore", output, output],
+    // Linux shares the processors among sessions (sched(7), autogroup): in one, all tests together would get no more
+    // than each daemon that one of them starts.
+    detached: true,
     env: {
       ...environment,
       DUCK_TESTS_BUILT: folder,

@@ -77,7 +77,7 @@ longTest(
 test("a coordinator that comes back waits for the command under way and records how it ended", async (t) => {
   const { started, begun, again, folder } = await startRun(
     t,
-    `commands: ['echo x >> begun; while [ ! -e go ]; do sleep 0.05; done; echo last words; exit 3']`,
+    `timeout: 5m, commands: ['echo x >> begun; while [ ! -e go ]; do sleep 0.05; done; echo last words; exit 3']`,
   );
 
   await started.program.kill();

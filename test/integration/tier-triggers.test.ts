@@ -24,7 +24,7 @@ longTest(
   async (t) => {
     const { tier, begun } = await startRun(
       t,
-      `retries: 2, commands: ['echo x >> begun; ${WAITS}; echo last words']`,
+      `retries: 2, timeout: 5m, commands: ['echo x >> begun; ${WAITS}; echo last words']`,
     );
 
     const old = await tier.leader();
