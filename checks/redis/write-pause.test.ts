@@ -5,14 +5,23 @@ import { VirtualClock } from "../../common/virtual-clock.js";
 import type { RedisSession } from "./session.js";
 import { guardWrites } from "./write-pause.js";
 
-test("a PING that is answered late, but within the time limit, still shows that only writes are paused", async () => {
+/** The PING is sent after 1,000 of 2,000 ms, and answered at 1,900. */
+async function outcomeWhenWritten(writtenMs: number): Promise<string> {
   const clock = new VirtualClock();
   const connection = { open: async () => undefined, send: () => clock.sleep(900) };
   const session = { lend: () => ({ connection, release: () => undefined }) } as unknown as RedisSession;
-  const answer = clock.sleep(2_000).then(() => assert.fail("it has timed out"));
+  const answer = clock.sleep(writtenMs).then(() => ({ outcome: "passed" }) as const);
 
   const finding = guardWrites({ answer, session, clock, timeoutMs: 2_000 });
   await clock.advance(2_000);
 
-  assert.equal((await finding).outcome, "degraded");
+  return (await finding).outcome;
+}
+
+test("a PING that is answered late, but within the time limit, still shows that only writes are paused", async () => {
+  assert.equal(await outcomeWhenWritten(2_000), "degraded");
+});
+
+test("a server that stood still, and answers the write right after the PING, has paused nothing", async () => {
+  assert.equal(await outcomeWhenWritten(1_910), "passed");
 });

@@ -13,6 +13,8 @@ const WRITE_COMMANDS: ReadonlySet<string> = new Set(
 /** When to ask on another connection, and when to conclude at the earliest: parts of the time limit. */
 const LOOK_AT = 0.5;
 const CONCLUDE_AT = 0.85;
+/** What the write has after a late PING: a server that stood still answers both at once, in any order. */
+const AFTER_PING = 0.025;
 
 /** @param name In upper case. */
 export function isWriteCommand(name: string): boolean {
@@ -35,9 +37,9 @@ export async function guardWrites(options: {
   const paused = async (): Promise<Finding> => {
     await clock.sleep(timeoutMs * LOOK_AT, settled.signal);
     if (settled.signal.aborted) return answer;
-    const isAlive = isAnswering(session);
-    await clock.sleep(Math.max(0, concludeAtMs - clock.monotonicMs()), settled.signal);
-    if (!(await isAlive) || settled.signal.aborted) return answer;
+    if (!(await isAnswering(session))) return answer;
+    await clock.sleep(Math.max(timeoutMs * AFTER_PING, concludeAtMs - clock.monotonicMs()), settled.signal);
+    if (settled.signal.aborted) return answer;
     return {
       outcome: "degraded",
       reason: "notWritable",
