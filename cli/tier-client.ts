@@ -143,9 +143,12 @@ async function tellOld(
 }
 
 /** The next call goes to a server that answers, and knows a leader if one does. Never rejects: that call will tell. */
-async function findLeader(servers: Servers, { signal }: CallOptions = {}): Promise<void> {
+async function findLeader(
+  servers: Servers,
+  { signal, timeoutMs = FIND_MS }: CallOptions = {},
+): Promise<void> {
   if (servers.count < 2) return;
-  const call = { ...(signal === undefined ? {} : { signal }), timeoutMs: FIND_MS };
+  const call = { ...(signal === undefined ? {} : { signal }), timeoutMs: Math.min(FIND_MS, timeoutMs) };
   await statusOf(servers, call).catch(() => undefined);
 }
 

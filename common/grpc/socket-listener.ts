@@ -24,7 +24,7 @@ const LOOK_EVERY_MS = 1_000;
 /**
  * Takes connections at a unix socket for a gRPC server, from its owner and, if named, a group. One that a killed
  * program has left there is replaced. Its own is made again when it is gone: whoever cleans /tmp, or a neighbour who
- * took it for the dead one before it, would otherwise leave the owner a guest until the next start.
+ * cleared it away as dead, would otherwise leave the owner a guest until the next start.
  * @param paths Makes their folder. The first one that nobody else answers at is taken.
  * @param group Its name or number; null: none.
  * @throws ClusterduckError LISTEN_FAILED
