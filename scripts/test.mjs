@@ -8,7 +8,7 @@
 import { build } from "esbuild";
 import { spawn } from "node:child_process";
 import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
-import { mkdir, mkdtemp, readdir, rm } from "node:fs/promises";
+import { chmod, mkdir, mkdtemp, readdir, rm, statfs } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 import { join, relative } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -36,6 +36,8 @@ const ALONE = "test/long/fuzz.test.ts";
 const SIDE_BY_SIDE = 2 * availableParallelism();
 /** Of one part. What takes longer, even on a busy machine, has come to a halt. */
 const LONGEST_MS = 30 * 60_000;
+const MEMORY = "/dev/shm";
+const MEMORY_ROOM_BYTES = 4 * 2 ** 30;
 const PROGRESS_EVERY_MS = process.stdout.isTTY ? 500 : 30_000;
 
 /** Node reads a whole file of authorities at every start, for a fifth of a second; no test reaches beyond this host. */
@@ -47,6 +49,7 @@ const files = await chooseFiles();
 
 await mkdir(cache, { recursive: true });
 const folder = await mkdtemp(join(cache, "tests-"));
+const data = await folderInMemory();
 const totals = { pass: 0, fail: 0, skipped: 0 };
 const failures = [];
 const jobs = [...(named.length === 0 ? checkJobs() : []), ...testJobs()];
@@ -67,7 +70,8 @@ try {
   await runAll();
   await endAll();
 } finally {
-  await rm(folder, { recursive: true, force: true, maxRetries: 10 });
+  for (const made of [folder, data ?? []].flat())
+    await rm(made, { recursive: true, force: true, maxRetries: 10 });
 }
 if (isInterrupted) {
   process.stderr.write("\nInterrupted: nothing is left running\n");
@@ -76,6 +80,24 @@ if (isInterrupted) {
 for (const { name, output } of failures) process.stdout.write(`\n──── ${name} ────\n${output.trim()}\n`);
 process.stdout.write(`\n${totals.pass} passed, ${totals.fail} failed, ${totals.skipped} skipped\n`);
 process.exitCode = totals.fail > 0 || totals.pass === 0 ? 1 : 0;
+
+/**
+ * For servers' data; null where there is none with room. Beside a test that unpacks packages a sync of the disk takes
+ * seconds, for which a leader rightly steps down.
+ */
+async function folderInMemory() {
+  try {
+    const { bavail, bsize } = await statfs(MEMORY);
+    const mayExecute = !new RegExp(` ${MEMORY} .*noexec`).test(readFileSync("/proc/mounts", "utf8"));
+    if (!mayExecute || bavail * bsize < MEMORY_ROOM_BYTES) return null;
+    const made = await mkdtemp(join(MEMORY, "duck-"));
+    // Some servers run as other users.
+    await chmod(made, 0o755);
+    return made;
+  } catch {
+    return null;
+  }
+}
 
 async function chooseFiles() {
   const all = await testFiles(root);
@@ -231,6 +253,7 @@ function run({ name, command: [program, ...args] }) {
       ...environment,
       DUCK_TESTS_BUILT: folder,
       DUCK_TEST_RUN: folder,
+      ...(data === null ? {} : { DUCK_TESTS_DATA: data }),
       ...(isAll ? { DUCK_TESTS_ALL: "1" } : {}),
     },
     timeout: LONGEST_MS,

@@ -5,7 +5,6 @@ import type { Check } from "../../checks/check.js";
 import { createTcpCheck } from "../../checks/tcp.js";
 import type { JsonObject } from "../../common/config/model.js";
 import { parseAddress } from "../../common/model/address.js";
-import type { Observation } from "../../common/model/observation.js";
 import { atEnd } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
 import { makeCheck, runOnce, summary } from "../support/check-context.js";

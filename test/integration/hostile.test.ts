@@ -106,7 +106,7 @@ longTest("a pause of the whole process takes no node down", async (context) => {
   await delay(PAUSE_MS);
   program.signal("SIGCONT");
   // Longer than three failures would take to become a verdict.
-  await delay(3_000);
+  await delay(7_000);
 
   const states: string[] = [];
   for await (const { event } of control.watchEvents({ follow: false })) {

@@ -1,6 +1,6 @@
 /** Coordinators that know one passphrase: they found a tier, join it, and nobody else does. */
 import assert from "node:assert/strict";
-import { readFile, rm, writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
