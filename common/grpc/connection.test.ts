@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { rmSync } from "node:fs";
 import { createServer } from "node:http2";
 import { connect, createServer as createTcpServer } from "node:net";
 import type { AddressInfo, Socket } from "node:net";
@@ -106,6 +107,8 @@ test("the socket that stands for a port is taken as soon as it is there, though 
   assert.equal(await connection.session(), first);
 
   const [path = ""] = socketPathsFor({ host: "127.0.0.1", port });
+  // A killed program may have left one.
+  rmSync(path, { force: true });
   const atSocket = createServer().listen(path);
   await once(atSocket, "listening");
   t.after(() => atSocket.close());
@@ -113,6 +116,21 @@ test("the socket that stands for a port is taken as soon as it is there, though 
   const next = await connection.session();
   assert.notEqual(next, first);
   assert.equal(await connection.session(), next);
+});
+
+test("a socket that comes while the port is being reached is taken for the first call already", async (t) => {
+  const atPort = createServer().listen(0, "127.0.0.1");
+  await once(atPort, "listening");
+  const { port } = atPort.address() as AddressInfo;
+  const connection = new Connection(`127.0.0.1:${port}`, { connectMs: 10_000, keepaliveMs: 10_000 });
+  const [path = ""] = socketPathsFor({ host: "127.0.0.1", port });
+  rmSync(path, { force: true });
+
+  const reaching = connection.session();
+  const atSocket = createServer().listen(path);
+  t.after(() => [connection, atPort, atSocket].forEach((each) => void each.close()));
+
+  assert.equal((await reaching).socket.remotePort, undefined);
 });
 
 test("whoever waits in a busy server's queue keeps the place for longer than it may take to get there", async (t) => {

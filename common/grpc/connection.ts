@@ -41,9 +41,17 @@ export class Connection {
 
   /** One that takes calls. Rejects with the system's own error when there is no way. */
   async session(): Promise<ClientHttp2Session> {
+    const ready = this.#current();
+    const isAtPort = this.#isAtPort;
+    const session = await ready;
+    // Its socket may have come since we looked, and at the port it would refuse the same calls for ever.
+    if (!isAtPort || socketInsteadOf(this.#address) === null) return session;
+    session.close();
+    return this.#current();
+  }
+
+  #current(): Promise<ClientHttp2Session> {
     if (this.#isClosed) throw new Error("the client was closed");
-    // A server opens its socket after the port, where it would refuse the same calls for ever.
-    if (this.#isAtPort && socketInsteadOf(this.#address) !== null) this.#session?.close();
     // One that the server is taking leave of lives on for the calls that it has.
     const isUsable = this.#session?.closed === false && !this.#session.destroyed;
     if (this.#ready === null || !isUsable) this.#ready = this.#begin();

@@ -25,7 +25,6 @@ export type GateOptions = {
   readonly refusalOf: (peer: string) => ClusterduckError | null;
   /** A token has let it in instead. */
   readonly admit: (peer: string) => void;
-  readonly isStarting: () => boolean;
 };
 
 /** Answers whoever may not call before anything of what it sends is read. */
@@ -60,7 +59,7 @@ export function gate(way: Way, held: HeldMessages, options: GateOptions): Server
     }
     if (way === "port") {
       if (isForOperators || options.hasSocket !== true) return "";
-      return options.isStarting() ? startingError() : atSocketOnly(service);
+      return atSocketOnly(service);
     }
     if (tls === null || way === "socket") return "";
     const stranger = options.refusalOf(call.getPeer());
@@ -125,10 +124,6 @@ function tokenRefusal(read: () => unknown): ClusterduckError | null {
     if (thrown instanceof ClusterduckError) return thrown;
     throw thrown;
   }
-}
-
-function startingError(): ClusterduckError {
-  return new ClusterduckError("UNREACHABLE", "It is just starting");
 }
 
 function atSocketOnly(service: string): ClusterduckError {

@@ -70,7 +70,7 @@ test("nothing is unpacked: a few bytes would become many", async (t) => {
 
 /** `take` answers with nothing. The others are streams that read nothing: `give` writes a large answer, `flood` three. */
 async function serve(t: TestContext, held: HeldMessages): Promise<number> {
-  const open = { refusalOf: () => null, admit: () => undefined, isStarting: () => false };
+  const open = { refusalOf: () => null, admit: () => undefined };
   const server = new Server({
     interceptors: [gate("port", held, { ...open, logger: silentLogger, services: [] })],
   });

@@ -79,13 +79,10 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
   // Every stream listens, and Node would take more than ten for a leak and say so.
   setMaxListeners(0, stopping.signal);
   let listener: TlsListener | null = null;
-  let socket: SocketListener | null = null;
   const gates = {
     ...options,
     refusalOf: (peer: string) => listener?.refusalOf(peer) ?? null,
     admit: (peer: string) => listener?.admit(peer),
-    // Whoever comes by the port while the socket is being made had better come again.
-    isStarting: () => socket === null,
   };
   const server = makeServer(gates, stopping.signal, tls === null ? "port" : "tls");
   const local = options.hasSocket !== true ? null : makeServer(gates, stopping.signal, "socket");
@@ -94,24 +91,34 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
     const { vouchFor = () => false, isForFleet = false, streams } = options;
     listener = createTlsListener(server, { tls, logger, vouchFor, isForFleet, streams });
   }
-  const port = await (listener === null ? bind(server, listen) : bindTls(listener, listen));
-  const address = hostPort(listen.host, port);
-  if (local !== null) {
+  const openSocket = async (port: number): Promise<SocketListener | null> => {
+    if (local === null) return null;
     try {
-      socket = await listenAtSocket(
+      return await listenAtSocket(
         local,
         () => socketPathsFor({ host: listen.host, port }),
         listen.controlGroup ?? null,
       );
     } catch (thrown) {
-      if (tls === null) {
-        server.forceShutdown();
-        throw thrown;
-      }
+      if (tls === null) throw thrown;
       // Certificates lead in as well.
       logger.warn("grpc.no_socket", { error: thrown });
+      return null;
     }
+  };
+  // Before the port, where others can know that: whoever found only the port would be a guest there.
+  let socket = listen.port === 0 ? null : await openSocket(listen.port);
+  let port: number;
+  try {
+    port = await (listener === null ? bind(server, listen) : bindTls(listener, listen));
+    if (listen.port === 0) socket = await openSocket(port);
+  } catch (thrown) {
+    socket?.close();
+    socket?.cut();
+    server.forceShutdown();
+    throw thrown;
   }
+  const address = hostPort(listen.host, port);
   return {
     address,
     port,
@@ -139,7 +146,6 @@ export function createRelayServer(options: RelayOptions): RelayServer {
     ...options,
     refusalOf: (peer: string) => listener.refusalOf(peer),
     admit: () => undefined,
-    isStarting: () => false,
   };
   const server = makeServer(gates, new AbortController().signal, "tls");
   const listener: TlsListener = createTlsListener(server, { ...options, isForFleet: true });
