@@ -30,8 +30,8 @@ const CHECKS = {
   package: ["publint", "--strict"],
 };
 
-/** Takes every processor that there is: what ran beside it would be taken for dead. */
-const ALONE = "test/long/fuzz.test.ts";
+/** Each takes every processor that there is: what ran beside it would be taken for dead. */
+const ALONE = ["fuzz", "no-false-failure", "tier-partitions"].map((name) => `test/long/${name}.test.ts`);
 /** Servers' tests wait for half of their time, so twice as many as there are processors keep these busy. */
 const SIDE_BY_SIDE = 2 * availableParallelism();
 /** Of one part. What takes longer, even on a busy machine, has come to a halt. */
@@ -221,8 +221,10 @@ async function runAll() {
     );
   };
   const timer = setInterval(tell, PROGRESS_EVERY_MS);
-  const alone = jobs.findIndex(({ name }) => name === ALONE);
-  if (alone >= 0) await work(jobs.splice(alone, 1));
+  for (const name of ALONE) {
+    const at = jobs.findIndex((job) => job.name === name);
+    if (at >= 0) await work(jobs.splice(at, 1));
+  }
   await Promise.all(Array.from({ length: SIDE_BY_SIDE }, () => work(jobs)));
   clearInterval(timer);
   if (process.stdout.isTTY) process.stdout.write("\r\x1b[K");
@@ -246,9 +248,6 @@ function run({ name, command: [program, ...args] }) {
   const child = spawn(program, args, {
     cwd: root,
     stdio: ["ignore", output, output],
-    // Linux shares the processors among sessions (sched(7), autogroup): in one, all tests together would get no more
-    // than each daemon that one of them starts.
-    detached: true,
     env: {
       ...environment,
       DUCK_TESTS_BUILT: folder,

@@ -22,7 +22,7 @@ test("a coordinator that was removed is passed over by changes and questions; a 
     /no leader/i.test((await tier.ask("c1", "status", "--stale")).out),
   );
   // It may have led, and where nobody leads duckctl does not wait.
-  await eventually("c2 has one", async () => (await tier.ask("c2", "nodes", "list")).err === "");
+  await eventually("c2 has one", async () => (await tier.ask("c2", "clusters", "list")).err === "");
 
   const added = await ask("nodes", "add", "web", "10.0.0.1:80");
   const listed = await ask("nodes", "list", "web", "-o", "name");
