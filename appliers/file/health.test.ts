@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { test } from "node:test";
 
 import { readPortUse } from "./connections.js";
@@ -83,9 +82,9 @@ test("a proxy is not silent because each of our own turns takes long", async () 
 
 test("a slow command of the user's is asked again while changed settings are still watched", async (t) => {
   const clock = new VirtualClock();
-  const well = join(await temporaryFolder(t), "well");
+  const folder = await temporaryFolder(t);
   const proxy = { endpoints: () => [], traffic: async () => null } as unknown as ProxyDriver;
-  const target = proxyTarget({ path: "/nowhere/nginx.conf", health: `mkdir ${well}` });
+  const target = proxyTarget({ path: folder, health: `mkdir ${folder}/well` });
   const look = healthWatch(proxy, { target, clock });
 
   const [first] = await Promise.all([look(), clock.advance(900)]);
@@ -93,6 +92,13 @@ test("a slow command of the user's is asked again while changed settings are sti
 
   assert.equal(first.problem, "");
   assert.match((await look()).problem, /finds it unwell/);
+});
+
+test("the user's command is not asked before there is a file", async () => {
+  const proxy = { endpoints: () => [], traffic: null } as unknown as ProxyDriver;
+  const target = proxyTarget({ path: "/nowhere/nginx.conf", health: "false" });
+
+  assert.equal((await healthWatch(proxy, { target, clock: systemClock })()).problem, "");
 });
 
 test("a look that takes long is taken rarely, and its last answer stands meanwhile", async () => {

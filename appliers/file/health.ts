@@ -1,3 +1,5 @@
+import { existsSync } from "node:fs";
+
 import type { Clock } from "../../common/clock.js";
 import type { ProxyHealth, ProxyTraffic } from "../../common/model/delivery.js";
 import type { ApplierOptions } from "../applier.js";
@@ -80,7 +82,11 @@ export function healthWatch(
   });
   const complain = rarely(
     clock,
-    async () => (target.health === "" ? "" : complaintOf({ command: target.health, timeoutMs: COMMAND_MS })),
+    // Before the first file there is nothing to judge, and the complaint would outlast it.
+    async () =>
+      target.health === "" || !existsSync(target.path)
+        ? ""
+        : complaintOf({ command: target.health, timeoutMs: COMMAND_MS }),
     COMMAND_PAUSE_MAX_MS,
   );
 

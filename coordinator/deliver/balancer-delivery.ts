@@ -111,10 +111,9 @@ export class BalancerDelivery {
     };
   }
 
-  /** Of the proxies that this coordinator may speak for. */
-  async standings(): Promise<readonly Standing[]> {
+  /** Of the proxies that this coordinator may speak for, as they were last seen. */
+  standings(): readonly Standing[] {
     const { coordinatorId, log } = this.#parts;
-    await this.lookAtLocal();
     return this.#lines()
       .filter(({ target }) => target === LOCAL_TARGET || log.leadership().isLeader)
       .map(({ target, state, error, health }) => ({

@@ -76,7 +76,8 @@ class Deliverer implements Delivery {
     this.#recorder = new DeliveryRecorder({ replica, logger, mayRecord });
     this.#rollouts = new Rollouts({
       ...{ replica, log, logger, clock },
-      standings: async (balancer) => (await this.#balancers.get(balancer)?.standings()) ?? [],
+      lookAt: async (balancer) => this.#balancers.get(balancer)?.lookAtLocal(),
+      standings: (balancer) => this.#balancers.get(balancer)?.standings() ?? [],
       refusalOf: (balancer) => this.#balancers.get(balancer)?.refusalOfSettings() ?? "",
     });
     this.#unsubscribe.push(

@@ -12,8 +12,10 @@ export type RolloutsOptions = {
   readonly log: Pick<ReplicatedLog, "leadership">;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Finds out anew how the balancer's proxy on this host is. */
+  readonly lookAt: (balancer: string) => Promise<void>;
   /** The proxies of a balancer that this coordinator knows enough of to speak for them. */
-  readonly standings: (balancer: string) => Promise<readonly Standing[]>;
+  readonly standings: (balancer: string) => readonly Standing[];
   /** As `RolloutWatch.next` takes it. */
   readonly refusalOf: (balancer: string) => string;
 };
@@ -62,13 +64,15 @@ export class Rollouts {
   }
 
   async #look(rollout: RolloutRecord): Promise<void> {
-    const { replica, log, clock, logger, standings, refusalOf } = this.#options;
+    const { replica, log, clock, logger, lookAt, standings, refusalOf } = this.#options;
     const { balancer, revision } = rollout;
     const known = this.#watches.get(balancer);
     const canaryMs = replica.state.config.value.balancers[balancer]?.canaryMs ?? 0;
     const watch = known?.rollout === rollout ? known : new RolloutWatch(rollout, canaryMs);
     this.#watches.set(balancer, watch);
-    const step = watch.next(await standings(balancer), refusalOf(balancer), clock.monotonicMs());
+    // A watch begins with how things were before: a new look might see already what the new settings have done.
+    if (watch === known) await lookAt(balancer);
+    const step = watch.next(standings(balancer), refusalOf(balancer), clock.monotonicMs());
     const isMine = log.leadership().isLeader || (step?.kind === "returned" && step.proxy !== null);
     if (step === null || !isMine || replica.state.rollouts.get(balancer) !== rollout) return;
     try {
