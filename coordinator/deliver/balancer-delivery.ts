@@ -282,7 +282,7 @@ export class BalancerDelivery {
     const key = JSON.stringify([kind, target, mode]);
     if (this.#local?.key === key) return;
     this.#local = {
-      ...{ key, health: null },
+      ...{ key, health: this.#local?.health ?? null },
       applier: this.#parts.createApplier({ kind, balancer, target, mode }),
     };
     this.#targets.get(LOCAL_TARGET)?.close();

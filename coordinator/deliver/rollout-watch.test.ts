@@ -43,7 +43,7 @@ test("a first proxy that falls silent is given some seconds", () => {
 });
 
 test("a proxy that collapses goes back alone; what was wrong before is not the change's doing", () => {
-  const everywhere = watch({ phase: "everywhere" });
+  const everywhere = watch({ phase: "everywhere" }, ["edge-1"]);
   const ailing = standing("edge-1", { problem: "its own command finds it unwell" });
   assert.equal(everywhere.next([ailing, standing("edge-2")], "", 0), null);
   const collapsed = standing("edge-2", { problem: "nobody listens on port 80 any more" });
@@ -70,13 +70,13 @@ test("settings that cannot be rendered are taken back, so that the proxies follo
   });
 });
 
-function watch(changes: Partial<RolloutRecord>): RolloutWatch {
+function watch(changes: Partial<RolloutRecord>, unwellBefore: readonly string[] = []): RolloutWatch {
   const rollout: RolloutRecord = {
     ...{ balancer: "front", revision: 3, before: haproxyConfig(), phase: "everywhere" },
     ...{ canary: "", reason: "", returned: {}, atMs: 0 },
     ...changes,
   };
-  return new RolloutWatch(rollout, CANARY_MS);
+  return new RolloutWatch(rollout, CANARY_MS, new Set(unwellBefore));
 }
 
 function standing(proxy: string, changes: Partial<Standing> = {}): Standing {

@@ -22,14 +22,15 @@ const SILENCE_MS = 10_000;
 /** Follows one phase of a rollout, and says when and where it goes on. Time is an argument, of one monotonic clock. */
 export class RolloutWatch {
   readonly rollout: RolloutRecord;
+  /** Proxies of which it is not the new settings' doing when they are unwell. */
+  readonly unwellBefore: ReadonlySet<string>;
   readonly #canaryMs: number;
   #wellSinceMs: number | null = null;
   #silentSinceMs: number | null = null;
-  /** What was wrong before is not the new settings' doing. */
-  #unwellBefore: ReadonlySet<string> | null = null;
 
-  constructor(rollout: RolloutRecord, canaryMs: number) {
+  constructor(rollout: RolloutRecord, canaryMs: number, unwellBefore: ReadonlySet<string>) {
     this.rollout = rollout;
+    this.unwellBefore = unwellBefore;
     this.#canaryMs = canaryMs;
   }
 
@@ -65,12 +66,10 @@ export class RolloutWatch {
   }
 
   #nextEverywhere(standings: readonly Standing[], nowMs: number): RolloutStep | null {
-    const unwell = standings.filter(({ problem }) => problem !== "");
-    this.#unwellBefore ??= new Set(unwell.map(({ proxy }) => proxy));
     const having = standings.filter(({ proxy }) => holdOf(this.rollout, proxy) === null);
     const collapsed = having.find(
       ({ proxy, state, problem }) =>
-        state !== "unreachable" && problem !== "" && this.#unwellBefore?.has(proxy) === false,
+        state !== "unreachable" && problem !== "" && !this.unwellBefore.has(proxy),
     );
     if (collapsed !== undefined)
       return { kind: "returned", proxy: collapsed.proxy, reason: collapsed.problem };

@@ -3,30 +3,36 @@ import { test } from "node:test";
 
 import { silentLogger } from "../../common/logger.js";
 import { VirtualClock } from "../../common/virtual-clock.js";
+import type { RolloutStep } from "../state/commands.js";
 import { Rollouts } from "./rollouts.js";
 import type { RolloutsOptions } from "./rollouts.js";
 
-test("settings that do their harm before the first look at the proxy go back as well", async (t) => {
+test("all proxies go back that are harmed before the first look at them, and none that was unwell before", async (t) => {
   const clock = new VirtualClock();
-  const rollout = { balancer: "front", revision: 3, phase: "everywhere", returned: {} };
-  const state = { rollouts: new Map([["front", rollout]]), config: { value: { balancers: {} } } };
-  const steps: unknown[] = [];
-  let problem = "";
+  const returned: Record<string, string> = {};
+  const record = () => ({ balancer: "front", revision: 3, phase: "everywhere", returned: { ...returned } });
+  const state = { rollouts: new Map([["front", record()]]), config: { value: { balancers: {} } } };
+  const propose = async ({ step }: { readonly step: Extract<RolloutStep, { kind: "returned" }> }) => {
+    returned[step.proxy ?? "all"] = step.reason;
+    state.rollouts.set("front", record());
+  };
+  const problems = { ailing: "as ever", one: "", two: "" };
   const rollouts = new Rollouts({
-    ...({
-      replica: { state, propose: async ({ step }: { step: unknown }) => steps.push(step) },
-      log: { leadership: () => ({ isLeader: true }) },
-    } as unknown as Pick<RolloutsOptions, "replica" | "log">),
+    ...({ replica: { state, propose }, log: { leadership: () => ({ isLeader: true }) } } as unknown as Pick<
+      RolloutsOptions,
+      "replica" | "log"
+    >),
     clock,
     logger: silentLogger,
-    lookAt: async () => void (problem = "unwell"),
-    standings: () => [{ proxy: "local@c1", state: "converged", error: "", problem }],
+    lookAt: async () => void Object.assign(problems, { one: "harmed", two: "harmed" }),
+    standings: () =>
+      Object.entries(problems).map(([proxy, problem]) => ({ proxy, state: "converged", error: "", problem })),
     refusalOf: () => "",
   });
   t.after(() => rollouts.close());
 
   rollouts.wake();
-  await clock.advance(1_500);
+  await clock.advance(5_000);
 
-  assert.deepEqual(steps, [{ kind: "returned", proxy: "local@c1", reason: "unwell" }]);
+  assert.deepEqual(returned, { one: "harmed", two: "harmed" });
 });

@@ -39,6 +39,8 @@ export class Rollouts {
   /** Begins to look, unless it does already. */
   wake(): void {
     if (this.#stopping.signal.aborted || this.#open().length === 0) return;
+    // Now: a later look might see already what the new settings have done.
+    for (const rollout of this.#open()) this.#watchOf(rollout);
     this.#running ??= this.#run().finally(() => (this.#running = null));
   }
 
@@ -63,15 +65,27 @@ export class Rollouts {
     );
   }
 
+  #watchOf(rollout: RolloutRecord): RolloutWatch {
+    const { replica, standings } = this.#options;
+    const { balancer, revision, phase } = rollout;
+    const known = this.#watches.get(balancer);
+    if (known?.rollout === rollout) return known;
+    // That one proxy has gone back excuses no other.
+    const goesOn = known?.rollout.revision === revision && known.rollout.phase === phase;
+    const unwell = standings(balancer).flatMap(({ proxy, problem }) => (problem === "" ? [] : proxy));
+    const canaryMs = replica.state.config.value.balancers[balancer]?.canaryMs ?? 0;
+    const watch = new RolloutWatch(rollout, canaryMs, goesOn ? known.unwellBefore : new Set(unwell));
+    this.#watches.set(balancer, watch);
+    return watch;
+  }
+
   async #look(rollout: RolloutRecord): Promise<void> {
     const { replica, log, clock, logger, lookAt, standings, refusalOf } = this.#options;
     const { balancer, revision } = rollout;
-    const known = this.#watches.get(balancer);
-    const canaryMs = replica.state.config.value.balancers[balancer]?.canaryMs ?? 0;
-    const watch = known?.rollout === rollout ? known : new RolloutWatch(rollout, canaryMs);
-    this.#watches.set(balancer, watch);
-    // A watch begins with how things were before: a new look might see already what the new settings have done.
-    if (watch === known) await lookAt(balancer);
+    // Its record may have been replaced while another was looked at.
+    if (replica.state.rollouts.get(balancer) !== rollout) return;
+    const watch = this.#watchOf(rollout);
+    await lookAt(balancer);
     const step = watch.next(standings(balancer), refusalOf(balancer), clock.monotonicMs());
     const isMine = log.leadership().isLeader || (step?.kind === "returned" && step.proxy !== null);
     if (step === null || !isMine || replica.state.rollouts.get(balancer) !== rollout) return;
