@@ -100,7 +100,11 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
         listen.controlGroup ?? null,
       );
     } catch (thrown) {
-      if (tls === null) throw thrown;
+      if (tls === null) {
+        // That the port is taken tells more.
+        if (listen.port !== 0) await assertCanListen(listen);
+        throw thrown;
+      }
       // Certificates lead in as well.
       logger.warn("grpc.no_socket", { error: thrown });
       return null;
