@@ -31,7 +31,9 @@ const CHECKS = {
 };
 
 /** Each takes every processor that there is: what ran beside it would be taken for dead. */
-const ALONE = ["fuzz", "no-false-failure", "tier-partitions"].map((name) => `test/long/${name}.test.ts`);
+const ALONE = ["fuzz", "no-false-failure", "stress", "tier-partitions"].map(
+  (name) => `test/long/${name}.test.ts`,
+);
 /** Servers' tests wait for half of their time, so twice as many as there are processors keep these busy. */
 const SIDE_BY_SIDE = 2 * availableParallelism();
 /** Of one part. What takes longer, even on a busy machine, has come to a halt. */
