@@ -1,5 +1,6 @@
 import type { CallOptions, ServiceClient } from "../common/grpc/service.js";
 import { ClusterduckError } from "../common/errors.js";
+import { majorityOf } from "../common/majority.js";
 import { ControlService } from "../proto/gen/clusterduck/v1/control_pb.js";
 import type { GetStatusResponse, ListCoordinatorsResponse } from "../proto/gen/clusterduck/v1/control_pb.js";
 import { askQuestion } from "./ask-question.js";
@@ -92,7 +93,7 @@ function outlookIn({ leaderId, coordinators: members }: ListCoordinatorsResponse
   if (leaderId !== "") return "led";
   const voters = members.filter(({ role }) => role !== "learner");
   const answering = voters.filter(({ state }) => state === "answers");
-  return answering.length > voters.length / 2 ? "electing" : "no-majority";
+  return answering.length >= majorityOf(voters.length) ? "electing" : "no-majority";
 }
 
 /** What the server whose turn it is knows itself. */

@@ -38,9 +38,10 @@ export class Rollouts {
 
   /** Begins to look, unless it does already. */
   wake(): void {
-    if (this.#stopping.signal.aborted || this.#open().length === 0) return;
+    const open = this.#open();
+    if (this.#stopping.signal.aborted || open.length === 0) return;
     // Now: a later look might see already what the new settings have done.
-    for (const rollout of this.#open()) this.#watchOf(rollout);
+    for (const rollout of open) this.#watchOf(rollout);
     this.#running ??= this.#run().finally(() => (this.#running = null));
   }
 
