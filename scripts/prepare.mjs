@@ -75,6 +75,7 @@ async function buildIfStale() {
     "common",
     "coordinator",
     "proto",
+    "redis",
     "sentinel",
     "triggers",
     "web",

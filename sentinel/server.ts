@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 
-import { ReplyReader } from "../checks/redis/reply-reader.js";
+import { ReplyReader } from "../redis/resp/reply-reader.js";
 import type { Clock } from "../common/clock.js";
 import type { SentinelConfig } from "../common/config/model.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";

@@ -13,13 +13,14 @@ const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const MAY_IMPORT: Record<string, readonly string[]> = {
   proto: [],
   common: ["proto"],
-  checks: ["common", "proto"],
+  redis: ["common"],
+  checks: ["common", "proto", "redis"],
   appliers: ["common"],
-  sentinel: ["checks", "common", "proto"],
+  sentinel: ["checks", "common", "proto", "redis"],
   triggers: ["common", "proto"],
-  agent: ["appliers", "checks", "common", "proto", "sentinel", "triggers"],
-  coordinator: ["appliers", "checks", "common", "proto", "sentinel", "triggers"],
-  cli: ["common", "proto"],
+  agent: ["appliers", "checks", "common", "proto", "redis", "sentinel", "triggers"],
+  coordinator: ["appliers", "checks", "common", "proto", "redis", "sentinel", "triggers"],
+  cli: ["common", "proto", "redis"],
   web: ["common", "proto"],
 };
 

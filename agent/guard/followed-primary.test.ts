@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ConnectionError } from "../../checks/redis/connection-error.js";
-import type { RedisLine } from "../../checks/redis/connection.js";
+import { ConnectionError } from "../../redis/resp/connection-error.js";
+import type { RedisLine } from "../../redis/resp/connection.js";
 import { nextTurn } from "../../common/next-turn.js";
 import { FollowedPrimary } from "./followed-primary.js";
 

@@ -1,5 +1,5 @@
-import { isHangUp, isRefused } from "../../checks/redis/connection-error.js";
-import type { RedisLine } from "../../checks/redis/connection.js";
+import { isHangUp, isRefused } from "../../redis/resp/connection-error.js";
+import type { RedisLine } from "../../redis/resp/connection.js";
 import { askRun } from "../../checks/redis/redis-server.js";
 
 /** @param onLoss The server has hung up while it was asked nothing. */

@@ -1,9 +1,9 @@
 import { NOBODY, NOBODY_ADDR, askRun, endpointAs } from "../../checks/redis/redis-server.js";
-import { RedisConnection } from "../../checks/redis/connection.js";
-import type { RedisLine } from "../../checks/redis/connection.js";
-import { parseInfo } from "../../checks/redis/info-text.js";
-import type { InfoFields } from "../../checks/redis/info-text.js";
-import { joinAddress } from "../../checks/redis/role.js";
+import { RedisConnection } from "../../redis/resp/connection.js";
+import type { RedisLine } from "../../redis/resp/connection.js";
+import { parseInfo } from "../../redis/info-text.js";
+import type { InfoFields } from "../../redis/info-text.js";
+import { joinAddress } from "../../redis/role.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import { FollowedPrimary } from "./followed-primary.js";

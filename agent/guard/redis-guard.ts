@@ -1,5 +1,5 @@
 import { RIGHTS_HINT } from "../../checks/redis/redis-server.js";
-import { ReplyError } from "../../checks/redis/reply-reader.js";
+import { ReplyError } from "../../redis/resp/reply-reader.js";
 import type { Clock } from "../../common/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";

@@ -4,7 +4,7 @@ import { checkServerIdentity, connect as connectTls } from "node:tls";
 import type { TLSSocket } from "node:tls";
 import type { TlsOption } from "../../common/config/checks/parts.js";
 import type { Address } from "../../common/model/address.js";
-import { sharedReads } from "../shared-reads.js";
+import { sharedReads } from "../../common/net/shared-reads.js";
 import { loadTls } from "../../common/tls/client-options.js";
 import { sniOf } from "./target.js";
 import type { Target } from "./target.js";

@@ -7,11 +7,11 @@ import {
 } from "../../common/config/checks/basic.js";
 import type { Check, CheckContext } from "../check.js";
 import { parseOptions } from "../parse-options.js";
-import type { RedisConnection } from "./connection.js";
-import { encodeCommand } from "./encode-command.js";
+import type { RedisConnection } from "../../redis/resp/connection.js";
+import { encodeCommand } from "../../redis/resp/encode-command.js";
 import { askOtherwise } from "./other-questions.js";
 import { findingOfError, isRedirect, isWrongQuestion, type Finding } from "./replies.js";
-import { ReplyError } from "./reply-reader.js";
+import { ReplyError } from "../../redis/resp/reply-reader.js";
 import { RedisSession } from "./session.js";
 import type { Facts } from "../../common/model/observation.js";
 import { Pattern } from "../../common/pattern.js";

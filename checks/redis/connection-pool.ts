@@ -1,6 +1,6 @@
-import { toConnectionError } from "./connection-error.js";
-import type { ConnectionError } from "./connection-error.js";
-import type { RedisConnection } from "./connection.js";
+import { toConnectionError } from "../../redis/resp/connection-error.js";
+import type { ConnectionError } from "../../redis/resp/connection-error.js";
+import type { RedisConnection } from "../../redis/resp/connection.js";
 
 type Slot = {
   readonly connection: RedisConnection;

@@ -1,6 +1,6 @@
 import type { Clock } from "../../common/clock.js";
 import type { Reason } from "../../common/model/observation.js";
-import type { RedisConnection } from "./connection.js";
+import type { RedisConnection } from "../../redis/resp/connection.js";
 import { findingOfError, type Finding } from "./replies.js";
 
 /** A new connection is tried in one of so many runs: it costs about five times what a run does. */

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { infoOptions } from "../../common/config/checks/info.js";
-import { parseInfo } from "./info-text.js";
+import { parseInfo } from "../../redis/info-text.js";
 import { factsOf, judgeInfo } from "./judge-info.js";
 import { findingOfError, meaningOfReply } from "./replies.js";
-import { ReplyError } from "./reply-reader.js";
-import { parseRole, roleFromHello, roleFromInfo } from "./role.js";
+import { ReplyError } from "../../redis/resp/reply-reader.js";
+import { parseRole, roleFromHello, roleFromInfo } from "../../redis/role.js";
 
 type Given = {
   role?: unknown;

@@ -1,9 +1,9 @@
 import type { InfoOptions } from "../../common/config/checks/info.js";
 import { formatDuration } from "../../common/duration.js";
 import type { Facts } from "../../common/model/observation.js";
-import { numberOf, type InfoFields } from "./info-text.js";
+import { keysOf, numberOf, type InfoFields } from "../../redis/info-text.js";
 import { standby, type Finding } from "./replies.js";
-import type { RedisRole } from "./role.js";
+import type { RedisRole } from "../../redis/role.js";
 
 type Rules = Pick<InfoOptions, "require_role" | "max_lag" | "max_lag_bytes" | "stale_replica">;
 type Judge = (answers: InfoAnswers, rules: Rules) => Problem | null;
@@ -82,13 +82,6 @@ function neverSynced({ role, fields }: InfoAnswers): Problem | null {
 }
 
 /** In all of its databases; INFO lists those that hold some: `db0:keys=1,expires=0,avg_ttl=0`. */
-function keysOf(fields: InfoFields): number {
-  let sum = 0;
-  for (const [name, value] of fields)
-    if (/^db\d+$/.test(name)) sum += Number(/(?:^|,)keys=(\d+)/.exec(value)?.[1] ?? 0);
-  return sum;
-}
-
 function lostPrimary({ role, fields }: InfoAnswers, rules: Rules): Problem | null {
   if (role.kind !== "replica" || rules.stale_replica === "allowed") return null;
   if (fields.get("master_link_status") !== "down") return null;

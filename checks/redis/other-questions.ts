@@ -1,10 +1,10 @@
 import type { InfoOptions } from "../../common/config/checks/info.js";
 import { messageOf } from "../../common/errors.js";
-import type { RedisConnection } from "./connection.js";
+import type { RedisConnection } from "../../redis/resp/connection.js";
 import { judgeInfo } from "./judge-info.js";
 import { findingOfError, isRedirect, isWrongQuestion, standby, type Finding } from "./replies.js";
-import type { Reply } from "./reply-reader.js";
-import { parseRole, roleFromHello, type RedisRole } from "./role.js";
+import type { Reply } from "../../redis/resp/reply-reader.js";
+import { parseRole, roleFromHello, type RedisRole } from "../../redis/role.js";
 
 /**
  * Asks what the server may be asked, after it refused a command of the check for the command's sake: it is alive, and

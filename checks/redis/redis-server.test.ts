@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { systemClock } from "../../common/clock.js";
-import { ConnectionError } from "./connection-error.js";
-import type { RedisLine } from "./connection.js";
+import { ConnectionError } from "../../redis/resp/connection-error.js";
+import type { RedisLine } from "../../redis/resp/connection.js";
 import { RedisServer } from "./redis-server.js";
 
 /** Its connections meet these starts, one after the other; it has been asked once, and has hung up since. */

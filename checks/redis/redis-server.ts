@@ -4,15 +4,15 @@ import { infoOptions } from "../../common/config/checks/info.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { parseAddress } from "../../common/model/address.js";
 import type { Facts } from "../../common/model/observation.js";
-import { ConnectionError, isHangUp } from "./connection-error.js";
-import { RedisConnection } from "./connection.js";
-import type { RedisEndpoint, RedisLine } from "./connection.js";
-import { numberOf, parseInfo } from "./info-text.js";
+import { ConnectionError, isHangUp } from "../../redis/resp/connection-error.js";
+import { RedisConnection } from "../../redis/resp/connection.js";
+import type { RedisEndpoint, RedisLine } from "../../redis/resp/connection.js";
+import { numberOf, parseInfo } from "../../redis/info-text.js";
 import { factsOf } from "./judge-info.js";
-import { ReplyError } from "./reply-reader.js";
-import type { Reply } from "./reply-reader.js";
-import { parseRole, roleFromInfo } from "./role.js";
-import type { RedisRole } from "./role.js";
+import { ReplyError } from "../../redis/resp/reply-reader.js";
+import type { Reply } from "../../redis/resp/reply-reader.js";
+import { parseRole, roleFromInfo } from "../../redis/role.js";
+import type { RedisRole } from "../../redis/role.js";
 import { endpointOf } from "./session.js";
 
 /** A Redis that lives answers these within a millisecond. */

@@ -1,8 +1,9 @@
 import { messageOf } from "../../common/errors.js";
 import type { Facts, Observation, Reason } from "../../common/model/observation.js";
 import { reasonOfError } from "../socket-errors.js";
-import { ConnectionError } from "./connection-error.js";
-import { ReplyError } from "./reply-reader.js";
+import { ConnectionError } from "../../redis/resp/connection-error.js";
+import { isRefusalToConnect } from "../../redis/resp/connection.js";
+import { ReplyError } from "../../redis/resp/reply-reader.js";
 
 /** An observation before its latency is known. */
 export type Finding =
@@ -80,11 +81,6 @@ function isReadOnly(message: string): boolean {
 /** Well, in a role that its cluster's checks do not ask for. @param why For people. */
 export function standby(facts: Facts, why: string): Finding {
   return { outcome: "passed", facts: { ...facts, standby: why } };
-}
-
-/** The server takes no connection from us, and says so in place of any other answer. */
-export function isRefusalToConnect(message: string): boolean {
-  return meaningOfReply(message).reason === "connectionLimit" || message.startsWith("DENIED");
 }
 
 /** What anything thrown while asking says about the service. */

@@ -4,9 +4,9 @@ import type { Observation } from "../../common/model/observation.js";
 import type { CheckContext } from "../check.js";
 import { abortHandlerOf } from "../abort-handler.js";
 import { loadTls, readSecret } from "../../common/tls/client-options.js";
-import { ConnectionError } from "./connection-error.js";
+import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { ConnectionPool, type Lease } from "./connection-pool.js";
-import { RedisConnection, type RedisEndpoint } from "./connection.js";
+import { RedisConnection, type RedisEndpoint } from "../../redis/resp/connection.js";
 import { FreshProbe } from "./fresh-probe.js";
 import { findingOfError, type Finding } from "./replies.js";
 

@@ -1,5 +1,5 @@
 import type { RedisServer } from "../../checks/redis/redis-server.js";
-import type { RedisRole } from "../../checks/redis/role.js";
+import type { RedisRole } from "../../redis/role.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import type { NodeRef } from "../../common/model/node.js";

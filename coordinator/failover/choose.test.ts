@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { RedisRole } from "../../checks/redis/role.js";
+import type { RedisRole } from "../../redis/role.js";
 import { bestCandidate, judgeCandidate } from "./choose.js";
 import type { Told } from "./choose.js";
 

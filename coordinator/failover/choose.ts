@@ -3,7 +3,7 @@
  */
 import { NOBODY_ADDR } from "../../checks/redis/redis-server.js";
 import type { Standing } from "../../checks/redis/redis-server.js";
-import type { RedisRole } from "../../checks/redis/role.js";
+import type { RedisRole } from "../../redis/role.js";
 
 /** What a node answered when it was asked for its role, or why it did not. */
 export type Told = Omit<Standing, "role"> & {

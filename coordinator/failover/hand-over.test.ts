@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { systemClock } from "../../common/clock.js";
 import { RedisServer } from "../../checks/redis/redis-server.js";
-import type { RedisLine } from "../../checks/redis/connection.js";
+import type { RedisLine } from "../../redis/resp/connection.js";
 import { handOver } from "./hand-over.js";
 
 function server(addr: string, role: readonly unknown[], lineage: string, sent: string[]): RedisServer {

@@ -1,7 +1,7 @@
-import { ConnectionError } from "../../../checks/redis/connection-error.js";
-import type { RedisLine } from "../../../checks/redis/connection.js";
-import { ReplyError } from "../../../checks/redis/reply-reader.js";
-import type { Reply } from "../../../checks/redis/reply-reader.js";
+import { ConnectionError } from "../../../redis/resp/connection-error.js";
+import type { RedisLine } from "../../../redis/resp/connection.js";
+import { ReplyError } from "../../../redis/resp/reply-reader.js";
+import type { Reply } from "../../../redis/resp/reply-reader.js";
 import { Pipe } from "./network.js";
 import type { Network } from "./network.js";
 import type { Process } from "./process.js";

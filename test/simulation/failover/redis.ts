@@ -1,5 +1,5 @@
-import { ReplyError } from "../../../checks/redis/reply-reader.js";
-import type { Reply } from "../../../checks/redis/reply-reader.js";
+import { ReplyError } from "../../../redis/resp/reply-reader.js";
+import type { Reply } from "../../../redis/resp/reply-reader.js";
 import { Pipe } from "./network.js";
 import type { Network } from "./network.js";
 import { Process } from "./process.js";

@@ -17,3 +17,11 @@ export function numberOf(fields: InfoFields, name: string): number | undefined {
   const value = text === undefined || text === "" ? NaN : Number(text);
   return Number.isFinite(value) ? value : undefined;
 }
+
+/** The number of keys in all databases. Needs the `keyspace` section. */
+export function keysOf(fields: InfoFields): number {
+  let sum = 0;
+  for (const [name, value] of fields)
+    if (/^db\d+$/.test(name)) sum += Number(/(?:^|,)keys=(\d+)/.exec(value)?.[1] ?? 0);
+  return sum;
+}

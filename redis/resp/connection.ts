@@ -1,11 +1,10 @@
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import type { Address } from "../../common/model/address.js";
-import { sharedReads } from "../shared-reads.js";
+import { sharedReads } from "../../common/net/shared-reads.js";
 import type { TlsMaterial } from "../../common/tls/client-options.js";
 import { ConnectionError, toConnectionError } from "./connection-error.js";
 import { encodeCommand } from "./encode-command.js";
-import { isRefusalToConnect } from "./replies.js";
 import { ReplyError, ReplyReader, type Reply } from "./reply-reader.js";
 
 export type RedisEndpoint = {
@@ -261,4 +260,11 @@ export class RedisConnection {
   #whyBroken(): ConnectionError {
     return this.#failure ?? new ConnectionError("closed", "the service closed the connection");
   }
+}
+
+/** Redis sends these errors in place of any reply when it rejects the connection itself. */
+export function isRefusalToConnect(message: string): boolean {
+  return (
+    /max number of clients( \+ cluster connections)? reached/i.test(message) || message.startsWith("DENIED")
+  );
 }
