@@ -36,6 +36,22 @@ export const CONFIG_DEFAULTS = {
     /** Longer where services come back unsteadily. */
     settleMs: 30_000,
   },
+  failover: {
+    /** Raise it where hosts or networks pause for seconds and then recover. */
+    downAfterMs: 1_000,
+    /** Keep it above the run time of the slowest script or command. */
+    busyTimeoutMs: 30_000,
+    /** The most writes, measured in time, that an automatically promoted replica may lack. */
+    maxLagMs: 5_000,
+    /** Applies even if the primary took no writes while the replica was disconnected. */
+    maxDisconnectMs: 10_000,
+    /** Bytes of the replication stream. Raise it for caches, whose lost writes are not worth a backup. */
+    maxDiscardBytes: 0,
+    /** Per cluster and coordinator. A restart of all servers can need one backup for each replica. */
+    backups: 3,
+    /** Backups share the coordinator's disk with its log. */
+    maxBackupBytes: 2 ** 30,
+  },
   trigger: { throttleMs: 0 },
   action: {
     /** A command that runs longer is killed. */

@@ -39,11 +39,24 @@ export type ClusterConfig = {
    * says so.
    */
   readonly failover?: "auto" | "off";
+  /** Left out: the defaults. */
+  readonly failoverPolicy?: FailoverPolicy;
   /** A primary takes no writes without a coordinator's word, though all others follow it. Left out: it goes on. */
   readonly failsafe?: false;
   readonly policy: PolicyConfig;
   /** Left out: the defaults. */
   readonly incidents?: IncidentTimes;
+};
+
+/** `CONFIG_DEFAULTS.failover` explains each setting. */
+export type FailoverPolicy = {
+  readonly downAfterMs: number;
+  readonly busyTimeoutMs: number;
+  readonly maxLagMs: number;
+  readonly maxDisconnectMs: number;
+  readonly maxDiscardBytes: number;
+  readonly backups: number;
+  readonly maxBackupBytes: number;
 };
 
 export type IncidentTimes = {

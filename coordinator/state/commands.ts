@@ -7,11 +7,13 @@ import type {
   AgentRecord,
   AuditRecord,
   ConditionRecord,
+  DatasetBackup,
   DeliveryRecord,
   FailoverEnd,
   FailoverStep,
   JoinTokenRecord,
   MemberRecord,
+  ReplicationEvidence,
 } from "./model.js";
 
 /** What can be put into the log. A new kind needs a new `type`; fields are only ever added. */
@@ -143,6 +145,7 @@ export type Command =
       readonly cluster: string;
       readonly from: string | null;
       readonly to: string;
+      readonly reason?: string;
     }
   | ({ readonly type: "endFailover"; readonly id: string } & Omit<FailoverEnd, "atMs">)
   /** Adds to what is known of one: its steps, or what it cost. */
@@ -151,6 +154,8 @@ export type Command =
       readonly id: string;
       readonly steps: readonly FailoverStep[];
       readonly lostBytes?: number;
+      readonly backup?: DatasetBackup;
+      readonly replication?: ReplicationEvidence;
     }
   /** Its maker, who asked, looks after it. `untilMs`: Unix milliseconds; null: until it is over. */
   | { readonly type: "acknowledgeIncident"; readonly id: string; readonly untilMs: number | null }

@@ -55,7 +55,7 @@ export function isStranger(
 
 export function beginFailover(
   context: Context,
-  { cluster, from, to }: Extract<Command, { type: "beginFailover" }>,
+  { cluster, from, to, reason }: Extract<Command, { type: "beginFailover" }>,
 ): CommandResult {
   const { state, index, atMs, by } = context;
   if (!state.nodes.has(nodeKey({ cluster, addr: to })))
@@ -66,7 +66,11 @@ export function beginFailover(
     return refused("CONFLICT", message);
   }
   const id = String(index);
-  state.failovers.set(id, { id, cluster, from, to, by, beganAtMs: atMs, end: null });
+  const replaced = from ?? chosenPrimary(state, cluster);
+  const details = allows(state, "replicationEvidence")
+    ? { ...(replaced === null ? {} : { replaced }), ...(reason === undefined ? {} : { reason }) }
+    : {};
+  state.failovers.set(id, { id, cluster, from, to, by, beganAtMs: atMs, end: null, ...details });
   forgetOldest(state);
   if (allows(state, "conditions")) {
     const place = from === null ? "" : `, in place of ${from}`;
@@ -117,13 +121,21 @@ export function endFailover(
 
 export function noteFailover(
   context: Context,
-  { id, steps, lostBytes }: Extract<Command, { type: "noteFailover" }>,
+  { id, steps, lostBytes, backup, replication }: Extract<Command, { type: "noteFailover" }>,
 ): CommandResult {
   const { state } = context;
   const known = state.failovers.get(id);
   if (known === undefined) return refused("NOT_FOUND", `Failover ${id} is not known any more`);
   const all = [...(known.steps ?? []), ...steps].slice(0, MAX_FAILOVER_STEPS);
-  state.failovers.set(id, { ...known, steps: all, ...(lostBytes === undefined ? {} : { lostBytes }) });
+  const { isRestored: _, ...verified } = known;
+  state.failovers.set(id, {
+    ...(replication === undefined ? known : { ...verified, replication }),
+    steps: all,
+    ...(lostBytes === undefined ? {} : { lostBytes }),
+    ...(backup === undefined
+      ? {}
+      : { backups: [...(known.backups ?? []), backup].slice(-MAX_FAILOVER_STEPS) }),
+  });
   if (lostBytes !== undefined && lostBytes > 0) {
     const { cluster, to } = known;
     const message = `${lostBytes} bytes of writes never reached ${to}, and are lost`;

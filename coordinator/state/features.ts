@@ -9,7 +9,7 @@ import type { CommandResult, FeatureLevel, MemberRecord, StateView } from "./mod
  * say below from which level on that is put there. Programs of two levels then form one tier: nobody proposes what is
  * new before all of them know it.
  */
-export const FEATURE_LEVEL: number = 14;
+export const FEATURE_LEVEL: number = 15;
 
 /** From which level on something may stand in the log. */
 export const SINCE = {
@@ -77,6 +77,8 @@ export const SINCE = {
   primaryAddrs: 13,
   /** Evidence that nobody can ask for any more leaves the state. */
   forgottenEvidence: 14,
+  /** The record of a Redis primary holds replication evidence, the reason for the change, and dataset backups. */
+  replicationEvidence: 15,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -338,8 +338,12 @@ export type FailoverRecord = {
   /** Index of the entry that began it. */
   readonly id: string;
   readonly cluster: string;
-  /** The primary until then; null: none answered. */
+  /** The primary that takes part in a planned switchover. Null: the change happens without the old primary. */
   readonly from: string | null;
+  /** The committed primary when the change began, even if it was down. Absent in older records and for a first primary. */
+  readonly replaced?: string;
+  /** Why the primary was changed, such as "10.0.0.1:6379 was unreachable for 1 s". Absent in older records. */
+  readonly reason?: string;
   readonly to: string;
   /** Who asked. */
   readonly by: string;
@@ -350,6 +354,55 @@ export type FailoverRecord = {
   readonly steps?: readonly FailoverStep[];
   /** What the old primary had taken and the new one never got, in bytes of the replication stream; absent: not known. */
   readonly lostBytes?: number;
+  /** Datasets that were saved before their servers were resynchronised from `to`. Oldest first, bounded. */
+  readonly backups?: readonly DatasetBackup[];
+  /** Only in the record of the current primary. Absent until the leader has observed that primary. */
+  readonly replication?: ReplicationEvidence;
+  /** The state was restored from a backup after this record was written, so the servers may have moved on. */
+  readonly isRestored?: true;
+};
+
+/** An RDB file with the dataset of a server that may have held writes the primary lacks. */
+export type DatasetBackup = {
+  readonly addr: string;
+  /** The coordinator on whose disk `path` is. */
+  readonly coordinator: string;
+  readonly path: string;
+  readonly keys: number;
+  readonly bytes: number;
+  readonly atMs: number;
+};
+
+/** What the leader knew about replication when it last saw the primary. Committed only when it changes materially. */
+export type ReplicationEvidence = {
+  /** Replication IDs of the primary's dataset, newest first. */
+  readonly history: readonly ReplicationEpoch[];
+  /** The primary's key count. It is committed again when it has doubled or halved, and when the primary is lost. */
+  readonly keys: number;
+  /** Replicas that completed a sync from this primary process, by address. */
+  readonly replicas: Readonly<Record<string, ReplicaEvidence>>;
+  /** The last observation of a primary that does not respond. Absent while it responds, or if no leader saw it fail. */
+  readonly lastSeen?: {
+    readonly atMs: number;
+    readonly offset: number;
+    /** The offset about a second earlier. Every connected replica had time to reach it. */
+    readonly settledOffset: number;
+  };
+};
+
+export type ReplicationEpoch = {
+  readonly id: string;
+  /** The offset at which the next replication ID took over. Null for the newest one. */
+  readonly endOffset: number | null;
+};
+
+export type ReplicaEvidence = {
+  /** The `run_id` of the process that was last seen in sync. */
+  readonly runId: string;
+  /** When the replica was last in sync, Unix milliseconds. Null: it is in sync. */
+  readonly behindSinceMs: number | null;
+  /** Null: automatic failover may promote it. */
+  readonly exclusion: "lagging" | "disconnected" | "restarted" | null;
 };
 
 /** What was found or done, in words. */

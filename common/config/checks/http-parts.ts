@@ -1,32 +1,15 @@
 import * as z from "zod";
 import { compileJsonMatcher } from "../../json-match.js";
 import { messageOf } from "../../errors.js";
+import { byteSize } from "../schema/byte-size.js";
 import { absolutePath } from "./parts.js";
 
 /* Pieces that the checks `http` and `websocket` share. Their output passes the same schema again. */
 
-const UNITS: Readonly<Record<string, number>> = {
-  b: 1,
-  kb: 1_000,
-  kib: 1_024,
-  k: 1_024,
-  mb: 1_000_000,
-  mib: 1_048_576,
-  m: 1_048_576,
-};
-const MAX_BYTES = 64 * 1_048_576;
-
-/** `64KiB`, `1MiB`, `500kB`; a bare number is bytes. Produces bytes. At most 64 MiB. */
-export const byteCount = z.union([z.string(), z.number()]).transform((value, context) => {
-  const match = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(String(value).trim());
-  const unit = UNITS[(match?.[2] || "b").toLowerCase()];
-  const bytes = match === null || unit === undefined ? Number.NaN : Math.floor(Number(match[1]) * unit);
-  if (bytes >= 1 && bytes <= MAX_BYTES) return bytes;
-  context.addIssue({
-    code: "custom",
-    message: `${JSON.stringify(value)} is not a size: use 64KiB or 1MiB, at least 1 byte and at most 64MiB`,
-  });
-  return z.NEVER;
+export const byteCount = byteSize({
+  minBytes: 1,
+  maxBytes: 64 * 2 ** 20,
+  advice: "use 64KiB or 1MiB, at least 1 byte and at most 64MiB",
 });
 
 /** A path, or a whole URL of one of the schemes. The connection goes to the node; host and SNI are the URL's. */

@@ -3,6 +3,7 @@ import { check } from "../checks/index.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { ClusterType, PolicyConfig } from "../model.js";
 import { listedBalancer, namedBalancer } from "./balancer.js";
+import { failoverPolicy } from "./failover-policy.js";
 import { node } from "./node.js";
 import { trigger } from "./trigger.js";
 import { TIMER, duration, durationOr, name, share } from "./values.js";
@@ -113,6 +114,9 @@ export const cluster = z
       .describe(
         "Redis: who replaces a primary: we when it died (auto), we when asked (manual), or others (off)",
       ),
+    failover_policy: failoverPolicy
+      .optional()
+      .describe("Redis: failover timeouts, replica eligibility and backups of diverged data"),
     failsafe: z
       .boolean()
       .default(true)
@@ -145,6 +149,7 @@ export const cluster = z
       : { pool: { start: value.pool.start, maxPerAgent: value.pool.max_per_agent } }),
     purgeUnavailableMs: value.purge_unavailable ?? null,
     ...(value.failover === "manual" ? {} : { failover: value.failover }),
+    ...(value.failover_policy === undefined ? {} : { failoverPolicy: value.failover_policy }),
     ...(value.failsafe ? {} : { failsafe: false as const }),
     policy: value.policy,
     ...(value.incidents === undefined ? {} : { incidents: value.incidents }),

@@ -1,0 +1,33 @@
+import * as z from "zod";
+
+const UNITS: Readonly<Record<string, number>> = {
+  b: 1,
+  kb: 1e3,
+  kib: 2 ** 10,
+  k: 2 ** 10,
+  mb: 1e6,
+  mib: 2 ** 20,
+  m: 2 ** 20,
+  gb: 1e9,
+  gib: 2 ** 30,
+  g: 2 ** 30,
+};
+
+type ByteLimits = {
+  readonly minBytes: number;
+  readonly maxBytes: number;
+  /** Examples and limits, for the error message. */
+  readonly advice: string;
+};
+
+/** `64KiB`, `1MiB`, `500kB`; a bare number is bytes. Produces bytes. */
+export function byteSize({ minBytes, maxBytes, advice }: ByteLimits) {
+  return z.union([z.string(), z.number()]).transform((value, context) => {
+    const match = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(String(value).trim());
+    const unit = UNITS[(match?.[2] || "b").toLowerCase()];
+    const bytes = match === null || unit === undefined ? Number.NaN : Math.floor(Number(match[1]) * unit);
+    if (bytes >= minBytes && bytes <= maxBytes) return bytes;
+    context.addIssue({ code: "custom", message: `${JSON.stringify(value)} is not a size: ${advice}` });
+    return z.NEVER;
+  });
+}

@@ -1,0 +1,50 @@
+import * as z from "zod";
+import { CONFIG_DEFAULTS } from "../defaults.js";
+import type { FailoverPolicy } from "../model.js";
+import { byteSize } from "./byte-size.js";
+import { TIMER, durationOr } from "./values.js";
+
+const DEFAULTS = CONFIG_DEFAULTS.failover;
+
+const timeout = { ...TIMER, minMs: 100 };
+/** Replication is sampled once per second, so a smaller bound could not be verified. */
+const replicationBound = { ...TIMER, minMs: 2_000 };
+const size = byteSize({ minBytes: 0, maxBytes: 2 ** 40, advice: "use 0, 64KiB or 2GiB, at most 1024GiB" });
+
+/** When a Redis primary is replaced, which replica may replace it, and what happens to diverged data. */
+export const failoverPolicy = z
+  .strictObject({
+    down_after: durationOr(DEFAULTS.downAfterMs, timeout).describe(
+      "Start a failover when the primary is stopped, stuck or unreachable for this long",
+    ),
+    busy_timeout: durationOr(DEFAULTS.busyTimeoutMs, timeout).describe(
+      "Wait this long for a primary that is working but does not respond, such as during a Lua script",
+    ),
+    max_lag: durationOr(DEFAULTS.maxLagMs, replicationBound).describe(
+      "A replica that lacks older writes is not promoted automatically",
+    ),
+    max_disconnect: durationOr(DEFAULTS.maxDisconnectMs, replicationBound).describe(
+      "A replica that was disconnected for longer is not promoted automatically",
+    ),
+    max_discard: size
+      .prefault(DEFAULTS.maxDiscardBytes)
+      .describe("Diverged writes up to this size are discarded without a backup"),
+    backups: z
+      .int()
+      .min(0)
+      .max(100)
+      .default(DEFAULTS.backups)
+      .describe("How many backups of diverged datasets each coordinator keeps; 0: always ask the operator"),
+    max_backup_size: size
+      .prefault(`${DEFAULTS.maxBackupBytes / 2 ** 30}GiB`)
+      .describe("A larger diverged dataset waits for the operator"),
+  })
+  .transform((value): FailoverPolicy => ({
+    downAfterMs: value.down_after,
+    busyTimeoutMs: value.busy_timeout,
+    maxLagMs: value.max_lag,
+    maxDisconnectMs: value.max_disconnect,
+    maxDiscardBytes: value.max_discard,
+    backups: value.backups,
+    maxBackupBytes: value.max_backup_size,
+  }));
