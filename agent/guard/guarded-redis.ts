@@ -1,4 +1,5 @@
-import { NOBODY, NOBODY_ADDR, askRun, endpointAs } from "../../checks/redis/redis-server.js";
+import { NOBODY, NOBODY_ADDR, askRun } from "../../checks/redis/redis-server.js";
+import { endpointAs } from "../../redis/endpoint.js";
 import { RedisConnection } from "../../redis/resp/connection.js";
 import type { RedisLine } from "../../redis/resp/connection.js";
 import { parseInfo } from "../../redis/info-text.js";

@@ -1,6 +1,5 @@
 import type { Clock } from "../../common/clock.js";
 import type { CheckConfig } from "../../common/config/model.js";
-import { infoOptions } from "../../common/config/checks/info.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { parseAddress } from "../../common/model/address.js";
 import type { Facts } from "../../common/model/observation.js";
@@ -13,7 +12,7 @@ import { ReplyError } from "../../redis/resp/reply-reader.js";
 import type { Reply } from "../../redis/resp/reply-reader.js";
 import { parseRole, roleFromInfo } from "../../redis/role.js";
 import type { RedisRole } from "../../redis/role.js";
-import { endpointOf } from "./session.js";
+import { endpointAs } from "../../redis/endpoint.js";
 
 /** A Redis that lives answers these within a millisecond. */
 const ANSWER_MS = 2_000;
@@ -54,19 +53,6 @@ export type Extent = {
   readonly earlier: string;
   readonly partedAt: number;
 };
-
-/** Speaks as the checks of its cluster do. */
-export function endpointAs(checks: readonly CheckConfig[], addr: string): () => Promise<RedisEndpoint> {
-  const options = checks.find(({ type }) => type === "info" || type === "basic")?.options ?? {};
-  const { username, password, password_file, tls, database } = options;
-  const known = { username, password, password_file, tls, database };
-  const given = Object.fromEntries(Object.entries(known).filter(([, value]) => value !== undefined));
-  const address = parseAddress(addr);
-  return async () => ({
-    ...(await endpointOf({ address, reach: address }, infoOptions.parse(given))),
-    isBrief: false,
-  });
-}
 
 /** Another one after each start of the server. Empty: it does not say. */
 export async function askRun(line: RedisLine): Promise<string> {

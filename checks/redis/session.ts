@@ -1,17 +1,13 @@
 import type { Clock } from "../../common/clock.js";
-import type { InfoOptions } from "../../common/config/checks/info.js";
 import type { Observation } from "../../common/model/observation.js";
 import type { CheckContext } from "../check.js";
 import { abortHandlerOf } from "../abort-handler.js";
-import { loadTls, readSecret } from "../../common/tls/client-options.js";
+import { endpointOf, type RedisOptions } from "../../redis/endpoint.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { ConnectionPool, type Lease } from "./connection-pool.js";
 import { RedisConnection, type RedisEndpoint } from "../../redis/resp/connection.js";
 import { FreshProbe } from "./fresh-probe.js";
 import { findingOfError, type Finding } from "./replies.js";
-
-/** How to connect: the part that `basic` and `info` share. */
-export type RedisOptions = Pick<InfoOptions, "username" | "password" | "password_file" | "tls" | "database">;
 
 /** Asks an open connection and judges the replies. Rejects with what `RedisConnection.send` throws, and never throws itself. */
 export type Ask = (connection: RedisConnection) => Promise<Finding>;
@@ -144,22 +140,4 @@ function outOfTime({ connection }: Lease): Finding {
 
 function isLoss(error: ConnectionError): boolean {
   return error.kind === "closed" || error.kind === "socket";
-}
-
-/** Files are read for every connection: a rotated password counts from the next one on. */
-export async function endpointOf(
-  { address, reach }: Pick<CheckContext, "address" | "reach">,
-  options: RedisOptions,
-): Promise<Omit<RedisEndpoint, "isBrief">> {
-  const [secret, tls] = await Promise.all([
-    readSecret(options.password_file, "password_file"),
-    loadTls(options.tls, address),
-  ]);
-  return {
-    address: reach,
-    tls,
-    username: options.username,
-    passwords: secret?.split(/\r?\n/).filter((line) => line !== "") ?? [options.password ?? []].flat(),
-    database: options.database ?? 0,
-  };
 }

@@ -1,0 +1,42 @@
+/** How to connect to a Redis node: address, credentials and TLS. */
+import { infoOptions } from "../common/config/checks/info.js";
+import type { InfoOptions } from "../common/config/checks/info.js";
+import type { CheckConfig } from "../common/config/model.js";
+import { parseAddress } from "../common/model/address.js";
+import type { Address } from "../common/model/address.js";
+import { loadTls, readSecret } from "../common/tls/client-options.js";
+import type { RedisEndpoint } from "./resp/connection.js";
+
+/** The connection options that the `basic` and `info` checks share. */
+export type RedisOptions = Pick<InfoOptions, "username" | "password" | "password_file" | "tls" | "database">;
+
+/** Reads the files for every connection, so a rotated password applies from the next connection on. */
+export async function endpointOf(
+  { address, reach }: { readonly address: Address; readonly reach: Address },
+  options: RedisOptions,
+): Promise<Omit<RedisEndpoint, "isBrief">> {
+  const [secret, tls] = await Promise.all([
+    readSecret(options.password_file, "password_file"),
+    loadTls(options.tls, address),
+  ]);
+  return {
+    address: reach,
+    tls,
+    username: options.username,
+    passwords: secret?.split(/\r?\n/).filter((line) => line !== "") ?? [options.password ?? []].flat(),
+    database: options.database ?? 0,
+  };
+}
+
+/** Connects with the credentials and TLS settings of the cluster's health checks. */
+export function endpointAs(checks: readonly CheckConfig[], addr: string): () => Promise<RedisEndpoint> {
+  const options = checks.find(({ type }) => type === "info" || type === "basic")?.options ?? {};
+  const { username, password, password_file, tls, database } = options;
+  const known = { username, password, password_file, tls, database };
+  const given = Object.fromEntries(Object.entries(known).filter(([, value]) => value !== undefined));
+  const address = parseAddress(addr);
+  return async () => ({
+    ...(await endpointOf({ address, reach: address }, infoOptions.parse(given))),
+    isBrief: false,
+  });
+}

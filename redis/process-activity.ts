@@ -1,0 +1,103 @@
+/** Finds a local Redis process in /proc, and reports why it may not be responding. Source: proc(5). */
+import { readFileSync, readdirSync } from "node:fs";
+import { numberOf } from "./info-text.js";
+import type { InfoFields } from "./info-text.js";
+
+/** `busy`: the main thread is running or waiting for a CPU. `stuck`: it is blocked, asleep or gone. */
+export type ProcessActivity = "busy" | "stopped" | "stuck";
+
+export interface RedisProcess {
+  /** Meaningful only while a request is overdue: an idle server sleeps, just like a stuck one. */
+  activity(): ProcessActivity;
+}
+
+/** USER_HZ, the unit of times in /proc. It is 100 on every architecture that Node supports. */
+const TICKS_PER_SECOND = 100;
+/** Redis reports whole seconds, and the INFO reply may have waited to be read. */
+const UPTIME_TOLERANCE_SECONDS = 5;
+/** CPU time used before the previous sample counts only if that sample is this recent. */
+const SAMPLE_AGE_MAX_MS = 600;
+const SERVER_NAME = /^(redis|valkey|keydb)/;
+
+type Stat = {
+  readonly name: string;
+  readonly state: string;
+  readonly cpuTicks: number;
+  readonly startTicks: number;
+};
+
+/**
+ * Null: the process is not visible, for example because the agent runs in its own container.
+ * @param fields The `server` section of a recent INFO reply.
+ */
+export function findRedisProcess(fields: InfoFields): RedisProcess | null {
+  const ownPid = numberOf(fields, "process_id");
+  const uptimeSeconds = numberOf(fields, "uptime_in_seconds");
+  if (ownPid === undefined || uptimeSeconds === undefined) return null;
+  const startSeconds = Number.parseFloat(read("/proc/uptime")) - uptimeSeconds;
+  const isServer = (pid: number): boolean => {
+    const stat = statOf(pid);
+    return (
+      stat !== null &&
+      SERVER_NAME.test(stat.name) &&
+      Math.abs(stat.startTicks / TICKS_PER_SECOND - startSeconds) <= UPTIME_TOLERANCE_SECONDS &&
+      innermostPid(pid) === ownPid
+    );
+  };
+  // A server in a container reports its PID in that container's namespace.
+  const [pid, ambiguous] = isServer(ownPid) ? [ownPid] : visiblePids().filter(isServer);
+  return pid === undefined || ambiguous !== undefined ? null : watch(pid);
+}
+
+function watch(pid: number): RedisProcess {
+  let previous = { cpuTicks: 0, atMs: Number.NEGATIVE_INFINITY };
+  return {
+    activity: () => {
+      const stat = statOf(pid);
+      if (stat === null) return "stuck";
+      const atMs = performance.now();
+      const hasProgressed = atMs - previous.atMs <= SAMPLE_AGE_MAX_MS && stat.cpuTicks > previous.cpuTicks;
+      previous = { cpuTicks: stat.cpuTicks, atMs };
+      if (stat.state === "T" || stat.state === "t") return "stopped";
+      return stat.state === "R" || hasProgressed ? "busy" : "stuck";
+    },
+  };
+}
+
+/** Of the main thread only: background threads keep running while the event loop is blocked. */
+function statOf(pid: number): Stat | null {
+  const text = read(`/proc/${pid}/task/${pid}/stat`);
+  const nameEnd = text.lastIndexOf(")");
+  if (nameEnd === -1) return null;
+  const fields = text.slice(nameEnd + 2).split(" ");
+  return {
+    name: text.slice(text.indexOf("(") + 1, nameEnd),
+    state: fields[0] ?? "",
+    cpuTicks: Number(fields[11]) + Number(fields[12]),
+    startTicks: Number(fields[19]),
+  };
+}
+
+function innermostPid(pid: number): number {
+  const line = read(`/proc/${pid}/status`)
+    .split("\n")
+    .find((each) => each.startsWith("NSpid:"));
+  return line === undefined ? pid : Number(line.split("\t").at(-1));
+}
+
+function visiblePids(): readonly number[] {
+  try {
+    return readdirSync("/proc").map(Number).filter(Number.isInteger);
+  } catch {
+    return [];
+  }
+}
+
+/** Empty: the process has exited, or /proc hides it. */
+function read(path: string): string {
+  try {
+    return readFileSync(path, "latin1");
+  } catch {
+    return "";
+  }
+}
