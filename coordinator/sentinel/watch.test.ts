@@ -36,11 +36,19 @@ test("nobody is told of another primary before it leads", () => {
   const nodes = { "a:1": { role: "primary" }, "b:1": { role: "replica" } } as const;
   const before = watch(stateOf(nodes), []);
   const begun = { id: "7", from: "a:1", to: "b:1", end: null };
-  const done = { ...begun, end: { atMs: 999_999, isDone: true, note: "", pauseMs: 3 } };
+  const done = { ...begun, end: { index: 1_000, atMs: 999_999, isDone: true, note: "", pauseMs: 3 } };
 
   const during = watch(stateOf({ ...nodes, "b:1": { role: "primary" } }, [begun]), before);
   const after = watch(stateOf(nodes, [done]), during);
 
   assert.equal(during[0]?.primary.host, "a");
   assert.deepEqual([after[0]?.primary.host, after[0]?.epoch], ["b", 7]);
+});
+
+test("the last primary stays announced while every node reports the replica role", () => {
+  const before = watch(stateOf({ "a:1": { role: "replica" }, "b:1": { role: "primary" } }), []);
+
+  const after = watch(stateOf({ "a:1": { role: "replica" }, "b:1": { role: "replica" } }), before);
+
+  assert.equal(after[0]?.primary.host, "b");
 });
