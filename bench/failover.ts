@@ -1,224 +1,192 @@
 /**
- * What becomes of writes when a Redis primary goes: clusterduck beside Redis Sentinel, in turns, on three hosts of their own
- * with one primary and two replicas. One writer follows whoever is announced (ioredis in its Sentinel mode), and one stays at
- * each server, as clients do that are cut off together with it, and one writes through HAProxy: each some 1,000 keys a second while it may.
- * `node --import tsx bench/failover.ts [--rounds 3] [--events 2]`: only the first so many. Needs root (network namespaces), redis-server and haproxy.
+ * Measures what happens to writes when a Redis primary fails, with clusterduck and with Redis Sentinel. Each side has three
+ * hosts (network namespaces) with one primary and two replicas. Needs root, redis-server and haproxy.
+ *
+ *     node --import tsx bench/failover.ts [--rounds 3] [--rows kill,power-off] [--down-after 1000] [--in-turns] [--json]
+ *     node --import tsx bench/failover.ts --saturate SECONDS
  */
+import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { Redis } from "ioredis";
+import { parseArgs } from "node:util";
 
-import { until } from "../test/support/until.js";
-import { median, readOptions, textTable } from "./support/figures.js";
-import {
-  REDIS_PORT,
-  SENTINEL_PORT,
-  startRedisHosts,
-  watchWithClusterduck,
-  watchWithSentinels,
-} from "./support/redis-hosts.js";
-import type { RedisHosts, Watcher } from "./support/redis-hosts.js";
+import { median, textTable } from "./support/figures.js";
+import { startClients } from "./support/redis-clients.js";
+import type { Clients, Sample } from "./support/redis-clients.js";
+import { FAULTS } from "./support/redis-faults.js";
+import type { Fault } from "./support/redis-faults.js";
+import { startRedisHosts, watchWithClusterduck, watchWithSentinels } from "./support/redis-hosts.js";
+import type { Context, RedisHosts, Watcher } from "./support/redis-hosts.js";
 
-const { rounds, events } = readOptions(process.argv.slice(2), { rounds: 3, events: Infinity }).numbers;
+type Watch = (context: Context, hosts: RedisHosts) => Promise<Watcher>;
+type Side = { readonly hosts: RedisHosts; readonly watcher: Watcher; readonly clients: Clients };
+type Result = { readonly fault: Fault; readonly clusterduck: Sample[]; readonly sentinel: Sample[] };
 
-const WATCHERS = {
-  clusterduck: watchWithClusterduck,
-  "Redis Sentinel, 1000 ms": watchWithSentinels(1_000),
-  "Redis Sentinel, 300 ms": watchWithSentinels(300),
-};
-/** How long a host is frozen or cut off. Milliseconds. */
-const AWAY_MS = 20_000;
-/** Sentinel has an old primary follow some ten seconds after it is back, and what that took alone is gone then. */
-const SETTLED_MS = 15_000;
+/** Lets leases and replication settle after the start, so that the fault hits a steady system. */
+const WARM_UP_MS = 2_000;
+/** A trial ends when the cluster has been recovered for this long ... */
+const STABLE_MS = 1_500;
+/** ... or this long after the fault. Sentinel demotes a returned primary after about ten seconds. */
+const RECOVERY_MAX_MS = 20_000;
+const COLUMNS = {
+  announcedMs: "announced ms",
+  ioredisMs: "ioredis ms",
+  haproxyMs: "HAProxy ms",
+  lostWrites: "lost writes",
+  twoPrimariesMs: "two primaries ms",
+} as const;
 
-const EVENTS: Readonly<Record<string, (hosts: RedisHosts, watcher: Watcher) => Promise<unknown>>> = {
-  "kill -9": async (hosts) => hosts.signal(0, "SIGKILL"),
-  "planned change": (_hosts, { promote }) => promote(),
-  "frozen for 20 s": async (hosts) => {
-    hosts.signal(0, "SIGSTOP");
-    await delay(AWAY_MS);
-    hosts.signal(0, "SIGCONT");
+const { values: options } = parseArgs({
+  options: {
+    rounds: { type: "string", default: "3" },
+    rows: { type: "string", default: Object.keys(FAULTS).join() },
+    "down-after": { type: "string", default: "1000" },
+    "in-turns": { type: "boolean", default: false },
+    saturate: { type: "string" },
+    json: { type: "boolean", default: false },
   },
-  "host cut off for 20 s": async (hosts) => {
-    await hosts.cutOff(0);
-    await delay(AWAY_MS);
-    await hosts.heal();
-  },
-  "restarted without data": async (hosts) => {
-    hosts.signal(0, "SIGKILL");
-    await hosts.restart(0);
-  },
-  "the same, told to wait for its role": async (hosts) => {
-    hosts.signal(0, "SIGKILL");
-    await hosts.restart(0, "--replicaof", "127.0.0.1", "0");
-  },
-};
+});
 
-type Sample = {
-  readonly gapMs: number;
-  readonly proxiedGapMs: number;
-  readonly lost: number;
-  readonly twoMs: number;
-};
+if (options.saturate === undefined) await compare(options.rows.split(",").map(faultNamed));
+else await saturate(positive("saturate"));
 
-const rows: string[][] = [];
-for (const [event, happen] of Object.entries(EVENTS).slice(0, events)) {
-  const samples = new Map<string, Sample[]>(Object.keys(WATCHERS).map((name) => [name, []]));
-  for (let round = 0; round < rounds; round++)
-    for (const [name, watch] of Object.entries(WATCHERS)) samples.get(name)?.push(await play(watch, happen));
-  for (const [name, all] of samples) {
-    const of = (pick: (sample: Sample) => number): string[] => {
-      const values = all.map(pick);
-      return [median(values).toFixed(0), Math.max(...values).toFixed(0)];
-    };
-    const row = [
-      event,
-      name,
-      ...of((each) => each.gapMs),
-      ...of((each) => each.proxiedGapMs),
-      ...of((each) => each.lost),
-      ...of((each) => each.twoMs),
-    ];
-    process.stderr.write(`${row.join("  ")}\n`);
-    rows.push(row);
+async function compare(faults: readonly Fault[]): Promise<void> {
+  const rounds = positive("rounds");
+  const watches = [watchWithClusterduck, watchWithSentinels(positive("down-after"))];
+  // By default both sides get the fault at the same moment: they share the machine's load, and the run takes half as long.
+  const groups = options["in-turns"] ? watches.map((watch) => [watch]) : [watches];
+  const results: Result[] = [];
+  for (const fault of faults) {
+    const result: Result = { fault, clusterduck: [], sentinel: [] };
+    results.push(result);
+    for (let round = 1; round <= rounds; round++) {
+      const samples: Sample[] = [];
+      for (const group of groups)
+        samples.push(...(await withSides(group, fault.leaderHost ?? 1, (side) => measure(side, fault))));
+      result.clusterduck.push(...samples.slice(0, 1));
+      result.sentinel.push(...samples.slice(1));
+      const text = JSON.stringify(samples, (_key, value: unknown) =>
+        typeof value === "number" ? Math.round(value) : value,
+      );
+      process.stderr.write(`${fault.title}, round ${round}: ${text}\n`);
+    }
   }
+  process.stdout.write(options.json ? `${JSON.stringify(results)}\n` : tableOf(results) + goalsOf(results));
 }
-process.stdout.write(
-  textTable(
-    [
-      "event",
-      "watched by",
-      "no writes ms",
-      "worst",
-      "through HAProxy",
-      "worst",
-      "lost writes",
-      "worst",
-      "two primaries ms",
-      "worst",
-    ],
-    rows,
-  ),
-);
 
-async function play(
-  watch: (context: { after: (ending: () => unknown) => void }, hosts: RedisHosts) => Promise<Watcher>,
-  happen: (hosts: RedisHosts, watcher: Watcher) => Promise<unknown>,
-): Promise<Sample> {
+/** Keeps every core busy beside a healthy cluster. Exits with 1 if the primary changes. */
+async function saturate(seconds: number): Promise<void> {
+  await withSides([watchWithClusterduck], 1, async ({ clients }, context) => {
+    const cores = availableParallelism();
+    for (let core = 0; core < cores; core++) {
+      // The loop has its own deadline, so that it also ends when this process is killed.
+      const loop = `for (const end = Date.now() + ${seconds * 1_000}; Date.now() < end; );`;
+      const burner = spawn(process.execPath, ["-e", loop], { stdio: "ignore" });
+      context.after(() => burner.kill("SIGKILL"));
+    }
+    clients.begin();
+    await delay(seconds * 1_000);
+    const failovers = clients.announcements();
+    const { ioredisMs, haproxyMs } = await clients.finish();
+    const longestPauseMs = Math.round(Math.max(ioredisMs, haproxyMs));
+    const text = `Failovers in ${seconds} s with ${cores} cores saturated: ${failovers}. Longest pause of writes: ${longestPauseMs} ms.`;
+    process.stdout.write(
+      `${options.json ? JSON.stringify({ seconds, cores, failovers, longestPauseMs }) : text}\n`,
+    );
+    if (failovers > 0) process.exitCode = 1;
+  });
+}
+
+/** Starts one side per watch, runs `trial` on all of them concurrently, and removes everything. */
+async function withSides<Outcome>(
+  watches: readonly Watch[],
+  leaderHost: number,
+  trial: (side: Side, context: Context) => Promise<Outcome>,
+): Promise<Outcome[]> {
   const folder = mkdtempSync(join(tmpdir(), "duck-failover-"));
   const endings: (() => unknown)[] = [() => rmSync(folder, { recursive: true, force: true, maxRetries: 20 })];
-  const context = { after: (ending: () => unknown) => void endings.push(ending) };
+  const context: Context = { after: (ending) => void endings.push(ending) };
   try {
-    const hosts = await startRedisHosts(context, folder);
-    const watcher = await watch(context, hosts);
-    const following = new Redis({
-      ...{ name: "cache", sentinels: hosts.addresses.map((host) => ({ host, port: SENTINEL_PORT })) },
-      ...{ sentinelRetryStrategy: () => 50, retryStrategy: () => 10, maxRetriesPerRequest: 0 },
-      // Or it stays with a server that stands still.
-      failoverDetector: true,
-      ...{ commandTimeout: 1_000, sentinelCommandTimeout: 500, connectTimeout: 500 },
-    });
-    const staying = hosts.addresses.map(
-      (host) =>
-        new Redis({
-          host,
-          port: REDIS_PORT,
-          retryStrategy: () => 10,
-          maxRetriesPerRequest: 0,
-          commandTimeout: 1_000,
-        }),
+    const unwatched: { readonly watch: Watch; readonly hosts: RedisHosts }[] = [];
+    for (const watch of watches)
+      unwatched.push({ watch, hosts: await startRedisHosts(context, mkdtempSync(join(folder, "side-"))) });
+    const watched = await Promise.all(
+      unwatched.map(async ({ watch, hosts }) => ({ hosts, watcher: await watch(context, hosts) })),
     );
-    const proxied = new Redis({
-      ...{ host: "127.0.0.1", port: watcher.proxyPort, retryStrategy: () => 10, maxRetriesPerRequest: 0 },
-      // Longer than HAProxy tries.
-      commandTimeout: 5_000,
-    });
-    const writers = [following, proxied, ...staying].map((client, at) => startWriter(client, `w${at}`));
-    const [follower, throughProxy, ...others] = writers;
-    endings.push(() => Promise.all(writers.map((writer) => writer.stop())));
-    for (const writer of [follower, throughProxy]) {
-      await until(() => (writer?.written.length ?? 0) > 500, "writes");
-      writer?.forgetGaps();
-    }
-    const two = watchForTwo(others);
-    await happen(hosts, watcher);
-    await delay(SETTLED_MS);
-    const twoMs = two.stop();
-    const written = writers.flatMap((writer) => writer.written);
-    const [gapMs, proxiedGapMs] = [follower, throughProxy].map((writer) => writer?.longestGapMs() ?? 0);
-    // Where it has an end: a cluster in which nobody leads any more takes no writes at all.
-    const found = await countOf(following, written).catch(() => 0);
-    return { gapMs: gapMs ?? 0, proxiedGapMs: proxiedGapMs ?? 0, lost: written.length - found, twoMs };
+    for (const { watcher } of watched) await watcher.moveLeaderTo(leaderHost);
+    const sides = await Promise.all(
+      watched.map(async ({ hosts, watcher }) => {
+        return { hosts, watcher, clients: await startClients(context, hosts.addresses, watcher.proxyPort) };
+      }),
+    );
+    // The random part keeps the fault from always hitting the same phase of the one-second timers.
+    await delay(WARM_UP_MS + Math.random() * 1_000);
+    return await Promise.all(sides.map((side) => trial(side, context)));
   } finally {
     for (const ending of endings.reverse()) await ending();
   }
 }
 
-type Writer = {
-  readonly written: readonly string[];
-  readonly lastMs: () => number;
-  readonly forgetGaps: () => void;
-  readonly longestGapMs: () => number;
-  readonly stop: () => Promise<void>;
-};
+async function measure({ hosts, watcher, clients }: Side, fault: Fault): Promise<Sample> {
+  clients.begin();
+  await fault.inject(hosts, watcher);
+  const survivors = fault.isPermanent === true ? [1, 2] : [0, 1, 2];
+  const deadlineMs = performance.now() + RECOVERY_MAX_MS;
+  let unsettledMs = performance.now();
+  while (performance.now() < Math.min(deadlineMs, unsettledMs + STABLE_MS)) {
+    await delay(100);
+    if (!(await clients.isRecovered(survivors))) unsettledMs = performance.now();
+  }
+  return clients.finish();
+}
 
-function startWriter(client: Redis, prefix: string): Writer {
-  client.on("error", () => undefined);
-  const written: string[] = [];
-  let [lastMs, gapMs, isOver] = [performance.now(), 0, false];
-  // ioredis 6.0 ends for good when it hears of another primary while it is connecting.
-  client.on("end", () => {
-    if (!isOver) void client.connect().catch(() => undefined);
+function tableOf(results: readonly Result[]): string {
+  const keys = Object.keys(COLUMNS) as (keyof Sample)[];
+  const cell = (samples: readonly Sample[], key: keyof Sample): string => {
+    const values = samples.map((sample) => sample[key]).filter((value) => !Number.isNaN(value));
+    if (values.length === 0) return "-";
+    const partial = values.length < samples.length ? ` in ${values.length} of ${samples.length}` : "";
+    return `${median(values).toFixed(0)} (${Math.max(...values).toFixed(0)})${partial}`;
+  };
+  const rows = results.flatMap(({ fault, clusterduck, sentinel }) => [
+    [fault.title, "clusterduck", ...keys.map((key) => cell(clusterduck, key))],
+    ["", "Sentinel", ...keys.map((key) => cell(sentinel, key))],
+  ]);
+  return textTable(["median (worst)", "", ...Object.values(COLUMNS)], rows);
+}
+
+function goalsOf(results: readonly Result[]): string {
+  const rows = results.flatMap(({ fault: { title, goals }, clusterduck, sentinel }) => {
+    if (goals === undefined) return [];
+    // A round without an announcement counts as the slowest one.
+    const of = (samples: readonly Sample[], key: keyof Sample): number =>
+      median(samples.map((sample) => (Number.isNaN(sample[key]) ? Infinity : sample[key])));
+    const ratio = (key: keyof Sample): number => of(clusterduck, key) / of(sentinel, key);
+    const row = (what: string, value: number, goal: number, digits: number): string[] => [
+      `${title}: ${what}`,
+      value.toFixed(digits),
+      goal.toFixed(digits),
+      value <= goal ? "met" : "missed",
+    ];
+    return [
+      row("announced, ms", of(clusterduck, "announcedMs"), goals.announcedMs, 0),
+      row("ioredis, ratio to Sentinel", ratio("ioredisMs"), goals.ioredisRatio, 2),
+      row("HAProxy, ratio to Sentinel", ratio("haproxyMs"), goals.haproxyRatio, 2),
+    ];
   });
-  const writing = (async () => {
-    for (let next = 0; !isOver; next++) {
-      const key = `${prefix}-${next}`;
-      const isWritten = await client.set(key, "1").then(
-        () => true,
-        () => false,
-      );
-      if (isWritten) {
-        written.push(key);
-        gapMs = Math.max(gapMs, performance.now() - lastMs);
-        lastMs = performance.now();
-      }
-      await delay(1);
-    }
-  })();
-  return {
-    written,
-    lastMs: () => lastMs,
-    forgetGaps: () => (gapMs = 0),
-    longestGapMs: () => Math.max(gapMs, performance.now() - lastMs),
-    stop: async () => {
-      isOver = true;
-      client.disconnect();
-      await writing;
-    },
-  };
+  return rows.length === 0 ? "" : `\n${textTable(["goal", "median", "at most", ""], rows)}`;
 }
 
-/** For how long more than one server took writes. */
-function watchForTwo(writers: readonly Writer[]): { readonly stop: () => number } {
-  let [twoMs, beforeMs] = [0, performance.now()];
-  const timer = setInterval(() => {
-    const nowMs = performance.now();
-    const taking = writers.filter((writer) => writer.lastMs() > beforeMs).length;
-    if (taking > 1) twoMs += nowMs - beforeMs;
-    beforeMs = nowMs;
-  }, 20);
-  return {
-    stop: () => {
-      clearInterval(timer);
-      return twoMs;
-    },
-  };
+function faultNamed(name: string): Fault {
+  const fault = Object.hasOwn(FAULTS, name) ? FAULTS[name] : undefined;
+  if (fault !== undefined) return fault;
+  throw new Error(`--rows has "${name}": expected some of ${Object.keys(FAULTS).join(", ")}`);
 }
 
-async function countOf(client: Redis, keys: readonly string[]): Promise<number> {
-  let count = 0;
-  for (let at = 0; at < keys.length; at += 1_000) count += await client.exists(...keys.slice(at, at + 1_000));
-  return count;
+function positive(name: "rounds" | "down-after" | "saturate"): number {
+  const value = Number(options[name]);
+  if (Number.isInteger(value) && value > 0) return value;
+  throw new Error(`--${name} is "${options[name]}": expected a whole number above 0`);
 }

@@ -1,4 +1,4 @@
-/** Three hosts (network namespaces) with a Redis each, and whoever watches them there: clusterduck, or Redis Sentinel. */
+/** Three hosts (network namespaces) with one Redis each, managed by clusterduck or by Redis Sentinel. */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -21,7 +21,7 @@ const HOSTS = ["h1", "h2", "h3"] as const;
 const GRPC_PORT = 7400;
 const RAFT_PORT = 9910;
 
-type Context = { readonly after: (ending: () => unknown) => void };
+export type Context = { readonly after: (ending: () => unknown) => void };
 
 export type RedisHosts = {
   /** The first one is the primary at the start. */
@@ -34,13 +34,19 @@ export type RedisHosts = {
   /** Nobody on another host reaches this one, nor is reached from it. */
   readonly cutOff: (host: number) => Promise<void>;
   readonly heal: () => Promise<void>;
+  /** Takes the link down, then kills the host's processes: its peers get no TCP reset. */
+  readonly powerOff: (host: number) => Promise<void>;
+  /** Registers how to kill a process of a host, at power-off and at the end of the trial. */
+  readonly own: (host: number, kill: () => unknown) => void;
   /** Put before a command, it runs there. */
   readonly on: (host: number) => readonly string[];
 };
 
 export type Watcher = {
-  /** Has a replica lead in the place of the primary. */
+  /** Starts a planned switchover to a replica. */
   readonly promote: () => Promise<unknown>;
+  /** Makes the coordinator on this host the Raft leader. Sentinel elects a leader per failover, so there it does nothing. */
+  readonly moveLeaderTo: (host: number) => Promise<unknown>;
   /** Where HAProxy takes writes for the primary, on loopback. */
   readonly proxyPort: number;
 };
@@ -51,6 +57,11 @@ export async function startRedisHosts(context: Context, folder: string): Promise
   const on = (host: number): readonly string[] => network.on(HOSTS[host] ?? "");
   const addresses = HOSTS.map((host) => network.addressOf(host));
   const servers: ChildProcess[] = [];
+  const kills = HOSTS.map((): (() => unknown)[] => []);
+  const own = (host: number, kill: () => unknown): void => {
+    kills[host]?.push(kill);
+    context.after(kill);
+  };
   const start = async (host: number, ...more: readonly string[]): Promise<void> => {
     // A replica keeps there what it got, and would have it again.
     const dir = mkdtempSync(join(folder, "redis-"));
@@ -67,7 +78,7 @@ export async function startRedisHosts(context: Context, folder: string): Promise
     ];
     const server = launch([...on(host), "redis-server", ...options, "--repl-diskless-sync-delay", "0"]);
     servers[host] = server;
-    context.after(() => server.kill("SIGKILL"));
+    own(host, () => server.kill("SIGKILL"));
     const client = new Redis({ host: addresses[host] ?? "", port: REDIS_PORT, retryStrategy: () => 20 });
     client.on("error", () => undefined);
     await client.ping();
@@ -79,6 +90,11 @@ export async function startRedisHosts(context: Context, folder: string): Promise
     addresses,
     folder,
     on,
+    own,
+    powerOff: async (host) => {
+      await network.unplug(HOSTS[host] ?? "");
+      await Promise.all((kills[host] ?? []).map((kill) => kill()));
+    },
     signal: (host, signal) => void servers[host]?.kill(signal),
     restart: start,
     cutOff: (host) => {
@@ -101,7 +117,7 @@ export async function watchWithClusterduck(context: Context, hosts: RedisHosts):
     const file = join(folder, `${program}-${host}.yaml`);
     writeFileSync(file, yaml);
     const running = runProgram(program, ["-c", file], process.env, on(host));
-    context.after(() => running.kill());
+    hosts.own(host, () => running.kill());
     return running;
   };
   const bootstrap = addresses.map((address) => `${address}:${RAFT_PORT}`);
@@ -112,7 +128,7 @@ export async function watchWithClusterduck(context: Context, hosts: RedisHosts):
   for (const [host, address] of addresses.entries()) {
     const tls = await authority.issue("member", `c${host}`, { hosts: [address] });
     const nodes = addresses.map((each) => `${each}:${REDIS_PORT}`);
-    const check = { type: "info", every: "500ms" };
+    const check = { type: "info" };
     start(
       "duck-coordinator",
       host,
@@ -132,15 +148,22 @@ transports: [${JSON.stringify({ type: "raft", address: `${address}:${RAFT_PORT}`
   await serveBeside(context, hosts, { coordinators, tls: await authority.issue("agent", "edge") });
   const { ca, cert, key } = await authority.issue("client", "admin");
   const env = { DUCK_SERVER: coordinators.join(","), DUCK_CACERT: ca, DUCK_CERT: cert, DUCK_KEY: key };
+  const duckctl = (...args: readonly string[]) => runDuckctl(args, { env });
   await until(async () => {
-    const { code } = await runDuckctl(["status", "--check"], { env });
-    const { out } = await runDuckctl(["failovers", "list"], { env });
-    return code === 0 && / done /.test(out);
-  }, "all is well, and a primary is chosen");
-  await agents[0]?.event(({ event }) => event === "guard.granted");
+    const { out } = await duckctl("nodes", "list");
+    return out.match(/ healthy /g)?.length === HOSTS.length;
+  }, "all nodes are healthy");
+  await agents[0]?.event(({ event }) => event.endsWith(".granted"));
   return {
     proxyPort,
-    promote: () => runDuckctl(["nodes", "promote", "cache", `${addresses[1] ?? ""}:${REDIS_PORT}`], { env }),
+    promote: () => duckctl("nodes", "promote", "cache", `${addresses[1] ?? ""}:${REDIS_PORT}`),
+    moveLeaderTo: (host) =>
+      until(async () => {
+        const { out } = await duckctl("status", "-o", "json");
+        if (out.includes(`"leaderId": "c${host}"`)) return true;
+        await duckctl("coordinators", "transfer-leader", `c${host}`);
+        return false;
+      }, `c${host} is the Raft leader`),
   };
 }
 
@@ -159,7 +182,7 @@ async function serveBeside(context: Context, { folder }: RedisHosts, agent: obje
 }
 
 export function watchWithSentinels(downAfterMs: number) {
-  return async (context: Context, { addresses, folder, on }: RedisHosts): Promise<Watcher> => {
+  return async (context: Context, { addresses, folder, on, own }: RedisHosts): Promise<Watcher> => {
     for (const host of addresses.keys()) {
       const home = join(folder, `s${host}`);
       mkdirSync(home);
@@ -174,19 +197,24 @@ sentinel down-after-milliseconds cache ${downAfterMs}
 `,
       );
       const sentinel = launch([...on(host), "redis-server", file, "--sentinel"]);
-      context.after(() => sentinel.kill("SIGKILL"));
+      own(host, () => sentinel.kill("SIGKILL"));
     }
-    const asked = new Redis({ host: addresses[0] ?? "", port: SENTINEL_PORT });
-    asked.on("error", () => undefined);
-    context.after(() => asked.disconnect());
-    const knows = async (about: string): Promise<number> =>
-      ((await asked.call("SENTINEL", about, "cache").catch(() => [])) as unknown[]).length;
-    await until(
-      async () => (await knows("SENTINELS")) === 2 && (await knows("REPLICAS")) === 2,
-      "the Sentinels know each other",
-    );
-    const proxyPort = await serveWithChecks(context, folder, addresses);
-    return { proxyPort, promote: () => asked.call("SENTINEL", "FAILOVER", "cache") };
+    const sentinels = addresses.map((host) => new Redis({ host, port: SENTINEL_PORT }));
+    for (const sentinel of sentinels) {
+      sentinel.on("error", () => undefined);
+      context.after(() => sentinel.disconnect());
+    }
+    // A Sentinel that has not discovered the others cannot win an election.
+    for (const sentinel of sentinels)
+      await until(
+        async () => (await sentinel.info("sentinel").catch(() => "")).includes("slaves=2,sentinels=3"),
+        "the Sentinels know each other and the replicas",
+      );
+    return {
+      proxyPort: await serveWithChecks(context, folder, addresses),
+      promote: async () => sentinels[0]?.call("SENTINEL", "FAILOVER", "cache"),
+      moveLeaderTo: async () => undefined,
+    };
   };
 }
 

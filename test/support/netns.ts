@@ -23,6 +23,8 @@ export type Network = {
   readonly on: (host: string) => readonly string[];
   /** Resolves when it is so. */
   readonly become: (weather: Weather) => Promise<void>;
+  /** Takes the host's link down for good, so that the host sends nothing more, not even a TCP reset. */
+  readonly unplug: (host: string) => Promise<void>;
   /** Removes everything. Idempotent. */
   readonly close: () => Promise<void>;
 };
@@ -52,13 +54,20 @@ export async function namespacesProblem(): Promise<string | null> {
   }
 }
 
-/** @throws Error with the words of the command that failed; nothing is left behind then. */
+/** Gives each network of this process its own names. */
+let networkCount = 0;
+
+/**
+ * A process may have several networks, but must create them one at a time.
+ * @throws Error with the words of the command that failed; nothing is left behind then.
+ */
 export async function createNetwork(hosts: readonly string[]): Promise<Network> {
   await removeOrphans();
-  const mine = `${PREFIX}${process.pid}-`;
+  const id = `${process.pid}-${networkCount++}`;
+  const mine = `${PREFIX}${id}-`;
   const namespaceOf = (host: string): string => `${mine}${host}`;
   const hub = namespaceOf("hub");
-  const outside = `dk${process.pid}`;
+  const outside = `dk${id}`;
   const subnet = freeSubnet();
   const addressOf = (host: string): string => `${subnet}.${hosts.indexOf(host) + 11}`;
   const inside = (name: string, ...command: readonly string[]): Promise<void> =>
@@ -107,6 +116,7 @@ export async function createNetwork(hosts: readonly string[]): Promise<Network> 
         }),
       );
     },
+    unplug: (host) => inside(hub, "link", "set", host, "down"),
     close,
   };
 }
