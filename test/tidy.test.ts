@@ -38,6 +38,7 @@ const COORDINATOR_LAYERS = [
   "coordinator/deliver",
   "coordinator/triggers",
   "coordinator/failover",
+  "coordinator/readiness",
   "coordinator/sentinel",
   "coordinator/discovery",
   "coordinator/api",

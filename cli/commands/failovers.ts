@@ -1,10 +1,12 @@
 import type { Command } from "commander";
 
+import { EXIT } from "../../common/exit-code.js";
 import { FailoverSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { byId } from "../by-id.js";
 import { describeFailover } from "../describe-failover.js";
 import { FAILOVERS } from "../listings.js";
 import { printList, printOne } from "../output/print.js";
+import { printReadiness } from "../print-readiness.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
@@ -18,6 +20,18 @@ export function addFailoverCommands(failovers: Command, context: CommandContext)
       inSession(context, command, async (session) => {
         const answer = await session.control.listFailovers({ cluster: cluster ?? "" }, session.call);
         printList(session.io, session.format, FAILOVERS, answer.failovers);
+      }),
+    );
+
+  failovers
+    .command("check")
+    .argument("<cluster>")
+    .description("check whether an automatic failover would work, and which node it would promote")
+    .action((cluster: string, _options, command: Command) =>
+      inSession(context, command, async (session) => {
+        const report = await session.control.checkFailover({ cluster }, session.call);
+        printReadiness(session.io, session.format, report);
+        if (!report.isReady) context.exit(EXIT.degraded);
       }),
     );
 

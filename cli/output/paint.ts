@@ -10,6 +10,7 @@ const STYLES: Readonly<Record<string, Style>> = {
   converged: "green",
   succeeded: "green",
   passed: "green",
+  ok: "green",
   answers: "green",
   degraded: "yellow",
   unknown: "yellow",

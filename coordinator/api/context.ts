@@ -18,6 +18,7 @@ import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { MemberHealth } from "../members/tier-health.js";
 import type { NoLeaderWords } from "../members/tier-watch.js";
 import type { Replica } from "../log/replica/replica.js";
+import type { Readiness } from "../readiness/readiness.js";
 import type { JoinTokenRecord } from "../state/model.js";
 import type { Sessions } from "./access/sessions.js";
 
@@ -37,6 +38,7 @@ export type ControlContext = {
   readonly schedule: Pick<Schedule, "runOnce" | "selfDoubt">;
   readonly knowledge: NodeKnowledge;
   readonly failovers: Pick<Failovers, "promote" | "preview">;
+  readonly readiness: Pick<Readiness, "check">;
   readonly balancers: BalancerLedger;
   /** Null or left out: without TLS. */
   readonly tls?: TlsSource | null;

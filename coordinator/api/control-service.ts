@@ -9,6 +9,7 @@ import type { BoundService, ServiceHandlers } from "../../common/grpc/service.js
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { WatchEventsRequest } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { accessMethods } from "./access/methods.js";
+import { checkFailoverMethod } from "./check-failover-method.js";
 import { configHistoryMethods } from "./config-history-methods.js";
 import { configMethods } from "./config-methods.js";
 import type { ControlContext } from "./context.js";
@@ -50,6 +51,7 @@ export function controlService(context: ControlContext): BoundService {
     getStatus: statusMethod(context),
     explain: explainMethod(context),
     explainCluster: explainClusterMethod(context),
+    checkFailover: checkFailoverMethod(context),
     runCheck: runCheckMethod(context),
     runTrigger: runTriggerMethod(context),
 

@@ -42,6 +42,7 @@ const CHANGES: ReadonlySet<string> = new Set([
 const QUESTIONS: ReadonlySet<string> = new Set([
   "explain",
   "explainCluster",
+  "checkFailover",
   "listRuns",
   "listAgents",
   "listBalancers",

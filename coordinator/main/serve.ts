@@ -250,6 +250,7 @@ function controlContext(
     schedule,
     knowledge: decisions,
     failovers,
+    readiness: supervision.readiness,
     balancers: {
       reload: (name) => delivery.reload(name),
       balancers: () => withProxiesElsewhere(ledger(), { id, boot }, localProxies(), clock.monotonicMs()),

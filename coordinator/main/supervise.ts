@@ -15,6 +15,7 @@ import type { OwnIdentity } from "../members/identity.js";
 import { createFleet } from "../observe/agent-streams.js";
 import type { FleetServer } from "../observe/agent-streams.js";
 import { Declarations } from "../observe/declarations.js";
+import { Readiness } from "../readiness/readiness.js";
 import { primariesFor } from "../sentinel/primaries.js";
 import { RedisClusters } from "../sentinel/redis-clusters.js";
 import { AgentRuns } from "../triggers/agent-runs.js";
@@ -36,6 +37,7 @@ export type Supervision = {
   readonly triggers: TriggerRunner;
   readonly declarations: Declarations;
   readonly failovers: Failovers;
+  readonly readiness: Readiness;
   readonly redisClusters: RedisClusters;
 };
 
@@ -119,6 +121,8 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
     look: (nodes) => loop.look(nodes),
   });
   closers.add(() => failovers.close());
+  const readiness = new Readiness({ replica, clock: options.clock });
+  closers.add(() => readiness.close());
   const triggers = startTriggers(parts, closers);
   const agentRuns = new AgentRuns({
     ...{ replica, fleet, clock, headline: parts.headline, owner: ownerOf(parts.identity.self()) },
@@ -142,6 +146,7 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
     triggers,
     declarations,
     failovers,
+    readiness,
     redisClusters,
   };
 }

@@ -40,6 +40,7 @@ const NEEDS: { readonly [Name in keyof Methods]: Need<MessageShape<Methods[Name]
   watchEvents: { role: "guest", about: ofCluster },
   explain: { role: "guest", about: ofNode },
   explainCluster: { role: "guest", about: ({ name }) => name },
+  checkFailover: { role: "viewer", about: ofCluster },
   getConfig: { role: "viewer", about: "tier" },
   listConfigs: { role: "viewer", about: "tier" },
   compareConfigs: { role: "viewer", about: "tier" },

@@ -30,6 +30,7 @@ export const ROUTES: readonly Route[] = [
   get("/clusters", "listClusters", "All clusters", { answer: "clusters" }),
   get("/clusters/{name}", "explainCluster", "One cluster", { answer: "cluster" }),
   get("/clusters/{name}/explain", "explainCluster", "Who serves in a cluster, who does not, and why"),
+  get("/clusters/{cluster}/failover-readiness", "checkFailover", "Whether an automatic failover would work"),
   get("/nodes", "listNodes", "Nodes, of all clusters or of one", { answer: "nodes" }),
   get("/nodes/{cluster}/{addr}", "listNodes", "One node", { answer: "nodes", isOne: true }),
   get("/nodes/{cluster}/{addr}/explain", "explain", "Why a node is in its state", { names: NODE }),

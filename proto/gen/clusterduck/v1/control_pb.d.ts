@@ -1442,6 +1442,117 @@ export declare type FailoverStep = Message<"clusterduck.v1.FailoverStep"> & {
 export declare const FailoverStepSchema: GenMessage<FailoverStep>;
 
 /**
+ * @generated from message clusterduck.v1.CheckFailoverRequest
+ */
+export declare type CheckFailoverRequest = Message<"clusterduck.v1.CheckFailoverRequest"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+};
+
+/**
+ * Describes the message clusterduck.v1.CheckFailoverRequest.
+ * Use `create(CheckFailoverRequestSchema)` to create a new message.
+ */
+export declare const CheckFailoverRequestSchema: GenMessage<CheckFailoverRequest>;
+
+/**
+ * @generated from message clusterduck.v1.CheckFailoverResponse
+ */
+export declare type CheckFailoverResponse = Message<"clusterduck.v1.CheckFailoverResponse"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * The cluster's `failover` setting: "auto", "manual" or "off".
+   *
+   * @generated from field: string mode = 2;
+   */
+  mode: string;
+
+  /**
+   * No item has failed.
+   *
+   * @generated from field: bool is_ready = 3;
+   */
+  isReady: boolean;
+
+  /**
+   * Empty: the cluster has no primary.
+   *
+   * @generated from field: string primary = 4;
+   */
+  primary: string;
+
+  /**
+   * The replica that would replace the primary now; empty: none is eligible.
+   *
+   * @generated from field: string would_promote = 5;
+   */
+  wouldPromote: string;
+
+  /**
+   * @generated from field: repeated clusterduck.v1.ReadinessItem items = 6;
+   */
+  items: ReadinessItem[];
+};
+
+/**
+ * Describes the message clusterduck.v1.CheckFailoverResponse.
+ * Use `create(CheckFailoverResponseSchema)` to create a new message.
+ */
+export declare const CheckFailoverResponseSchema: GenMessage<CheckFailoverResponse>;
+
+/**
+ * One line of the failover checklist.
+ *
+ * @generated from message clusterduck.v1.ReadinessItem
+ */
+export declare type ReadinessItem = Message<"clusterduck.v1.ReadinessItem"> & {
+  /**
+   * A stable name, such as "commands" or "fencing". A check can yield several items.
+   *
+   * @generated from field: string check = 1;
+   */
+  check: string;
+
+  /**
+   * "ok", "warning" (a failover works, with the stated limit) or "failed" (it would not work, or would be unsafe).
+   *
+   * @generated from field: string result = 2;
+   */
+  result: string;
+
+  /**
+   * @generated from field: string message = 3;
+   */
+  message: string;
+
+  /**
+   * What to do about it; empty for "ok".
+   *
+   * @generated from field: string hint = 4;
+   */
+  hint: string;
+
+  /**
+   * The addresses of the affected nodes.
+   *
+   * @generated from field: repeated string nodes = 5;
+   */
+  nodes: string[];
+};
+
+/**
+ * Describes the message clusterduck.v1.ReadinessItem.
+ * Use `create(ReadinessItemSchema)` to create a new message.
+ */
+export declare const ReadinessItemSchema: GenMessage<ReadinessItem>;
+
+/**
  * @generated from message clusterduck.v1.ListIncidentsRequest
  */
 export declare type ListIncidentsRequest = Message<"clusterduck.v1.ListIncidentsRequest"> & {
@@ -3902,6 +4013,16 @@ export declare const ControlService: GenService<{
     methodKind: "unary";
     input: typeof ListFailoversRequestSchema;
     output: typeof ListFailoversResponseSchema;
+  },
+  /**
+   * Checks whether an automatic failover of a Redis cluster would work, whatever its `failover` mode. Changes nothing.
+   *
+   * @generated from rpc clusterduck.v1.ControlService.CheckFailover
+   */
+  checkFailover: {
+    methodKind: "unary";
+    input: typeof CheckFailoverRequestSchema;
+    output: typeof CheckFailoverResponseSchema;
   },
   /**
    * @generated from rpc clusterduck.v1.ControlService.ListIncidents

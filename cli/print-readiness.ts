@@ -1,0 +1,37 @@
+import { CheckFailoverResponseSchema } from "../proto/gen/clusterduck/v1/control_pb.js";
+import type { CheckFailoverResponse } from "../proto/gen/clusterduck/v1/control_pb.js";
+import type { CliIo } from "./io.js";
+import type { Format } from "./output/format.js";
+import { paintState } from "./output/paint.js";
+import { printOne } from "./output/print.js";
+import { formatTable } from "./output/table.js";
+
+/** Prints the failover checklist of one cluster. */
+export function printReadiness(io: CliIo, format: Format, report: CheckFailoverResponse): void {
+  printOne(io, format, {
+    schema: CheckFailoverResponseSchema,
+    message: report,
+    name: report.cluster,
+    forPeople: () => describeReadiness(report, io),
+  });
+}
+
+function describeReadiness(report: CheckFailoverResponse, io: CliIo): string {
+  const { cluster, mode, primary, wouldPromote, items } = report;
+  const count = (result: string): number => items.filter((item) => item.result === result).length;
+  const verdict = report.isReady ? "ready" : "not ready";
+  const warnings = count("warning") === 1 ? "1 warning" : `${count("warning")} warnings`;
+  const rows = items.flatMap(({ check, result, message, hint }) => [
+    [paintState(result, io), check, message],
+    ...(hint === "" ? [] : [["", "", `try: ${hint}`]]),
+  ]);
+  return [
+    `${cluster} is ${verdict} for automatic failover: ${count("failed")} failed, ${warnings}.`,
+    ...(mode === "auto" ? [] : [`Automatic failover is not turned on (failover: ${mode}).`]),
+    `Primary: ${primary || "none"}`,
+    `Would promote: ${wouldPromote || "none"}`,
+    "",
+    // Never shortened: the end of a line says what to do.
+    formatTable(["RESULT", "CHECK", "DETAIL"], rows),
+  ].join("\n");
+}

@@ -1,0 +1,28 @@
+import type { ServiceHandlers } from "../../common/grpc/service.js";
+import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import type { ControlContext } from "./context.js";
+import { requireCluster } from "./lookup.js";
+
+export function checkFailoverMethod(
+  context: ControlContext,
+): ServiceHandlers<typeof ControlService>["checkFailover"] {
+  return async (request) => {
+    const { replica, readiness } = context;
+    await replica.readBarrier();
+    const cluster = requireCluster(replica.state, request.cluster);
+    const { primary, items } = await readiness.check(cluster);
+    return {
+      cluster: cluster.name,
+      mode: cluster.failover ?? "manual",
+      isReady: items.every(({ result }) => result !== "failed"),
+      primary: primary ?? "",
+      items: items.map(({ check, result, message, hint, nodes }) => ({
+        check,
+        result,
+        message,
+        hint,
+        nodes: [...nodes],
+      })),
+    };
+  };
+}

@@ -1,0 +1,206 @@
+/** Collects what the readiness checks need to know from the Redis servers of a cluster. Changes nothing. */
+import { lookup } from "node:dns/promises";
+
+import type { Clock } from "../../common/clock.js";
+import type { CheckConfig } from "../../common/config/model.js";
+import { messageOf } from "../../common/errors.js";
+import { endpointAs } from "../../redis/endpoint.js";
+import { parseInfo } from "../../redis/info-text.js";
+import type { InfoFields } from "../../redis/info-text.js";
+import { ConnectionError } from "../../redis/resp/connection-error.js";
+import { RedisConnection } from "../../redis/resp/connection.js";
+import type { RedisEndpoint } from "../../redis/resp/connection.js";
+import { ReplyError } from "../../redis/resp/reply-reader.js";
+import { denialOf, isDenied, probeRights } from "../../redis/rights.js";
+import type { Rights } from "../../redis/rights.js";
+
+/** For everything that is sent over one connection. Milliseconds. */
+const TIMEOUT_MS = 2_000;
+
+const SETTINGS = [
+  "replica-read-only",
+  "replica-serve-stale-data",
+  "replica-announce-ip",
+  "replica-announce-port",
+  "min-replicas-to-write",
+  "save",
+  "masteruser",
+  "masterauth",
+] as const;
+
+export type Server = {
+  readonly addr: string;
+  /** The Redis user of the cluster's health checks. */
+  readonly user: string;
+  readonly info: InfoFields;
+  readonly rights: Rights;
+  /** Empty if CONFIG GET is denied. */
+  readonly settings: Readonly<Partial<Record<(typeof SETTINGS)[number], string>>>;
+  /** `replica-announce-ip` is set and names another host than `addr` does. */
+  readonly announcesOtherHost: boolean;
+  /** Whether this server could log in to another node as its replica. */
+  readonly replicationLogin: ReplicationLogin;
+};
+
+type ReplicationLogin =
+  | { readonly kind: "accepted" | "unverified" }
+  | { readonly kind: "rejected"; readonly peer: string; readonly error: string };
+
+export type UninspectedServer = {
+  readonly addr: string;
+  readonly error: string;
+  /** The server responds, but rejects the login or INFO. */
+  readonly isDenied: boolean;
+};
+
+export type Inspection = {
+  readonly servers: readonly Server[];
+  readonly uninspected: readonly UninspectedServer[];
+};
+
+export type InspectOptions = {
+  readonly checks: readonly CheckConfig[];
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** Its denied commands are not probed again. */
+  readonly earlier?: Inspection | undefined;
+};
+
+type Contact = Omit<Server, "replicationLogin"> & {
+  readonly endpoint: RedisEndpoint;
+  /** The password that the server accepted; undefined: it needs none. */
+  readonly password: string | undefined;
+};
+
+export async function inspect(addrs: readonly string[], options: InspectOptions): Promise<Inspection> {
+  const results = await Promise.all(addrs.map((addr) => contact(addr, options)));
+  const contacts = results.filter((result) => "info" in result);
+  const servers = contacts.map(async (own): Promise<Server> => {
+    const others = contacts.filter((other) => other !== own);
+    const peer = others.find(({ info }) => info.get("role") === "master") ?? others[0];
+    const { endpoint: _endpoint, password: _password, ...server } = own;
+    const { masterauth: _secret, ...settings } = server.settings;
+    const replicationLogin = await tryReplicationLogin(own, peer, options);
+    return { ...server, settings, replicationLogin };
+  });
+  return { servers: await Promise.all(servers), uninspected: results.filter((result) => "error" in result) };
+}
+
+async function contact(addr: string, options: InspectOptions): Promise<Contact | UninspectedServer> {
+  try {
+    const endpoint = await endpointAs(options.checks, addr)();
+    const found = await withConnection(endpoint, options, async (connection) => {
+      const info = parseInfo(String(await connection.send("INFO", [])));
+      const known = options.earlier?.servers.find((server) => server.addr === addr);
+      const earlier = known?.info.get("run_id") === info.get("run_id") ? known?.rights : undefined;
+      const mayRead = earlier === undefined || !isDenied(earlier["CONFIG GET"]);
+      const settings = mayRead ? await readSettings(connection) : {};
+      return {
+        info,
+        settings,
+        rights: await probeRights(connection, earlier),
+        password: connection.password,
+      };
+    });
+    const announcesOtherHost = await isOtherHost(
+      found.settings["replica-announce-ip"] ?? "",
+      endpoint,
+      options,
+    );
+    return { ...found, addr, user: endpoint.username ?? "default", endpoint, announcesOtherHost };
+  } catch (thrown) {
+    return { addr, error: messageOf(thrown), isDenied: isRejection(thrown) };
+  }
+}
+
+async function readSettings(connection: RedisConnection): Promise<Server["settings"]> {
+  // Redis before 7.0 takes one name per command.
+  const replies = SETTINGS.map(async (name) => {
+    const reply = await connection.send("CONFIG", ["GET", name]).catch((thrown: unknown) => {
+      if (!(thrown instanceof ReplyError)) throw thrown;
+    });
+    return Array.isArray(reply) && reply.length === 2 ? [[name, String(reply[1])] as const] : [];
+  });
+  return Object.fromEntries((await Promise.all(replies)).flat());
+}
+
+/** A name that does not resolve in time counts as another host. */
+async function isOtherHost(
+  announced: string,
+  { address }: RedisEndpoint,
+  { clock, signal }: InspectOptions,
+): Promise<boolean> {
+  if (announced === "" || address.kind !== "tcp" || announced === address.host) return false;
+  const resolve = async (host: string): Promise<readonly string[]> => {
+    const found = await lookup(host, { all: true }).catch(() => []);
+    return found.map((each) => each.address);
+  };
+  const overlap = Promise.all([resolve(announced), resolve(address.host)]).then(([left, right]) =>
+    left.some((ip) => right.includes(ip)),
+  );
+  return (await Promise.race([overlap, clock.sleep(TIMEOUT_MS, signal)])) !== true;
+}
+
+/** Logs in to `peer` with the credentials that `own` would use as its replica. */
+async function tryReplicationLogin(
+  own: Contact,
+  peer: Contact | undefined,
+  options: InspectOptions,
+): Promise<ReplicationLogin> {
+  if (peer === undefined) return { kind: "unverified" };
+  const { masteruser = "", masterauth } = own.settings;
+  // A failover sets masterauth to the health check's password, unless the operator has set another one.
+  const isManaged =
+    masterauth !== undefined &&
+    (masterauth === "" || own.endpoint.passwords.includes(masterauth)) &&
+    !isDenied(own.rights["CONFIG SET"]);
+  const login =
+    isManaged && peer.password !== undefined
+      ? { username: own.endpoint.username, passwords: [peer.password] }
+      : { username: masteruser || undefined, passwords: masterauth ? [masterauth] : [] };
+  if (masterauth === undefined && own.info.get("master_link_status") === "up") return { kind: "accepted" };
+  try {
+    const endpoint = { ...peer.endpoint, ...login, database: 0, isBrief: true };
+    return await withConnection(endpoint, options, async (connection) => {
+      // A replica gives up when AUTH fails, even if the primary needs no password.
+      if (login.passwords.length > 0 && connection.password === undefined)
+        return { kind: "rejected", peer: peer.addr, error: "masterauth is set, but no password is required" };
+      // Without arguments REPLCONF does nothing. PSYNC has no harmless form.
+      await connection.send("REPLCONF", []);
+      return { kind: "accepted" };
+    });
+  } catch (thrown) {
+    return masterauth !== undefined && isRejection(thrown)
+      ? { kind: "rejected", peer: peer.addr, error: messageOf(thrown) }
+      : { kind: "unverified" };
+  }
+}
+
+function isRejection(thrown: unknown): boolean {
+  if (!(thrown instanceof ReplyError)) return false;
+  return denialOf(thrown) !== null || /^WRONGPASS|invalid password/.test(thrown.message);
+}
+
+async function withConnection<Result>(
+  endpoint: RedisEndpoint,
+  { clock, signal }: InspectOptions,
+  work: (connection: RedisConnection) => Promise<Result>,
+): Promise<Result> {
+  signal.throwIfAborted();
+  const connection = new RedisConnection(
+    async () => endpoint,
+    () => undefined,
+  );
+  const close = (): void =>
+    connection.destroy(new ConnectionError("closed", `no response within ${TIMEOUT_MS / 1000} s`));
+  const cancel = clock.after(TIMEOUT_MS, close);
+  signal.addEventListener("abort", close);
+  try {
+    await connection.open();
+    return await work(connection);
+  } finally {
+    cancel();
+    signal.removeEventListener("abort", close);
+    close();
+  }
+}

@@ -1,0 +1,80 @@
+/** One line of the failover checklist, and helpers that the checks share. */
+
+/** Stable names: they appear in JSON output. */
+export type CheckName =
+  | "connection"
+  | "mode"
+  | "version"
+  | "commands"
+  | "replicas"
+  | "fencing"
+  | "read-only"
+  | "min-replicas"
+  | "busy-detection"
+  | "replication-auth"
+  | "announced-address"
+  | "persistence"
+  | "backups";
+
+export type ReadinessItem = {
+  readonly check: CheckName;
+  /** `failed`: a failover would not work or would be unsafe. `warning`: it works, with the stated limit. */
+  readonly result: "ok" | "warning" | "failed";
+  readonly message: string;
+  /** What to do about it; empty for `ok`. */
+  readonly hint: string;
+  /** The addresses of the affected nodes. */
+  readonly nodes: readonly string[];
+  /** `duckctl status` reports it too. Advice, and problems that status reports in another way, are left out. */
+  readonly isInStatus: boolean;
+};
+
+export type Finding = Omit<ReadinessItem, "check" | "nodes">;
+
+/** A limit that only `duckctl failovers check` shows. */
+export function advice(message: string, hint: string): Finding {
+  return { result: "warning", message, hint, isInStatus: false };
+}
+
+export function warning(message: string, hint: string): Finding {
+  return { result: "warning", message, hint, isInStatus: true };
+}
+
+export function failure(message: string, hint: string): Finding {
+  return { result: "failed", message, hint, isInStatus: true };
+}
+
+/** Stands for the affected nodes in the message of a finding. */
+export const NODES = "\0";
+
+/**
+ * Runs one check on every node. Nodes with the same finding share an item.
+ * @param okMessage Reported if there are nodes and none has a finding.
+ */
+export function checkEach<Node extends { readonly addr: string }>(
+  check: CheckName,
+  nodes: readonly Node[],
+  okMessage: string,
+  find: (node: Node) => Finding | readonly Finding[],
+): ReadinessItem[] {
+  const groups = new Map<string, { readonly finding: Finding; readonly addrs: string[] }>();
+  for (const node of nodes) {
+    for (const finding of [find(node)].flat()) {
+      const key = JSON.stringify(finding);
+      const group = groups.get(key) ?? { finding, addrs: [] };
+      group.addrs.push(node.addr);
+      groups.set(key, group);
+    }
+  }
+  if (groups.size === 0) return nodes.length === 0 ? [] : [passed(check, okMessage)];
+  return [...groups.values()].map(({ finding, addrs }) => ({
+    ...finding,
+    check,
+    message: finding.message.replace(NODES, () => addrs.join(", ")),
+    nodes: addrs,
+  }));
+}
+
+export function passed(check: CheckName, message: string): ReadinessItem {
+  return { check, result: "ok", message, hint: "", nodes: [], isInStatus: false };
+}

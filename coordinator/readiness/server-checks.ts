@@ -1,0 +1,222 @@
+/** The readiness checks that follow from the Redis servers' versions, settings and ACL rules. Pure. */
+import type { ClusterConfig, FailoverPolicy } from "../../common/config/model.js";
+import { parseAddress } from "../../common/model/address.js";
+import { numberOf } from "../../redis/info-text.js";
+import { aclRule, isDenied } from "../../redis/rights.js";
+import type { ProbedCommand } from "../../redis/rights.js";
+import type { Inspection, Server } from "./inspect.js";
+import { NODES, advice, checkEach, failure, passed, warning } from "./item.js";
+import type { Finding, ReadinessItem } from "./item.js";
+
+export function serverChecks(
+  cluster: ClusterConfig,
+  policy: FailoverPolicy,
+  inspection: Inspection,
+): ReadinessItem[] {
+  const { servers } = inspection;
+  return [
+    ...checkConnections(cluster, inspection),
+    ...checkEach("mode", servers, "Redis Cluster mode is off", checkMode),
+    ...checkEach("version", servers, "Every node runs Redis 6.2 or later, or Valkey", checkVersion),
+    ...checkEach("commands", servers, "No command that a failover uses was denied", checkCommands),
+    ...checkEach("read-only", servers, "Replicas and fenced nodes reject writes", checkReadOnly),
+    ...checkEach("replication-auth", servers.length > 1 ? servers : [], AUTH_OK, checkReplicationAuth),
+    ...checkEach("announced-address", servers, "No node announces another address", checkAnnouncedAddress),
+    ...checkPersistence(cluster, servers),
+    ...checkBackups(cluster, policy, servers),
+  ];
+}
+
+const AUTH_OK = "Every node can authenticate as a replica";
+
+function checkConnections({ name }: ClusterConfig, { servers, uninspected }: Inspection): ReadinessItem[] {
+  if (uninspected.length === 0)
+    return servers.length === 0 ? [] : [passed("connection", "Every node responds to INFO")];
+  return checkEach("connection", uninspected, "", ({ addr, error, isDenied: isRejected }) =>
+    isRejected
+      ? failure(
+          `Failover needs INFO, which is denied on ${NODES}: ${error}`,
+          "Check the username and password of the cluster's health check, and allow the command: ACL SETUSER USER +info",
+        )
+      : advice(`Cannot inspect ${NODES}: ${error}`, `duckctl explain ${name} ${addr}`),
+  );
+}
+
+function checkMode({ info }: Server): Finding | [] {
+  if (info.get("cluster_enabled") !== "1") return [];
+  return failure(
+    `Redis Cluster mode is on at ${NODES}. Redis Cluster does its own failover and rejects REPLICAOF`,
+    "Set `failover: off` for this cluster",
+  );
+}
+
+function checkVersion(server: Server): Finding | [] {
+  if (!isOlderThan(server, 6, 2)) return [];
+  return advice(
+    `Redis ${server.info.get("redis_version")} on ${NODES} cannot pause writes, so clients get READONLY errors during a switchover`,
+    "Upgrade to Redis 6.2 or later",
+  );
+}
+
+function checkCommands(server: Server): Finding[] {
+  const { rights, info } = server;
+  const findings = [
+    ...(isDenied(rights.SLAVEOF)
+      ? denied(
+          server,
+          ["REPLICAOF"],
+          "nodes cannot be promoted, demoted or fenced (SLAVEOF is denied too)",
+          failure,
+        )
+      : []),
+    ...(isOlderThan(server, 6, 2)
+      ? []
+      : denied(
+          server,
+          ["CLIENT PAUSE", "CLIENT UNPAUSE"],
+          "clients get READONLY errors during a switchover",
+        )),
+    ...denied(server, ["CLIENT KILL"], "clients stay connected to the former primary"),
+    ...denied(server, ["CONFIG GET", "CONFIG SET"], "masterauth and replica-read-only cannot be managed"),
+    ...denied(server, ["CONFIG REWRITE"], "a restarted server returns to the role in its configuration file"),
+  ];
+  if (info.get("config_file") !== "") return findings;
+  const withoutFile = advice(
+    `No configuration file on ${NODES}: a restarted server returns to the role on its command line`,
+    "Start Redis with a configuration file that it can write",
+  );
+  return [...findings, withoutFile];
+}
+
+/** One finding for the commands that an ACL forbids, and one for those that the server does not have. */
+function denied(
+  { rights, user }: Server,
+  commands: readonly ProbedCommand[],
+  consequence: string,
+  report = advice,
+): Finding[] {
+  const forbidden = commands.filter((command) => rights[command] === "forbidden");
+  const missing = commands.filter((command) => rights[command] === "missing");
+  const keys = forbidden.includes("DUMP") || forbidden.includes("PTTL") ? " ~*" : "";
+  const byAcl = report(
+    `The ACL of user ${user} forbids ${forbidden.join(", ")} on ${NODES}: ${consequence}`,
+    `ACL SETUSER ${user} ${forbidden.map(aclRule).join(" ")}${keys}`,
+  );
+  const byRename = report(
+    `${missing.join(", ")} ${missing.length === 1 ? "is" : "are"} renamed or disabled on ${NODES}: ${consequence}`,
+    "Remove the rename-command line from the Redis configuration, and restrict the command with an ACL instead",
+  );
+  return [...(forbidden.length > 0 ? [byAcl] : []), ...(missing.length > 0 ? [byRename] : [])];
+}
+
+function checkReadOnly({ settings, info, rights, user }: Server): Finding | [] {
+  const setting = settings["replica-read-only"];
+  // INFO has this field on replicas only.
+  const reported = info.get("slave_read_only");
+  const hint = "Set `replica-read-only yes` in the Redis configuration";
+  if (setting === undefined && reported === undefined)
+    return advice(
+      `Cannot read replica-read-only on ${NODES}. If it is "no", fencing does not stop writes`,
+      `ACL SETUSER ${user} +config|get +config|set`,
+    );
+  if (setting !== "no" && reported !== "0") return [];
+  if (isDenied(rights["CONFIG GET"]) || isDenied(rights["CONFIG SET"]))
+    return failure(
+      `replica-read-only is "no" on ${NODES} and CONFIG is denied: fencing cannot stop writes, so two nodes could accept them`,
+      `${hint}, or allow the change: ACL SETUSER ${user} +config|get +config|set`,
+    );
+  return advice(
+    `replica-read-only is "no" on ${NODES}. It is set to "yes" while a node is fenced, but writes sent to a replica are lost`,
+    hint,
+  );
+}
+
+function checkReplicationAuth({ replicationLogin: login }: Server): Finding | [] {
+  const hint =
+    "Set masterauth (and masteruser) on every node, the primary included, to a user with +psync +replconf +ping";
+  if (login.kind === "rejected")
+    return failure(
+      `After a failover, replication would fail to authenticate from ${NODES}: ${login.error}`,
+      hint,
+    );
+  return login.kind === "accepted" ? [] : advice(`Cannot verify masterauth on ${NODES}`, hint);
+}
+
+function checkAnnouncedAddress({ addr, settings, announcesOtherHost }: Server): Finding | [] {
+  const address = parseAddress(addr);
+  if (address.kind !== "tcp") return [];
+  const port = Number(settings["replica-announce-port"] ?? 0) || address.port;
+  if (!announcesOtherHost && port === address.port) return [];
+  const host = settings["replica-announce-ip"] || address.host;
+  return warning(
+    `${NODES} announces itself as ${host}:${port}. The primary's agent may not recognize it as a replica, and then fences the primary while the coordinators are unreachable`,
+    `Set replica-announce-ip ${address.host} and replica-announce-port ${address.port}, or configure the node with the announced address`,
+  );
+}
+
+function checkPersistence({ checks }: ClusterConfig, servers: readonly Server[]): ReadinessItem[] {
+  const isMixed = servers.some((server) => isPersistent(server) === true);
+  // The `info` health check reports failed writes itself.
+  const reportFailing = checks.some(({ type }) => type === "info") ? advice : warning;
+  return checkEach("persistence", servers, "Every node saves its data to disk", (server) => {
+    const failing = ["rdb_last_bgsave_status", "aof_last_write_status", "aof_last_bgrewrite_status"].find(
+      (field) => server.info.get(field) === "err",
+    );
+    if (failing !== undefined)
+      return reportFailing(
+        `Saving to disk fails on ${NODES} (${failing}:err): a restart loses recent writes`,
+        "Check the Redis log, the free disk space and the permissions of the data directory",
+      );
+    const hint = "Set `appendonly yes` on every node, unless the data is disposable";
+    const state = isPersistent(server);
+    if (state === null) return advice(`AOF is off on ${NODES}, and the RDB setting cannot be read`, hint);
+    if (state) return [];
+    return advice(
+      isMixed
+        ? `Persistence is off on ${NODES} but on elsewhere: how much survives a restart depends on which node is the primary`
+        : `Persistence is off on ${NODES}: all data is lost if every node restarts`,
+      hint,
+    );
+  });
+}
+
+/** Null: not known. */
+function isPersistent({ info, settings }: Server): boolean | null {
+  if (info.get("aof_enabled") === "1") return true;
+  return settings.save === undefined ? null : settings.save !== "";
+}
+
+function checkBackups(
+  { name }: ClusterConfig,
+  { backups, maxBackupBytes }: FailoverPolicy,
+  servers: readonly Server[],
+): ReadinessItem[] {
+  const confirm = `a diverged node waits for \`duckctl nodes resync ${name} ADDR\``;
+  if (backups === 0) return [passed("backups", `Backups are turned off, so ${confirm}`)];
+  const consequence = `no backup is possible, so ${confirm}`;
+  return checkEach("backups", servers, "A diverged dataset can be backed up before a resync", (server) => {
+    const functions = isOlderThan(server, 7, 0) ? [] : (["FUNCTION DUMP"] as const);
+    const findings = denied(server, ["SCAN", "DUMP", "PTTL", "SELECT", ...functions], consequence);
+    if (server.settings["replica-serve-stale-data"] === "no")
+      findings.push(
+        advice(
+          `replica-serve-stale-data is "no" on ${NODES}, which blocks reads from a fenced node: ${consequence}`,
+          "Set `replica-serve-stale-data yes` in the Redis configuration",
+        ),
+      );
+    if ((numberOf(server.info, "used_memory_dataset") ?? 0) > maxBackupBytes)
+      findings.push(
+        advice(
+          `The dataset in memory on ${NODES} is larger than max_backup_size (${maxBackupBytes} bytes). If its backup is too, ${confirm}`,
+          `Raise clusters.${name}.failover_policy.max_backup_size`,
+        ),
+      );
+    return findings;
+  });
+}
+
+/** False if the server does not report a version. Valkey reports Redis 7.2. */
+function isOlderThan({ info }: Server, major: number, minor: number): boolean {
+  const [ownMajor = NaN, ownMinor = NaN] = info.get("redis_version")?.split(".").map(Number) ?? [];
+  return ownMajor < major || (ownMajor === major && ownMinor < minor);
+}

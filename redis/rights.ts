@@ -1,0 +1,75 @@
+/** Finds out which commands a Redis user may run, without running any of them to effect. */
+import type { RedisLine } from "./resp/connection.js";
+import { ReplyError } from "./resp/reply-reader.js";
+
+/** `forbidden`: by an ACL rule. `missing`: renamed, disabled, or too new for the server. */
+export type Access = "allowed" | "forbidden" | "missing" | "unverified";
+
+/** Not expected to exist. ACL key patterns narrower than `~*` do not match it. */
+const PROBE_KEY = "{readiness-probe}clusterduck";
+
+/**
+ * Redis checks that a command exists, then its arity, then the ACL, and only then its arguments. So an invalid argument
+ * reveals the right and has no effect. Null: the command takes no argument that could be invalid.
+ */
+const PROBE_ARGUMENTS = {
+  REPLICAOF: ["probe", "not-a-port"],
+  SLAVEOF: ["probe", "not-a-port"],
+  "CLIENT PAUSE": ["not-a-number", "WRITE"],
+  "CLIENT UNPAUSE": null,
+  "CLIENT KILL": ["TYPE", "not-a-type"],
+  "CONFIG GET": ["port"],
+  "CONFIG SET": ["not-a-setting", "probe"],
+  "CONFIG REWRITE": null,
+  SCAN: ["not-a-cursor"],
+  DUMP: [PROBE_KEY],
+  PTTL: [PROBE_KEY],
+  SELECT: ["not-a-number"],
+  "FUNCTION DUMP": null,
+} as const;
+
+export type ProbedCommand = keyof typeof PROBE_ARGUMENTS;
+export type Rights = Readonly<Record<ProbedCommand | "MULTI", Access>>;
+
+/**
+ * Queues the probes in a transaction that is never executed, which keeps them out of the server's command and error
+ * statistics. A user without MULTI sends the invalid arguments directly.
+ * The caller must close the connection afterwards: that discards the transaction.
+ * @param earlier Commands that were denied then are not probed again, because each denial is recorded in ACL LOG.
+ * @throws ConnectionError
+ */
+export async function probeRights(line: RedisLine, earlier?: Rights): Promise<Rights> {
+  const probe = async (command: keyof Rights, args: readonly string[]): Promise<Access> => {
+    if (earlier !== undefined && isDenied(earlier[command])) return earlier[command];
+    const [name = "", ...subcommand] = command.split(" ");
+    try {
+      await line.send(name, [...subcommand, ...args]);
+      return "allowed";
+    } catch (thrown) {
+      if (!(thrown instanceof ReplyError)) throw thrown;
+      // Only OK proves that a transaction is open.
+      return denialOf(thrown) ?? (command === "MULTI" ? "unverified" : "allowed");
+    }
+  };
+  const MULTI = await probe("MULTI", []);
+  const probed = Object.entries(PROBE_ARGUMENTS).map(async ([command, args]) => [
+    command,
+    args === null && MULTI !== "allowed" ? "unverified" : await probe(command as ProbedCommand, args ?? []),
+  ]);
+  return { MULTI, ...Object.fromEntries(await Promise.all(probed)) } as Rights;
+}
+
+export function isDenied(access: Access): boolean {
+  return access === "forbidden" || access === "missing";
+}
+
+/** Null: the error is not about the right to run the command. */
+export function denialOf({ message }: ReplyError): "forbidden" | "missing" | null {
+  if (/^(NOPERM|NOAUTH)/.test(message)) return "forbidden";
+  return /^ERR unknown (sub)?command/i.test(message) ? "missing" : null;
+}
+
+/** The ACL rule that allows a command, such as `+client|pause`. */
+export function aclRule(command: ProbedCommand): string {
+  return `+${command.toLowerCase().replace(" ", "|")}`;
+}

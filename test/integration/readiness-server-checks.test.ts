@@ -1,0 +1,220 @@
+/** The readiness checks against real Redis servers with restricted users and unusual settings. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+
+import { systemClock } from "../../common/clock.js";
+import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
+import type { CheckConfig, FailoverPolicy } from "../../common/config/model.js";
+import { inspect } from "../../coordinator/readiness/inspect.js";
+import type { Inspection } from "../../coordinator/readiness/inspect.js";
+import type { CheckName, ReadinessItem } from "../../coordinator/readiness/item.js";
+import { serverChecks } from "../../coordinator/readiness/server-checks.js";
+import { endpointAs } from "../../redis/endpoint.js";
+import { RedisConnection } from "../../redis/resp/connection.js";
+import { atEnd } from "../support/at-end.js";
+import { clusterOf } from "../support/cluster-config.js";
+import { startRedis } from "../support/redis-server.js";
+import type { RedisServer, RedisServerOptions } from "../support/redis-server.js";
+
+const DUCK = { username: "duck", password: "secret" };
+const user = (rules: string) => ({ user: `duck on >secret ${rules}` });
+
+test("default settings yield advice only, and the probes leave no trace on the server", async (t) => {
+  const servers = [await start(t), await start(t)];
+
+  const { items } = await check(servers);
+
+  assert.deepEqual(
+    items.filter(({ isInStatus, result }) => isInStatus || result === "failed"),
+    [],
+  );
+  assert.match(only(items, "persistence").message, /^Persistence is off on \S+, \S+: all data is lost/);
+  for (const name of ["connection", "mode", "version", "read-only", "replication-auth", "backups"] as const)
+    assert.equal(only(items, name).result, "ok", name);
+  const stats = await send(servers[0], "INFO", "commandstats", "errorstats");
+  assert.doesNotMatch(stats, /errorstat_|replicaof|slaveof|pause|kill|rewrite|config\|set/);
+});
+
+for (const multi of ["+multi", "-multi"]) {
+  test(`SLAVEOF stands in for REPLICAOF, and optional commands are advice (${multi})`, async (t) => {
+    const server = await start(t, user(`+info +slaveof +client|kill +scan +dump +pttl ~app:* ${multi}`));
+
+    const { items } = await check([server], DUCK);
+
+    assert.deepEqual(
+      items.filter(({ isInStatus }) => isInStatus),
+      [],
+    );
+    const hints = items.map(({ hint }) => hint).join("\n");
+    assert.match(hints, /^ACL SETUSER duck \+client\|pause/m);
+    assert.match(hints, /^ACL SETUSER duck \+dump \+pttl \+select.* ~\*$/m);
+    assert.doesNotMatch(hints, /replicaof|client\|kill|scan/);
+    // A command without arguments can be probed only inside a transaction.
+    assert.equal(hints.includes("+config|rewrite"), multi === "+multi");
+    assert.match(await send(server, "INFO", "replication"), /role:master/);
+  });
+}
+
+test("a user that may run everything but MULTI changes nothing with its probes", async (t) => {
+  const server = await start(t, user("+@all ~* -multi"));
+
+  const { inspection } = await check([server], DUCK);
+
+  const notAllowed = Object.entries(inspection.servers[0]?.rights ?? {}).filter(([, is]) => is !== "allowed");
+  assert.deepEqual(Object.fromEntries(notAllowed), {
+    MULTI: "forbidden",
+    "CLIENT UNPAUSE": "unverified",
+    "CONFIG REWRITE": "unverified",
+    "FUNCTION DUMP": "unverified",
+  });
+  assert.equal(await send(server, "SET", "key", "value"), "OK");
+});
+
+test("a node on which roles cannot be changed fails, with the remedy for its cause", async (t) => {
+  const forbidden = await start(t, user("+@all ~* -replicaof -slaveof"));
+  const renamed = await start(t, { ...user("+@all ~*"), "rename-command": ['REPLICAOF ""', "SLAVEOF x"] });
+  const withoutInfo = await start(t, user("+@all -info"));
+
+  const { items } = await check([forbidden, renamed, withoutInfo], DUCK);
+
+  const failed = items.filter(({ result }) => result === "failed");
+  assert.deepEqual(
+    failed.map(({ nodes }) => nodes),
+    [[withoutInfo.addr], [forbidden.addr], [renamed.addr]],
+  );
+  assert.match(failed[0]?.hint ?? "", /\+info/);
+  assert.equal(failed[1]?.hint, "ACL SETUSER duck +replicaof");
+  assert.match(failed[2]?.message ?? "", /^REPLICAOF is renamed or disabled/);
+});
+
+test("denied commands are not probed again, so ACL LOG stays quiet", async (t) => {
+  const server = await start(t, user("+info +ping +client|setname +replicaof"));
+  const first = await check([server], DUCK);
+  await send(server, "ACL", "LOG", "RESET");
+
+  const second = await check([server], DUCK, { earlier: first.inspection });
+
+  assert.equal(await send(server, "ACL", "LOG"), "");
+  assert.deepEqual(second.items, first.items);
+});
+
+test("replica-read-only no fails only where it cannot be changed", async (t) => {
+  const writable = { "replica-read-only": "no" };
+  const changeable = await start(t, { ...writable, ...user("+@all ~*") });
+  const fixed = await start(t, { ...writable, ...user("+@all ~* -config|set") });
+  const replica = await start(t, { ...writable, ...user("+@all ~* -config"), replicaof: "127.0.0.1 0" });
+
+  const { items } = await check([changeable, fixed, replica], DUCK);
+
+  assert.deepEqual(
+    items.filter(({ check: name }) => name === "read-only").map(({ result, nodes }) => [result, nodes]),
+    [
+      ["warning", [changeable.addr]],
+      ["failed", [fixed.addr, replica.addr]],
+    ],
+  );
+});
+
+test("a node that could not log in as a replica fails, and no password is shown", async (t) => {
+  const login = { requirepass: "secret" };
+  const unset = await start(t, login);
+  const right = await start(t, { ...login, masterauth: "secret" });
+  const wrong = await start(t, { ...login, masterauth: "outdated" });
+  const locked = await start(t, { user: "default on >secret ~* +@all -config|set" });
+
+  const { items, inspection } = await check([unset, right, wrong, locked], { password: "secret" });
+
+  const failed = items.filter(({ check: name }) => name === "replication-auth");
+  assert.deepEqual(
+    failed.map(({ result, nodes }) => [result, nodes]),
+    [
+      ["failed", [wrong.addr]],
+      ["failed", [locked.addr]],
+    ],
+  );
+  assert.doesNotMatch(JSON.stringify([items, inspection]), /secret|outdated/);
+});
+
+test("an announced address is reported unless it resolves to the configured one", async (t) => {
+  const same = await start(t, { "replica-announce-ip": "localhost" });
+  const host = await start(t, { "replica-announce-ip": "127.0.0.9" });
+  const port = await start(t, { "replica-announce-port": "1" });
+
+  const { items } = await check([same, host, port]);
+
+  const messages = items.filter(({ isInStatus }) => isInStatus).map(({ message }) => message.split(". ")[0]);
+  assert.deepEqual(messages, [
+    `${host.addr} announces itself as 127.0.0.9:${host.port}`,
+    `${port.addr} announces itself as 127.0.0.1:1`,
+  ]);
+});
+
+test("mixed persistence and obstacles to a backup are advice", async (t) => {
+  const durable = await start(t, { appendonly: "yes" });
+  const volatile = await start(t, { "replica-serve-stale-data": "no" });
+  await send(durable, "SETRANGE", "large", "20000000", "x");
+
+  const { items } = await check([durable, volatile], {}, { policy: { maxBackupBytes: 10_000_000 } });
+
+  assert.match(only(items, "persistence").message, new RegExp(`off on ${volatile.addr} but on elsewhere`));
+  const [size, stale] = items.filter(({ check: name }) => name === "backups");
+  assert.match(size?.message ?? "", new RegExp(`on ${durable.addr} is larger than max_backup_size`));
+  assert.match(stale?.message ?? "", new RegExp(`^replica-serve-stale-data is "no" on ${volatile.addr}`));
+  assert.ok(items.every(({ isInStatus }) => !isInStatus));
+});
+
+test("Redis Cluster mode fails; an old version and failed saves are warnings", async (t) => {
+  const { inspection } = await check([await start(t)]);
+  const fields = { cluster_enabled: "1", redis_version: "6.0.20", rdb_last_bgsave_status: "err" };
+  const servers = inspection.servers.map((server) => ({
+    ...server,
+    info: new Map([...server.info, ...Object.entries(fields)]),
+  }));
+
+  const items = serverChecks(clusterOf({ name: "cache" }), CONFIG_DEFAULTS.failover, {
+    ...inspection,
+    servers,
+  });
+
+  assert.equal(only(items, "mode").result, "failed");
+  assert.match(only(items, "version").message, /^Redis 6\.0\.20 on \S+ cannot pause writes/);
+  assert.match(only(items, "persistence").message, /rdb_last_bgsave_status:err/);
+});
+
+async function start(t: TestContext, config: RedisServerOptions["config"] = {}): Promise<RedisServer> {
+  const server = await startRedis({ config });
+  atEnd(t, () => server.stop());
+  return server;
+}
+
+async function check(
+  servers: readonly RedisServer[],
+  options: Readonly<Record<string, string>> = {},
+  { earlier, policy }: { readonly earlier?: Inspection; readonly policy?: Partial<FailoverPolicy> } = {},
+) {
+  const checks: CheckConfig[] = [
+    { id: "info", type: "info", options, everyMs: 1_000, timeoutMs: 1_000, fall: 3, rise: 2 },
+  ];
+  const cluster = clusterOf({ name: "cache", type: "redis", checks });
+  const addrs = servers.map(({ addr }) => addr);
+  const { signal } = new AbortController();
+  const inspection = await inspect(addrs, { checks, clock: systemClock, signal, earlier });
+  return { inspection, items: serverChecks(cluster, { ...CONFIG_DEFAULTS.failover, ...policy }, inspection) };
+}
+
+function only(items: readonly ReadinessItem[], name: CheckName): ReadinessItem {
+  const [item, ...more] = items.filter((each) => each.check === name);
+  assert.ok(item !== undefined && more.length === 0, JSON.stringify(items));
+  return item;
+}
+
+async function send(server: RedisServer | undefined, name: string, ...args: string[]): Promise<string> {
+  const connection = new RedisConnection(endpointAs([], server?.addr ?? ""), () => undefined);
+  try {
+    await connection.open();
+    return String(await connection.send(name, args));
+  } finally {
+    connection.destroy();
+  }
+}
