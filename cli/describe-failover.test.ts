@@ -6,17 +6,35 @@ import { create } from "@bufbuild/protobuf";
 import { FailoverSchema } from "../proto/gen/clusterduck/v1/control_pb.js";
 import { describeFailover } from "./describe-failover.js";
 
-const DONE = { cluster: "cache", to: "a:1", outcome: "done" } as const;
+const DONE = { cluster: "cache", to: "a:1", outcome: "done", summary: "SUMMARY" } as const;
 
-test("the first primary that was chosen has cost nobody anything", () => {
-  const found = create(FailoverSchema, { ...DONE, by: "first choice", note: "found as it was" });
+test("the choice of the initial primary shows no data loss", () => {
+  const initial = create(FailoverSchema, { ...DONE, kind: "initial", by: "first choice", note: "as found" });
 
-  assert.doesNotMatch(describeFailover(found), /Cost|old primary/);
-  assert.match(describeFailover(found), /done \(found as it was\)/);
+  assert.doesNotMatch(describeFailover(initial), /Data loss/);
+  assert.match(describeFailover(initial), /^SUMMARY\n {2}Note: as found\n/);
 });
 
-test("one that took over from a dead primary may have cost writes", () => {
-  const taken = create(FailoverSchema, { ...DONE, by: "failover: auto", pauseMs: 300 });
+test("a failover shows its reason and backups, and says when the loss is unknown", () => {
+  const backup = { addr: "b:1", coordinator: "c1", path: "/data/b.rdb", keys: 1_000n, bytes: 24_500n };
+  const failover = create(FailoverSchema, {
+    ...DONE,
+    kind: "failover",
+    reason: "b:1 exited",
+    backups: [backup],
+  });
 
-  assert.match(describeFailover(taken), /Cost: no writes for at least 300 ms; whether writes were lost/);
+  const text = describeFailover(failover);
+
+  assert.match(text, /Reason: b:1 exited\n.*Data loss: unknown/s);
+  assert.match(
+    text,
+    /Backup: the dataset of b:1 \(1000 keys, 24\.5 kB\) is in \/data\/b\.rdb on coordinator c1/,
+  );
+});
+
+test("a record from an older coordinator still names the new primary and the outcome", () => {
+  const old = create(FailoverSchema, { ...DONE, summary: "" });
+
+  assert.match(describeFailover(old), /^cache: promotion of a:1: done\n/);
 });

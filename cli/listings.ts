@@ -1,7 +1,7 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 
-import { formatDuration } from "../common/duration.js";
+import { formatBytes, formatOutage } from "../common/failover-text.js";
 import { ABSTAIN_LEVEL } from "../common/model/assignment.js";
 import { roleWord } from "../common/role-word.js";
 import { remaining } from "../common/tls/words.js";
@@ -160,7 +160,7 @@ export const TRIGGERS: Listing<typeof TriggerSchema> = {
 
 export const FAILOVERS: Listing<typeof FailoverSchema> = {
   schema: FailoverSchema,
-  none: "No primary was changed",
+  none: "No failovers are recorded",
   name: (failover) => failover.id,
   columns: (io) => [
     { header: "ID", value: (failover) => failover.id },
@@ -168,10 +168,17 @@ export const FAILOVERS: Listing<typeof FailoverSchema> = {
     { header: "FROM", value: (failover) => failover.from || "-" },
     { header: "TO", value: (failover) => failover.to },
     { header: "OUTCOME", value: (failover) => paintState(failover.outcome, io) },
-    { header: "PAUSE", value: ({ pauseMs }) => (pauseMs === undefined ? "-" : formatDuration(pauseMs)) },
-    { header: "LOST", value: ({ lostBytes }) => (lostBytes === undefined ? "-" : `${lostBytes}B`) },
+    { header: "KIND", value: (failover) => failover.kind || "-" },
+    { header: "OUTAGE", value: ({ pauseMs }) => (pauseMs === undefined ? "-" : formatOutage(pauseMs)) },
+    {
+      header: "LOST",
+      value: ({ lostBytes }) => (lostBytes === undefined ? "-" : formatBytes(Number(lostBytes))),
+    },
     { header: "AGE", value: (failover) => age(failover.ended ?? failover.began, io) },
-    { header: "NOTE", value: (failover) => failover.note },
+    {
+      header: "REASON",
+      value: ({ reason, note }) => [...new Set([reason, note])].filter(Boolean).join("; "),
+    },
     { header: "BY", value: (failover) => failover.by, isWide: true },
   ],
 };

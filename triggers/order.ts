@@ -50,6 +50,7 @@ const TOLD = [
   "INCIDENT",
   "INCIDENT_PHASE",
   "INCIDENT_TEXT",
+  "FAILOVER_TEXT",
   "nodes_active_addrs",
   "nodes_active_count",
   "nodes_addrs",

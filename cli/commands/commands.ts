@@ -56,7 +56,7 @@ const COMMANDS: readonly Outline[] = [
   {
     usage: "failovers",
     alias: "failover",
-    description: "changes of Redis primaries, and what became of them",
+    description: "failovers and switchovers of Redis primaries",
     load: async () => (await import("./asking.js")).addFailoverCommands,
   },
   {

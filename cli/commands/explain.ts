@@ -6,6 +6,7 @@ import type { NodeRef } from "../../common/model/node.js";
 import { ExplainResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainResponse, Failover, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Ballot, BallotEvidence, Cut } from "../../proto/gen/clusterduck/v1/model_pb.js";
+import { summaryOf } from "../describe-failover.js";
 import type { CliIo } from "../io.js";
 import { age, NODES, outcomeWord, stateWord } from "../listings.js";
 import { resolveScope } from "../node-argument.js";
@@ -107,16 +108,14 @@ function describe(answer: ExplainResponse, io: CliIo): string {
     ["", paint("Followed from it", "bold", io), ...consequenceLines(answer, io)],
     answer.failovers.length === 0
       ? []
-      : ["", paint("Changes of the primary", "bold", io), ...answer.failovers.map(failoverLine)],
+      : ["", paint("Failover history", "bold", io), ...answer.failovers.map(failoverLine)],
     ["", paint("Rules", "bold", io), ...answer.rules.map((rule) => `  ${rule}`)],
   ];
   return `${sections.flatMap((lines, at) => lines.filter((line, row) => line !== "" || (at > 0 && row === 0))).join("\n")}\n`;
 }
 
 function failoverLine(failover: Failover): string {
-  const { id, from, to, outcome, note } = failover;
-  const place = from === "" ? "" : `, in place of ${from}`;
-  return `  ${id}: ${to}${place}: ${outcome}${note === "" ? "" : ` (${note})`}; duckctl failovers show ${id}`;
+  return `  ${failover.id}: ${summaryOf(failover)} (duckctl failovers show ${failover.id})`;
 }
 
 export function rotationSentence(

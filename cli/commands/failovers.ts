@@ -15,7 +15,7 @@ export function addFailoverCommands(failovers: Command, context: CommandContext)
     .command("list")
     .alias("ls")
     .argument("[cluster]")
-    .description("list them, newest first")
+    .description("list failovers and switchovers, newest first")
     .action((cluster: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const answer = await session.control.listFailovers({ cluster: cluster ?? "" }, session.call);
@@ -38,11 +38,11 @@ export function addFailoverCommands(failovers: Command, context: CommandContext)
   failovers
     .command("show")
     .argument("[id]", "as in the list; default: the newest")
-    .description("show one: its steps with their times, and what it cost")
+    .description("show a failover: its reason, outage, data loss, backups and steps")
     .action((id: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const { failovers: all } = await session.control.listFailovers({ cluster: "" }, session.call);
-        const failover = byId(all, id, { kind: "failover", none: "No primary was changed" });
+        const failover = byId(all, id, { kind: "failover", none: "No failovers are recorded" });
         printOne(session.io, session.format, {
           schema: FailoverSchema,
           message: failover,

@@ -219,7 +219,9 @@ async function promoteNode(
     forPeople: () =>
       [
         `${to} is the primary of ${cluster} now${from === "" ? "" : `, in place of ${from}`}`,
-        pauseMs === undefined || from === "" ? "" : `; writes waited for ${pauseMs.toFixed(0)} ms`,
+        pauseMs === undefined || from === "" || failover.kind === "failover"
+          ? ""
+          : `; writes waited for ${pauseMs.toFixed(0)} ms`,
         note === "" ? "" : `\nwarning: ${note}`,
         "\n",
       ].join(""),

@@ -23,6 +23,7 @@ import type { CommandContext } from "./command.js";
 
 /** Ages go on even when nothing happens. */
 const REFRESH_MS = 2_000;
+const FAILOVERS_SHOWN = 5;
 
 export function defineStatus(status: Command, context: CommandContext): void {
   status
@@ -122,7 +123,14 @@ function describeStatus(status: GetStatusResponse, io: CliIo): string {
     // One alone is the one that answers.
     status.coordinators.length < 2 ? "" : section("Coordinators", COORDINATORS, status.coordinators, io),
   ];
-  return [head, problems, ...sections].filter((text) => text !== "").join("\n");
+  return [head, problems, recentFailovers(status, io), ...sections].filter((text) => text !== "").join("\n");
+}
+
+function recentFailovers({ recentFailovers: all }: GetStatusResponse, io: CliIo): string {
+  if (all.length === 0) return "";
+  const lines = all.slice(0, FAILOVERS_SHOWN).map(({ text }) => text);
+  const more = all.length > FAILOVERS_SHOWN ? ["Earlier ones: duckctl failovers list"] : [];
+  return [paint("Recent failovers", "bold", io), ...lines, ...more, ""].join("\n");
 }
 
 function sinceWords({ since }: Problem, io: CliIo): string {

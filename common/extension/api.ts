@@ -65,6 +65,22 @@ export type TriggerEvent = {
   } | null;
   /** With `incident`: what is broken, or was. */
   readonly incident?: Incident;
+  /** With `primary`: how the primary changed. Absent in a run that an operator started. */
+  readonly failover?: Failover;
+};
+
+/** A completed change of a Redis primary. */
+export type Failover = {
+  readonly id: string;
+  readonly kind: "failover" | "switchover" | "resumed" | "adopted" | "initial";
+  /** The previous primary. Null: none is known. */
+  readonly from: string | null;
+  readonly to: string;
+  /** Unix milliseconds. */
+  readonly atMs: number;
+  /** How long writes were unavailable. Null: unknown. */
+  readonly pauseMs: number | null;
+  readonly reason: string;
 };
 
 /** What happened to clusters at about the same time. Times in Unix milliseconds. */

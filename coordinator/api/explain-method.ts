@@ -2,6 +2,7 @@ import type { ServiceHandlers } from "../../common/grpc/service.js";
 import { ballotToWire } from "../../common/wire/ballot.js";
 import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { MAX_CUTS_PER_NODE } from "../state/bounds.js";
+import { previousPrimary } from "../state/failover-report.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { lateProxies } from "./consequences.js";
 import type { ControlContext } from "./context.js";
@@ -47,11 +48,13 @@ export function explainMethod(context: ControlContext): ServiceHandlers<typeof C
       lateProxies: [...lateProxies([node], context)],
       failovers: [...state.failovers.values()]
         .filter(
-          ({ cluster, from, to }) => cluster === node.cluster && (from === node.addr || to === node.addr),
+          (record) =>
+            record.cluster === node.cluster &&
+            [record.to, previousPrimary(state, record)].includes(node.addr),
         )
         .slice(-FAILOVERS_SHOWN)
         .reverse()
-        .map(failoverView),
+        .map((record) => failoverView(record, context)),
     };
   };
 }

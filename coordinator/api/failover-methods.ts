@@ -36,7 +36,7 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
             if (thrown instanceof Error) refusal = thrown;
             throw thrown;
           });
-          return record === null ? {} : { failover: failoverView(record) };
+          return record === null ? {} : { failover: failoverView(record, context) };
         },
         async ({ index }) => {
           // Another coordinator may be ending what the one before had begun.
@@ -49,7 +49,7 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
                 hint: "Ask again",
               })
             );
-          return record === undefined ? {} : { failover: failoverView(record) };
+          return record === undefined ? {} : { failover: failoverView(record, context) };
         },
       );
     },
@@ -61,7 +61,7 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
       const wanted = [...replica.state.failovers.values()].filter(
         (each) => cluster === "" || each.cluster === cluster,
       );
-      return { failovers: wanted.reverse().map(failoverView) };
+      return { failovers: wanted.reverse().map((record) => failoverView(record, context)) };
     },
   };
 }

@@ -11,6 +11,7 @@ import { agentViews } from "./views/agent.js";
 import { balancerViews } from "./views/balancer.js";
 import { clusterViews } from "./views/cluster.js";
 import { coordinatorViews } from "./views/coordinator.js";
+import { recentFailoverViews } from "./views/failover.js";
 
 /** Everything at a glance. Answers without a leader too: that is when people ask. */
 export function statusMethod(context: ControlContext): ServiceHandlers<typeof ControlService>["getStatus"] {
@@ -36,6 +37,7 @@ export function statusMethod(context: ControlContext): ServiceHandlers<typeof Co
       agents: agentViews(context),
       balancers: balancerViews(context, { withConfig: false }),
       problems,
+      recentFailovers: recentFailoverViews(seen),
       uptimeSeconds: (context.clock.monotonicMs() - context.startedAtMs) / 1000,
       coordinators: coordinatorViews(context),
       featureLevel: state.featureLevel.level,

@@ -27,7 +27,7 @@ test("steps and cost are added to a change of the primary, also after it is over
   assert.equal(record?.steps?.length, MAX_FAILOVER_STEPS);
   assert.deepEqual(record.steps[0], step("one"));
   assert.equal(record.lostBytes, 53);
-  assert.match(events.map(({ message }) => message).join(), /^53 bytes of writes never reached b:1/);
+  assert.match(events.map(({ message }) => message).join(), /Data loss: 53 bytes of writes never reached/);
 });
 
 test("who leads is not forgotten, however many failovers are told of afterwards", () => {

@@ -3,10 +3,11 @@ import { MAX_FAILOVERS, MAX_FAILOVER_STEPS } from "./bounds.js";
 import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
+import { reportBegin, reportEnd, reportLoss } from "./failover-events.js";
 import { allows } from "./features.js";
 import type { CommandResult, FailoverEnd, FailoverRecord, NodeRecord, StateView } from "./model.js";
+import { currentPrimary, primaryRecord } from "./primary.js";
 import { clusterConfig } from "./state.js";
-import { createRuns } from "./triggers.js";
 
 /** The one that is under way in a cluster. */
 export function failoverUnderWay(
@@ -66,18 +67,22 @@ export function beginFailover(
     return refused("CONFLICT", message);
   }
   const id = String(index);
-  const replaced = from ?? chosenPrimary(state, cluster);
+  const replaced = from ?? lostPrimary(context, cluster, to);
   const details = allows(state, "replicationEvidence")
     ? { ...(replaced === null ? {} : { replaced }), ...(reason === undefined ? {} : { reason }) }
     : {};
-  state.failovers.set(id, { id, cluster, from, to, by, beganAtMs: atMs, end: null, ...details });
+  const record = { id, cluster, from, to, by, beganAtMs: atMs, end: null, ...details };
+  state.failovers.set(id, record);
   forgetOldest(state);
-  if (allows(state, "conditions")) {
-    const place = from === null ? "" : `, in place of ${from}`;
-    const message = `${to} is to become the primary of "${cluster}"${place}`;
-    context.emit({ type: "failover.started", cluster, addr: to, message, data: { id, from, to, by } });
-  }
+  reportBegin(context, record);
   return ACCEPTED;
+}
+
+/** Without `failover: auto` there may be no committed primary, or other tools may have changed the roles since. */
+function lostPrimary({ state }: Context, cluster: string, to: string): string | null {
+  const isManual = clusterConfig(state, cluster)?.failover !== "auto";
+  const observed = isManual ? currentPrimary(state, cluster)?.node.addr : undefined;
+  return observed !== undefined && observed !== to ? observed : (primaryRecord(state, cluster)?.to ?? null);
 }
 
 /** The newest that was done in a cluster is no history: it says who leads. */
@@ -98,24 +103,15 @@ export function endFailover(
   const { state, atMs, index } = context;
   const known = state.failovers.get(id);
   if (known === undefined || known.end !== null) return refused("CONFLICT", `Failover ${id} is over already`);
-  const before = chosenPrimary(state, known.cluster);
+  const { cluster, to } = known;
+  const isNewPrimary = to !== primaryRecord(state, cluster)?.to;
   const place = allows(state, "failoverEnds") ? { index } : {};
-  state.failovers.set(id, { ...known, end: { ...end, ...place, atMs } });
-  const { cluster, from, to } = known;
-  const former = from === null ? "" : `, in place of ${from}`;
-  const note = end.note === "" ? "" : `: ${end.note}`;
-  const message = end.isDone
-    ? `${to} is the primary of "${cluster}" now${former}${note}`
-    : `${to} did not become the primary of "${cluster}"${note}`;
-  const leader = state.nodes.get(nodeKey({ cluster, addr: to }));
-  if (end.isDone && leader !== undefined && allows(state, "formation"))
-    context.replaceNode({ ...leader, hasJoined: true });
-  context.emit({ type: "failover", cluster, addr: to, message, data: { id, from, to, ...end } });
-  if (end.isDone && to !== before && leader !== undefined && allows(state, "primaryTriggers")) {
-    const cause = from === null ? "it leads now" : `it leads now, in place of ${from}`;
-    const node = { cluster, addr: to, from: leader.state, to: leader.state, cause };
-    createRuns(context, [{ type: "primary", cluster, node }]);
-  }
+  const record = { ...known, end: { ...end, ...place, atMs } };
+  state.failovers.set(id, record);
+  const primary = state.nodes.get(nodeKey({ cluster, addr: to }));
+  if (end.isDone && primary !== undefined && allows(state, "formation"))
+    context.replaceNode({ ...primary, hasJoined: true });
+  reportEnd(context, record, { end, isNewPrimary });
   return ACCEPTED;
 }
 
@@ -136,10 +132,6 @@ export function noteFailover(
       ? {}
       : { backups: [...(known.backups ?? []), backup].slice(-MAX_FAILOVER_STEPS) }),
   });
-  if (lostBytes !== undefined && lostBytes > 0) {
-    const { cluster, to } = known;
-    const message = `${lostBytes} bytes of writes never reached ${to}, and are lost`;
-    context.emit({ type: "failover", cluster, addr: to, message, data: { id, lostBytes } });
-  }
+  reportLoss(context, known, { lostBytes, backup });
   return ACCEPTED;
 }

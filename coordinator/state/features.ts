@@ -79,6 +79,8 @@ export const SINCE = {
   forgottenEvidence: 14,
   /** The record of a Redis primary holds replication evidence, the reason for the change, and dataset backups. */
   replicationEvidence: 15,
+  /** Failover events carry the standard summary, and `notify` triggers report failovers. */
+  failoverReports: 15,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -2,6 +2,7 @@ import type { Grant } from "../../common/access.js";
 import type { BalancerConfig, ReplicatedConfig } from "../../common/config/model.js";
 import type { EventType } from "../../common/events/catalogue.js";
 import type { Transition } from "../../common/model/cut.js";
+import type { FailoverReport } from "../../common/model/failover.js";
 import type { Acknowledgement, Casualty, IncidentNews, IncidentPhase } from "../../common/model/incident.js";
 import type {
   NodeAttributes,
@@ -285,7 +286,7 @@ export type RunRecord = {
 
 /** What a trigger's action is told: the seed's environment and JSON come from it. */
 export type TriggerEventData = {
-  readonly type: "nodes" | "active" | "state" | "primary" | "incident";
+  readonly type: "nodes" | "active" | "state" | "primary" | "incident" | "failover";
   readonly cluster: string;
   readonly index: number;
   readonly atMs: number;
@@ -297,6 +298,8 @@ export type TriggerEventData = {
     | (NodeRef & { readonly from: NodeState; readonly to: NodeState; readonly cause: string })
     | null;
   readonly incident?: IncidentNews;
+  /** For `failover` and `primary`. Absent in older records. */
+  readonly failover?: FailoverReport;
 };
 
 /** The convergence ledger's committed line: failures and convergence, so that a new leader knows. */

@@ -1,4 +1,5 @@
 import type { TriggerConfig } from "../../common/config/model.js";
+import type { FailoverReport } from "../../common/model/failover.js";
 import type { IncidentNews } from "../../common/model/incident.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
@@ -10,6 +11,7 @@ import { allows } from "./features.js";
 import { createHostRuns, hostsOf } from "./host-runs.js";
 import type { CommandResult, RunRecord, TriggerEventData } from "./model.js";
 import { addrsOf, newRun, runIds } from "./new-run.js";
+import { primaryRecord } from "./primary.js";
 import { clusterConfig, clusterNodes, isActive } from "./state.js";
 import type { State } from "./state.js";
 
@@ -20,6 +22,7 @@ export type Firing =
       readonly type: "state" | "primary";
       readonly cluster: string;
       readonly node: NonNullable<TriggerEventData["node"]>;
+      readonly failover?: FailoverReport;
     };
 
 /**
@@ -156,12 +159,8 @@ export function createIncidentRuns(
     const { id: trigger, actions } = each;
     const isNotice = actions.every(({ type }) => type === "notify");
     for (const action of isNotice ? actions.keys() : [undefined]) {
-      const line = [...state.runs.values()].filter(
-        (run) =>
-          run.outcome === "pending" &&
-          run.cluster === cluster &&
-          run.trigger === trigger &&
-          run.action === action,
+      const line = pendingRuns(state, { cluster, trigger, action }).filter(
+        (run) => run.event.type !== "failover",
       );
       const last = line.at(-1);
       const isOvertaken = isNotice && last?.event.incident?.id === news.id;
@@ -173,6 +172,44 @@ export function createIncidentRuns(
       state.runs.set(run.id, action === undefined ? run : { ...run, action });
     }
   }
+}
+
+/**
+ * Reports a failover through the `notify` actions of incident triggers, because most failovers are over before an
+ * incident opens. Other actions expect an incident, and escalations wait for one, so neither runs.
+ */
+export function createFailoverRuns(context: Context, failover: FailoverReport): void {
+  const { state, atMs, index } = context;
+  if (!allows(state, "failoverReports")) return;
+  const { cluster } = failover;
+  const addrs = addrsLedBy(state, { cluster, addr: primaryRecord(state, cluster)?.to ?? failover.to });
+  const event: TriggerEventData = { type: "failover", cluster, index, atMs, ...addrs, node: null, failover };
+  const newId = runIds(context);
+  for (const { id: trigger, on, escalateAfterMs, actions } of clusterConfig(state, cluster)?.triggers ?? []) {
+    if (!on.includes("incident") || escalateAfterMs !== undefined) continue;
+    for (const [action, { type }] of actions.entries()) {
+      if (type !== "notify") continue;
+      // Only failover reports are replaced: a replaced end of an incident would leave its alert open.
+      const line = pendingRuns(state, { cluster, trigger, action }).filter(
+        (run) => run.event.type === "failover",
+      );
+      const outdated =
+        line.find((run) => run.event.failover?.id === failover.id) ??
+        (line.length >= MAX_WAITING_RUNS ? line.at(-1) : undefined);
+      const run = outdated ?? { ...newRun({ id: newId(), trigger }, event, atMs), action };
+      state.runs.set(run.id, { ...run, event, eventIndex: index });
+    }
+  }
+}
+
+function pendingRuns(
+  state: State,
+  lane: { readonly cluster: string; readonly trigger: string; readonly action: number | undefined },
+): readonly RunRecord[] {
+  return [...state.runs.values()].filter(
+    ({ outcome, cluster, trigger, action }) =>
+      outcome === "pending" && cluster === lane.cluster && trigger === lane.trigger && action === lane.action,
+  );
 }
 
 /** A run that has not begun yet may take the event instead. */
@@ -205,7 +242,8 @@ function eventData(
   addrs: ReturnType<typeof addrsOf>,
 ): TriggerEventData {
   const node = "node" in firing ? firing.node : null;
-  return { type: firing.type, cluster: firing.cluster, index, atMs, ...addrs, node };
+  const details = "failover" in firing ? { failover: firing.failover } : {};
+  return { type: firing.type, cluster: firing.cluster, index, atMs, ...addrs, node, ...details };
 }
 
 /** Where traffic goes with a new primary. Until checks have seen it lead, the rotation has the old one, or nobody. */

@@ -1,6 +1,7 @@
 import type { ActionConfig, TriggerConfig } from "../../common/config/model.js";
 import { MAX_VARIABLE_BYTES } from "../../common/config/schema/values.js";
 import type { TriggerEvent } from "../../common/extension/api.js";
+import { failoverText } from "../../common/failover-text.js";
 import { toldWords } from "../../common/incident-words.js";
 import { variablesOf } from "../../common/inherited-environment.js";
 import { ALWAYS_PASSED } from "../../triggers/actions/action.js";
@@ -52,6 +53,7 @@ export function eventVariables(run: RunRecord, headline = ""): Record<string, st
           INCIDENT_PHASE: event.incident.phase,
           INCIDENT_TEXT: toldWords(event.incident, event.atMs).text,
         }),
+    ...(event.failover === undefined ? {} : { FAILOVER_TEXT: failoverText(event.failover, event.atMs) }),
   };
   return Object.fromEntries(Object.entries(told).map(([name, value]) => [name, fitting(value)]));
 }
@@ -68,6 +70,12 @@ function fitting(value: string): string {
 
 /** The whole event, for the command's standard input. */
 export function eventJson(run: RunRecord): string {
-  const event: TriggerEvent = { run: run.id, trigger: run.trigger, attempt: run.attempts, ...run.event };
+  // Only `notify` actions get events of the type "failover", so it is not part of the extension API.
+  const event: Omit<TriggerEvent, "type"> = {
+    run: run.id,
+    trigger: run.trigger,
+    attempt: run.attempts,
+    ...run.event,
+  };
   return `${JSON.stringify(event)}\n`;
 }

@@ -1,12 +1,16 @@
 /** Each change of a primary is told step by step, with what it cost. */
 import assert from "node:assert/strict";
+import { createServer } from "node:http";
+import { json } from "node:stream/consumers";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 
+import { formatAddress } from "../../common/model/address.js";
 import { atEnd } from "../support/at-end.js";
 import { openPage, startBrowser } from "../support/browser.js";
 import { succeed } from "../support/duckctl.js";
+import { listening } from "../support/listening.js";
 import { startRedis } from "../support/redis-server.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
@@ -17,6 +21,14 @@ test("a planned change loses nothing, and one after a death tells what was lost 
   const next = await startRedis({ config });
   atEnd(t, () => Promise.all([old.stop(), next.stop()]));
   const [one, two] = [client(t, old.port), client(t, next.port)];
+  const notified: string[] = [];
+  const receiver = createServer((request, response) => {
+    void json(request).then((body) => {
+      notified.push((body as { text: string }).text);
+      response.end();
+    });
+  });
+  const { address } = await listening(t, receiver);
   const tier = await startTestTier({
     yaml: `
 clusters:
@@ -24,6 +36,8 @@ clusters:
     type: redis
     nodes: ["${old.addr}", "${next.addr}"]
     health_checks: [{type: info, require_role: primary, every: 100ms, timeout: 500ms}]
+    triggers: [{name: people, do: {type: notify, via: url, url: "http://${formatAddress(address)}/"}}]
+    incidents: {wait: 1h}
 `,
   });
   atEnd(t, () => tier.stop());
@@ -31,8 +45,13 @@ clusters:
 
   await succeed(tier, "nodes", "promote", "cache", next.addr);
   const planned = await succeed(tier, "failovers", "show");
-  assert.match(planned, new RegExp(`^${next.addr} as the primary of cache in place of ${old.addr}: done\n`));
-  assert.match(planned, /Cost: no writes for \d[^;\n]*; none was lost\n/);
+  assert.match(
+    planned,
+    new RegExp(
+      `^cache: switched over from ${old.addr} to ${next.addr} at .*; writes were unavailable for \\d`,
+    ),
+  );
+  assert.match(planned, /Data loss: none\n/);
   assert.match(planned, new RegExp(`ms  ${old.addr} holds writes back.*ms  ${next.addr} leads\n`, "s"));
 
   await until(async () => (await one.info("replication")).includes("master_link_status:up"), "it follows");
@@ -47,19 +66,48 @@ clusters:
   const unplanned = await succeed(tier, "failovers", "show");
   assert.match(
     unplanned,
-    /no writes for at least .*; whether writes were lost shows only if the old primary comes back with its data/,
+    new RegExp(
+      `^cache: failed over from ${next.addr} to ${old.addr} at .*unavailable for .*Data loss: unknown`,
+      "s",
+    ),
   );
   assert.match(unplanned, new RegExp(`${next.addr} is down: .*ms  ${old.addr} leads\n`, "s"));
   await next.kill("SIGCONT");
 
-  const isTold = new RegExp(`[1-9]\\d* bytes of them were lost.*${next.addr} is back, with`, "s");
+  const isTold = new RegExp(`[1-9]\\d* bytes of writes never reached.*${next.addr} is back, with`, "s");
   await tier.eventually(["failovers", "show"], ({ out }) => isTold.test(out));
   const page = await openPage(await startBrowser(t), `http://${tier.coordinator.httpAddress}/cache`);
-  await page.getByText(/without writes, \d+ bytes lost/).click();
+  await page.getByText(/Data loss: \d+ bytes/).click();
   await page.getByText(`${next.addr} is back, with`).waitFor();
+
+  // The same sentence is everywhere, also when the cluster is healthy again.
+  const [summary = ""] = unplanned.split("\n");
+  const status = await tier.eventually(["status", "--check"], ({ out }) => out.includes("No problems"));
+  assert.equal(status.code, 0);
+  assert.ok(status.out.includes(`Recent failovers\n${summary}.`), status.out);
+  const { recentFailovers } = JSON.parse(await succeed(tier, "status", "-o", "json")) as {
+    recentFailovers: readonly { summary: string; from: string }[];
+  };
+  assert.deepEqual([recentFailovers[0]?.summary, recentFailovers[0]?.from], [summary, next.addr]);
+  await until(() => notified.some((text) => text.includes("Data loss")), "the loss is notified");
+  assert.ok(
+    notified.every((text) => text.startsWith(summary)),
+    notified.join("\n"),
+  );
+  assert.ok((await succeed(tier, "events")).includes(summary));
+  const metrics = await (await fetch(`http://${tier.coordinator.httpAddress}/metrics`)).text();
+  assert.ok(metrics.includes(`summary="${summary}"} 1`));
+  assert.match(metrics, /^clusterduck_failovers_total\{cluster="cache",kind="failover",outcome="done"\} 1$/m);
+  assert.match(
+    metrics,
+    /^clusterduck_failovers_total\{cluster="cache",kind="failover",outcome="undone"\} 0$/m,
+  );
+  assert.match(metrics, /^clusterduck_last_failover_lost_bytes\{cluster="cache",kind="failover"\} [1-9]/m);
+  await page.getByRole("link", { name: "Now" }).click();
+  await page.getByRole("listitem").getByText(summary).waitFor();
   assert.deepEqual(page.complaints, []);
   assert.match(await succeed(tier, "events"), /bytes of writes never reached/);
-  assert.match(await succeed(tier, "explain", "cache", old.addr), /Changes of the primary\n +\d+: /);
+  assert.match(await succeed(tier, "explain", "cache", old.addr), /Failover history\n +\d+: /);
 });
 
 function client(t: TestContext, port: number): Redis {

@@ -8,6 +8,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { systemClock } from "../../common/clock.js";
 import type { NotifyAction } from "../../common/config/model.js";
+import type { FailoverReport } from "../../common/model/failover.js";
 import type { IncidentNews, IncidentPhase } from "../../common/model/incident.js";
 import { formatAddress } from "../../common/model/address.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
@@ -149,6 +150,40 @@ test("a mail that is given up leaves no connection open", async (t) => {
   await until(() => isClosed, "its connection has ended");
 });
 
+test("every receiver gets the failover sentence, and no alert stays open", async (t) => {
+  const { url, received } = await receiver(t, 202);
+  const failover: FailoverReport = {
+    id: "41",
+    cluster: "cache",
+    kind: "failover",
+    outcome: "done",
+    from: "a:1",
+    to: "b:1",
+    atMs: SINCE_MS,
+    pauseMs: 2_400,
+    reason: "a:1 exited",
+    note: "",
+    lostBytes: null,
+    backups: [],
+  };
+  const event = { run: "42.0", type: "failover", cluster: "cache", atMs: SINCE_MS, failover };
+
+  for (const via of ["slack", "teams", "url"] as const) await deliver({ ...COMMON, via, url }, event);
+  await deliver({ ...COMMON, via: "alertmanager", url, labels: {} }, event);
+  await deliver({ ...COMMON, via: "pagerduty", url, routing_key: "key" }, event);
+
+  const sentence =
+    "cache: failed over from a:1 to b:1 at 03:07:00 UTC; writes were unavailable for 2.4 s. Reason: a:1 exited.";
+  assert.equal(received.filter(({ body }) => JSON.stringify(body).includes(sentence)).length, 6);
+  const [alert] = received[3]?.body as readonly [{ endsAt: string }];
+  assert.equal(Date.parse(alert.endsAt), SINCE_MS + 300_000);
+  const pages = received.slice(4).map(({ body }) => body as { event_action: string; dedup_key: string });
+  assert.deepEqual(
+    pages.map((page) => [page.event_action, page.dedup_key]),
+    ["trigger", "resolve"].map((action) => [action, pages[0]?.dedup_key]),
+  );
+});
+
 function run(action: NotifyAction, phase: IncidentPhase, atMs = SINCE_MS + 300_000) {
   const example = { addr: "10.0.0.1:80", state: "down", cause: "<refused>" } as const;
   const incident: IncidentNews = {
@@ -156,7 +191,10 @@ function run(action: NotifyAction, phase: IncidentPhase, atMs = SINCE_MS + 300_0
     clusters: [{ name: "web", nodes: 3, lost: 1, examples: [example], lacksPrimary: false }],
     acknowledged: phase === "acknowledged" ? { by: 'api:user "anna"', atMs: SINCE_MS, untilMs: null } : null,
   };
-  const event = { run: "42.0", type: "incident", cluster: "web", atMs, incident };
+  return deliver(action, { run: "42.0", type: "incident", cluster: "web", atMs, incident });
+}
+
+function deliver(action: NotifyAction, event: object) {
   return runNotify(action, {
     key: "run_42-0_1_0",
     input: JSON.stringify({ ...event, activeAddrs: [], allAddrs: [], node: null }),

@@ -30,10 +30,15 @@ async function post(
   notice: Notice,
   context: ActionContext,
 ): Promise<ActionOutcome> {
-  const { url, body } = postingFor(action, secret, notice, context.input);
+  const { url, bodies } = postingFor(action, secret, notice, context.input);
   const headers = { "content-type": "application/json" };
   const { timeoutMs } = action;
-  return send({ url, headers, secrets: [secret], body: JSON.stringify(body), timeoutMs }, context);
+  let outcome = NOTHING_DONE;
+  for (const body of bodies) {
+    outcome = await send({ url, headers, secrets: [secret], body: JSON.stringify(body), timeoutMs }, context);
+    if (!outcome.isSuccess) break;
+  }
+  return outcome;
 }
 
 /** What lets anybody write there; empty: nothing is needed. @throws ClusterduckError that names the file. */

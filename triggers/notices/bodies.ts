@@ -11,7 +11,11 @@ const ALERT_SHORT_MS = 300_000;
 /** PagerDuty cuts nothing off, but refuses what is longer. Characters. */
 const SUMMARY_MAX = 1_024;
 
-export type Posting = { readonly url: string; readonly body: unknown };
+export type Posting = {
+  readonly url: string;
+  /** Sent in order. */
+  readonly bodies: readonly unknown[];
+};
 
 /** @param secret The URL, or with PagerDuty the routing key. */
 export function postingFor(
@@ -22,20 +26,23 @@ export function postingFor(
 ): Posting {
   switch (action.via) {
     case "slack":
-      return { url: secret, body: slackBody(notice) };
+      return { url: secret, bodies: [slackBody(notice)] };
     case "teams":
-      return { url: secret, body: teamsBody(notice) };
+      return { url: secret, bodies: [teamsBody(notice)] };
     case "pagerduty":
-      return { url: action.url, body: pagerdutyBody(secret, notice) };
+      return {
+        url: action.url,
+        bodies: pagerdutyActions(notice).map((each) => pagerdutyBody(secret, each, notice)),
+      };
     case "alertmanager":
       return {
         url: `${secret.replace(/(?<!\/)\/+$/, "")}/api/v2/alerts`,
-        body: [alertOf(notice, action.labels)],
+        bodies: [[alertOf(notice, action.labels)]],
       };
     case "url":
       return {
         url: secret,
-        body: { title: notice.title, text: notice.text, ...(JSON.parse(input) as object) },
+        bodies: [{ title: notice.title, text: notice.text, ...(JSON.parse(input) as object) }],
       };
   }
 }
@@ -65,7 +72,9 @@ function teamsBody(notice: Notice): unknown {
   return { type: "message", attachments: [{ contentType, contentUrl: null, content }] };
 }
 
-const PAGERDUTY_ACTIONS: Readonly<Record<IncidentPhase, "trigger" | "acknowledge" | "resolve">> = {
+type PagerdutyAction = "trigger" | "acknowledge" | "resolve";
+
+const PAGERDUTY_ACTIONS: Readonly<Record<IncidentPhase, PagerdutyAction>> = {
   opened: "trigger",
   worse: "trigger",
   unacknowledged: "trigger",
@@ -73,11 +82,17 @@ const PAGERDUTY_ACTIONS: Readonly<Record<IncidentPhase, "trigger" | "acknowledge
   over: "resolve",
 };
 
+function pagerdutyActions({ incident, failover, isTest }: Notice): readonly PagerdutyAction[] {
+  // Resolving an alert that was never triggered validates the routing key without paging.
+  if (isTest) return ["resolve"];
+  // PagerDuty alerts do not expire, and no later notice would resolve this one.
+  if (failover !== undefined) return ["trigger", "resolve"];
+  return [PAGERDUTY_ACTIONS[incident?.phase ?? "opened"]];
+}
+
 /** Events API v2. */
-function pagerdutyBody(routingKey: string, notice: Notice): unknown {
-  const { title, text, cluster, atMs, incident, isTest, thread } = notice;
-  // The end of what never began says whether the key is right, and wakes nobody.
-  const action = isTest ? "resolve" : PAGERDUTY_ACTIONS[incident?.phase ?? "opened"];
+function pagerdutyBody(routingKey: string, action: PagerdutyAction, notice: Notice): unknown {
+  const { title, text, cluster, atMs, incident, thread } = notice;
   return {
     routing_key: routingKey,
     event_action: action,
@@ -86,16 +101,21 @@ function pagerdutyBody(routingKey: string, notice: Notice): unknown {
     payload: {
       summary: text.slice(0, SUMMARY_MAX),
       source: cluster,
-      severity: incident?.clusters.some(({ nodes, lost }) => lost === nodes) === true ? "critical" : "error",
+      severity: severityOf(notice),
       timestamp: new Date(atMs).toISOString(),
       custom_details: { title, ...(incident === null ? {} : { incident: incident.id }) },
     },
   };
 }
 
+function severityOf({ incident, failover }: Notice): string {
+  if (failover !== undefined) return (failover.lostBytes ?? 0) > 0 ? "error" : "warning";
+  return incident?.clusters.some(({ nodes, lost }) => lost === nodes) === true ? "critical" : "error";
+}
+
 /** API v2: the labels say which alert it is, and stay as they are until it is over. */
 function alertOf(notice: Notice, labels: Readonly<Record<string, string>>): unknown {
-  const { title, text, cluster, atMs, incident } = notice;
+  const { title, text, cluster, atMs, incident, failover } = notice;
   const lastsMs = incident === null ? ALERT_SHORT_MS : incident.phase === "over" ? 0 : ALERT_MAX_MS;
   return {
     labels: {
@@ -103,6 +123,8 @@ function alertOf(notice: Notice, labels: Readonly<Record<string, string>>): unkn
       alertname: "ClusterduckIncident",
       cluster,
       ...(incident === null ? {} : { incident: incident.id }),
+      // Alertmanager does not notify again for changed annotations, so a later report must differ in a label.
+      ...(failover === undefined ? {} : { failover: failover.id, reported: new Date(atMs).toISOString() }),
     },
     annotations: { summary: title, description: text },
     startsAt: new Date(incident?.sinceMs ?? atMs).toISOString(),

@@ -12,7 +12,7 @@ test("what happened to nodes is told as people say it, for one as for several", 
 
   assert.equal(text("nodes", 1, 1), "web has 1 node now.");
   assert.equal(text("nodes", 2, 2), "web has 2 nodes now.");
-  assert.equal(text("active", 1, 3), "1 of 3 nodes of web gets traffic now.");
-  assert.equal(text("active", 0, 3), "0 of 3 nodes of web get traffic now.");
+  assert.equal(text("active", 1, 3), "1 of 3 nodes of web is in rotation now.");
+  assert.equal(text("active", 0, 3), "0 of 3 nodes of web are in rotation now.");
   assert.equal(text("state", 2, 3, node), "10.0.0.1:80 of web is down (tcp: refused).");
 });

@@ -1,4 +1,6 @@
+import { failoverText, failoverTitle } from "../../common/failover-text.js";
 import { spokenCause, toldWords } from "../../common/incident-words.js";
+import type { FailoverReport } from "../../common/model/failover.js";
 import type { IncidentNews } from "../../common/model/incident.js";
 
 /** What people are told of an event, whichever way it reaches them. */
@@ -12,6 +14,8 @@ export type Notice = {
   readonly atMs: number;
   /** Null: nothing that lasts. */
   readonly incident: IncidentNews | null;
+  /** Set when the notice reports a change of the primary. That change is already over. */
+  readonly failover?: FailoverReport;
   /** Nothing has happened: somebody tries whether it arrives. */
   readonly isTest: boolean;
   /** The same for all that is told of one incident, and in no other tier. */
@@ -28,6 +32,7 @@ type ToldEvent = {
   readonly allAddrs: readonly string[];
   readonly node: { readonly addr: string; readonly to: string; readonly cause: string } | null;
   readonly incident?: IncidentNews;
+  readonly failover?: FailoverReport;
   /** The words for a test. */
   readonly test?: string;
 };
@@ -35,9 +40,15 @@ type ToldEvent = {
 /** @param input The event as JSON. */
 export function noticeOf(input: string): Notice {
   const event = JSON.parse(input) as ToldEvent;
-  const { atMs, incident } = event;
+  const { atMs, incident, failover } = event;
   // What receivers know an incident by stays as it is until it is over.
   const cluster = incident?.began ?? event.cluster;
+  if (failover !== undefined && event.test === undefined) {
+    const title = `${failoverTitle(failover)}${titleSuffix(failover)}`;
+    const text = failoverText(failover, atMs);
+    const thread = `clusterduck-${cluster}-failover-${failover.id}-${failover.atMs}`;
+    return { title, text, cluster, atMs, incident: null, failover, isTest: false, thread };
+  }
   if (incident === undefined || event.test !== undefined) {
     const thread = `clusterduck-${cluster}-${event.run}-${atMs}`;
     return { ...wordsOf(event), cluster, atMs, incident: null, isTest: event.test !== undefined, thread };
@@ -45,6 +56,12 @@ export function noticeOf(input: string): Notice {
   // Two tiers may count alike, but nothing happens to both in the same millisecond.
   const thread = `clusterduck-${cluster}-${incident.id}-${incident.sinceMs}`;
   return { ...toldWords(incident, atMs), cluster, atMs, incident, isTest: false, thread };
+}
+
+/** Distinguishes a later report of the same failover from the first one. */
+function titleSuffix({ lostBytes, backups }: FailoverReport): string {
+  if ((lostBytes ?? 0) > 0) return " (writes were lost)";
+  return backups.length > 0 ? " (a dataset was backed up)" : "";
 }
 
 function wordsOf(event: ToldEvent): Pick<Notice, "title" | "text"> {
@@ -61,7 +78,7 @@ function wordsOf(event: ToldEvent): Pick<Notice, "title" | "text"> {
   const title =
     type === "nodes"
       ? `${cluster} has ${counted(allAddrs.length)} now`
-      : `${activeAddrs.length} of ${counted(allAddrs.length)} of ${cluster} ${activeAddrs.length === 1 ? "gets" : "get"} traffic now`;
+      : `${activeAddrs.length} of ${counted(allAddrs.length)} of ${cluster} ${activeAddrs.length === 1 ? "is" : "are"} in rotation now`;
   return { title, text: `${title}.` };
 }
 
@@ -70,7 +87,8 @@ function counted(nodes: number): string {
 }
 
 /** What whoever reads it can do at once. */
-export function hintOf({ incident }: Notice, quote = ""): readonly string[] {
+export function hintOf({ incident, failover }: Notice, quote = ""): readonly string[] {
+  if (failover !== undefined) return [`Details: ${quote}duckctl failovers show ${failover.id}${quote}`];
   const isOpen = incident !== null && incident.phase !== "over" && incident.phase !== "acknowledged";
   return isOpen ? [`To look after it: ${quote}duckctl incidents ack ${incident.id}${quote}`] : [];
 }

@@ -4,6 +4,7 @@ import { keyOf } from "../live/model.js";
 import type { Cluster, History, Node, Problem } from "../live/model.js";
 import { histories, nodes, nowMs, status, toldMs } from "../live/store.js";
 import { Command } from "../parts/command.js";
+import { RecentFailovers } from "../parts/failovers.js";
 import { Mark } from "../parts/mark.js";
 import { pathTo } from "../route.js";
 import {
@@ -23,10 +24,11 @@ import { duration } from "../words/time.js";
 
 /** What is broken, since when, and what was done about it; then the last day. */
 export function Now() {
-  const { problems, clusters } = status.value ?? { problems: [], clusters: [] };
+  const { problems = [], clusters = [], recentFailovers = [] } = status.value ?? {};
   return (
     <>
       <Problems problems={problems} />
+      <RecentFailovers failovers={recentFailovers} />
       {clusters.length > 0 && <Wake lanes={clusters.flatMap(lanesOf)} />}
     </>
   );

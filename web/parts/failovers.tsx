@@ -1,14 +1,44 @@
 import { useEffect, useState } from "preact/hooks";
 
+import { formatBackup } from "../../common/failover-text.js";
 import { ask } from "../live/ask.js";
 import type { Failover } from "../live/model.js";
 import { newestOnly } from "../live/newest.js";
-import { consequenceIndex, nowMs } from "../live/store.js";
-import { clockTime, duration, offset } from "../words/time.js";
+import { consequenceIndex } from "../live/store.js";
+import { pathTo } from "../route.js";
+import { offset } from "../words/time.js";
+import { Command } from "./command.js";
+import { Mark } from "./mark.js";
 
 const SHOWN = 5;
 
-/** The newest changes of a cluster's primary, with their steps and what they cost; nothing where there were none. */
+/** The failovers of the last day, for the front page. */
+export function RecentFailovers({ failovers }: { readonly failovers: readonly Failover[] }) {
+  if (failovers.length === 0) return null;
+  return (
+    <section>
+      <h2>Recent failovers</h2>
+      <ul class="problems">
+        {failovers.slice(0, SHOWN).map(({ id, cluster, summary, text, lostBytes }) => (
+          <li key={id}>
+            <Mark kind={(lostBytes ?? 0) > 0 ? "degraded" : "calm"} />
+            <p>
+              <a href={pathTo({ cluster })}>
+                <b>{cluster}</b>
+              </a>
+              {summary.slice(cluster.length)}
+              <span class="quiet">{text.slice(summary.length)}</span>
+            </p>
+            <Command text={`duckctl failovers show ${id}`} />
+          </li>
+        ))}
+      </ul>
+      {failovers.length > SHOWN && <Command text="duckctl failovers list" />}
+    </section>
+  );
+}
+
+/** The newest changes of a cluster's primary, with their backups and steps. */
 export function Failovers({ cluster }: { readonly cluster: string }) {
   const [failovers, setFailovers] = useState<readonly Failover[]>([]);
   const [newest] = useState(newestOnly);
@@ -19,35 +49,28 @@ export function Failovers({ cluster }: { readonly cluster: string }) {
   useEffect(load, [cluster, consequenceIndex.value]);
   if (failovers.length === 0) return null;
   return (
-    <section>
-      <h2>Changes of the primary</h2>
-      {failovers.map((failover) => (
-        // The steps are told a moment after the change.
-        <details key={failover.id} onToggle={load}>
+    <section class="failovers">
+      <h2>Failover history</h2>
+      {failovers.map(({ id, summary, text, began, backups, steps }) => (
+        // Steps are recorded shortly after the change, without an event.
+        <details key={id} onToggle={load}>
           <summary>
-            {failover.began !== null && clockTime(failover.began, nowMs.value)} <code>{failover.to}</code>
-            {failover.from !== "" && " in place of "}
-            {failover.from !== "" && <code>{failover.from}</code>}: {failover.outcome}
-            {costWords(failover)}
+            {summary}
+            <span class="quiet">{text.slice(summary.length)}</span>
           </summary>
-          {failover.note !== "" && <p>{failover.note}</p>}
           <ul class="plain quiet">
-            {failover.steps.map(({ at, text }) => (
-              <li key={text}>
-                {at !== null &&
-                  failover.began !== null &&
-                  offset(Date.parse(at) - Date.parse(failover.began))}{" "}
-                {text}
+            {steps.map((step) => (
+              <li key={step.text}>
+                {step.at !== null && began !== null && offset(Date.parse(step.at) - Date.parse(began))}{" "}
+                {step.text}
               </li>
+            ))}
+            {backups.slice(0, -1).map((backup) => (
+              <li key={backup.path}>Earlier backup: {formatBackup(backup)}</li>
             ))}
           </ul>
         </details>
       ))}
     </section>
   );
-}
-
-function costWords({ pauseMs, lostBytes }: Failover): string {
-  const pause = pauseMs === null ? "" : `, ${duration(pauseMs)} without writes`;
-  return lostBytes === null || lostBytes === 0 ? pause : `${pause}, ${lostBytes} bytes lost`;
 }

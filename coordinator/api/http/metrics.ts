@@ -6,6 +6,7 @@ import { isActive } from "../../state/state.js";
 import type { AppliedEntry } from "../../log/replica/replica.js";
 import { quorumOf } from "../../members/tier-health.js";
 import type { ControlContext } from "../context.js";
+import { addFailoverMetrics } from "./failover-metrics.js";
 
 const PREFIX = "clusterduck_";
 const NODE_STATES = ["healthy", "degraded", "down", "unknown"] as const;
@@ -23,6 +24,7 @@ export function createMetrics(context: ControlContext): Metrics {
   addTierGauges(registry, context);
   addDeliveryGauges(registry, context);
   addEntryCounters(registry, context);
+  addFailoverMetrics(registry, context);
   addCertificateGauge(registry, context);
   const reload = gauge(
     registry,

@@ -1,22 +1,64 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
+import { failoverSummary, failoverText } from "../../../common/failover-text.js";
+import { FIRST_CHOICE } from "../../../common/model/failover.js";
 import type { FailoverSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import { failoverReport } from "../../state/failover-report.js";
 import type { FailoverRecord } from "../../state/model.js";
+import { clusterConfig } from "../../state/state.js";
+import type { ControlContext } from "../context.js";
 
-export function failoverView(record: FailoverRecord): MessageInitShape<typeof FailoverSchema> {
-  const { id, cluster, from, to, by, beganAtMs, end, steps = [], lostBytes } = record;
+type FailoverView = MessageInitShape<typeof FailoverSchema>;
+type ViewContext = Pick<ControlContext, "replica" | "clock">;
+
+/** A failover at night must still be in the status the next day. */
+const RECENT_MS = 24 * 3_600_000;
+const RECENT_MAX = 20;
+
+export function failoverView(record: FailoverRecord, { replica, clock }: ViewContext): FailoverView {
+  const report = failoverReport(replica.state, record);
+  const { pauseMs, lostBytes } = report;
+  const nowMs = clock.wallMs();
   return {
-    steps: steps.map(({ atMs, text }) => ({ at: timestampFromMs(atMs), text })),
-    ...(lostBytes === undefined ? {} : { lostBytes: BigInt(lostBytes) }),
-    ...{ id, cluster, to, by, from: from ?? "", began: timestampFromMs(beganAtMs) },
-    ...(end === null
-      ? { outcome: "under way" }
-      : {
-          ended: timestampFromMs(end.atMs),
-          outcome: end.isDone ? "done" : "undone",
-          note: end.note,
-          ...(end.pauseMs === null ? {} : { pauseMs: end.pauseMs }),
-        }),
+    id: report.id,
+    cluster: report.cluster,
+    kind: report.kind,
+    from: report.from ?? "",
+    to: report.to,
+    by: record.by,
+    outcome: report.outcome,
+    reason: report.reason,
+    note: report.note,
+    summary: failoverSummary(report, nowMs),
+    text: failoverText(report, nowMs),
+    began: timestampFromMs(record.beganAtMs),
+    ...(record.end === null ? {} : { ended: timestampFromMs(record.end.atMs) }),
+    ...(pauseMs === null ? {} : { pauseMs }),
+    ...(lostBytes === null ? {} : { lostBytes: BigInt(lostBytes) }),
+    steps: (record.steps ?? []).map(({ atMs, text }) => ({ at: timestampFromMs(atMs), text })),
+    backups: (record.backups ?? []).map(({ addr, coordinator, path, keys, bytes, atMs }) => ({
+      addr,
+      coordinator,
+      path,
+      keys: BigInt(keys),
+      bytes: BigInt(bytes),
+      at: timestampFromMs(atMs),
+    })),
   };
+}
+
+/** Completed changes of the last day, newest first and without their steps. A new backup makes an old change recent. */
+export function recentFailoverViews(context: ViewContext): FailoverView[] {
+  const { state } = context.replica;
+  const sinceMs = context.clock.wallMs() - RECENT_MS;
+  const isRecent = ({ cluster, by, end, backups }: FailoverRecord): boolean => {
+    if (end?.isDone !== true || clusterConfig(state, cluster) === undefined) return false;
+    return (by !== FIRST_CHOICE && end.atMs > sinceMs) || (backups?.at(-1)?.atMs ?? -Infinity) > sinceMs;
+  };
+  return [...state.failovers.values()]
+    .filter(isRecent)
+    .slice(-RECENT_MAX)
+    .reverse()
+    .map((record) => failoverView({ ...record, steps: [] }, context));
 }

@@ -123,6 +123,13 @@ export declare type GetStatusResponse = Message<"clusterduck.v1.GetStatusRespons
    * @generated from field: string headline = 17;
    */
   headline: string;
+
+  /**
+   * Completed changes of Redis primaries in the last 24 hours, newest first, at most 20 and without steps. They are not problems.
+   *
+   * @generated from field: repeated clusterduck.v1.Failover recent_failovers = 18;
+   */
+  recentFailovers: Failover[];
 };
 
 /**
@@ -1346,7 +1353,7 @@ export declare type Failover = Message<"clusterduck.v1.Failover"> & {
   cluster: string;
 
   /**
-   * The primary until then; empty: none answered.
+   * The previous primary; empty: none is known. `kind` says whether it took part.
    *
    * @generated from field: string from = 3;
    */
@@ -1391,7 +1398,7 @@ export declare type Failover = Message<"clusterduck.v1.Failover"> & {
   note: string;
 
   /**
-   * How long nobody took writes; unset: nobody knows.
+   * How long writes were unavailable; unset: unknown.
    *
    * @generated from field: optional double pause_ms = 10;
    */
@@ -1410,6 +1417,42 @@ export declare type Failover = Message<"clusterduck.v1.Failover"> & {
    * @generated from field: optional uint64 lost_bytes = 12;
    */
   lostBytes?: bigint | undefined;
+
+  /**
+   * "failover", "switchover" (planned), "resumed" (the same node accepts writes again), "adopted" (the live topology was
+   * taken over) or "initial" (the first primary).
+   *
+   * @generated from field: string kind = 13;
+   */
+  kind: string;
+
+  /**
+   * Why the primary was changed; empty: no reason was recorded.
+   *
+   * @generated from field: string reason = 14;
+   */
+  reason: string;
+
+  /**
+   * Oldest first.
+   *
+   * @generated from field: repeated clusterduck.v1.DatasetBackup backups = 15;
+   */
+  backups: DatasetBackup[];
+
+  /**
+   * "cache: failed over from A to B at 03:12:41 UTC; writes were unavailable for 2.4 s"
+   *
+   * @generated from field: string summary = 16;
+   */
+  summary: string;
+
+  /**
+   * The summary, followed by the reason, any known loss and the newest backup.
+   *
+   * @generated from field: string text = 17;
+   */
+  text: string;
 };
 
 /**
@@ -1417,6 +1460,51 @@ export declare type Failover = Message<"clusterduck.v1.Failover"> & {
  * Use `create(FailoverSchema)` to create a new message.
  */
 export declare const FailoverSchema: GenMessage<Failover>;
+
+/**
+ * An RDB file with the dataset of a server, saved before that server was resynchronised from the primary.
+ *
+ * @generated from message clusterduck.v1.DatasetBackup
+ */
+export declare type DatasetBackup = Message<"clusterduck.v1.DatasetBackup"> & {
+  /**
+   * @generated from field: string addr = 1;
+   */
+  addr: string;
+
+  /**
+   * The coordinator on whose disk the file is.
+   *
+   * @generated from field: string coordinator = 2;
+   */
+  coordinator: string;
+
+  /**
+   * @generated from field: string path = 3;
+   */
+  path: string;
+
+  /**
+   * @generated from field: uint64 keys = 4;
+   */
+  keys: bigint;
+
+  /**
+   * @generated from field: uint64 bytes = 5;
+   */
+  bytes: bigint;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp at = 6;
+   */
+  at?: Timestamp | undefined;
+};
+
+/**
+ * Describes the message clusterduck.v1.DatasetBackup.
+ * Use `create(DatasetBackupSchema)` to create a new message.
+ */
+export declare const DatasetBackupSchema: GenMessage<DatasetBackup>;
 
 /**
  * What was found or done, in words.

@@ -1,0 +1,84 @@
+/**
+ * The wording of a failover, shared by status, notifications, the web UI, events and metrics.
+ * Events are replicated state, so a change to this wording needs a feature level.
+ */
+import type { FailoverKind, FailoverReport } from "./model/failover.js";
+import { spanWords, timeWords } from "./time-words.js";
+
+/** The summary, followed by the reason, any known loss and the newest backup. */
+export function failoverText(report: FailoverReport, nowMs: number): string {
+  const { reason, note, lostBytes, backups } = report;
+  const backup = backups.at(-1);
+  const count = backups.length > 1 ? ` (newest of ${backups.length})` : "";
+  return [
+    failoverSummary(report, nowMs),
+    reason === "" ? "" : `Reason: ${reason}`,
+    note === "" || note === reason ? "" : `Note: ${note}`,
+    lostBytes === null ? "" : `Data loss: ${formatLoss(lostBytes)}`,
+    backup === undefined ? "" : `Backup${count}: ${formatBackup(backup)}`,
+  ]
+    .filter((sentence) => sentence !== "")
+    .map((sentence) => (sentence.endsWith(".") ? sentence : `${sentence}.`))
+    .join(" ");
+}
+
+/** `cache: failed over from A to B at 03:12:41 UTC; writes were unavailable for 2.4 s` */
+export function failoverSummary(report: FailoverReport, nowMs: number): string {
+  const { outcome, atMs, pauseMs } = report;
+  const time = `${outcome === "under way" ? "since" : "at"} ${timeWords(atMs, nowMs)}`;
+  const outage = pauseMs === null ? "" : `; writes were unavailable for ${formatOutage(pauseMs)}`;
+  return `${failoverTitle(report)} ${time}${outage}`;
+}
+
+const ATTEMPTS: Readonly<Record<FailoverKind, string>> = {
+  failover: "failover",
+  switchover: "switchover",
+  resumed: "resuming writes on",
+  adopted: "adoption of the primary",
+  initial: "choice of the initial primary",
+};
+
+/** `cache: failed over from A to B` */
+export function failoverTitle({ cluster, kind, outcome, from, to }: FailoverReport): string {
+  const route = from === null ? `to ${to}` : `from ${from} to ${to}`;
+  if (outcome !== "done") {
+    const attempt = `${ATTEMPTS[kind]} ${kind === "failover" || kind === "switchover" ? route : to}`;
+    return `${cluster}: ${attempt} ${outcome === "undone" ? "was aborted" : "has been in progress"}`;
+  }
+  const replacing = from === null || from === to ? "" : ` in place of ${from}`;
+  switch (kind) {
+    case "failover":
+      return `${cluster}: failed over ${route}`;
+    case "switchover":
+      return `${cluster}: switched over ${route}`;
+    case "resumed":
+      return `${cluster}: resumed writes on ${to}`;
+    case "adopted":
+      return `${cluster}: adopted the running primary ${to}${replacing}`;
+    case "initial":
+      return `${cluster}: chose ${to} as the initial primary`;
+  }
+}
+
+/** `23 ms`, `2.4 s`, `3 min 5 s` */
+export function formatOutage(pauseMs: number): string {
+  const roundedMs = Math.round(pauseMs);
+  if (roundedMs < 1_000) return `${roundedMs} ms`;
+  return roundedMs < 60_000 ? `${(roundedMs / 1_000).toFixed(1)} s` : spanWords(roundedMs);
+}
+
+export function formatLoss(lostBytes: number): string {
+  return lostBytes === 0 ? "none" : `${formatBytes(lostBytes)} of writes never reached the new primary`;
+}
+
+export function formatBackup(backup: FailoverReport["backups"][number]): string {
+  const { addr, keys, bytes, path, coordinator } = backup;
+  const size = `${keys} ${keys === 1 ? "key" : "keys"}, ${formatBytes(bytes)}`;
+  return `the dataset of ${addr} (${size}) is in ${path} on coordinator ${coordinator}`;
+}
+
+export function formatBytes(bytes: number): string {
+  if (bytes < 1_000) return bytes === 1 ? "1 byte" : `${bytes} bytes`;
+  if (bytes < 1e6) return `${(bytes / 1e3).toFixed(1)} kB`;
+  return bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;
+}

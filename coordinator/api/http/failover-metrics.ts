@@ -1,0 +1,99 @@
+/** Failover metrics. Their number is bounded: a few series per Redis cluster and kind of change. */
+import { Counter, Gauge } from "prom-client";
+import type { Registry } from "prom-client";
+
+import { failoverSummary } from "../../../common/failover-text.js";
+import type { FailoverReport } from "../../../common/model/failover.js";
+import { failoverReport } from "../../state/failover-report.js";
+import type { StateView } from "../../state/model.js";
+import { clusterConfig } from "../../state/state.js";
+import type { ControlContext } from "../context.js";
+
+const KINDS = ["failover", "switchover", "resumed", "adopted"] as const;
+const OUTCOMES = ["done", "undone"] as const;
+
+export function addFailoverMetrics(registry: Registry, { replica }: Pick<ControlContext, "replica">): void {
+  addCounter(registry, replica);
+  const addGauge = (
+    name: string,
+    help: string,
+    record: (gauge: Gauge, labels: Readonly<Record<string, string>>, report: FailoverReport) => void,
+    moreLabels: readonly string[] = [],
+  ): void =>
+    registry.registerMetric(
+      new Gauge({
+        name: `clusterduck_last_failover_${name}`,
+        help,
+        labelNames: ["cluster", "kind", ...moreLabels],
+        registers: [],
+        collect() {
+          this.reset();
+          for (const report of lastReports(replica.state))
+            record(this, { cluster: report.cluster, kind: report.kind }, report);
+        },
+      }),
+    );
+  addGauge("timestamp_seconds", "When the last change of the primary ended", (gauge, labels, { atMs }) =>
+    gauge.set(labels, atMs / 1_000),
+  );
+  addGauge("outage_seconds", "How long writes were unavailable, if known", (gauge, labels, { pauseMs }) => {
+    if (pauseMs !== null) gauge.set(labels, pauseMs / 1_000);
+  });
+  addGauge("lost_bytes", "Writes the new primary lacks, if known", (gauge, labels, { lostBytes }) => {
+    if (lostBytes !== null) gauge.set(labels, lostBytes);
+  });
+  addGauge(
+    "info",
+    "Always 1; the labels describe the last change of the primary",
+    (gauge, labels, report) => {
+      // Worded as of the change itself, so that the label does not change later.
+      const summary = failoverSummary(report, report.atMs);
+      gauge.set({ ...labels, from: report.from ?? "", to: report.to, summary }, 1);
+    },
+    ["from", "to", "summary"],
+  );
+}
+
+function addCounter(registry: Registry, replica: ControlContext["replica"]): void {
+  /** By cluster, then by kind and outcome. */
+  const counts = new Map<string, Map<string, number>>();
+  replica.onApplied(({ command, result }) => {
+    const { state } = replica;
+    if (command?.type === "applyConfig")
+      for (const cluster of counts.keys())
+        if (clusterConfig(state, cluster) === undefined) counts.delete(cluster);
+    const record = command?.type === "endFailover" ? state.failovers.get(command.id) : undefined;
+    if (record === undefined || !result.isAccepted) return;
+    const { cluster, kind, outcome } = failoverReport(state, record);
+    const ofCluster = counts.get(cluster) ?? new Map<string, number>();
+    const key = `${kind} ${outcome}`;
+    counts.set(cluster, ofCluster.set(key, (ofCluster.get(key) ?? 0) + 1));
+  });
+  registry.registerMetric(
+    new Counter({
+      name: "clusterduck_failovers_total",
+      help: "Finished changes of a Redis primary",
+      labelNames: ["cluster", "kind", "outcome"],
+      registers: [],
+      // Every series starts at 0, because increase() misses the first step of a series that appears with 1.
+      collect() {
+        this.reset();
+        for (const { name: cluster, type } of Object.values(replica.state.config.value.clusters))
+          for (const kind of type === "redis" ? KINDS : [])
+            for (const outcome of OUTCOMES)
+              this.inc({ cluster, kind, outcome }, counts.get(cluster)?.get(`${kind} ${outcome}`) ?? 0);
+      },
+    }),
+  );
+}
+
+/** The newest completed change of each kind in each configured cluster. */
+function lastReports(state: StateView): Iterable<FailoverReport> {
+  const newest = new Map<string, FailoverReport>();
+  for (const record of state.failovers.values()) {
+    if (record.end?.isDone !== true || clusterConfig(state, record.cluster) === undefined) continue;
+    const report = failoverReport(state, record);
+    if (report.kind !== "initial") newest.set(`${report.cluster} ${report.kind}`, report);
+  }
+  return newest.values();
+}
