@@ -7,6 +7,7 @@ import type { RedisConnection } from "../../redis/resp/connection.js";
 import { numberOf, parseInfo, type InfoFields } from "../../redis/info-text.js";
 import { judgeInfo } from "./judge-info.js";
 import { judgeProxy, judgeWithoutInfo, unlessRefused } from "./other-questions.js";
+import { sendOptional } from "./optional-command.js";
 import { findingOfError, type Finding } from "./replies.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
 import { parseRole, roleFromInfo, type RedisRole } from "../../redis/role.js";
@@ -48,8 +49,8 @@ async function look(connection: RedisConnection, options: InfoOptions): Promise<
   if (connection.isBrief) return judgeProxy(connection, options);
   const [ping, role, info] = await Promise.allSettled([
     // INFO answers where PING says LOADING, MISCONF or MASTERDOWN, so both are asked.
-    connection.send("PING", []),
-    connection.send("ROLE", []),
+    sendOptional(connection, "PING"),
+    sendOptional(connection, "ROLE"),
     connection.send("INFO", []),
   ]);
   if (info.status === "rejected") return judgeWithoutInfo(connection, info.reason, options);
@@ -65,16 +66,16 @@ async function look(connection: RedisConnection, options: InfoOptions): Promise<
   const judged = judgeInfo(answers, options);
   if (judged.outcome !== "passed" || ping.status === "fulfilled") return judged;
   const complaint = findingOfError(ping.reason);
-  // PING can be renamed; whoever answers INFO is alive.
-  const isRenamed = complaint.outcome === "failed" && complaint.reason === "mismatch";
-  return isRenamed
+  // An error with no known meaning does not count against a server that responds to INFO.
+  const isUnexplained = complaint.outcome === "failed" && complaint.reason === "mismatch";
+  return isUnexplained
     ? judged
     : { ...complaint, ...(judged.facts === undefined ? {} : { facts: judged.facts }) };
 }
 
 function roleOf(reply: PromiseSettledResult<unknown>, fields: InfoFields): RedisRole {
   if (reply.status === "rejected" && !(reply.reason instanceof ReplyError)) throw reply.reason;
-  const role = reply.status === "fulfilled" ? parseRole(reply.value) : roleFromInfo(fields);
+  const role = parseRole(reply.status === "fulfilled" ? (reply.value ?? null) : null);
   return role.kind === "unknown" ? roleFromInfo(fields) : role;
 }
 
@@ -100,7 +101,7 @@ async function pingSeconds(connection: RedisConnection, { max_lag }: InfoOptions
 /** Null: not told. CONFIG is often forbidden. */
 async function setting(connection: RedisConnection, name: string): Promise<number | null> {
   try {
-    const reply = await connection.send("CONFIG", ["GET", name]);
+    const reply = await sendOptional(connection, "CONFIG", ["GET", name]);
     const value = Array.isArray(reply) ? Number(reply[1]) : NaN;
     return Number.isInteger(value) ? value : null;
   } catch (thrown) {

@@ -67,6 +67,25 @@ function warningsOf(observation: Observation): string {
   return "warnings" in observation ? (observation.warnings?.join() ?? "") : "";
 }
 
+test("info needs no command but INFO, and does not repeat the denied ones", async (t) => {
+  const forbidden = await server(t, { config: { user: "limited on >secret +info" } });
+  const renamed = await server(t, { config: { "rename-command": ['PING ""', 'ROLE ""'] } });
+  const limited = check(t, "info", forbidden.addr, {
+    username: "limited",
+    password: "secret",
+    max_lag: "30s",
+  });
+  const admin = client(t, forbidden);
+
+  const first = await run(limited);
+  await admin.call("ACL", "LOG", "RESET");
+  const second = await run(limited);
+  const withoutPing = await run(check(t, "info", renamed.addr, { require_role: "primary" }));
+
+  assert.deepEqual([first.outcome, second.outcome, withoutPing.outcome], ["passed", "passed", "passed"]);
+  assert.deepEqual(await admin.call("ACL", "LOG"), []);
+});
+
 test("a command that the server has renamed, or that does not fit its data, is no death: it is asked otherwise", async (t) => {
   const renamed = await server(t, { config: { "rename-command": ["INFO x", "SET y", "ROLE z"] } });
   const primary = await server(t);
