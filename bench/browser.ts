@@ -56,7 +56,7 @@ try {
   const [victim] = services;
   const seen: number[] = [];
   for (let kill = 0; kill < numbers.kills; kill++) {
-    await headline.getByText(/^Calm/).waitFor({ timeout: 120_000 });
+    await headline.getByText(/^All \d+ nodes are healthy\./).waitFor({ timeout: 120_000 });
     const atMs = await victim.breakIt("kill");
     await headline.getByText("1 of 2").waitFor();
     seen.push(performance.now() - atMs);

@@ -1,4 +1,5 @@
 import type { Casualty, IncidentNews } from "./model/incident.js";
+import { describeCounts } from "./node-counts.js";
 import { spanWords, timeWords } from "./time-words.js";
 
 export type IncidentWords = {
@@ -82,6 +83,15 @@ function standingWords({ clusters, sinceMs }: IncidentNews, nowMs: number): stri
   const dead = clusters.filter((each) => each.lost === each.nodes).map(({ name }) => name);
   const rest = writeless.filter((name) => !dead.includes(name));
   const place = (names: readonly string[]): string => (clusters.length === 1 ? "" : ` in ${named(names)}`);
+  // Records of older coordinators have no such count, and keep their wording.
+  if (clusters.every(({ healthy }) => healthy !== undefined)) {
+    const counts = { nodes: total(clusters, "nodes"), healthy: total(clusters, "healthy"), setAside: 0 };
+    return [
+      what,
+      dead.length > 0 ? `No healthy nodes remain${place(dead)}.` : `${describeCounts(counts)}.`,
+      ...(rest.length === 0 ? [] : [`There is no healthy primary${place(rest)}.`]),
+    ].join(" ");
+  }
   return [
     what,
     dead.length > 0 ? `Nobody is left${place(dead)}.` : leftWords(clusters),
@@ -143,8 +153,8 @@ function addrsOf({ examples }: Casualty): readonly string[] {
   return examples.map(({ addr }) => addr);
 }
 
-function total(clusters: readonly Casualty[], what: "nodes" | "lost"): number {
-  return clusters.reduce((sum, cluster) => sum + cluster[what], 0);
+function total(clusters: readonly Casualty[], what: "nodes" | "lost" | "healthy"): number {
+  return clusters.reduce((sum, cluster) => sum + (cluster[what] ?? 0), 0);
 }
 
 /** `a, b, c and 4 more` */

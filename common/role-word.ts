@@ -2,3 +2,8 @@
 export function roleWord({ role, roleNote }: { readonly role: string; readonly roleNote: string }): string {
   return role === "" || roleNote === "" ? role || roleNote : `${role} (${roleNote})`;
 }
+
+/** For a node that is out of rotation and gets traffic for its role. */
+export function routedWords(role: string): string {
+  return `clients that ask for ${role === "primary" ? "the primary" : "a replica"} are routed to it`;
+}

@@ -1,10 +1,12 @@
 import { useEffect } from "preact/hooks";
 
+import { describeCounts } from "../common/node-counts.js";
 import {
   heardMs,
   isClosed,
   isLive,
   loadProblem,
+  nodes,
   nowMs,
   signInProblem,
   status,
@@ -21,6 +23,7 @@ import { SignIn, Who } from "./parts/sign-in.js";
 import { Keys } from "./parts/keys.js";
 import { pathTo, route } from "./route.js";
 import type { Route } from "./route.js";
+import { countsOf } from "./words/counts.js";
 import { clockTime } from "./words/time.js";
 
 const PLACES = [
@@ -114,11 +117,8 @@ function headlineOf(at: Route): string {
   if (at.page === "cluster") {
     const cluster = clusters.find(({ name }) => name === at.cluster);
     if (cluster === undefined) return `There is no cluster ${at.cluster}.`;
-    const { active, nodes, name } = cluster;
-    if (nodes === 1) return `${name}: its only node ${active === 1 ? "serves" : "does not serve"}.`;
-    return active === nodes
-      ? `${name}: all ${nodes} serve.`
-      : `${name}: ${active} of ${nodes} ${active === 1 ? "serves" : "serve"}.`;
+    const members = [...nodes.value.values()].filter(({ value }) => value.cluster === cluster.name);
+    return `${describeCounts(countsOf(members), cluster.name)}.`;
   }
   if (at.page === "coordinators") {
     if (undecidedSinceMs.value !== null) return headline;

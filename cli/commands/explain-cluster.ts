@@ -1,3 +1,5 @@
+import { countNodes, describeCounts } from "../../common/node-counts.js";
+import { routedWords } from "../../common/role-word.js";
 import { ExplainClusterResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainClusterResponse, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
@@ -25,6 +27,13 @@ function describe(
   if (cluster === undefined) return "";
   const serving = nodes.filter((node) => node.active);
   const resting = nodes.filter((node) => !node.active);
+  const counts = countNodes(
+    nodes.map(({ state, overlay, rotationRule }) => ({
+      state: stateWord(state),
+      isSetAside: overlay !== "",
+      isDamped: rotationRule === "damping",
+    })),
+  );
   const section = (title: string, lines: readonly string[], none: string): readonly string[] => [
     "",
     paint(title, "bold", io),
@@ -34,7 +43,7 @@ function describe(
     (event) => `${age(event.at, io)} ago: ${event.addr === "" ? "" : `${event.addr} `}${event.message}`,
   );
   const lines = [
-    `${paint(cluster.name, "bold", io)} (${cluster.type}): ${serving.length} of ${nodes.length} nodes are in rotation`,
+    `${paint(cluster.name, "bold", io)} (${cluster.type}): ${describeCounts(counts)}`,
     ...section(
       "In rotation",
       serving.map((node) => nodeLine(node, io)),
@@ -60,5 +69,6 @@ function nodeLine(node: Node, io: CliIo): string {
   const role = node.role === "" ? "" : ` ${node.role}`;
   const state = `${paintState(stateWord(node.state), io)}${role} for ${age(node.since, io)}: ${node.cause}`;
   const words = [node.overlay, node.rotationReason].filter((word) => word !== "").join(", ");
-  return `${node.addr}  ${state}${words === "" ? "" : `; ${node.rotation} (${words})`}`;
+  const routed = node.routedRole === "" ? "" : `; ${routedWords(node.routedRole)}`;
+  return `${node.addr}  ${state}${words === "" ? "" : `; ${node.rotation} (${words})`}${routed}`;
 }

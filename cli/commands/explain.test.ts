@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { rotationSentence } from "./explain.js";
 
 test("no traffic goes to a node only once every proxy has taken that", () => {
-  const node = { rotation: "out", overlay: "", rotationReason: "" };
+  const node = { rotation: "out", overlay: "", rotationReason: "", routedRole: "" };
 
   assert.equal(rotationSentence(node, []), "Out of rotation: no traffic goes to it");
   assert.equal(

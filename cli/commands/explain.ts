@@ -3,6 +3,7 @@ import { timestampDate } from "@bufbuild/protobuf/wkt";
 
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
+import { routedWords } from "../../common/role-word.js";
 import { ExplainResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainResponse, Failover, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Ballot, BallotEvidence, Cut } from "../../proto/gen/clusterduck/v1/model_pb.js";
@@ -119,16 +120,25 @@ function failoverLine(failover: Failover): string {
 }
 
 export function rotationSentence(
-  { rotation, overlay, rotationReason }: Pick<Node, "rotation" | "overlay" | "rotationReason">,
+  {
+    rotation,
+    overlay,
+    rotationReason,
+    routedRole,
+  }: Pick<Node, "rotation" | "overlay" | "rotationReason" | "routedRole">,
   lateProxies: readonly string[],
 ): string {
+  const out =
+    routedRole !== ""
+      ? `Out of rotation, but ${routedWords(routedRole)}`
+      : lateProxies.length === 0
+        ? "Out of rotation: no traffic goes to it"
+        : `Out of rotation, but ${lateProxies.join(", ")} may still send requests to it`;
   const what =
     rotation === "in"
       ? "In rotation: traffic goes to it"
       : rotation === "out"
-        ? lateProxies.length === 0
-          ? "Out of rotation: no traffic goes to it"
-          : `Out of rotation, but ${lateProxies.join(", ")} may still send requests to it`
+        ? out
         : "Draining: it gets no new traffic";
   const why = [overlay, rotationReason].filter((word) => word !== "").join(", ");
   return why === "" ? what : `${what}; ${why}`;

@@ -97,7 +97,9 @@ export type Incident = {
     readonly nodes: number;
     /** Of these, how many are not well. */
     readonly lost: number;
-    /** The first few of those. */
+    /** How many are healthy. Absent while older coordinators take part. */
+    readonly healthy?: number;
+    /** The first few that are not well. */
     readonly examples: readonly { readonly addr: string; readonly state: string; readonly cause: string }[];
     /** It has no primary that takes writes. */
     readonly lacksPrimary: boolean;

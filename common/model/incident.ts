@@ -16,6 +16,8 @@ export type Casualty = {
   readonly nodes: number;
   /** Of these, how many are not well, or kept out for having failed too often. */
   readonly lost: number;
+  /** Of `nodes`, as the status counts them. Absent in older records. */
+  readonly healthy?: number;
   /** The first few of those. */
   readonly examples: readonly LostNode[];
   /** Its nodes say who replicates from whom, and nobody takes writes. */

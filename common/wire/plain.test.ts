@@ -36,6 +36,7 @@ test("toPlain() writes words, numbers, times and plain JSON, and leaves no field
     overlayUntil: null,
     role: "",
     roleNote: "",
+    routedRole: "",
     rotation: "",
     rotationReason: "",
     rotationRule: "",

@@ -4,6 +4,7 @@ import type { NodeRecord, RunRecord } from "../state/model.js";
 import { isActive } from "../state/state.js";
 import type { ControlContext } from "./context.js";
 import { rotationWords } from "./rotation-words.js";
+import { routedRole } from "./routed-role.js";
 
 /** A change of the rotation is ordered from proxies within this time. Milliseconds. */
 const ORDER_MS = 1_000;
@@ -26,15 +27,23 @@ export function consequenceOfState(
 /** Who sends traffic to nodes that are not well. */
 export function trafficWords(nodes: readonly [NodeRecord, ...NodeRecord[]], context: ControlContext): string {
   const [first] = nodes;
-  if (!nodes.some(isActive)) return leftOutWords(nodes, context);
-  const reason = rotationWords(first, context);
-  return reason === "" ? "Traffic still goes there" : `Traffic still goes there: ${reason}`;
+  const primary = nodes.find((node) => routedRole(context.replica.state, node) === "primary");
+  if (primary !== undefined)
+    return `Clients that ask for the primary are still routed to ${nodes.length === 1 ? "it" : primary.addr}`;
+  const active = nodes.filter(isActive);
+  if (active.length === 0) return leftOutWords(nodes, context);
+  const reason = rotationWords(active[0] ?? first, context);
+  const which =
+    active.length === nodes.length
+      ? "Still"
+      : `${active.length} of them ${active.length === 1 ? "is" : "are"} still`;
+  return `${which} in rotation${reason === "" ? "" : `: ${reason}`}`;
 }
 
 function leftOutWords(nodes: readonly [NodeRecord, ...NodeRecord[]], context: ControlContext): string {
   const them = nodes.length === 1 ? "it" : "them";
   const proxies = proxiesOf(nodes[0].cluster, context);
-  if (proxies.length === 0) return "No traffic goes there";
+  if (proxies.length === 0) return "Out of rotation";
   const late = lateProxies(nodes, context);
   if (late.length > 0) {
     const who = proxies.length === 1 ? "its proxy" : joined(late);

@@ -10,10 +10,10 @@ const MINUTE_MS = 60_000;
 const WEB: ClusterStanding = {
   ...{
     name: "web",
-    isRedis: false,
     nodes: 12,
     judged: 12,
-    serving: 12,
+    healthy: 12,
+    lost: 0,
     lacksPrimary: false,
     setAside: 0,
     loss: null,
@@ -22,10 +22,9 @@ const WEB: ClusterStanding = {
 const SESSIONS: ClusterStanding = {
   ...WEB,
   name: "sessions",
-  isRedis: true,
   nodes: 3,
   judged: 3,
-  serving: 3,
+  healthy: 3,
 };
 const CALM: Situation = {
   ...{ nowMs: NOW_MS, leaderless: null, clusters: [WEB, SESSIONS], lateProxies: [], subjects: [] },
@@ -46,39 +45,49 @@ const LATE = {
 };
 
 const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
-  ["calm", {}, "Calm. Nothing changed for 4 h 36 min."],
-  ["a change a moment ago", { changedAtMs: NOW_MS - 1_000 }, "Calm. All 15 nodes serve."],
-  ["nothing supervised", { clusters: [] }, "Nothing is supervised yet."],
-  ["a start", { clusters: [{ ...WEB, judged: 4, serving: 4 }] }, "Listening first: 4 of 12 nodes judged."],
+  ["calm", {}, "All 15 nodes are healthy. Nothing has changed for 4 h 36 min."],
+  ["a change a moment ago", { changedAtMs: NOW_MS - 1_000 }, "All 15 nodes are healthy."],
+  ["nothing supervised", { clusters: [] }, "No clusters are configured."],
+  [
+    "a start",
+    { clusters: [{ ...WEB, judged: 4, healthy: 4, lost: 8 }] },
+    "4 of 12 nodes checked, 8 unknown.",
+  ],
   [
     "Redis without a primary",
     {
       clusters: [
-        { ...WEB, serving: 11 },
-        { ...SESSIONS, serving: 2, lacksPrimary: true, loss: { ...LOSS, nodes: [gone("10.0.3.11:6379")] } },
+        { ...WEB, healthy: 11, lost: 1 },
+        {
+          ...SESSIONS,
+          healthy: 2,
+          lost: 1,
+          lacksPrimary: true,
+          loss: { ...LOSS, nodes: [gone("10.0.3.11:6379")] },
+        },
       ],
       lateProxies: [LATE],
     },
-    "2 of 3 Redis nodes serve. None takes writes. 10.0.3.11:6379 has been down since 03:07:00 UTC. Both proxies leave it out.",
+    "2 of 3 nodes of sessions are healthy. No primary accepts writes. 10.0.3.11:6379 has been down since 03:07:00 UTC. Both proxies leave it out.",
   ],
   [
     "two Redis clusters, one without a primary",
-    { clusters: [SESSIONS, { ...SESSIONS, name: "carts", serving: 1, lacksPrimary: true }] },
-    "1 of 3 nodes of carts serves. None takes writes.",
+    { clusters: [SESSIONS, { ...SESSIONS, name: "carts", healthy: 1, lost: 2, lacksPrimary: true }] },
+    "1 of 3 nodes of carts is healthy. No primary accepts writes.",
   ],
   [
     "a cluster that is down",
     {
       clusters: [
-        { ...WEB, serving: 0, loss: LOSS },
-        { ...SESSIONS, serving: 2, lacksPrimary: true },
+        { ...WEB, healthy: 0, lost: 12, loss: LOSS },
+        { ...SESSIONS, healthy: 2, lost: 1, lacksPrimary: true },
       ],
     },
-    "Nobody has served web since 03:07:00 UTC.",
+    "No healthy nodes in web since 03:07:00 UTC.",
   ],
   [
     "a proxy that is behind",
-    { clusters: [{ ...WEB, serving: 11 }], lateProxies: [LATE] },
+    { clusters: [{ ...WEB, healthy: 11, lost: 1 }], lateProxies: [LATE] },
     "edge-2 has been behind since 03:08:00 UTC. It may still send requests to 10.0.4.27:8080.",
   ],
   [
@@ -105,16 +114,16 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
     "nodes lost in two clusters",
     {
       clusters: [
-        { ...WEB, serving: 11 },
-        { ...SESSIONS, serving: 2, loss: { ...LOSS, nodes: [gone("10.0.3.11:6379")] } },
+        { ...WEB, healthy: 11, lost: 1 },
+        { ...SESSIONS, healthy: 2, lost: 1, loss: { ...LOSS, nodes: [gone("10.0.3.11:6379")] } },
       ],
     },
-    "2 of 3 Redis nodes serve. web lost some, too. 10.0.3.11:6379 has been down since 03:07:00 UTC. Both proxies leave it out.",
+    "2 of 3 nodes of sessions are healthy. 10.0.3.11:6379 has been down since 03:07:00 UTC. Both proxies leave it out. Also affected: web.",
   ],
   [
     "a majority lost",
     {
-      clusters: [{ ...WEB, serving: 0 }],
+      clusters: [{ ...WEB, healthy: 0, lost: 12 }],
       leaderless: { missing: ["a", "c"], sinceMs: NOW_MS - 8 * MINUTE_MS },
     },
     "a and c are missing. Nothing has been decided since 03:02:00 UTC; proxies keep what they have.",
@@ -123,50 +132,65 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
     "clusters that are down or set aside as a whole",
     {
       clusters: [
-        { ...WEB, serving: 0, loss: LOSS },
-        { ...SESSIONS, serving: 0 },
+        { ...WEB, healthy: 0, lost: 12, loss: LOSS },
+        { ...SESSIONS, healthy: 0, lost: 3 },
       ],
     },
-    "Nobody serves web and sessions.",
+    "No healthy nodes in web and sessions.",
   ],
   [
     "nodes that came and went",
     {
       clusters: [
-        { ...WEB, serving: 10, loss: { ...LOSS, nodes: [gone("a:1"), gone("b:1")], state: "kept out" } },
+        {
+          ...WEB,
+          healthy: 10,
+          lost: 2,
+          loss: { ...LOSS, nodes: [gone("a:1"), gone("b:1")], state: "kept out" },
+        },
       ],
     },
-    "10 of 12 nodes of web serve. a:1 and b:1 have been kept out since 03:07:00 UTC. Both proxies leave it out.",
+    "10 of 12 nodes of web are healthy. a:1 and b:1 have been kept out since 03:07:00 UTC. Both proxies leave it out.",
   ],
   [
     "nodes that went one after the other",
-    { clusters: [{ ...WEB, serving: 10, loss: { ...LOSS, nodes: [gone("b:1", 2), gone("a:1")] } }] },
-    "10 of 12 nodes of web serve. a:1 and b:1 are down, the first since 03:07:00 UTC. Both proxies leave it out.",
+    { clusters: [{ ...WEB, healthy: 10, lost: 2, loss: { ...LOSS, nodes: [gone("b:1", 2), gone("a:1")] } }] },
+    "10 of 12 nodes of web are healthy. a:1 and b:1 are down, the first since 03:07:00 UTC. Both proxies leave it out.",
   ],
   [
     "clusters that were lost one after the other, each with its last node",
     {
       clusters: [
-        { ...WEB, serving: 0, loss: { ...LOSS, nodes: [gone("a:1", 9), gone("b:1", 2)] } },
-        { ...SESSIONS, serving: 0, loss: LOSS },
+        { ...WEB, healthy: 0, lost: 12, loss: { ...LOSS, nodes: [gone("a:1", 9), gone("b:1", 2)] } },
+        { ...SESSIONS, healthy: 0, lost: 3, loss: LOSS },
       ],
     },
-    "Nobody serves sessions and web, the first since 03:07:00 UTC.",
+    "No healthy nodes in sessions and web, the first since 03:07:00 UTC.",
+  ],
+  [
+    "a cluster that is set aside as a whole",
+    { clusters: [{ ...WEB, nodes: 0, judged: 0, healthy: 0, setAside: 12 }, SESSIONS] },
+    "All nodes of web are set aside.",
+  ],
+  [
+    "a healthy node that cannot be checked any more",
+    { clusters: [{ ...WEB, healthy: 11 }], subjects: ["node web/a:1"] },
+    "11 of 12 nodes are healthy, but node web/a:1 needs attention.",
   ],
   [
     "a node that somebody drains",
-    { clusters: [{ ...WEB, nodes: 11, judged: 11, serving: 11, setAside: 1 }], changedAtMs: NOW_MS },
-    "Calm. All 11 nodes serve, 1 is set aside.",
+    { clusters: [{ ...WEB, nodes: 11, judged: 11, healthy: 11, setAside: 1 }], changedAtMs: NOW_MS },
+    "All 11 nodes are healthy, 1 more is set aside.",
   ],
   [
     "a coordinator that is gone",
     { missing: [gone("c2", 1)], subjects: ["coordinators"] },
-    "All 15 nodes serve. Coordinator c2 has been missing since 03:09:00 UTC.",
+    "All 15 nodes are healthy. Coordinator c2 has been missing since 03:09:00 UTC.",
   ],
   [
     "coordinators that went one after the other",
     { missing: [gone("c2", 1), gone("c3", 2)], subjects: ["coordinators"] },
-    "All 15 nodes serve. Coordinators c3 and c2 are missing, the first since 03:08:00 UTC.",
+    "All 15 nodes are healthy. Coordinators c3 and c2 are missing, the first since 03:08:00 UTC.",
   ],
   [
     "an etcd that fails",
@@ -186,7 +210,7 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
   [
     "something beside the nodes",
     { subjects: ["agent web-27", "trigger web/tell"] },
-    "All 15 nodes serve, but agent web-27 and trigger web/tell need a look.",
+    "All 15 nodes are healthy, but agent web-27 and trigger web/tell need attention.",
   ],
 ];
 

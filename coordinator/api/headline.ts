@@ -2,6 +2,8 @@
  * How things stand in a sentence that can be read out on the phone, the same on the page, in `duckctl status` and for
  * pagers. The worst comes first, and the rest is left to the list of problems. Pure.
  */
+import { describeCounts } from "../../common/node-counts.js";
+import type { NodeCounts } from "../../common/node-counts.js";
 import { spanWords, timeWords } from "../../common/time-words.js";
 import { joined } from "./consequences.js";
 
@@ -29,18 +31,15 @@ export type Situation = {
   readonly changedAtMs: number | null;
 };
 
-/** Nodes that operators have set aside do not count, unless all are. */
-export type ClusterStanding = {
+export type ClusterStanding = NodeCounts & {
   readonly name: string;
-  readonly isRedis: boolean;
-  readonly nodes: number;
-  /** Those with a first state, and those that nobody could judge in all the time there was. */
+  /** Nodes with a first state, and nodes that stayed unknown for longer than a start takes. */
   readonly judged: number;
-  readonly serving: number;
-  /** Its nodes say who replicates from whom, and none of those that serve is the primary. */
+  /** Nodes that are not healthy, without those that were healthy when they were last checked. */
+  readonly lost: number;
+  /** The nodes have roles, and no primary is up. */
   readonly lacksPrimary: boolean;
-  readonly setAside: number;
-  /** Who serves no more; null: nobody is missed. */
+  /** Null: no node is lost. */
   readonly loss: Loss | null;
 };
 
@@ -49,7 +48,7 @@ export type Gone = readonly { readonly name: string; /** Unix milliseconds. */ r
 
 export type Loss = {
   readonly nodes: Gone;
-  /** How they are: "down", or "kept out" for what has come back too often to be trusted. */
+  /** "down", "degraded", "unhealthy" for a mix, or "kept out" by flap damping. */
   readonly state: string;
   /** What was done about it, as sentences without the last full stop; empty: nothing. */
   readonly consequence: string;
@@ -66,7 +65,9 @@ export type LateProxy = {
 const CALM_AFTER_MS = 60_000;
 
 export function headlineOf(situation: Situation): string {
-  const known = situation.clusters.filter(({ nodes, judged }) => nodes > 0 && nodes === judged);
+  const known = situation.clusters.filter(
+    ({ nodes, setAside, judged }) => nodes + setAside > 0 && nodes === judged,
+  );
   return (
     leaderlessWords(situation) ??
     minorityWords(situation) ??
@@ -99,23 +100,23 @@ function minorityWords({ isMajorityAway, missing, nowMs }: Situation): string | 
 }
 
 function outageWords(clusters: readonly ClusterStanding[], { nowMs }: Situation): string | null {
-  const dead = clusters.filter(({ serving }) => serving === 0);
+  const dead = clusters.filter(({ nodes, lost }) => lost === nodes);
   if (dead.length === 0) return null;
-  // A cluster is without anybody since its last node went. Of one that was set aside as a whole nobody knows since when.
+  const all = joined(dead.map(({ name }) => name));
+  if (dead.every(({ nodes }) => nodes === 0)) return `All nodes of ${all} are set aside.`;
+  // An outage begins with the loss of the last node. A cluster that was set aside as a whole has no such time.
   const gone = dead.flatMap(({ name, loss }) =>
     loss === null ? [] : [{ name, sinceMs: Math.max(...loss.nodes.map(({ sinceMs }) => sinceMs)) }],
   );
-  if (gone.length < dead.length) return `Nobody serves ${joined(dead.map(({ name }) => name))}.`;
+  if (gone.length < dead.length) return `No healthy nodes in ${all}.`;
   const { names, since, isAtOnce } = goneSince(gone, nowMs);
-  return isAtOnce
-    ? `Nobody has served ${names} since ${since}.`
-    : `Nobody serves ${names}, the first since ${since}.`;
+  return `No healthy nodes in ${names}${isAtOnce ? "" : ", the first"} since ${since}.`;
 }
 
 function primaryWords(known: readonly ClusterStanding[], situation: Situation): string | null {
   const found = known.find(({ lacksPrimary }) => lacksPrimary);
   if (found === undefined) return null;
-  return `${servingWords(found, situation.clusters)} None takes writes.${lostWords(found, situation)}`;
+  return `${describeCounts(found, found.name)}. No primary accepts writes.${lostWords(found, situation)}`;
 }
 
 function lateWords({ lateProxies, nowMs }: Situation): string | null {
@@ -136,13 +137,13 @@ function lateWords({ lateProxies, nowMs }: Situation): string | null {
 }
 
 function lossWords(known: readonly ClusterStanding[], situation: Situation): string | null {
-  const share = ({ serving, nodes }: ClusterStanding): number => serving / nodes;
+  const share = ({ lost, nodes }: ClusterStanding): number => lost / nodes;
   const [worst, ...more] = known
-    .filter(({ serving, nodes }) => serving < nodes)
-    .sort((left, right) => share(left) - share(right));
+    .filter(({ lost }) => lost > 0)
+    .sort((left, right) => share(right) - share(left));
   if (worst === undefined) return null;
-  const others = more.length === 0 ? "" : ` ${joined(more.map(({ name }) => name))} lost some, too.`;
-  return `${servingWords(worst, situation.clusters)}${others}${lostWords(worst, situation)}`;
+  const others = more.length === 0 ? "" : ` Also affected: ${joined(more.map(({ name }) => name))}.`;
+  return `${describeCounts(worst, worst.name)}.${lostWords(worst, situation)}${others}`;
 }
 
 /** Who is missed, since when, and what was done about it. */
@@ -174,37 +175,30 @@ function sentence(words: string): string {
   return words === "" ? "" : ` ${words}.`;
 }
 
-function servingWords(cluster: ClusterStanding, clusters: readonly ClusterStanding[]): string {
-  const { name, nodes, serving, isRedis } = cluster;
-  const isOnlyRedis = isRedis && clusters.filter((each) => each.isRedis).length === 1;
-  const what = isOnlyRedis ? "Redis nodes" : `nodes of ${name}`;
-  const who = serving === nodes ? (nodes === 1 ? "The" : `All ${nodes}`) : `${serving} of ${nodes}`;
-  return `${who} ${nodes === 1 ? what.replace("nodes", "node") : what} ${serving === 1 ? "serves" : "serve"}.`;
-}
-
 function listeningWords({ clusters }: Situation): string | null {
   const nodes = total(clusters, "nodes");
   const judged = total(clusters, "judged");
-  if (clusters.length === 0) return "Nothing is supervised yet.";
-  return judged < nodes ? `Listening first: ${judged} of ${nodes} nodes judged.` : null;
+  if (clusters.length === 0) return "No clusters are configured.";
+  return judged < nodes ? `${judged} of ${nodes} nodes checked, ${nodes - judged} unknown.` : null;
 }
 
 function calmWords({ clusters, missing, subjects, changedAtMs, nowMs }: Situation): string {
   const nodes = total(clusters, "nodes");
-  const aside = total(clusters, "setAside");
-  const others = aside === 0 ? "" : `, ${aside} ${aside === 1 ? "is" : "are"} set aside`;
-  const all = `${nodes === 1 ? "The only node serves" : `All ${nodes} nodes serve`}${others}`;
+  const all = describeCounts({
+    nodes,
+    healthy: total(clusters, "healthy"),
+    setAside: total(clusters, "setAside"),
+  });
   if (missing.length > 0) {
     const who = missing.length === 1 ? "Coordinator" : "Coordinators";
-    return `${nodes === 0 ? "No node is in use" : all}. ${who} ${goneWords(missing, "missing", nowMs)}.`;
+    return `${all}. ${who} ${goneWords(missing, "missing", nowMs)}.`;
   }
   if (subjects.length > 0)
-    return `${nodes === 0 ? "No node is in use" : all}, but ${joined(subjects)} ${subjects.length === 1 ? "needs" : "need"} a look.`;
-  if (nodes === 0) return "No node is in use.";
-  const calmMs = changedAtMs === null ? 0 : nowMs - changedAtMs;
-  return calmMs < CALM_AFTER_MS ? `Calm. ${all}.` : `Calm. Nothing changed for ${spanWords(calmMs)}.`;
+    return `${all}, but ${joined(subjects)} ${subjects.length === 1 ? "needs" : "need"} attention.`;
+  const calmMs = changedAtMs === null || nodes === 0 ? 0 : nowMs - changedAtMs;
+  return calmMs < CALM_AFTER_MS ? `${all}.` : `${all}. Nothing has changed for ${spanWords(calmMs)}.`;
 }
 
-function total(clusters: readonly ClusterStanding[], what: "nodes" | "judged" | "setAside"): number {
+function total(clusters: readonly ClusterStanding[], what: keyof NodeCounts | "judged"): number {
   return clusters.reduce((sum, cluster) => sum + cluster[what], 0);
 }

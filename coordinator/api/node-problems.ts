@@ -2,12 +2,13 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import type { ClusterConfig } from "../../common/config/model.js";
 import type { NodeRecord } from "../state/model.js";
-import { isHeld, protectedNodes } from "../state/rotation.js";
-import { heldStateOf, isActive, isJudged } from "../state/state.js";
+import { isHeld } from "../state/rotation.js";
+import { heldStateOf, isActive, isJudged, nodeCounts } from "../state/state.js";
 import { consequenceOfState } from "./consequences.js";
 import type { ControlContext, Problem } from "./context.js";
 import { formationProblems, guardProblems, replicaProblems, whyNotYet } from "./role-problems.js";
 import { rotationWords } from "./rotation-words.js";
+import { routedRole } from "./routed-role.js";
 import { causeOf as seenCause } from "./views/node.js";
 
 /** Nodes that are named before the rest is only counted. */
@@ -68,11 +69,14 @@ function outageProblems(
   if (nodes.some(isActive) || !nodes.some(isJudged)) return [];
   const isSetAside = nodes.every((node) => node.overlay !== null);
   const successor = heirOf(nodes);
-  // Reads may still be served, and the headline counts who does.
-  const isMissed = successor === undefined ? "Nobody serves" : "Nobody takes writes";
+  const primary = nodes.find((node) => routedRole(context.replica.state, node) === "primary");
   const message = isSetAside
-    ? `Nobody serves: ${nodes.length === 1 ? "its only node was" : `all ${nodes.length} nodes were`} taken out of rotation`
-    : `${isMissed}: ${nodes.length === 1 ? "its only node cannot" : `none of its ${nodes.length} nodes can`}`;
+    ? `No nodes in rotation: ${nodes.length === 1 ? "its only node was" : `all ${nodes.length} nodes were`} set aside`
+    : primary !== undefined
+      ? `No healthy primary: clients that ask for the primary are still routed to ${primary.addr}, and writes may fail`
+      : successor === undefined
+        ? "No nodes in rotation"
+        : "No primary accepts writes";
   const heir = failover === "off" ? undefined : successor;
   const hint =
     heir === undefined ? `duckctl nodes list ${name}` : `duckctl nodes promote ${name} ${heir.addr}`;
@@ -102,13 +106,13 @@ function primaryProblems({ name, type, checks }: ClusterConfig, nodes: readonly 
 export function heldProblems(nodes: readonly NodeRecord[], context: ControlContext): Problem[] {
   const held = nodes.filter(({ rotation, state }) => isHeld(rotation) && state !== "unknown");
   const isServed = nodes.some((node) => isActive(node) && heldStateOf(node) === "healthy");
-  const total = protectedNodes(nodes).length;
+  const total = nodeCounts(nodes).nodes;
   return grouped(held, ({ rotation, state }) => `${rotation.rule} ${state}`).map((group) => {
     const [{ cluster, state, rotation }] = group;
     const isServing = rotation.place === "in";
     const isOne = group.length === 1;
-    const subject = `${group.length} of ${counted(total)} of ${cluster} ${isServing ? (isOne ? "serves" : "serve") : isOne ? "is out" : "are out"}`;
-    const but = `though ${isOne ? "it is" : "they are"} ${state}`;
+    const subject = `${group.length} of ${counted(total)} of ${cluster} ${isOne ? "is" : "are"} ${isServing ? "in" : "out of"} rotation`;
+    const but = `although ${isOne ? "it is" : "they are"} ${state}`;
     return {
       // Those that wait for their turn leave within moments, if there are others.
       severity: isServing && !(rotation.rule === "pace" && isServed) ? "error" : "warning",

@@ -2,7 +2,7 @@ import type { ClusterConfig } from "../../common/config/model.js";
 import type { EventType } from "../../common/events/catalogue.js";
 import type { LedgerLine } from "../deliver/ledger.js";
 import type { NodeRecord } from "../state/model.js";
-import { heldStateOf, isJudged, clusterNodes } from "../state/state.js";
+import { heldStateOf, isJudged, clusterNodes, nodeCounts } from "../state/state.js";
 import { wholeSecond } from "../../common/time-words.js";
 import { consequenceOfLag, proxyName, trafficWords } from "./consequences.js";
 import { isMajorityAway, lacksEtcd } from "../members/tier-health.js";
@@ -56,34 +56,30 @@ export function isLate({ state, lagMs }: Pick<LedgerLine, "state" | "lagMs">): b
 }
 
 export function standingOf(
-  { name, type }: Pick<ClusterConfig, "name" | "type">,
+  { name }: Pick<ClusterConfig, "name">,
   all: readonly NodeRecord[],
   nowMs: number,
 ): Omit<ClusterStanding, "loss"> {
-  const inUse = all.filter(({ overlay }) => overlay === null);
-  // Where all are set aside, that is what its users meet.
-  const nodes = inUse.length === 0 ? all : inUse;
-  const serving = inUse.filter(isServing);
+  const nodes = all.filter(({ overlay }) => overlay === null);
+  const hasPrimary = nodes.some((node) => node.role === "primary" && heldStateOf(node) !== "down");
   return {
     name,
-    isRedis: type === "redis",
-    nodes: nodes.length,
+    ...nodeCounts(all),
     judged: nodes.filter((node) => isJudged(node) || nowMs - node.sinceMs > LISTENING_MS).length,
-    serving: serving.length,
-    lacksPrimary: nodes.some(({ role }) => role !== null) && !serving.some(({ role }) => role === "primary"),
-    setAside: all.length - nodes.length,
+    lost: nodes.filter(isLost).length,
+    lacksPrimary: nodes.some(({ role }) => role !== null) && !hasPrimary,
   };
 }
 
 function lossOf(all: readonly NodeRecord[], context: ControlContext): Loss | null {
-  const [first, ...others] = all.filter((node) => node.overlay === null && !isServing(node));
+  const [first, ...others] = all.filter((node) => node.overlay === null && isLost(node));
   if (first === undefined) return null;
   const nodes = [first, ...others] as const;
-  const isDown = nodes.every((node) => heldStateOf(node) === "down");
-  const isDamped = nodes.every(({ rotation }) => rotation.rule === "damping");
+  const stateOf = (node: NodeRecord): string =>
+    node.rotation.rule === "damping" && heldStateOf(node) === "healthy" ? "kept out" : heldStateOf(node);
   return {
     nodes: nodes.map((node) => ({ name: node.addr, sinceMs: lostSinceMs(node) })),
-    state: isDown ? "down" : isDamped ? "kept out" : "out of use",
+    state: others.every((node) => stateOf(node) === stateOf(first)) ? stateOf(first) : "unhealthy",
     consequence: trafficWords(nodes, context),
   };
 }
@@ -100,8 +96,7 @@ export function missingOf(members: readonly MemberHealth[], nowMs: number): Gone
     .map(({ id, silentMs }) => ({ name: id, sinceMs: wholeSecond(nowMs - (silentMs ?? 0)) }));
 }
 
-/** Also a replica that only waits to be asked; not one that has come back too often to be trusted. */
-function isServing(node: NodeRecord): boolean {
-  const held = heldStateOf(node);
-  return (held === "healthy" || held === "degraded") && node.rotation.rule !== "damping";
+/** A healthy node that cannot be checked any more keeps its traffic, so it is not lost. */
+function isLost(node: NodeRecord): boolean {
+  return heldStateOf(node) !== "healthy" || node.rotation.rule === "damping";
 }

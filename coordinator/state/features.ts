@@ -81,6 +81,8 @@ export const SINCE = {
   replicationEvidence: 15,
   /** Failover events carry the standard summary, and `notify` triggers report failovers. */
   failoverReports: 15,
+  /** Incidents count healthy nodes as the status does. */
+  healthyCounts: 15,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -27,8 +27,8 @@ test("an outage of 200 nodes in a minute is three messages, and each can be read
   tier.pass(10 * MINUTE_MS);
 
   assert.deepEqual(tier.told("people"), [
-    "33 of 200 nodes of web have been down since 03:07:00 UTC, such as 10.0.0.0:80 (refused). 167 of 200 are left.",
-    "It got worse. All 200 nodes of web have been down since 03:07:00 UTC, such as 10.0.0.0:80 (refused). Nobody is left.",
+    "33 of 200 nodes of web have been down since 03:07:00 UTC, such as 10.0.0.0:80 (refused). 167 of 200 nodes are healthy.",
+    "It got worse. All 200 nodes of web have been down since 03:07:00 UTC, such as 10.0.0.0:80 (refused). No healthy nodes remain.",
     "web is healthy again after 4 min. Up to 200 nodes were down (refused).",
   ]);
 });
@@ -76,7 +76,7 @@ test("a death is told with its own time and cause, not with those of a moment's 
   tier.pass(MINUTE_MS);
 
   assert.deepEqual(tier.told("people"), [
-    "10.0.0.0:80 of web has been down since 03:07:20 UTC (refused). 2 of 3 are left.",
+    "10.0.0.0:80 of web has been down since 03:07:20 UTC (refused). 2 of 3 nodes are healthy.",
     "web is healthy again after 1 min. 10.0.0.0:80 was down (refused).",
   ]);
 });

@@ -12,7 +12,7 @@ import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { allows } from "./features.js";
 import type { CommandResult, IncidentRecord, NodeRecord, StateView } from "./model.js";
-import { clusterConfig, heldStateOf, clusterNodes, stableJson } from "./state.js";
+import { clusterConfig, heldStateOf, clusterNodes, nodeCounts, stableJson } from "./state.js";
 import { createIncidentRuns } from "./triggers.js";
 
 /** What happens to other clusters within this time belongs to the same incident, where the same people are told. */
@@ -41,7 +41,7 @@ export function followIncidents(context: Context): void {
   );
   if (touched.size === 0 && changed.length === 0) return;
   const lookAt: LookAt = (name) =>
-    casualtyOf(name, clusterConfig(state, name) === undefined ? [] : clusterNodes(state, name));
+    casualtyOf(state, name, clusterConfig(state, name) === undefined ? [] : clusterNodes(state, name));
   for (const incident of changed) {
     advance(context, incident, lookAt);
     for (const { name } of incident.clusters) touched.delete(name);
@@ -65,7 +65,7 @@ export function acknowledgeIncident(
   if (incident === undefined) return refused("NOT_FOUND", `There is no incident ${id} (any more)`);
   if (incident.closedAtMs !== null) return refused("CONFLICT", `Incident ${id} is over`);
   // Who looks after it knows how it is.
-  const now = incident.clusters.map(({ name }) => casualtyOf(name, clusterNodes(state, name)));
+  const now = incident.clusters.map(({ name }) => casualtyOf(state, name, clusterNodes(state, name)));
   tell(context, { ...incident, acknowledged: { by, atMs, untilMs } }, "acknowledged", now);
   return ACCEPTED;
 }
@@ -281,7 +281,11 @@ function audienceOf(state: Pick<StateView, "config">, cluster: string): string {
   return stableJson([times, incidentTriggers(state, cluster)]);
 }
 
-function casualtyOf(name: string, all: readonly NodeRecord[]): Casualty {
+function casualtyOf(
+  state: Pick<StateView, "featureLevel">,
+  name: string,
+  all: readonly NodeRecord[],
+): Casualty {
   const nodes = all.filter(({ overlay }) => overlay === null);
   const lost = nodes.filter(isLost);
   const takesWrites = (node: NodeRecord): boolean =>
@@ -290,6 +294,7 @@ function casualtyOf(name: string, all: readonly NodeRecord[]): Casualty {
     name,
     nodes: nodes.length,
     lost: lost.length,
+    ...(allows(state, "healthyCounts") ? { healthy: nodeCounts(all).healthy } : {}),
     examples: lost.slice(0, EXAMPLES).map((node) => ({
       ...{ addr: node.addr, state: heldStateOf(node), cause: node.cause.slice(0, MAX_CAUSE) },
     })),
@@ -322,5 +327,8 @@ function gravityOf(casualty: Casualty): number {
 }
 
 function worseOf(worst: Casualty, now: Casualty | undefined): Casualty {
-  return now === undefined || now.lost <= worst.lost ? worst : now;
+  if (now === undefined || now.lost < worst.lost) return worst;
+  if (now.lost > worst.lost) return now;
+  // The other nodes may have been unchecked when the incident began.
+  return now.healthy === undefined || now.nodes !== worst.nodes ? worst : { ...worst, healthy: now.healthy };
 }

@@ -1,5 +1,7 @@
 import type { ClusterConfig } from "../../common/config/model.js";
 import type { NodeKey, NodeState } from "../../common/model/node.js";
+import { countNodes } from "../../common/node-counts.js";
+import type { NodeCounts } from "../../common/node-counts.js";
 import type {
   AccessTokenRecord,
   AgentCertificate,
@@ -126,6 +128,16 @@ export function isJudged(node: Pick<NodeRecord, "cutIndex" | "overlay" | "state"
 /** Whether new traffic goes to a node. */
 export function isActive({ rotation }: Pick<NodeRecord, "rotation">): boolean {
   return rotation.place === "in";
+}
+
+export function nodeCounts(nodes: readonly NodeRecord[]): NodeCounts {
+  return countNodes(
+    nodes.map(({ state, overlay, rotation }) => ({
+      state,
+      isSetAside: overlay !== null,
+      isDamped: rotation.rule === "damping",
+    })),
+  );
 }
 
 /** Addresses of a cluster, sorted. */

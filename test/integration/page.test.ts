@@ -29,7 +29,7 @@ test("a server dies, a proxy stands still, the coordinator ends: each is on the 
   const [first] = servers;
   const browser = await startBrowser(t);
   const page = await openPage(browser, address);
-  await page.getByText(/^Calm\./).waitFor();
+  await page.getByRole("heading", { name: /^(All \d+ nodes are|The only node is) healthy\./ }).waitFor();
 
   const signalHaproxy = (signal: NodeJS.Signals): void => {
     for (const pid of [haproxy.pid, ...haproxy.workers]) process.kill(pid, signal);
@@ -81,7 +81,7 @@ longTest("without a majority every page says until when it knows, and that nothi
   const browser = await startBrowser(t);
   const address = `http://${tier.of("c1").http}`;
   const page = await openPage(browser, address);
-  await page.getByText(/^Calm\./).waitFor();
+  await page.getByRole("heading", { name: /^(All \d+ nodes are|The only node is) healthy\./ }).waitFor();
 
   await Promise.all(["c2", "c3"].map((id) => tier.of(id).program().kill()));
   await server.stop();
@@ -91,7 +91,7 @@ longTest("without a majority every page says until when it knows, and that nothi
   await title.getByText(nothing).waitFor();
   await page.getByText("nobody leads").waitFor();
   await page.goto(`${address}/web`);
-  await title.getByText(/^Until \d\d:\d\d:\d\d: web: its only node serves/).waitFor();
+  await title.getByText(/^Until \d\d:\d\d:\d\d: The only node of web is healthy/).waitFor();
   await page.getByRole("alert").getByText(nothing).waitFor();
   await page.goto(`${address}/web/${server.addr}`);
   await title.getByText(/^Until \d\d:\d\d:\d\d: .* is healthy/).waitFor();
@@ -152,7 +152,7 @@ longTest(
     const browser = await startBrowser(t);
     const signIn = JSON.parse((await tier.duckctl("dashboard", "-o", "json")).out) as { address: string };
     const page = await openPage(browser, signIn.address);
-    await page.getByText(/^Calm\./).waitFor();
+    await page.getByRole("heading", { name: /^(All \d+ nodes are|The only node is) healthy\./ }).waitFor();
     await page.goto(`${address}/web/${addr}`);
     const title = page.getByRole("heading", { level: 1 });
     const press = (name: string) => page.getByRole("button", { name, exact: true }).click();

@@ -4,6 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { Redis } from "ioredis";
 import { atEnd } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator-program.js";
 import { runDuckctl } from "../support/duckctl.js";
@@ -34,7 +35,7 @@ test("ten servers that all answer 500 are down at once, and go on getting their 
   assert.equal(status.code, 5);
   assert.match(
     status.out,
-    /error: cluster web: 10 of 10 nodes of web serve though they are down: with most of a/,
+    /error: cluster web: 10 of 10 nodes of web are in rotation although they are down: with most of a/,
   );
   assert.match(status.out, /error: cluster web: 10 nodes are down: http: badStatus \(status 500/);
 });
@@ -57,8 +58,48 @@ test("a hung Redis primary is down though its replica refuses writes, and the re
   await tier.become("down/out/state", 1);
   const status = await tier.say("status", "--check");
   assert.equal(status.code, 5);
-  assert.match(status.out, /error: cluster cache: Nobody takes writes: none of its 2 nodes can/);
+  assert.match(status.out, /error: cluster cache: No primary accepts writes/);
   await tier.become("healthy/out/standby", 1);
+});
+
+test("a primary at maxmemory is counted as unhealthy everywhere, and said to get traffic", async (t) => {
+  const primary = await startRedis({ config: { "repl-diskless-sync-delay": "0" } });
+  atEnd(t, () => primary.stop());
+  const replica = await startRedis({
+    config: { replicaof: `127.0.0.1 ${primary.port}`, "repl-diskless-sync-delay": "0" },
+  });
+  atEnd(t, () => replica.stop());
+  const tier = await tierOf(
+    t,
+    `cache: {type: redis, nodes: [${nodesYaml([primary.addr, replica.addr])}], health_checks: [{type: info, require_role: primary}], incidents: {wait: 1s}}`,
+  );
+  await tier.become("healthy/in/state", 1);
+  await tier.become("healthy/out/standby", 1);
+  const client = new Redis(primary.port, "127.0.0.1");
+  await client.config("SET", "maxmemory", "100kb");
+  client.disconnect();
+  await tier.become("degraded/out/state", 1);
+
+  const status = await tier.say("status", "--check");
+
+  assert.equal(status.code, 5);
+  assert.match(
+    status.out,
+    /^1 of 2 nodes of cache is healthy\. .* degraded .* the primary are still routed to it\.\n/,
+  );
+  assert.doesNotMatch(status.out, /No nodes in rotation|Out of rotation|leaves it out/);
+  assert.match((await tier.say("explain", "cache")).out, /1 of 2 nodes is healthy\n/);
+  assert.match(
+    (await tier.say("explain", "cache", primary.addr)).out,
+    /ask for the primary are routed to it/,
+  );
+  await until(
+    async () =>
+      (await tier.say("incidents", "show")).out.includes(
+        "1 of 2 nodes is healthy. There is no healthy primary.",
+      ),
+    "the incident has the same count",
+  );
 });
 
 test("status --check tells of two primaries, of a cluster that was taken out, and of what cannot be rendered", async (t) => {
@@ -78,7 +119,7 @@ test("status --check tells of two primaries, of a cluster that was taken out, an
   const { code, out } = await tier.say("status", "--check");
   assert.equal(code, 5);
   assert.match(out, /error: cluster cache: 2 primaries that replicate from nobody/);
-  assert.match(out, /error: cluster web: Nobody serves: its only node was taken out of rotation/);
+  assert.match(out, /error: cluster web: No nodes in rotation: its only node was set aside/);
   assert.match(out, /error: balancer empty-haproxy: Nothing can be rendered: cluster "empty" has no nodes/);
 });
 

@@ -1,9 +1,9 @@
 import { useEffect, useState } from "preact/hooks";
 
-import { roleWord } from "../../common/role-word.js";
+import { roleWord, routedWords } from "../../common/role-word.js";
 import { ask } from "../live/ask.js";
 import { keyOf } from "../live/model.js";
-import type { Event, Explanation } from "../live/model.js";
+import type { Event, Explanation, Node } from "../live/model.js";
 import { newestOnly } from "../live/newest.js";
 import { consequenceIndex, nodes, nowMs, proxyStates, status } from "../live/store.js";
 import type { Changed } from "../live/store.js";
@@ -49,7 +49,7 @@ export function NodePage({ cluster, addr, cut: wantedCut }: NodeRoute) {
   }, [cut?.index, consequenceIndex.value]);
 
   if (node === undefined) return status.value === null ? null : <p>There is no such node (any more).</p>;
-  const { rotation, rotationReason, warnings, role } = node;
+  const { rotationReason, warnings, role } = node;
   return (
     <>
       {problem !== "" && <p role="alert">{problem}</p>}
@@ -63,7 +63,7 @@ export function NodePage({ cluster, addr, cut: wantedCut }: NodeRoute) {
       )}
       {role !== "" && <p>It is a {roleWord(node)}.</p>}
       <p>
-        {trafficWords(rotation, explanation?.lateProxies ?? [])}
+        {trafficWords(node, explanation?.lateProxies ?? [])}
         {rotationReason === "" ? ". " : `: ${rotationReason}. `}
         {explanation !== null && explanation.hold !== "" && `Held back: ${explanation.hold}.`}
       </p>
@@ -113,8 +113,12 @@ export function NodePage({ cluster, addr, cut: wantedCut }: NodeRoute) {
   );
 }
 
-function trafficWords(rotation: string, lateProxies: readonly string[]): string {
+function trafficWords(
+  { rotation, routedRole }: Pick<Node, "rotation" | "routedRole">,
+  lateProxies: readonly string[],
+): string {
   if (rotation === "in") return "It gets traffic";
+  if (routedRole !== "") return `It is out of rotation, but ${routedWords(routedRole)}`;
   if (lateProxies.length > 0)
     return `It is out of rotation, but ${lateProxies.join(", ")} may still send requests to it`;
   return rotation === "draining" ? "It gets nothing new" : "It gets no traffic";

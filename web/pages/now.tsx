@@ -19,6 +19,7 @@ import {
 import type { Span } from "../wake/lane.js";
 import { Wake } from "../wake/wake.js";
 import type { CutMark, Lane } from "../wake/wake.js";
+import { countsOf } from "../words/counts.js";
 import { noteOf } from "../words/standing.js";
 import { duration } from "../words/time.js";
 
@@ -83,7 +84,7 @@ function lanesOf({ name: cluster }: Cluster): readonly Lane[] {
   const members = [...nodes.value.values()].filter(({ value }) => value.cluster === cluster);
   const [troubled, calm] = [members.filter(isTroubled), members.filter((node) => !isTroubled(node))];
   const shown = troubled.sort(byTrouble).slice(0, SHOWN);
-  const serving = members.filter(({ value }) => value.active).length;
+  const counts = countsOf(members);
   const own = shown.map(({ value: node }): Lane => ({
     ...{ key: keyOf(node), isHead: false, spans: spansOf(node), cuts: cutsOf(node) },
     name: (
@@ -103,8 +104,8 @@ function lanesOf({ name: cluster }: Cluster): readonly Lane[] {
         </a>
       ),
       note:
-        shown.length > 0
-          ? `${serving} of ${members.length} ${serving === 1 ? "serves" : "serve"}`
+        shown.length > 0 && counts.nodes > 0
+          ? `${counts.healthy} of ${counts.nodes} healthy`
           : members.length === 1
             ? "1 node"
             : `${members.length} nodes`,
@@ -119,7 +120,7 @@ function lanesOf({ name: cluster }: Cluster): readonly Lane[] {
       : [
           {
             ...{ key: `${cluster} rest`, isHead: false, cuts: [], note: "" },
-            name: troubled.length > SHOWN ? `${rest.length} more` : `${rest.length} calm`,
+            name: troubled.length > SHOWN ? `${rest.length} more` : `${rest.length} healthy`,
             spans: joinLanes(rest, judgeWorst),
           },
         ]),

@@ -25,7 +25,7 @@ test("a healthy node that is kept out is not called calm or healthy, and says un
 test("other nodes are called by an operator's word, or by their state", () => {
   assert.deepEqual(
     [standingOf(WELL), noteOf(WELL, NOW_MS), kindNow(WELL)],
-    ["healthy", "calm again 1 min", "calm"],
+    ["healthy", "healthy for 1 min", "calm"],
   );
   assert.equal(noteOf({ ...WELL, overlay: "drain" }, NOW_MS), "drain 9 min");
   assert.equal(noteOf({ ...WELL, state: "down", rotationRule: "damping" }, NOW_MS), "down 1 min");

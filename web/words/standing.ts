@@ -23,5 +23,5 @@ export function noteOf(node: Standing, nowMs: number): string {
   if (isKeptOut(node) && node.rotationUntil !== null)
     return `kept out until ${clockTime(node.rotationUntil, nowMs)}`;
   const word = standingOf(node);
-  return `${word === "healthy" ? "calm again" : word} ${ageOf(node, nowMs)}`;
+  return `${word === "healthy" ? "healthy for" : word} ${ageOf(node, nowMs)}`;
 }

@@ -15,9 +15,9 @@ test("the headline tells each of what may be seen, and of nothing else", () => {
   const headlineFor = (clusters: Grant["clusters"]): string =>
     headlineOf(situationOf(seenBy({ clusters }, context), []));
 
-  assert.match(headlineFor(null), /^Nobody has served shop since/);
-  assert.match(headlineFor(["web"]), /^1 of 2 nodes of web serves\. web-2:80 has been down since/);
-  assert.equal(headlineFor(["mail"]), "Calm. The only node serves.");
+  assert.match(headlineFor(null), /^No healthy nodes in shop since/);
+  assert.match(headlineFor(["web"]), /^1 of 2 nodes of web is healthy\. web-2:80 has been down since/);
+  assert.equal(headlineFor(["mail"]), "The only node is healthy.");
 });
 
 test("a balancer, its proxies and nodes that wait are told of to those whose clusters they are about", () => {

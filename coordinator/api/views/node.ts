@@ -9,6 +9,7 @@ import type { NodeRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
 import { oddityOf } from "../role-words.js";
 import { rotationWords } from "../rotation-words.js";
+import { routedRole } from "../routed-role.js";
 
 /** One node as tools see it: what is committed, and what was last seen of it. */
 export function nodeView(node: NodeRecord, context: ControlContext): MessageInitShape<typeof NodeSchema> {
@@ -37,6 +38,7 @@ export function nodeView(node: NodeRecord, context: ControlContext): MessageInit
     rotationSince: timestampFromMs(node.rotation.sinceMs),
     ...(node.rotation.rule === "damping" ? { rotationUntil: timestampFromMs(returnAtMs(node.damping)) } : {}),
     role: node.role ?? "",
+    routedRole: routedRole(context.replica.state, node) ?? "",
     roleNote: oddityOf(node, context)?.words ?? "",
   };
 }

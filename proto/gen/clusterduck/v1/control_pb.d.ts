@@ -574,6 +574,13 @@ export declare type Node = Message<"clusterduck.v1.Node"> & {
    * @generated from field: string role_note = 23;
    */
   roleNote: string;
+
+  /**
+   * "primary" or "replica": the node is out of rotation, but clients that ask for this role are routed to it. Otherwise empty.
+   *
+   * @generated from field: string routed_role = 24;
+   */
+  routedRole: string;
 };
 
 /**

@@ -1,0 +1,34 @@
+/** The one way to count a cluster's nodes, shared by the status headline, incidents and the web UI. */
+
+export type NodeCounts = {
+  /** Without the nodes that are set aside. */
+  readonly nodes: number;
+  /** Of `nodes`. A standby replica counts; a node that flap damping keeps out of rotation does not. */
+  readonly healthy: number;
+  /** Spares, and nodes that an operator has disabled, drained or put into maintenance. */
+  readonly setAside: number;
+};
+
+type CountedNode = { readonly state: string; readonly isSetAside: boolean; readonly isDamped: boolean };
+
+export function countNodes(all: readonly CountedNode[]): NodeCounts {
+  const nodes = all.filter(({ isSetAside }) => !isSetAside);
+  return {
+    nodes: nodes.length,
+    healthy: nodes.filter(({ state, isDamped }) => state === "healthy" && !isDamped).length,
+    setAside: all.length - nodes.length,
+  };
+}
+
+/** `2 of 3 nodes are healthy`, or with a cluster `All 3 nodes of web are healthy, 1 more is set aside`. */
+export function describeCounts({ nodes, healthy, setAside }: NodeCounts, cluster = ""): string {
+  const of = cluster === "" ? "" : ` of ${cluster}`;
+  if (nodes === 0) return setAside === 0 ? `There are no nodes${of}` : `All nodes${of} are set aside`;
+  const aside = setAside === 0 ? "" : `, ${setAside} more ${setAside === 1 ? "is" : "are"} set aside`;
+  if (nodes === 1) {
+    const subject = setAside === 0 ? "The only node" : "1 node";
+    return `${subject}${of} is ${healthy === 1 ? "healthy" : "not healthy"}${aside}`;
+  }
+  const count = healthy === nodes ? `All ${nodes}` : `${healthy} of ${nodes}`;
+  return `${count} nodes${of} ${healthy === 1 ? "is" : "are"} healthy${aside}`;
+}
