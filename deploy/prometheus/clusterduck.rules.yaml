@@ -8,8 +8,21 @@ groups:
         for: 15s
         labels: { severity: critical }
         annotations:
-          summary: "Cluster {{ $labels.cluster }} has no node that traffic could go to"
+          summary: "Cluster {{ $labels.cluster }} has no node in rotation"
           description: "`duckctl explain {{ $labels.cluster }}` says why."
+      - alert: ClusterduckFailover
+        expr: max by (cluster, summary) (clusterduck_last_failover_info{kind="failover"}) and on (cluster) time() - max by (cluster) (clusterduck_last_failover_timestamp_seconds{kind="failover"}) < 900
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.summary }}"
+          description: "`duckctl failovers list {{ $labels.cluster }}` shows the reason and any data loss."
+      # A loss is measured when the old primary returns, which can be long after the failover.
+      - alert: ClusterduckFailoverLostWrites
+        expr: max by (cluster) (clusterduck_last_failover_lost_bytes) > 0 unless max by (cluster) (clusterduck_last_failover_lost_bytes) == max by (cluster) (last_over_time(clusterduck_last_failover_lost_bytes[1d] offset 15m))
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.cluster }}: {{ $value }} bytes of writes never reached the new primary"
+          description: "`duckctl failovers show` names the backup of the old primary's dataset, if one was made."
       - alert: ClusterduckPanic
         expr: max by (cluster) (clusterduck_panic) == 1
         for: 1m

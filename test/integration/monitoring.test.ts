@@ -13,6 +13,7 @@ import { promisify } from "node:util";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { freePort } from "../support/free-port.js";
+import { startRedis } from "../support/redis-server.js";
 import { startTestTier } from "../support/test-tier.js";
 import { longTest } from "../support/effort.js";
 import { until } from "../support/until.js";
@@ -37,10 +38,17 @@ longTest(
   async (t) => {
     const server = await startWebServer();
     atEnd(t, () => server.stop());
+    const primary = await startRedis({ config: { "repl-diskless-sync-delay": "0" } });
+    const replica = await startRedis({ config: { replicaof: `127.0.0.1 ${primary.port}` } });
+    atEnd(t, () => Promise.all([primary.stop(), replica.stop()]));
     const tier = await startTestTier({
       withAgent: true,
       yaml: `
 clusters:
+  cache:
+    type: redis
+    nodes: ["${primary.addr}", "${replica.addr}"]
+    health_checks: [{type: info, every: 200ms}]
   web:
     type: http
     nodes: ["${server.addr}", "127.0.0.1:9"]
@@ -52,6 +60,8 @@ clusters:
     atEnd(t, () => tier.stop());
     await tier.eventually(["nodes", "list"], ({ out }) => / healthy /.test(out) && / down /.test(out));
     await succeed(tier, "nodes", "disable", "web", "127.0.0.1:9");
+    await succeed(tier, "wait", "nodes", "cache");
+    await succeed(tier, "nodes", "promote", "cache", replica.addr);
     const source = tier.coordinator.httpAddress ?? "";
     const numbers = await (await fetch(`http://${source}/metrics`)).text();
     const checked = promisify(execFile)("promtool", ["check", "metrics"]);

@@ -45,7 +45,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, cluster: web }
             exp_annotations:
-              summary: Cluster web has no node that traffic could go to
+              summary: Cluster web has no node in rotation
               description: "`duckctl explain web` says why."
       - { eval_time: 5m, alertname: ClusterduckNodesDown }
       - eval_time: 12m
@@ -55,6 +55,52 @@ tests:
             exp_annotations:
               summary: 2 nodes of cluster web have been down for ten minutes
               description: "`duckctl nodes list web` names them, `duckctl explain` says why."
+  - name: a failover alerts for 15 minutes, and so does a loss that is measured later
+    interval: 1m
+    input_series:
+      - {
+          series: 'clusterduck_last_failover_info{cluster="cache", kind="failover", summary="cache: failed over", instance="c1"}',
+          values: 1x60,
+        }
+      - {
+          series: 'clusterduck_last_failover_info{cluster="cache", kind="failover", summary="cache: failed over", instance="c2"}',
+          values: 1x60,
+        }
+      - {
+          series: 'clusterduck_last_failover_timestamp_seconds{cluster="cache", kind="failover", instance="c1"}',
+          values: 0x60,
+        }
+      - {
+          series: 'clusterduck_last_failover_lost_bytes{cluster="cache", kind="failover", instance="c1"}',
+          values: _x30 53x30,
+        }
+      - {
+          series: 'clusterduck_last_failover_info{cluster="jobs", kind="switchover", summary="jobs: switched over"}',
+          values: 1x60,
+        }
+      - {
+          series: 'clusterduck_last_failover_timestamp_seconds{cluster="jobs", kind="switchover"}',
+          values: 0x60,
+        }
+      - { series: 'clusterduck_last_failover_lost_bytes{cluster="jobs", kind="switchover"}', values: 0x60 }
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: ClusterduckFailover
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: cache, summary: "cache: failed over" }
+            exp_annotations:
+              summary: "cache: failed over"
+              description: "`duckctl failovers list cache` shows the reason and any data loss."
+      - { eval_time: 16m, alertname: ClusterduckFailover }
+      - { eval_time: 1m, alertname: ClusterduckFailoverLostWrites }
+      - eval_time: 31m
+        alertname: ClusterduckFailoverLostWrites
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: cache }
+            exp_annotations:
+              summary: "cache: 53 bytes of writes never reached the new primary"
+              description: "`duckctl failovers show` names the backup of the old primary's dataset, if one was made."
+      - { eval_time: 50m, alertname: ClusterduckFailoverLostWrites }
   - name: coordinators go, one after the other
     interval: 15s
     input_series:
