@@ -40,7 +40,8 @@ function describe(
     ...(lines.length === 0 ? [none] : lines).map((line) => `  ${line}`),
   ];
   const changes = events.map(
-    (event) => `${age(event.at, io)} ago: ${event.addr === "" ? "" : `${event.addr} `}${event.message}`,
+    (event) =>
+      `${age(event.at, io)} ago: ${event.addr === "" || event.type.startsWith("failover") ? "" : `${event.addr} `}${event.message}`,
   );
   const lines = [
     `${paint(cluster.name, "bold", io)} (${cluster.type}): ${describeCounts(counts)}`,

@@ -12,6 +12,7 @@ import { AGENTS, BALANCERS, CLUSTERS, age, perProxy } from "../listings.js";
 import type { Listing } from "../output/print.js";
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { formatAge } from "../output/age.js";
+import { oneLine } from "../output/clean.js";
 import { paint, paintState } from "../output/paint.js";
 import { printOne, printStreamed, tableWidth } from "../output/print.js";
 import { formatTable } from "../output/table.js";
@@ -128,7 +129,7 @@ function describeStatus(status: GetStatusResponse, io: CliIo): string {
 
 function recentFailovers({ recentFailovers: all }: GetStatusResponse, io: CliIo): string {
   if (all.length === 0) return "";
-  const lines = all.slice(0, FAILOVERS_SHOWN).map(({ text }) => text);
+  const lines = all.slice(0, FAILOVERS_SHOWN).map(({ text }) => oneLine(text));
   const more = all.length > FAILOVERS_SHOWN ? ["Earlier ones: duckctl failovers list"] : [];
   return [paint("Recent failovers", "bold", io), ...lines, ...more, ""].join("\n");
 }

@@ -43,7 +43,7 @@ export function trafficWords(nodes: readonly [NodeRecord, ...NodeRecord[]], cont
 function leftOutWords(nodes: readonly [NodeRecord, ...NodeRecord[]], context: ControlContext): string {
   const them = nodes.length === 1 ? "it" : "them";
   const proxies = proxiesOf(nodes[0].cluster, context);
-  if (proxies.length === 0) return "Out of rotation";
+  if (proxies.length === 0) return nodes.length === 1 ? "It is out of rotation" : "They are out of rotation";
   const late = lateProxies(nodes, context);
   if (late.length > 0) {
     const who = proxies.length === 1 ? "its proxy" : joined(late);

@@ -120,7 +120,7 @@ function lanesOf({ name: cluster }: Cluster): readonly Lane[] {
       : [
           {
             ...{ key: `${cluster} rest`, isHead: false, cuts: [], note: "" },
-            name: troubled.length > SHOWN ? `${rest.length} more` : `${rest.length} healthy`,
+            name: `${rest.length} more`,
             spans: joinLanes(rest, judgeWorst),
           },
         ]),
