@@ -50,7 +50,7 @@ clusters:
   assert.equal(alert.annotations.summary, "web: 1 of 2 nodes down");
   assert.match(
     alert.annotations.description,
-    new RegExp(`^${one.addr} of web has been down since .* left\\.$`),
+    new RegExp(`^${one.addr} of web has been down since .* 1 of 2 nodes is healthy\\.$`),
   );
   assert.match(await succeed(tier, "incidents", "ack"), /^Incident \d+, open: .*\n\S+ looks after it\.\n/);
   assert.ok(!(await succeed(tier, "config", "show")).includes(alertmanager));
