@@ -39,7 +39,13 @@ export function createBasicCheck(context: CheckContext, clock: Clock = systemClo
   const session = new RedisSession(context, options, clock);
   const isWriting = steps.some((step) => isWriteCommand(step.name));
   const ask = (connection: RedisConnection): Promise<Finding> =>
-    runSteps(connection, steps).catch((thrown: unknown) => askOtherwise(connection, thrown, isWriting));
+    runSteps(connection, steps).then(
+      (finding) => {
+        if (finding.outcome === "passed") session.identify(connection);
+        return finding;
+      },
+      (thrown: unknown) => askOtherwise(connection, thrown, isWriting),
+    );
   const guarded = (connection: RedisConnection): Promise<Finding> =>
     guardWrites({
       answer: ask(connection).then(asWriter),

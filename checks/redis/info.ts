@@ -29,7 +29,7 @@ export function createInfoCheck(context: CheckContext, clock: Clock = systemCloc
   const roundTrips = new RoundTrips();
   const ask = async (connection: RedisConnection): Promise<Finding> => {
     const startedAtMs = clock.monotonicMs();
-    const finding = await look(connection, options);
+    const finding = await look(connection, options, session);
     roundTrips.add(clock.monotonicMs() - startedAtMs);
     const facts = { ...finding.facts, round_trip_p99_ms: roundTrips.p99Text() };
     if (finding.outcome !== "passed" || options.canary === undefined || finding.facts?.role !== "primary") {
@@ -45,7 +45,11 @@ export function createInfoCheck(context: CheckContext, clock: Clock = systemCloc
   };
 }
 
-async function look(connection: RedisConnection, options: InfoOptions): Promise<Finding> {
+async function look(
+  connection: RedisConnection,
+  options: InfoOptions,
+  session: RedisSession,
+): Promise<Finding> {
   if (connection.isBrief) return judgeProxy(connection, options);
   const [ping, role, info] = await Promise.allSettled([
     // INFO answers where PING says LOADING, MISCONF or MASTERDOWN, so both are asked.
@@ -57,6 +61,7 @@ async function look(connection: RedisConnection, options: InfoOptions): Promise<
   if (typeof info.value !== "string")
     throw new ConnectionError("protocol", "INFO answers with something else than text");
   const fields = await withClusterState(connection, parseInfo(info.value));
+  session.identify(connection, fields);
   const answers = {
     role: roleOf(role, fields),
     fields,

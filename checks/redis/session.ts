@@ -7,6 +7,8 @@ import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { ConnectionPool, type Lease } from "./connection-pool.js";
 import { RedisConnection, type RedisEndpoint } from "../../redis/resp/connection.js";
 import { FreshProbe } from "./fresh-probe.js";
+import { LocalProcess } from "./local-process.js";
+import { parseInfo, type InfoFields } from "../../redis/info-text.js";
 import { findingOfError, type Finding } from "./replies.js";
 
 /** Asks an open connection and judges the replies. Rejects with what `RedisConnection.send` throws, and never throws itself. */
@@ -17,6 +19,8 @@ export class RedisSession {
   readonly #clock: Clock;
   readonly #pool: ConnectionPool;
   readonly #fresh: FreshProbe;
+  readonly #process: LocalProcess;
+  readonly #readServerInfo: () => Promise<InfoFields>;
   /** The service hung up on a new connection, and not on one that asked less. */
   #isBrief = false;
   #isClosed = false;
@@ -29,6 +33,22 @@ export class RedisSession {
     const onLost = context.onConnectionLost;
     this.#clock = clock;
     this.#pool = new ConnectionPool(() => new RedisConnection(load, onLost));
+    this.#process = new LocalProcess(context.reach);
+    // On a short-lived, unnamed connection, because Redis proxies close the connection that sends INFO.
+    this.#readServerInfo = async () => {
+      const connection = new RedisConnection(
+        async () => ({ ...(await load()), isBrief: true }),
+        () => undefined,
+      );
+      const cancel = clock.after(context.config.timeoutMs, () => connection.destroy());
+      try {
+        await connection.open();
+        return parseInfo(String(await connection.send("INFO", ["server"])));
+      } finally {
+        cancel();
+        connection.destroy();
+      }
+    };
     this.#fresh = new FreshProbe({
       make: () => new RedisConnection(load, () => undefined),
       clock,
@@ -49,7 +69,8 @@ export class RedisSession {
       const abort = abortHandlerOf(signal);
       const settle = (finding: Finding): void => {
         if (abort.handle === onAbort) abort.handle = null;
-        resolve(this.#observation(finding, lease, this.#clock.monotonicMs() - startedAtMs));
+        const latencyMs = this.#clock.monotonicMs() - startedAtMs;
+        resolve(this.#observation(this.#process.explain(finding), lease, latencyMs));
       };
       const onAbort = (): void => {
         lease.abandon();
@@ -68,6 +89,15 @@ export class RedisSession {
         },
       );
     });
+  }
+
+  /**
+   * Finds the process behind a connection that has just responded, so that a later timeout can be recognised as busy.
+   * @param fields An INFO reply from that connection, if the check has one.
+   */
+  identify(connection: RedisConnection, fields?: InfoFields): void {
+    if (connection.isBrief || this.#isClosed) return;
+    this.#process.identify(connection, fields === undefined ? this.#readServerInfo : async () => fields);
   }
 
   /** A second connection, for looking while the first one waits. */

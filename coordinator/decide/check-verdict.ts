@@ -24,6 +24,8 @@ export type CheckSurroundings = {
   readonly memberCount: number;
   /** This coordinator's own probe can reach the node. */
   readonly mayProbe: boolean;
+  /** A server that stays busy for longer is down. */
+  readonly busyTimeoutMs: number;
 };
 
 /** Two hosts' observations are ordered only if they are this far apart. Milliseconds. */
@@ -40,6 +42,8 @@ export function judgeCheck(
   const scene = sceneOf(check, evidence, around);
   const { local, own, peers } = scene;
   if (local === null && own === null && peers.length === 0) return withoutWord(scene);
+  const busy = judgeBusy(scene);
+  if (busy !== null) return busy;
   // An overdue word of the local agent keeps things as they are, but no longer speaks against a probe.
   if (local === null || (local.isOverdue && own !== null)) return judgeFromAfar(scene);
   if (local.isOverdue) return hold(scene, `the last word of agent ${local.observer} is overdue`, true);
@@ -102,6 +106,26 @@ function whyNot(last: Evidence): string {
     default:
       return `has been silent for ${Math.round(last.ageMs / 1_000)} s; ${word}`;
   }
+}
+
+/**
+ * A busy server is degraded until the busy timeout, then down. Only the local agent can see the process, so its report
+ * outweighs the timeouts of remote probes. Null: the other rules apply.
+ */
+function judgeBusy(scene: Scene): CheckVerdict | null {
+  const { local, own, around } = scene;
+  const nearest = local === null || local.isOverdue ? own : local;
+  if (nearest === null || nearest.memory.busySinceMs === null) return null;
+  const observer = nearest === local ? `agent ${nearest.observer}` : "the coordinator's own probe";
+  if (nearest.memory.report.takenAtMs - nearest.memory.busySinceMs > around.busyTimeoutMs) {
+    const rule = `${observer}: busy for more than ${around.busyTimeoutMs / 1_000} s (failover_policy.busy_timeout)`;
+    return down(scene, rule, nearest);
+  }
+  if (nearest !== local) return null;
+  const rule = `${observer}: ${progress(nearest)}`;
+  return nearest.standing === "degraded"
+    ? verdict(scene, "degraded", rule, nearest, false)
+    : hold(scene, rule, false);
 }
 
 /** The local agent says the check fails. */
@@ -253,7 +277,7 @@ function verdict(
 ): CheckVerdict {
   const isAnswerable = isProbeWanted && scene.isOwnPossible;
   const cause =
-    accuser === null || (isAnswering(accuser) && accuser.standing !== "degraded")
+    accuser === null || (isAnswering(accuser) && accuser.standing !== "degraded" && state !== "down")
       ? ""
       : complaintText(accuser);
   return { check: scene.check.id, state, rule, cause, isProbeWanted: isAnswerable };

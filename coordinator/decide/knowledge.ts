@@ -29,6 +29,8 @@ export type CheckMemory = {
   readonly sameOutcome: number;
   /** When the unbroken row of refused connections began; null: not refused. */
   readonly refusedSinceMs: number | null;
+  /** When the unbroken row of checks that found the server busy began; null: not busy. */
+  readonly busySinceMs: number | null;
   /** The newest facts; a report without any changes nothing about them. */
   readonly facts: Facts;
   /** When the process was seen to have exited; null once it answered again. */
@@ -181,9 +183,18 @@ function remember(before: CheckMemory | undefined, report: ObservationReport): C
         ? known.sameOutcome + report.consecutive - known.report.consecutive
         : report.consecutive,
     refusedSinceMs: report.refusals === 0 ? null : (known?.refusedSinceMs ?? report.takenAtMs),
+    busySinceMs: busyTime(isRowUnbroken ? known : undefined, report),
     facts: report.observation.facts ?? known?.facts ?? {},
     exitedAtMs: exitTime(known, report),
   };
+}
+
+function busyTime(
+  known: CheckMemory | undefined,
+  { observation, takenAtMs }: ObservationReport,
+): number | null {
+  if (observation.outcome !== "degraded" || observation.reason !== "busy") return null;
+  return known?.busySinceMs ?? takenAtMs - observation.latencyMs;
 }
 
 /** A death is told once; it stays true until the node answers. */

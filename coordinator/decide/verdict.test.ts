@@ -338,3 +338,35 @@ test("a rule never says that nobody has looked at what has answered", () => {
     "agent local hears nothing from it, and may hear nobody",
   );
 });
+
+const BUSY: Observation = { outcome: "degraded", reason: "busy", detail: "script", latencyMs: 1_000 };
+
+test("a server that its agent finds busy is degraded as busy, although remote probes time out", () => {
+  const remote = [
+    { role: "own", sees: TIMED_OUT },
+    { role: "peer", sees: TIMED_OUT },
+  ] as const;
+
+  const verdict = judged([{ role: "local", sees: BUSY, times: 29 }, ...remote]);
+
+  assert.equal(verdict.state, "degraded");
+  assert.match(verdict.cause, /: busy \(script\)/);
+  assert.equal(judged([{ role: "local", sees: BUSY, times: 1 }, ...remote]).state, "unknown");
+});
+
+test("a server that stays busy beyond the busy timeout is down, with or without a local agent", () => {
+  for (const role of ["local", "own"] as const) {
+    const verdict = judged([{ role, sees: BUSY, times: 32 }]);
+
+    assert.equal(verdict.state, "down");
+    assert.match(verdict.rule, /busy for more than 30 s/);
+    assert.match(verdict.cause, /: busy /);
+  }
+  const afterOtherTrouble = {
+    role: "local",
+    sees: IMPAIRED,
+    times: 60,
+    report: { observation: BUSY },
+  } as const;
+  assert.equal(judged([afterOtherTrouble]).state, "degraded");
+});

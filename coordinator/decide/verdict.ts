@@ -1,4 +1,5 @@
 /** What one coordinator believes of one node: conclusive evidence first, then the worst of its checks. */
+import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { CheckConfig, ClusterConfig } from "../../common/config/model.js";
 import type { NodeState } from "../../common/model/node.js";
 import { complaintText, judgeCheck } from "./check-verdict.js";
@@ -23,7 +24,7 @@ export type Verdict = {
 };
 
 export type NodeSurroundings = {
-  readonly cluster: Pick<ClusterConfig, "checks">;
+  readonly cluster: Pick<ClusterConfig, "checks" | "failoverPolicy">;
   readonly isLocalExpected: (check: CheckConfig) => boolean;
   readonly memberCount: number;
   /** This coordinator's own probe can reach the node. */
@@ -57,6 +58,7 @@ export function judge(evidence: readonly Evidence[], around: NodeSurroundings): 
         isLocalExpected: around.isLocalExpected(check),
         memberCount: around.memberCount,
         mayProbe: around.mayProbe,
+        busyTimeoutMs: (around.cluster.failoverPolicy ?? CONFIG_DEFAULTS.failover).busyTimeoutMs,
       },
     ),
   );

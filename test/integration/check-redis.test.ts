@@ -437,6 +437,28 @@ test("a busy script is degraded", async (t) => {
   await script;
 });
 
+test("a silent server is busy while its process runs, and times out when it sleeps or is stopped", async (t) => {
+  const redis = await server(t, { config: { "busy-reply-threshold": "600000" } });
+  const checks = [check(t, "basic", redis.addr, {}), check(t, "info", redis.addr, {})];
+  const summaries = async (): Promise<string> =>
+    (await Promise.all(checks.map(async (made) => summary(await run(made, 700))))).join(" ");
+  await until(async () => (await summaries()) === "passed passed", "both checks pass");
+  const admin = client(t, redis);
+
+  const sleep = admin.call("DEBUG", "SLEEP", "3");
+  await until(
+    async () => (await summaries()) === "failed/timedOut failed/timedOut",
+    "a sleeping server fails",
+  );
+  await sleep;
+  await until(async () => (await summaries()) === "passed passed", "both checks pass again");
+  void admin.call("EVAL", "while true do end", "0").catch(() => undefined);
+  await until(async () => (await summaries()) === "degraded/busy degraded/busy", "a working server is busy");
+  await redis.kill("SIGSTOP");
+
+  assert.equal(await summaries(), "failed/timedOut failed/timedOut");
+});
+
 test("paused writes are degraded rather than timed out, and a wholly paused server times out", async (t) => {
   const redis = await server(t);
   const admin = client(t, redis);
