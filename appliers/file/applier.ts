@@ -83,7 +83,16 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
     const desired = compose(bundle, onDisk, target.path, memory, proxy);
     if (desired.kind === "refused") throw new ClusterduckError("CONFLICT", desired.problem);
     return changeProxyOrServers(
-      { target, files, store, proxy, clock, reloads, hasNewer: () => queue.hasNewer() },
+      {
+        target,
+        files,
+        store,
+        proxy,
+        clock,
+        reloads,
+        hasNewer: () => queue.hasNewer(),
+        preemption: queue.preemption(),
+      },
       { bundle, memory, onDisk, desired, signal },
     );
   }

@@ -24,6 +24,8 @@ export type ChangeTools = {
   /** When this process last reloaded, monotonic milliseconds. */
   readonly reloads: { lastMs: number | null };
   readonly hasNewer: () => boolean;
+  /** Aborts when a newer bundle has a new primary. */
+  readonly preemption: AbortSignal;
 };
 
 export type Change = {

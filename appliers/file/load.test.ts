@@ -56,6 +56,7 @@ test("an old worker that still answers after the reload is not taken for the new
       clock: systemClock,
       reloads: { lastMs: null },
       hasNewer: () => false,
+      preemption: new AbortController().signal,
     },
     { bundle, memory, onDisk: null, desired, signal: new AbortController().signal },
     { validated: "", warnings: [], sight: old, before: [], blind: null },

@@ -1,5 +1,6 @@
 import { PROXY_RULES } from "../../common/config/proxy-kinds.js";
 import { markerOf } from "../../common/model/generation.js";
+import { underEither } from "../../common/under-either.js";
 import { blindWarning, unprovenError } from "./blind.js";
 import type { Blind } from "./blind.js";
 import { adoptedOf, done, newFileMode, nothing, processesOf, remember } from "./change-parts.js";
@@ -28,7 +29,7 @@ export async function load(tools: ChangeTools, change: Change, loading: Loading)
   const { target, proxy, store } = tools;
   const { bundle, desired } = change;
   const { title } = PROXY_RULES[proxy.kind];
-  if (!(await waitForTurn(tools, change.signal))) {
+  if (!(await waitForTurn(tools, change))) {
     const problem = "A newer generation, or the end, came before its turn to reload";
     return { ...nothing(problem), appliedGeneration: bundle.generation, warnings: loading.warnings };
   }
@@ -131,13 +132,13 @@ async function loadedBlindly(
 
 /** Keeps to the rate; false when a newer bundle has come meanwhile, which then reloads for both. */
 async function waitForTurn(
-  { target, clock, reloads, hasNewer }: ChangeTools,
-  signal: AbortSignal,
+  { target, clock, reloads, hasNewer, preemption }: ChangeTools,
+  { bundle, signal }: Change,
 ): Promise<boolean> {
   const dueMs = reloads.lastMs === null ? 0 : reloads.lastMs + target.reloadEveryMs;
   const restMs = dueMs - clock.monotonicMs();
-  if (restMs <= 0) return true;
-  await clock.sleep(restMs, signal);
+  if (restMs <= 0 || bundle.hasNewPrimary === true) return true;
+  await underEither([signal, preemption], (either) => clock.sleep(restMs, either));
   return !signal.aborted && !hasNewer();
 }
 

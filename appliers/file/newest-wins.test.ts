@@ -63,6 +63,27 @@ test("one change at a time: what comes meanwhile is made after it, and only its 
   assert.deepEqual(executed, ["g1", "g3"]);
 });
 
+test("a new primary preempts the running change, and stays marked when a later bundle replaces it", async () => {
+  const seen: string[] = [];
+  const queue = newestWins({
+    clock: systemClock,
+    quietMs: 0,
+    quietMaxMs: 0,
+    execute: async (wanted) => {
+      seen.push(`${wanted.generation} ${wanted.hasNewPrimary === true} ${queue.preemption().aborted}`);
+      if (wanted.generation === "g1") await systemClock.sleep(600_000, queue.preemption());
+      return outcomeOf(wanted);
+    },
+  });
+  void queue.submit(bundle(1, true), signal);
+  while (seen.length === 0) await systemClock.sleep(1);
+
+  void queue.submit({ ...bundle(2, true), hasNewPrimary: true }, signal);
+  await queue.submit(bundle(3), signal);
+
+  assert.deepEqual(seen, ["g1 false false", "g3 true false"]);
+});
+
 function harness(options: {
   readonly quietMs: number;
   readonly quietMaxMs: number;

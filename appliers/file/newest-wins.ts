@@ -19,6 +19,8 @@ export interface NewestWins {
   whenIdle<Result>(read: () => Promise<Result>): Promise<Result>;
   /** Whether a bundle waits that is newer than the one being made. */
   hasNewer(): boolean;
+  /** Aborts when a bundle with a new primary is waiting, so that the change being made stops waiting for its reload. */
+  preemption(): AbortSignal;
 }
 
 type Waiting = {
@@ -35,6 +37,7 @@ export function newestWins({ clock, quietMs, quietMaxMs, execute }: NewestWinsOp
   let isRunning = false;
   let chain: Promise<unknown> = Promise.resolve();
   let wake: AbortController | null = null;
+  let preemption = new AbortController();
 
   function exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
     const result = chain.then(work);
@@ -49,7 +52,10 @@ export function newestWins({ clock, quietMs, quietMaxMs, execute }: NewestWinsOp
         const now = waiting;
         waiting = null;
         if (now === null) return false;
-        const outcome = await execute(now.bundle, now.signal);
+        // The bundle with the new primary may have been replaced by a later one.
+        const bundle = preemption.signal.aborted ? { ...now.bundle, hasNewPrimary: true } : now.bundle;
+        preemption = new AbortController();
+        const outcome = await execute(bundle, now.signal);
         for (const resolve of now.resolvers) resolve(outcome);
         return true;
       });
@@ -90,6 +96,7 @@ export function newestWins({ clock, quietMs, quietMaxMs, execute }: NewestWinsOp
           waiting.lastMs = nowMs;
           waiting.resolvers.push(resolve);
         }
+        if (bundle.hasNewPrimary === true) preemption.abort();
         if (waiting.isUrgent) wake?.abort();
         if (isRunning) return;
         isRunning = true;
@@ -97,6 +104,7 @@ export function newestWins({ clock, quietMs, quietMaxMs, execute }: NewestWinsOp
       }),
     whenIdle: exclusively,
     hasNewer: () => waiting !== null,
+    preemption: () => preemption.signal,
   };
 }
 

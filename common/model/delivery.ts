@@ -11,6 +11,8 @@ export type Bundle = {
   readonly fencing: Fencing;
   /** A node was removed or failed over: do not wait for further changes. */
   readonly isUrgent: boolean;
+  /** A frontend with `role: primary` has a new server. Writes fail until it is applied, so `reload_every` does not delay it. */
+  readonly hasNewPrimary?: boolean;
   /** Somebody wants the proxy to read its file anew, also where nothing has changed. */
   readonly mustReload?: boolean;
 };

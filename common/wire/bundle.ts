@@ -16,6 +16,7 @@ export function encodeBundle(bundle: Bundle): MessageInitShape<typeof ApplySchem
     fencingTerm: toUint64(bundle.fencing.term),
     fencingIndex: toUint64(bundle.fencing.index),
     isUrgent: bundle.isUrgent,
+    hasNewPrimary: bundle.hasNewPrimary === true,
     mustReload: bundle.mustReload === true,
   };
 }
@@ -53,6 +54,7 @@ export function decodeBundle(wire: Apply): Bundle {
       index: fromUint64(wire.fencingIndex, "the fencing index"),
     },
     isUrgent: wire.isUrgent,
+    ...(wire.hasNewPrimary ? { hasNewPrimary: true } : {}),
     ...(wire.mustReload ? { mustReload: true } : {}),
   };
 }

@@ -212,8 +212,8 @@ export class BalancerDelivery {
 
   #render(edition: Edition, settings: BalancerConfig): void {
     const { replica, logger } = this.#parts;
-    const { type, name: balancer } = settings;
-    const news = edition.take(renderBalancer(replica.state, settings), type, this.#fencing());
+    const { name: balancer } = settings;
+    const news = edition.take(renderBalancer(replica.state, settings), settings, this.#fencing());
     const { bundle, rendered, refusals } = edition;
     if (news === "refused") logger.error("render.refused", { balancer, problems: refusals });
     if (news !== "changed" || bundle === null) return;

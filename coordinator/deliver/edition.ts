@@ -1,5 +1,6 @@
 import type { Bundle, Fencing } from "../../appliers/applier.js";
-import type { ProxyKind } from "../../common/config/model.js";
+import type { BalancerConfig } from "../../common/config/model.js";
+import { frontendOf } from "../render/balancer-view.js";
 import type { Rendering } from "../render/rendering.js";
 
 type Rendered = Extract<Rendering, { kind: "rendered" }>;
@@ -13,7 +14,7 @@ export class Edition {
   refusals: readonly string[] = [];
 
   /** Takes the newest rendering; tells whether that is news for proxies, or for people. */
-  take(rendering: Rendering, kind: ProxyKind, fencing: Fencing): "same" | "changed" | "refused" {
+  take(rendering: Rendering, settings: BalancerConfig, fencing: Fencing): "same" | "changed" | "refused" {
     if (rendering.kind === "refused") {
       const { problems } = rendering;
       const isNews = problems.join() !== this.refusals.join();
@@ -25,7 +26,14 @@ export class Edition {
     this.rendered = rendering;
     const { balancer, generation, files } = rendering;
     if (this.bundle?.generation === generation) return "same";
-    this.bundle = { balancer, kind, generation, files, fencing, isUrgent: isUrgent(before, rendering) };
+    this.bundle = {
+      balancer,
+      kind: settings.type,
+      generation,
+      files,
+      fencing,
+      ...urgencyOf(before, rendering, settings),
+    };
     return "changed";
   }
 
@@ -35,9 +43,25 @@ export class Edition {
   }
 }
 
-/** Traffic must leave a node, or there was none to go to: neither waits for further changes. */
-function isUrgent(before: Rendered | null, after: Rendered): boolean {
-  if (before === null || before.routable.size === 0) return true;
-  for (const node of before.routable) if (!after.routable.has(node)) return true;
-  return false;
+/** A change does not wait for further ones if traffic must leave a node, or if a backend had no node to send it to. */
+function urgencyOf(
+  before: Rendered | null,
+  after: Rendered,
+  settings: BalancerConfig,
+): Pick<Bundle, "isUrgent" | "hasNewPrimary"> {
+  if (before === null) return { isUrgent: true };
+  const gaining = backendsOf(after.routable, (node) => !before.routable.has(node));
+  if ([...gaining].some((backend) => frontendOf(settings, backend)?.role === "primary"))
+    return { isUrgent: true, hasNewPrimary: true };
+  const isLosing = backendsOf(before.routable, (node) => !after.routable.has(node)).size > 0;
+  if (isLosing || before.routable.size === 0) return { isUrgent: true };
+  const serving = backendsOf(before.routable, () => true);
+  return { isUrgent: [...gaining].some((backend) => !serving.has(backend)) };
+}
+
+/** @param nodes Keys of the form `backend/address`. */
+function backendsOf(nodes: ReadonlySet<string>, isWanted: (node: string) => boolean): ReadonlySet<string> {
+  const backends = new Set<string>();
+  for (const node of nodes) if (isWanted(node)) backends.add(node.slice(0, node.indexOf("/")));
+  return backends;
 }

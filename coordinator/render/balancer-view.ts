@@ -23,6 +23,8 @@ export type ClusterSlice = {
    * or it takes a password or a certificate to see it.
    */
   readonly visibleRole: NodeRole | null;
+  /** Set for a frontend with `role: primary` whose servers accept a plain TCP connection, without TLS. */
+  readonly isPlainPrimary?: true;
   /** Sorted by address. */
   readonly nodes: readonly NodeSlice[];
 };
@@ -92,6 +94,7 @@ function sidesOf(
       : {
           ...slice,
           name,
+          ...(role === "primary" && !usesTls(checks) ? { isPlainPrimary: true as const } : {}),
           visibleRole: role === "replica" || isLocked(checks) ? null : role,
           nodes: byRole(role, slice.nodes, records, state.failovers.values()),
         },
@@ -141,6 +144,10 @@ function visibleRoleOf({ type, checks }: ClusterConfig): NodeRole | null {
 
 function isLocked(checks: ClusterConfig["checks"]): boolean {
   return checks.some(({ options }) => REDIS_KEYS.some((key) => options[key] !== undefined));
+}
+
+function usesTls(checks: ClusterConfig["checks"]): boolean {
+  return checks.some(({ options }) => options["tls"] !== undefined && options["tls"] !== false);
 }
 
 /** What a Redis check shows in order to be let in. */

@@ -59,7 +59,7 @@ const targetShape = {
   ),
   quiet_max: durationOr(DEFAULTS.quietMaxMs, { maxMs: TIMER.maxMs }).describe("But never longer than this"),
   reload_every: durationOr(DEFAULTS.reloadEveryMs, { maxMs: TIMER.maxMs }).describe(
-    "At most one reload in this time",
+    "At most one reload in this time, except for a new Redis primary",
   ),
   stats_socket: path.optional().describe("Where the proxy can be asked what it runs: HAProxy's stats socket"),
   health: line

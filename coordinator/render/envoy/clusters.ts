@@ -83,7 +83,7 @@ const ROLE_WORDS = { primary: hex("role:master"), replica: hex("role:slave") } a
  * Envoy watches that too: clients would stay with a demoted primary for ever. For everything else coordinators look,
  * and Envoy only when asked to.
  */
-function healthChecksOf({ visibleRole }: ClusterSlice, isChecked: boolean): JsonObject {
+function healthChecksOf({ visibleRole, isPlainPrimary }: ClusterSlice, isChecked: boolean): JsonObject {
   if (visibleRole !== null) {
     return {
       close_connections_on_host_health_failure: true,
@@ -102,17 +102,25 @@ function healthChecksOf({ visibleRole }: ClusterSlice, isChecked: boolean): Json
       ],
     };
   }
-  if (!isChecked) return {};
+  // A password hides the role, but a failed connect still reveals a lost host. With TLS, Redis would log every probe.
+  if (isPlainPrimary === true) return connectCheck("0.5s", { fall: 2, rise: 1 });
+  // As often as HAProxy's "check" does.
+  return isChecked ? connectCheck("2s", { fall: 3, rise: 2 }) : {};
+}
+
+function connectCheck(
+  interval: string,
+  { fall, rise }: { readonly fall: number; readonly rise: number },
+): JsonObject {
   return {
     close_connections_on_host_health_failure: true,
-    // As often as HAProxy's "check" does.
     health_checks: [
       {
-        timeout: "2s",
-        interval: "2s",
-        no_traffic_interval: "2s",
-        unhealthy_threshold: 3,
-        healthy_threshold: 2,
+        timeout: interval,
+        interval,
+        no_traffic_interval: interval,
+        unhealthy_threshold: fall,
+        healthy_threshold: rise,
         tcp_health_check: {},
       },
     ],

@@ -2,6 +2,7 @@ import type { RenderedFile } from "../../../appliers/applier.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
 import { assertNever } from "../../../common/errors.js";
 import { generationOf } from "../../../common/model/generation.js";
+import { frontendOf } from "../balancer-view.js";
 import type { BalancerView } from "../balancer-view.js";
 import { problemsOf } from "../problems.js";
 import type { Rendering } from "../rendering.js";
@@ -83,10 +84,13 @@ function markerBlock({ name, servers }: Upstream): string {
 /** Where Debian, Alpine and Fedora say which modules to load. A pattern that matches nothing is no mistake. */
 const MODULES = ["/etc/nginx/modules-enabled", "/etc/nginx/modules", "/usr/share/nginx/modules"];
 
-function mainLines({ globalOptions }: BalancerConfig, upstreams: readonly Upstream[]): readonly string[] {
+function mainLines(balancer: BalancerConfig, upstreams: readonly Upstream[]): readonly string[] {
+  const { globalOptions } = balancer;
   const hasTcp = upstreams.some(({ protocol }) => protocol === "tcp");
   // Sessions that began before a reload stay with their node until their worker ends: a demoted Redis must not keep them.
-  const patience = hasTcp ? "1s" : "10s";
+  // Redis clients do not disconnect by themselves, so waiting for them only prolongs a failover.
+  const isOnlyRedis = upstreams.every(({ name }) => frontendOf(balancer, name)?.role !== undefined);
+  const patience = hasTcp ? (isOnlyRedis ? "100ms" : "1s") : "10s";
   return [
     ...(hasTcp ? MODULES.map((folder) => `include ${folder}/*.conf;`) : []),
     ...beside(globalOptions, [

@@ -1352,6 +1352,13 @@ export declare type Apply = Message<"clusterduck.v1.Apply"> & {
    * @generated from field: bool must_reload = 8;
    */
   mustReload: boolean;
+
+  /**
+   * A frontend with role primary has a new server: do not wait for reload_every.
+   *
+   * @generated from field: bool has_new_primary = 9;
+   */
+  hasNewPrimary: boolean;
 };
 
 /**
