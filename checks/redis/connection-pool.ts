@@ -88,6 +88,6 @@ function isIdle({ connection, users }: Slot): boolean {
 }
 
 /** Said to runs that still wait on a connection when it is given up: the service has closed nothing. */
-function gaveUp(): ConnectionError {
+export function gaveUp(): ConnectionError {
   return toConnectionError(Object.assign(new Error("no reply within the time limit"), { code: "ETIMEDOUT" }));
 }

@@ -4,7 +4,9 @@ import { findRedisProcess } from "../../redis/process-activity.js";
 import type { RedisProcess } from "../../redis/process-activity.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
 import { hostOf, isLocalHost, readLocalHosts } from "../schedule/local-hosts.js";
-import type { Finding } from "./replies.js";
+import { findingOfError, type Finding } from "./replies.js";
+
+const TEMPORARY: ReadonlySet<string> = new Set(["timedOut", "busy", "loading"]);
 
 const BUSY: Finding = {
   outcome: "degraded",
@@ -26,15 +28,18 @@ export class LocalProcess {
     this.#address = address;
   }
 
-  /** @param readInfo Returns the `server` section of INFO. Called at most once per connection, and only for a local server. */
+  /** @param readInfo Returns the `server` section of INFO. Called only for a local server. */
   identify(connection: RedisConnection, readInfo: () => Promise<InfoFields>): void {
     if (this.#known.has(connection)) return;
     this.#known.add(connection);
     if (!isLocalHost(hostOf(this.#address), readLocalHosts())) return;
     readInfo().then(
       (fields) => (this.#process = findRedisProcess(fields)),
-      // INFO may be forbidden. Then a timeout stays a timeout.
-      () => undefined,
+      (thrown: unknown) => {
+        // A server that was slow is queried again. One that forbids INFO is not, and its timeouts stay timeouts.
+        const finding = findingOfError(thrown);
+        if (finding.outcome !== "passed" && TEMPORARY.has(finding.reason)) this.#known.delete(connection);
+      },
     );
   }
 

@@ -4,7 +4,7 @@ import type { CheckContext } from "../check.js";
 import { abortHandlerOf } from "../abort-handler.js";
 import { endpointOf, type RedisOptions } from "../../redis/endpoint.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
-import { ConnectionPool, type Lease } from "./connection-pool.js";
+import { ConnectionPool, gaveUp, type Lease } from "./connection-pool.js";
 import { RedisConnection, type RedisEndpoint } from "../../redis/resp/connection.js";
 import { FreshProbe } from "./fresh-probe.js";
 import { LocalProcess } from "./local-process.js";
@@ -40,7 +40,7 @@ export class RedisSession {
         async () => ({ ...(await load()), isBrief: true }),
         () => undefined,
       );
-      const cancel = clock.after(context.config.timeoutMs, () => connection.destroy());
+      const cancel = clock.after(context.config.timeoutMs, () => connection.destroy(gaveUp()));
       try {
         await connection.open();
         return parseInfo(String(await connection.send("INFO", ["server"])));

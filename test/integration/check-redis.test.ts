@@ -451,9 +451,18 @@ test("a silent server is busy while its process runs, and times out when it slee
     "a sleeping server fails",
   );
   await sleep;
-  await until(async () => (await summaries()) === "passed passed", "both checks pass again");
-  void admin.call("EVAL", "while true do end", "0").catch(() => undefined);
-  await until(async () => (await summaries()) === "degraded/busy degraded/busy", "a working server is busy");
+  // The basic check finds the process in the background, so the first script may come too early.
+  await until(async () => {
+    if ((await summaries()) !== "passed passed") return false;
+    const script = admin.eval(
+      "local t = redis.call('TIME')[1] while redis.call('TIME')[1] - t < 3 do end",
+      0,
+    );
+    const isBusy = (await summaries()) === "degraded/busy degraded/busy";
+    if (!isBusy) await script;
+    else script.catch(() => undefined);
+    return isBusy;
+  }, "a working server is busy");
   await redis.kill("SIGSTOP");
 
   assert.equal(await summaries(), "failed/timedOut failed/timedOut");
