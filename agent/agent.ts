@@ -13,7 +13,7 @@ import type { ObservationReport } from "../common/model/observation.js";
 import type { Random } from "../common/random.js";
 import { nodeKey } from "../common/model/node.js";
 import { VERSION } from "../common/version.js";
-import type { Tier } from "../sentinel/questions.js";
+import type { Tier } from "../sentinel/records.js";
 import type { SentinelServer } from "../sentinel/server.js";
 import { serveAgentCheck } from "./agent-check.js";
 import { ProxyHealthLog } from "./proxy-health.js";
@@ -142,7 +142,7 @@ class Agent {
     this.#store = store;
     this.#clusterId = state.clusterId;
     this.#nodes = state.nodes;
-    this.#primaries = new PrimariesTold(state.primaries);
+    this.#primaries = new PrimariesTold(state.primaries, clock);
     this.#startedMs = clock.monotonicMs();
     this.#identity = agentIdentity(config, VERSION);
     this.#services = new KnownServices(this.#identity.networkIdentity, services);
@@ -303,12 +303,7 @@ class Agent {
   /** @throws ClusterduckError LISTEN_FAILED, CONFIG_UNREADABLE, CONFIG_INVALID */
   async answerSentinel(config: SentinelConfig): Promise<SentinelServer> {
     const { startSentinel } = await import("../sentinel/server.js");
-    const tier = (): Tier => {
-      const streams = this.#coordinators.streams();
-      const connected = streams.filter(({ isConnected }) => isConnected).length;
-      const isDeciding = streams.some((stream) => stream.isDeciding);
-      return this.#primaries.tier(this.#identity, { connected, isDeciding });
-    };
+    const tier = (): Tier => this.#primaries.tier(this.#identity, this.#coordinators.streams());
     const { clusters } = this.#primaries;
     return startSentinel({ config, clusters, tier, operations: null, clock: this.#options.clock });
   }

@@ -5,6 +5,7 @@ import * as z from "zod";
 import type { ScheduledNode } from "../checks/schedule.js";
 import { ClusterduckError } from "../common/errors.js";
 import type { KeptServices } from "./discovery/known-services.js";
+import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
 import { NOTHING_TOLD } from "./told-primaries.js";
 import type { KeptPrimaries } from "./told-primaries.js";
 
@@ -35,7 +36,22 @@ const checkSchema = z.object({
   fall: z.int().positive(),
   rise: z.int().positive(),
 });
-const instanceSchema = z.object({ host: z.string(), port: z.int(), isDown: z.boolean() });
+const endpointSchema = z.object({ host: z.string(), port: z.int() });
+const instanceSchema = endpointSchema.extend({
+  isDown: z.boolean(),
+  isSilent: z.literal(true).exactOptional(),
+  info: z
+    .object({
+      runId: z.string(),
+      isPrimary: z.boolean(),
+      source: endpointSchema.nullable(),
+      isLinkUp: z.boolean(),
+      priority: z.int(),
+      isAnnounced: z.boolean(),
+      announcedAs: endpointSchema.nullable(),
+    })
+    .exactOptional(),
+});
 const primariesSchema = z.object({
   clusters: z.array(
     z.object({
@@ -43,6 +59,8 @@ const primariesSchema = z.object({
       primary: instanceSchema,
       replicas: z.array(instanceSchema),
       epoch: z.int(),
+      downAfterMs: z.int().default(CONFIG_DEFAULTS.failover.downAfterMs),
+      isPromoted: z.literal(true).exactOptional(),
     }),
   ),
   sentinels: z.array(

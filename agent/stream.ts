@@ -290,7 +290,7 @@ export class CoordinatorStream {
         handlers.onMembers(address, { coordinatorId: this.#coordinatorId, members: message.value.members });
         return;
       case "primaries":
-        handlers.onPrimaries(decodePrimaries(message.value));
+        handlers.onPrimaries(decodePrimaries(message.value, this.#options.clock.monotonicMs()));
         return;
       case "poolOrders":
         handlers.onPoolOrders(decodePoolOrders(message.value));

@@ -1,47 +1,75 @@
+import { isDeepStrictEqual } from "node:util";
+
 import { isOlder } from "../appliers/file/newest-wins.js";
+import type { Clock } from "../common/clock.js";
 import type { Fencing } from "../common/model/delivery.js";
-import { KnownClusters } from "../sentinel/known-clusters.js";
-import type { Tier } from "../sentinel/questions.js";
+import { KnownClusters, withoutProgress } from "../sentinel/known-clusters.js";
 import { reachedFrom } from "../sentinel/records.js";
+import type { Tier } from "../sentinel/records.js";
 import type { ToldPrimaries } from "../sentinel/wire.js";
 
-/** What is answered after a restart, before a coordinator has spoken. */
+/** What the agent stores, so that it can serve Sentinel clients after a restart without a coordinator. */
 export type KeptPrimaries = Omit<ToldPrimaries, "position">;
 
 export const NOTHING_TOLD: KeptPrimaries = { clusters: [], sentinels: [], quorum: 1 };
 
-/** Who leads the Redis clusters, as the coordinators told last: it stays so while none of them is there. */
+type Stream = {
+  readonly coordinatorId: string;
+  readonly isConnected: boolean;
+  /** The coordinator knows a leader. */
+  readonly isDeciding: boolean;
+};
+
+/** The Redis clusters as the coordinators last reported them. The view stays valid while no coordinator is reachable. */
 export class PrimariesTold {
   readonly clusters: KnownClusters;
+  readonly #clock: Pick<Clock, "monotonicMs">;
+  /** By coordinator ID: since when a Sentinel client could see that its stream is lost. */
+  readonly #lostAtMs = new Map<string, number>();
   #kept: KeptPrimaries;
   #position: Fencing = { term: 0, index: 0 };
 
-  constructor(kept: KeptPrimaries) {
+  constructor(kept: KeptPrimaries, clock: Pick<Clock, "monotonicMs">) {
     this.#kept = kept;
-    this.clusters = new KnownClusters(kept.clusters);
+    this.#clock = clock;
+    this.clusters = new KnownClusters(clock, kept.clusters);
   }
 
   get kept(): KeptPrimaries {
     return this.#kept;
   }
 
-  /** False: another coordinator has told something newer, and clients never go back. */
+  /** Ignores a report that is older than the last one, so clients never go back. Returns whether `kept` changed. */
   take({ position, ...told }: ToldPrimaries): boolean {
     if (isOlder(position, this.#position)) return false;
+    const before = this.#kept;
     this.#position = position;
-    this.#kept = told;
     this.clusters.take(told.clusters);
-    return true;
+    this.#kept = { ...told, clusters: withoutProgress(this.clusters.all) };
+    return !isDeepStrictEqual(before, this.#kept);
   }
 
-  /** @param connected How many coordinators this agent hears; `isDeciding`: one of them knows a leader. */
-  tier(
-    { id, networkIdentity }: { readonly id: string; readonly networkIdentity: string },
-    { connected, isDeciding }: { readonly connected: number; readonly isDeciding: boolean },
-  ): Tier {
+  tier(self: { readonly id: string; readonly networkIdentity: string }, streams: readonly Stream[]): Tier {
     const { sentinels, quorum } = this.#kept;
-    // Where somebody leads a majority is there, whomever this agent hears.
-    const usable = isDeciding ? Math.max(connected, quorum) : 0;
-    return { id, others: reachedFrom(networkIdentity, sentinels), quorum, usable };
+    const connected = streams.filter(({ isConnected }) => isConnected).length;
+    // A leader implies a majority, however few coordinators this agent reaches.
+    const usable = streams.some(({ isDeciding }) => isDeciding) ? Math.max(connected, quorum) : 0;
+    const others = reachedFrom(self.networkIdentity, sentinels).map((sentinel) => ({
+      ...sentinel,
+      downMs: this.#downMs(sentinel.id, streams),
+    }));
+    return { id: self.id, others, quorum, usable };
+  }
+
+  #downMs(id: string, streams: readonly Stream[]): number | null {
+    const own = streams.filter(({ coordinatorId }) => coordinatorId === id);
+    if (own.length === 0 || own.some(({ isConnected }) => isConnected)) {
+      this.#lostAtMs.delete(id);
+      return null;
+    }
+    const nowMs = this.#clock.monotonicMs();
+    const lostAtMs = this.#lostAtMs.get(id) ?? nowMs;
+    this.#lostAtMs.set(id, lostAtMs);
+    return nowMs - lostAtMs;
   }
 }

@@ -8,6 +8,9 @@ export function parseInfo(text: string): InfoFields {
     const colon = line.indexOf(":");
     if (colon > 0 && !line.startsWith("#")) fields.set(line.slice(0, colon), line.slice(colon + 1));
   }
+  // Valkey renamed this field. Callers use the Redis name for both.
+  const mode = fields.get("server_mode");
+  if (mode !== undefined) fields.set("redis_mode", mode);
   return fields;
 }
 

@@ -1,26 +1,34 @@
 import type { Answer } from "./answer.js";
 import type { Client } from "./commands.js";
-import { nameOf } from "./known-clusters.js";
+import { endpointOf, nameOf } from "./known-clusters.js";
 import type { Instance, News, Watched } from "./known-clusters.js";
+import type { Tier } from "./records.js";
 
 export type Announcement = { readonly channel: string; readonly text: string };
 
-/** In Sentinel's order and words: some clients go by the first, others only by the `+slave` that follow. */
-export function announcementsOf(news: News): readonly Announcement[] {
+/** Sentinel's events in its order. Some clients act on `+switch-master`, others only on the `+slave` after it. */
+export function announcementsOf(news: News, { quorum }: Pick<Tier, "quorum">): readonly Announcement[] {
   if (news.kind === "switched") {
     const { from, to } = news;
-    const moved = `${to.name} ${from.host} ${from.port} ${to.primary.host} ${to.primary.port}`;
     return [
-      { channel: "+switch-master", text: moved },
-      ...to.replicas.map((replica) => ({ channel: "+slave", text: wordsFor(replica, to) })),
+      {
+        channel: "+switch-master",
+        text: `${to.name} ${addressOf(from.primary, from)} ${addressOf(to.primary, to)}`,
+      },
+      ...to.replicas.map((replica) => ({ channel: "+slave", text: describe(replica, to) })),
     ];
   }
   const { kind, instance, of } = news;
-  const text = wordsFor(instance, of);
+  const text = describe(instance, of);
   if (kind === "joined") return [{ channel: "+slave", text }];
-  const words = kind === "down" ? (["+sdown", "+odown"] as const) : (["-sdown", "-odown"] as const);
-  // Whether a replica is down needs nobody's agreement, as nothing follows from it.
-  return (instance === of.primary ? words : words.slice(0, 1)).map((channel) => ({ channel, text }));
+  const subjective = { channel: kind === "down" ? "+sdown" : "-sdown", text };
+  if (instance !== of.primary) return [subjective];
+  return [
+    subjective,
+    kind === "down"
+      ? { channel: "+odown", text: `${text} #quorum ${quorum}/${quorum}` }
+      : { channel: "-odown", text },
+  ];
 }
 
 /** What a subscriber gets: once for its channel, and once for each pattern. */
@@ -35,8 +43,13 @@ export function messagesFor(client: Client, { channel, text }: Announcement): re
   ];
 }
 
-function wordsFor(instance: Instance, of: Watched): string {
-  const { name, primary } = of;
-  if (instance === primary) return `master ${name} ${primary.host} ${primary.port}`;
-  return `slave ${nameOf(instance)} ${instance.host} ${instance.port} @ ${name} ${primary.host} ${primary.port}`;
+function describe(instance: Instance, of: Watched): string {
+  const primary = `${of.name} ${addressOf(of.primary, of)}`;
+  if (instance === of.primary) return `master ${primary}`;
+  return `slave ${nameOf(endpointOf(instance, of))} ${addressOf(instance, of)} @ ${primary}`;
+}
+
+function addressOf(instance: Instance, of: Watched): string {
+  const { host, port } = endpointOf(instance, of);
+  return `${host} ${port}`;
 }

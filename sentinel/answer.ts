@@ -2,8 +2,9 @@
 export type Answer =
   | string
   | number
-  /** RESP2 knows two ways to say nothing, and clients want the right one. */
+  /** The null array in RESP2. */
   | null
+  | typeof NULL_STRING
   | { readonly status: string }
   | { readonly error: string }
   | readonly Answer[]
@@ -12,6 +13,10 @@ export type Answer =
   /** What a subscriber did not ask for; an array in RESP2. */
   | { readonly push: readonly Answer[] };
 
+export const OK = { status: "OK" } as const;
+/** RESP2 has two nulls, and clients expect the right one. */
+export const NULL_STRING = { isNullString: true } as const;
+
 export type Protocol = 2 | 3;
 
 export function encodeAnswer(answer: Answer, protocol: Protocol): string {
@@ -19,6 +24,7 @@ export function encodeAnswer(answer: Answer, protocol: Protocol): string {
   if (typeof answer === "number") return `:${answer}\r\n`;
   if (typeof answer === "string") return `$${Buffer.byteLength(answer)}\r\n${answer}\r\n`;
   if (isList(answer)) return list("*", answer, protocol);
+  if ("isNullString" in answer) return protocol === 3 ? "_\r\n" : "$-1\r\n";
   if ("status" in answer) return `+${answer.status}\r\n`;
   if ("error" in answer) return `-${answer.error.replaceAll(/[\r\n]/g, " ")}\r\n`;
   if ("push" in answer) return list(protocol === 3 ? ">" : "*", answer.push, protocol);

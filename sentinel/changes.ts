@@ -1,66 +1,71 @@
-/** What Redis Sentinel's operators have it do. */
+/** The SENTINEL subcommands with which operators change something. */
 import { messageOf } from "../common/errors.js";
+import { OK } from "./answer.js";
 import type { Answer } from "./answer.js";
 import { isMatch } from "./pattern.js";
-import { NO_SUCH_MASTER, tooFew } from "./questions.js";
-import type { Knowledge } from "./questions.js";
+import { NO_SUCH_MASTER, cannotSet } from "./questions.js";
 import { primaryRecord } from "./records.js";
+import type { InstanceRecord, View } from "./records.js";
+import type { ChangeName } from "./syntax.js";
 
-type FailOverOutcome =
-  | { readonly kind: "done" | "underWay" }
-  /** `why`: nobody can lead. */
-  | { readonly kind: "refused"; readonly why: string };
+const FAILOVER_REPLIES = {
+  done: OK,
+  inProgress: { error: "INPROG Failover already in progress" },
+  noReplica: { error: "NOGOODSLAVE No suitable replica to promote" },
+} as const;
 
-/** Carries out what somebody who knows the password asks for. */
+/** Executes the commands of authenticated clients. */
 export interface Operations {
-  /** Has a replica lead instead of the primary; resolves when it does. `from`: who asks. @throws ClusterduckError */
-  failOver(cluster: string, from: string): Promise<FailOverOutcome>;
-  /** Looks at the nodes of these clusters anew. */
+  /** Switches over to a replica, and resolves when that is complete. `from` is the client's address. @throws ClusterduckError */
+  failOver(cluster: string, from: string): Promise<keyof typeof FAILOVER_REPLIES>;
+  /** Checks the nodes of these clusters immediately. */
   lookAgain(clusters: readonly string[]): void;
 }
 
-export function isChange([about = ""]: readonly string[]): boolean {
-  return /^(failover|reset|set)$/i.test(about);
-}
-
 export async function change(
-  [about = "", ...args]: readonly string[],
-  { knowledge, operations, from }: { knowledge: Knowledge; operations: Operations; from: string },
+  name: ChangeName,
+  [target = "", ...args]: readonly string[],
+  { view, operations, from }: { view: View; operations: Operations; from: string },
 ): Promise<Answer> {
-  const [name] = args;
-  if (name === undefined) return tooFew(`sentinel|${about}`);
-  const { clusters } = knowledge;
-  if (/^reset$/i.test(about)) {
-    const meant = clusters.flatMap((each) => (isMatch(name, each.name) ? [each.name] : []));
-    operations.lookAgain(meant);
-    return meant.length;
+  if (name === "sentinel|reset") {
+    const matching = view.clusters.all.flatMap((each) => (isMatch(target, each.name) ? [each.name] : []));
+    operations.lookAgain(matching);
+    return matching.length;
   }
-  const cluster = clusters.find((each) => each.name === name);
+  const cluster = view.clusters.all.find((each) => each.name === target);
   if (cluster === undefined) return NO_SUCH_MASTER;
-  if (/^set$/i.test(about)) return set(args.slice(1), primaryRecord(cluster, knowledge));
+  if (name === "sentinel|set") return set(args, primaryRecord(cluster, view));
+  // Every switchover is coordinated with the old primary, so Valkey's option changes nothing.
+  if (!args.every((option) => /^coordinated$/i.test(option)))
+    return { error: "ERR Unknown failover option specified" };
   try {
-    const outcome = await operations.failOver(name, from);
-    if (outcome.kind === "underWay") return { error: "INPROG Failover already in progress" };
-    return outcome.kind === "refused" ? { error: `NOGOODSLAVE ${outcome.why}` } : { status: "OK" };
+    return FAILOVER_REPLIES[await operations.failOver(target, from)];
   } catch (thrown) {
     return { error: `ERR ${messageOf(thrown)}` };
   }
 }
 
-/** Scripts that set what is so already go on; all else has one place, which every coordinator shares. */
-function set(args: readonly string[], known: Answer): Answer {
-  if (args.length < 2) return tooFew("sentinel|set");
-  const record = isRecord(known) ? known.record : {};
-  for (let at = 0; at < args.length; at += 2) {
-    const [option = "", value = ""] = args.slice(at);
-    if (record[option.toLowerCase()] !== value)
-      return {
-        error: `ERR Cannot set '${option.slice(0, 40)}' here: it follows from clusterduck's configuration (duckctl config edit)`,
-      };
-  }
-  return { status: "OK" };
-}
+const SET_OPTIONS = new Set([
+  "auth-pass",
+  "auth-user",
+  "client-reconfig-script",
+  "down-after-milliseconds",
+  "failover-timeout",
+  "master-reboot-down-after-period",
+  "notification-script",
+  "parallel-syncs",
+  "primary-reboot-down-after-period",
+  "quorum",
+  "rename-command",
+]);
 
-function isRecord(answer: Answer): answer is Extract<Answer, { readonly record: unknown }> {
-  return typeof answer === "object" && answer !== null && "record" in answer;
+/** Accepts only the present values, so that idempotent scripts work while the configuration stays in one place. */
+function set(args: readonly string[], { record }: InstanceRecord): Answer {
+  for (let at = 0; at < args.length; at += 2) {
+    const [option = "", value] = args.slice(at, at + 2);
+    if (value === undefined || !SET_OPTIONS.has(option.toLowerCase()))
+      return { error: `ERR Unknown option or number of arguments for SENTINEL SET '${option}'` };
+    if (record[option.toLowerCase()] !== value) return cannotSet(option);
+  }
+  return OK;
 }

@@ -1,113 +1,141 @@
-/** The commands that clients of Redis Sentinel send, whatever they then ask. */
-import { CHANNELS } from "./channels.js";
+/** Executes one client's commands: connection setup and Pub/Sub here, SENTINEL subcommands elsewhere. */
+import { NULL_STRING, OK } from "./answer.js";
 import type { Answer, Protocol } from "./answer.js";
-import { change, isChange } from "./changes.js";
+import { change } from "./changes.js";
 import type { Operations } from "./changes.js";
+import { CHANNELS } from "./channels.js";
 import type { Door } from "./door.js";
+import { VERSION, info } from "./info.js";
+import type { ServerStats } from "./info.js";
 import { isMatch } from "./pattern.js";
-import { VERSION, answerQuestion, info, tooFew } from "./questions.js";
-import type { Knowledge } from "./questions.js";
+import { answerQuestion } from "./questions.js";
+import type { View } from "./records.js";
+import { isInteger, parseCommand } from "./syntax.js";
+import type { ChangeName, Command } from "./syntax.js";
 
-/** What one connection has asked for. */
+/** The state of one connection. */
 export type Client = {
   readonly id: number;
-  /** Its address. */
+  /** The peer's address. */
   readonly from: string;
   protocol: Protocol;
+  /** Set by CLIENT SETNAME. */
+  name: string;
+  /** Set by CLIENT SETINFO LIB-NAME. */
+  library: string;
   readonly channels: Set<string>;
-  /** With the channels that each is for: there are few, and much to announce at once when a primary goes. */
+  /** Each pattern with the channels it matches, so that publishing needs no pattern matching. */
   readonly patterns: Map<string, ReadonlySet<string>>;
-  /** It may ask. */
-  isIn: boolean;
-  isOver: boolean;
+  isAuthenticated: boolean;
+  /** It has sent INFO or a SENTINEL subcommand. */
+  hasQueried: boolean;
+  /** The connection closes after the next reply. */
+  isClosing: boolean;
 };
 
 export type Context = {
   readonly door: Door;
-  readonly knowledge: Knowledge;
-  /** Null: the program that answers changes nothing. */
+  readonly view: View;
+  readonly stats: ServerStats;
+  /** Null on agents, which are read-only. */
   readonly operations: Operations | null;
 };
 
-type Answers = readonly Answer[] | Promise<readonly Answer[]>;
+const SUBSCRIPTIONS_MAX = 100;
+/** The length of a channel, pattern or client name. Characters. */
+const NAME_MAX = 200;
 
-export function answersTo(
-  [name = "", ...args]: readonly string[],
+/** The checks run in Redis's order: syntax, authentication, subscriber mode. */
+export async function answersTo(
+  words: readonly string[],
   client: Client,
-  { door, knowledge, operations }: Context,
-): Answers {
-  const command = name.toUpperCase();
-  if (!client.isIn && !/^(AUTH|HELLO|QUIT)$/.test(command))
+  context: Context,
+): Promise<readonly Answer[]> {
+  const command = parseCommand(words);
+  if ("error" in command) return [command];
+  const { name, sentAs, args } = command;
+  if (!client.isAuthenticated && !/^(auth|hello|quit)$/.test(name))
     return [{ error: "NOAUTH Authentication required." }];
-  switch (command) {
-    case "PING":
-      return [
-        client.protocol === 2 && isSubscribed(client)
-          ? ["pong", args[0] ?? ""]
-          : (args[0] ?? { status: "PONG" }),
-      ];
-    case "HELLO":
-      return one(hello(args, client, door));
-    case "AUTH":
-      return one(logIn(args, client, door));
-    case "CLIENT":
-      return [clientInfo(args, client) ?? unknown(name, args)];
-    case "QUIT":
-      client.isOver = true;
-      return [OK];
-    case "SUBSCRIBE":
-    case "PSUBSCRIBE":
-    case "UNSUBSCRIBE":
-    case "PUNSUBSCRIBE":
-      return subscribe(name.toLowerCase(), args, client);
-    case "SENTINEL": {
-      if (!isChange(args)) return [answerQuestion(args, knowledge)];
-      const word = args[0]?.toUpperCase();
-      if (operations === null)
-        return [
-          { error: `NOPERM SENTINEL ${word} is for the coordinators: an agent only answers questions` },
-        ];
-      if (door.isOpen)
-        return [
-          {
-            error: `NOPERM SENTINEL ${word} needs a password: coordinator: { sentinel: { password_file: PATH } }`,
-          },
-        ];
-      return one(change(args, { knowledge, operations, from: client.from }));
-    }
-    case "INFO":
-      return [info(args[0] ?? "", knowledge)];
-    case "ROLE":
-      return [["sentinel", knowledge.clusters.map((each) => each.name)]];
+  if (name === "subscribe" || name === "psubscribe") return subscribe(name, args, client);
+  if (name === "unsubscribe" || name === "punsubscribe") return unsubscribe(name, args, client);
+  if (isInSubscriberMode(client) && name !== "ping" && name !== "quit") {
+    const allowed =
+      "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
+    return [{ error: `ERR Can't execute '${sentAs}': ${allowed}` }];
+  }
+  client.hasQueried ||= name === "info" || name.startsWith("sentinel|");
+  return [await execute(name, args, client, context)];
+}
+
+function execute(
+  name: Exclude<Command["name"], `${string}subscribe`>,
+  args: readonly string[],
+  client: Client,
+  context: Context,
+): Answer | Promise<Answer> {
+  const { door, view, stats } = context;
+  switch (name) {
+    case "ping":
+      return isInSubscriberMode(client) ? ["pong", args[0] ?? ""] : (args[0] ?? { status: "PONG" });
+    case "hello":
+      return hello(args, client, door);
+    case "auth":
+      return auth(args, client, door);
+    case "client|id":
+      return client.id;
+    case "client|getname":
+      return client.name === "" ? NULL_STRING : client.name;
+    case "client|setname":
+      return setName(args[0] ?? "", client) ?? OK;
+    case "client|setinfo":
+      return setInfo(args, client);
+    case "quit":
+      client.isClosing = true;
+      return OK;
+    case "publish":
+      return { error: "ERR Only HELLO messages are accepted by Sentinel instances." };
+    case "info":
+      return info(args, view, stats);
+    case "role":
+      return ["sentinel", view.clusters.all.map((each) => each.name)];
+    case "sentinel|failover":
+    case "sentinel|reset":
+    case "sentinel|set":
+      return changeIfAllowed(name, args, client, context);
     default:
-      return [unknown(name, args)];
+      return answerQuestion(name, args, view);
   }
 }
 
-const SUBSCRIPTIONS_MAX = 100;
-/** Of a channel or pattern. Characters. */
-const NAME_MAX = 200;
-const OK: Answer = { status: "OK" };
-
-async function one(answer: Promise<Answer>): Promise<readonly Answer[]> {
-  return [await answer];
+function changeIfAllowed(
+  name: ChangeName,
+  args: readonly string[],
+  { from }: Client,
+  { door, view, operations }: Context,
+): Answer | Promise<Answer> {
+  const title = name.replace("|", " ").toUpperCase();
+  if (operations === null)
+    return { error: `NOPERM ${title} is for the coordinators: an agent only answers questions` };
+  if (door.isOpen)
+    return { error: `NOPERM ${title} needs a password: coordinator: { sentinel: { password_file: PATH } }` };
+  return change(name, args, { view, operations, from });
 }
 
 async function hello([wanted, ...options]: readonly string[], client: Client, door: Door): Promise<Answer> {
+  if (wanted !== undefined && !isInteger(wanted))
+    return { error: "ERR Protocol version is not an integer or out of range" };
   const protocol = wanted === undefined ? client.protocol : Number(wanted);
   if (protocol !== 2 && protocol !== 3) return { error: "NOPROTO unsupported protocol version" };
   for (let at = 0; at < options.length; at++) {
-    const option = options[at] ?? "";
+    const [option = "", first = "", second = ""] = options.slice(at, at + 3);
     const length = /^auth$/i.test(option) ? 2 : /^setname$/i.test(option) ? 1 : 0;
     if (length === 0 || at + length >= options.length)
-      return { error: `ERR Syntax error in HELLO option '${option.slice(0, 40)}'` };
-    if (length === 2) {
-      const refusal = await admit(client, door, options[at + 2] ?? "", options[at + 1]);
-      if (refusal !== null) return refusal;
-    }
+      return { error: `ERR Syntax error in HELLO option '${option}'` };
+    const refusal = length === 2 ? await logIn(client, door, second, first) : setName(first, client);
+    if (refusal !== null) return refusal;
     at += length;
   }
-  if (!client.isIn)
+  if (!client.isAuthenticated)
     return {
       error:
         "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time",
@@ -125,56 +153,71 @@ async function hello([wanted, ...options]: readonly string[], client: Client, do
   };
 }
 
-async function logIn(args: readonly string[], client: Client, door: Door): Promise<Answer> {
-  const [first, second] = args;
-  if (first === undefined || args.length > 2) return tooFew("auth");
-  // Some clients know these words, and go on without a password.
+async function auth(args: readonly string[], client: Client, door: Door): Promise<Answer> {
+  const [first = "", second] = args;
+  if (args.length > 2) return { error: "ERR syntax error" };
+  // Some clients recognise this text and continue without a password.
   if (second === undefined && door.isOpen)
     return {
       error:
         "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?",
     };
-  return (await admit(client, door, second ?? first, second === undefined ? undefined : first)) ?? OK;
+  return (await logIn(client, door, second ?? first, second === undefined ? undefined : first)) ?? OK;
 }
 
-/** Null: it is in. */
-async function admit(client: Client, door: Door, password: string, username?: string): Promise<Answer> {
+/** Returns the error, or null on success. */
+async function logIn(client: Client, door: Door, password: string, username?: string): Promise<Answer> {
   if (!(await door.admits(password, username)))
     return { error: "WRONGPASS invalid username-password pair or user is disabled." };
-  client.isIn = true;
+  client.isAuthenticated = true;
   return null;
 }
 
-/** Null: not known. */
-function clientInfo([about = ""]: readonly string[], { id }: Client): Answer {
-  if (/^(SETNAME|SETINFO)$/i.test(about)) return OK;
-  return /^ID$/i.test(about) ? id : null;
+/** Returns the error, or null on success. */
+function setName(name: string, client: Client): Answer {
+  if (/[^!-~]/.test(name))
+    return { error: "ERR Client names cannot contain spaces, newlines or special characters." };
+  client.name = name.slice(0, NAME_MAX);
+  return null;
 }
 
-function subscribe(kind: string, args: readonly string[], client: Client): readonly Answer[] {
+function setInfo([attribute = "", value = ""]: readonly string[], client: Client): Answer {
+  if (!/^lib-(name|ver)$/i.test(attribute)) return { error: `ERR Unrecognized option '${attribute}'` };
+  if (/^lib-name$/i.test(attribute)) client.library = value.slice(0, NAME_MAX);
+  return OK;
+}
+
+function subscribe(kind: string, names: readonly string[], client: Client): readonly Answer[] {
   const { channels, patterns } = client;
-  const wanted = kind.startsWith("p") ? patterns : channels;
-  const count = channels.size + patterns.size + args.length;
-  if (count > SUBSCRIPTIONS_MAX || args.some((name) => name.length > NAME_MAX)) {
-    client.isOver = true;
+  if (
+    subscriptions(client) + names.length > SUBSCRIPTIONS_MAX ||
+    names.some((name) => name.length > NAME_MAX)
+  ) {
+    client.isClosing = true;
     return [{ error: `ERR Too much to remember: the channels are ${CHANNELS.join(" ")}` }];
   }
-  const isEnd = kind.includes("un");
-  const names: readonly (string | null)[] = isEnd && args.length === 0 ? [...wanted.keys()] : args;
-  // Whoever ends what he has not begun is answered all the same.
-  return (names.length === 0 ? [null] : names).map((name) => {
-    if (name !== null && isEnd) wanted.delete(name);
-    else if (name !== null && wanted === channels) channels.add(name);
-    else if (name !== null) patterns.set(name, new Set(CHANNELS.filter((channel) => isMatch(name, channel))));
-    return { push: [kind, name, channels.size + patterns.size] };
+  return names.map((name) => {
+    if (kind === "subscribe") channels.add(name);
+    else patterns.set(name, new Set(CHANNELS.filter((channel) => isMatch(name, channel))));
+    return { push: [kind, name, subscriptions(client)] };
   });
 }
 
-function isSubscribed({ channels, patterns }: Client): boolean {
-  return channels.size + patterns.size > 0;
+function unsubscribe(kind: string, args: readonly string[], client: Client): readonly Answer[] {
+  const subscribed = kind === "unsubscribe" ? client.channels : client.patterns;
+  const names = args.length === 0 ? [...subscribed.keys()] : args;
+  if (names.length === 0) return [{ push: [kind, NULL_STRING, subscriptions(client)] }];
+  return names.map((name) => {
+    subscribed.delete(name);
+    return { push: [kind, name, subscriptions(client)] };
+  });
 }
 
-function unknown(name: string, args: readonly string[]): Answer {
-  const begin = args.map((arg) => `'${arg.slice(0, 40)}' `).join("");
-  return { error: `ERR unknown command '${name.slice(0, 40)}', with args beginning with: ${begin}` };
+function subscriptions({ channels, patterns }: Client): number {
+  return channels.size + patterns.size;
+}
+
+/** RESP3 marks messages as pushes, so only RESP2 restricts a subscribed connection. */
+function isInSubscriberMode(client: Client): boolean {
+  return client.protocol === 2 && subscriptions(client) > 0;
 }

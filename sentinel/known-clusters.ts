@@ -1,63 +1,156 @@
+/** Redis clusters as Sentinel clients see them: one primary at a time, and the same reply for every client. */
 import { isDeepStrictEqual } from "node:util";
 
-/** Redis clusters as Sentinel's clients know them: each has one primary at a time, and everybody is told the same. */
-export type Instance = {
-  readonly host: string;
-  readonly port: number;
+import type { Clock } from "../common/clock.js";
+
+export type Endpoint = { readonly host: string; readonly port: number };
+
+/** One Redis server. Its `host` and `port` are the node's configured address, and identify it. */
+export type Instance = Endpoint & {
   readonly isDown: boolean;
+  /** It is down because requests time out, not because it refuses connections. */
+  readonly isSilent?: true;
+  /** Absent until an `info` health check has reached the server. */
+  readonly info?: ServerInfo;
+  readonly progress?: Progress;
+};
+
+/** The part of a server's INFO that rarely changes. */
+export type ServerInfo = {
+  readonly runId: string;
+  readonly isPrimary: boolean;
+  /** The server that it replicates from. Null for a primary. */
+  readonly source: Endpoint | null;
+  readonly isLinkUp: boolean;
+  /** `replica-priority` */
+  readonly priority: number;
+  /** `replica-announced` */
+  readonly isAnnounced: boolean;
+  /** `replica-announce-ip` and `replica-announce-port`. Null: neither is set. */
+  readonly announcedAs: Endpoint | null;
+};
+
+/** Values that change with every health check. They are never written to the log or to disk. */
+export type Progress = {
+  readonly offset: number;
+  /** 0 while the replication link is up, -1000 if it never was. */
+  readonly linkDownMs: number;
+  /** When the server last replied to a health check, on this process's monotonic clock. */
+  readonly repliedAtMs: number;
 };
 
 export type Watched = {
   readonly name: string;
   readonly primary: Instance;
   readonly replicas: readonly Instance[];
-  /** Grows whenever another node was made the primary; 0: nobody was, yet. */
+  /** Grows with every change of the primary. 0 before the first one. */
   readonly epoch: number;
+  readonly downAfterMs: number;
+  /** The primary was a replica before, so clients know it by the address that it announces. */
+  readonly isPromoted?: true;
+  /** The failover in progress. `to` is the `nameOf()` of the replica that is being promoted. */
+  readonly failover?: { readonly to: string; readonly isPlanned: boolean };
 };
 
-/** What has become of a cluster since the look before. */
+/** A change that is published to subscribers. */
 export type News =
-  | { readonly kind: "switched"; readonly from: Instance; readonly to: Watched }
-  | { readonly kind: "down" | "up"; readonly instance: Instance; readonly of: Watched }
-  | { readonly kind: "joined"; readonly instance: Instance; readonly of: Watched };
+  | { readonly kind: "switched"; readonly from: Watched; readonly to: Watched }
+  | { readonly kind: "down" | "up" | "joined"; readonly instance: Instance; readonly of: Watched };
 
-/** What is answered, and who hears of its changes: also of those that are no news to clients. */
+/** When this process first saw an instance's present state, on its monotonic clock. */
+export type Since = { readonly stateMs: number; readonly roleMs: number };
+
+type Seen = Since & { readonly instance: Instance };
+
+/** Holds the current view of the clusters, and notifies listeners when anything but `progress` changes. */
 export class KnownClusters {
-  #all: readonly Watched[];
+  readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #listeners = new Set<(news: readonly News[]) => void>();
+  #all: readonly Watched[] = [];
+  #seen = new Map<string, Seen>();
 
-  constructor(all: readonly Watched[] = []) {
-    this.#all = all;
+  constructor(clock: Pick<Clock, "monotonicMs">, all: readonly Watched[] = []) {
+    this.#clock = clock;
+    this.take(all);
   }
 
   get all(): readonly Watched[] {
     return this.#all;
   }
 
-  /** Every answer is the new one before anybody hears of the change: clients ask at once. */
-  take(next: readonly Watched[]): void {
-    if (isDeepStrictEqual(this.#all, next)) return;
-    const before = new Map(this.#all.map((each) => [each.name, each]));
-    this.#all = next;
-    const news = next.flatMap((each) => newsOf(before.get(each.name), each));
+  since(cluster: string, instance: Instance): Since {
+    const nowMs = this.#clock.monotonicMs();
+    return this.#seen.get(keyOf(cluster, instance)) ?? { stateMs: nowMs, roleMs: nowMs };
+  }
+
+  /** Replies change before listeners are notified, because clients query immediately after an event. */
+  take(clusters: readonly Watched[]): void {
+    const before = this.#all;
+    const seen = new Map<string, Seen>();
+    this.#all = mapInstances(clusters, (instance, cluster) => {
+      const key = keyOf(cluster, instance);
+      const next = update(this.#seen.get(key), instance, this.#clock.monotonicMs());
+      seen.set(key, next);
+      return next.instance;
+    });
+    this.#seen = seen;
+    if (isDeepStrictEqual(withoutProgress(before), withoutProgress(this.#all))) return;
+    const byName = new Map(before.map((each) => [each.name, each]));
+    const news = this.#all.flatMap((each) => newsOf(byName.get(each.name), each));
     for (const listener of this.#listeners) listener(news);
   }
 
-  /** The returned function ends it. */
+  /** Returns the function that unsubscribes. */
   onChange(listener: (news: readonly News[]) => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }
 }
 
-export function nameOf({ host, port }: Pick<Instance, "host" | "port">): string {
+export function nameOf({ host, port }: Endpoint): string {
   return `${host}:${port}`;
+}
+
+/** The address that clients are given. Like Sentinel, it honours what a server announced as a replica. */
+export function endpointOf(instance: Instance, cluster: Watched): Endpoint {
+  const wasReplica = instance !== cluster.primary || cluster.isPromoted === true;
+  return (wasReplica ? instance.info?.announcedAs : null) ?? instance;
+}
+
+export function withoutProgress(clusters: readonly Watched[]): readonly Watched[] {
+  return mapInstances(clusters, ({ progress: _, ...instance }) => instance);
+}
+
+function mapInstances(
+  clusters: readonly Watched[],
+  map: (instance: Instance, cluster: string) => Instance,
+): readonly Watched[] {
+  return clusters.map((cluster) => ({
+    ...cluster,
+    primary: map(cluster.primary, cluster.name),
+    replicas: cluster.replicas.map((replica) => map(replica, cluster.name)),
+  }));
+}
+
+function keyOf(cluster: string, instance: Instance): string {
+  return `${cluster} ${nameOf(instance)}`;
+}
+
+function update(last: Seen | undefined, reported: Instance, nowMs: number): Seen {
+  if (last === undefined) return { instance: reported, stateMs: nowMs, roleMs: nowMs };
+  const { info, isDown } = last.instance;
+  // A coordinator that has just started has no INFO yet. That must not reveal hidden replicas or change addresses.
+  const instance = info === undefined ? reported : { ...reported, info: reported.info ?? info };
+  return {
+    instance,
+    stateMs: isDown === instance.isDown ? last.stateMs : nowMs,
+    roleMs: info?.isPrimary === instance.info?.isPrimary ? last.roleMs : nowMs,
+  };
 }
 
 function newsOf(last: Watched | undefined, now: Watched): readonly News[] {
   if (last === undefined) return [];
-  if (nameOf(last.primary) !== nameOf(now.primary))
-    return [{ kind: "switched", from: last.primary, to: now }];
+  if (nameOf(last.primary) !== nameOf(now.primary)) return [{ kind: "switched", from: last, to: now }];
   const before = new Map([last.primary, ...last.replicas].map((each) => [nameOf(each), each]));
   return [now.primary, ...now.replicas].flatMap((instance): readonly News[] => {
     const known = before.get(nameOf(instance));

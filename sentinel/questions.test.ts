@@ -1,16 +1,26 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { systemClock } from "../common/clock.js";
+import { KnownClusters } from "./known-clusters.js";
 import { answerQuestion } from "./questions.js";
+import { parseCommand } from "./syntax.js";
 
-const cache = {
-  ...{ name: "cache", epoch: 7, replicas: [] },
-  primary: { host: "h", port: 1, isDown: true },
-};
+const clusters = new KnownClusters(systemClock, [
+  {
+    name: "cache",
+    epoch: 7,
+    downAfterMs: 1_000,
+    replicas: [],
+    primary: { host: "h", port: 1, isDown: true },
+  },
+]);
 
 function ask(question: string, usable = 3) {
-  const knowledge = { id: "c1", others: [], quorum: 2, usable, clusters: [cache] };
-  return answerQuestion(question.split(" "), knowledge);
+  const command = parseCommand(["sentinel", ...question.split(" ")]);
+  if ("error" in command) return command;
+  const view = { id: "c1", others: [], quorum: 2, usable, clusters, nowMs: 0 };
+  return answerQuestion(command.name as Parameters<typeof answerQuestion>[0], command.args, view);
 }
 
 test("whoever asks for the quorum hears whether it is there", () => {

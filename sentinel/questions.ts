@@ -1,84 +1,74 @@
-/** What is asked of Redis Sentinel itself: `SENTINEL …` and INFO. */
+/** The SENTINEL subcommands that change nothing. */
+import { OK } from "./answer.js";
 import type { Answer } from "./answer.js";
-import { nameOf } from "./known-clusters.js";
+import { endpointOf, nameOf } from "./known-clusters.js";
 import type { Watched } from "./known-clusters.js";
 import { isMatch } from "./pattern.js";
-import { primaryRecord, replicaRecord, runIdOf, sentinelRecord } from "./records.js";
-import type { Sentinel } from "./records.js";
+import { primaryRecord, replicaRecords, runIdOf, sentinelRecords } from "./records.js";
+import type { View } from "./records.js";
+import { isInteger, sentinelHelp } from "./syntax.js";
+import type { ChangeName, CommandName } from "./syntax.js";
 
-/** What the answers are like those of. */
-export const VERSION = "7.0.15";
-
-/** Those that decide, as far as the program that answers knows. */
-export type Tier = {
-  /** Of the program that answers. */
-  readonly id: string;
-  /** The other coordinators that answer so, too. */
-  readonly others: readonly Sentinel[];
-  /** How many coordinators have to agree. */
-  readonly quorum: number;
-  /** How many do take part now. */
-  readonly usable: number;
-};
-
-export type Knowledge = Tier & { readonly clusters: readonly Watched[] };
+type QuestionName = Exclude<Extract<CommandName, `sentinel|${string}`>, ChangeName>;
 
 export const NO_SUCH_MASTER: Answer = { error: "ERR No such master with that name" };
 
-export function answerQuestion([about = "", ...args]: readonly string[], knowledge: Knowledge): Answer {
-  const { clusters, others, id } = knowledge;
-  const [name] = args;
-  const cluster = clusters.find((each) => each.name === name);
-  const needed = (answer: (found: Watched) => Answer): Answer => {
-    if (name === undefined) return tooFew(`sentinel|${about}`);
-    return cluster === undefined ? NO_SUCH_MASTER : answer(cluster);
-  };
-  switch (about.toUpperCase()) {
-    case "":
-      return tooFew("sentinel");
-    case "GET-MASTER-ADDR-BY-NAME":
-      if (name === undefined) return tooFew(`sentinel|${about}`);
-      return cluster === undefined ? null : [cluster.primary.host, String(cluster.primary.port)];
-    case "MASTERS":
-      return clusters.map((each) => primaryRecord(each, knowledge));
-    case "MASTER":
-      return needed((found) => primaryRecord(found, knowledge));
-    case "REPLICAS":
-    case "SLAVES":
-      return needed((found) => found.replicas.map((each) => replicaRecord(each, found.primary)));
-    case "SENTINELS":
-      return needed(() => others.map(sentinelRecord));
-    case "CKQUORUM":
-      return needed(() => quorumWords(knowledge));
-    case "IS-MASTER-DOWN-BY-ADDR":
-      // Who leads is not for Sentinels to vote on here.
-      return args.length < 4 ? tooFew(`sentinel|${about}`) : [isDown(args, clusters) ? 1 : 0, "*", 0];
-    case "MYID":
-      return runIdOf(id);
-    case "CONFIG":
+export function answerQuestion(name: QuestionName, args: readonly string[], view: View): Answer {
+  const cluster = view.clusters.all.find((each) => each.name === args[0]);
+  switch (name) {
+    case "sentinel|get-master-addr-by-name":
+      return cluster === undefined ? null : primaryAddress(cluster);
+    case "sentinel|masters":
+      return view.clusters.all.map((each) => primaryRecord(each, view));
+    case "sentinel|master":
+      return cluster === undefined ? NO_SUCH_MASTER : primaryRecord(cluster, view);
+    case "sentinel|replicas":
+      return cluster === undefined ? NO_SUCH_MASTER : replicaRecords(cluster, view);
+    case "sentinel|sentinels":
+      return cluster === undefined ? NO_SUCH_MASTER : sentinelRecords(cluster, view);
+    case "sentinel|ckquorum":
+      return cluster === undefined ? NO_SUCH_MASTER : checkQuorum(view);
+    case "sentinel|is-master-down-by-addr":
+      return isPrimaryDown(args, view.clusters.all);
+    case "sentinel|myid":
+      return runIdOf(view.id);
+    case "sentinel|config":
       return config(args);
-    default:
-      return { error: `ERR unknown subcommand '${about.slice(0, 40)}'. Try duckctl help.` };
+    case "sentinel|pending-scripts":
+      return [];
+    case "sentinel|flushconfig":
+      // The configuration is on disk as soon as it is committed.
+      return OK;
+    case "sentinel|help":
+      return sentinelHelp();
   }
 }
 
-export function tooFew(command: string): Answer {
-  return { error: `ERR wrong number of arguments for '${command.toLowerCase().slice(0, 60)}' command` };
+function primaryAddress(cluster: Watched): Answer {
+  const { host, port } = endpointOf(cluster.primary, cluster);
+  return [host, String(port)];
 }
 
-function quorumWords({ usable, quorum }: Knowledge): Answer {
-  return usable >= quorum
-    ? { status: `OK ${usable} usable Sentinels. Quorum and failover authorization can be reached` }
-    : {
-        error: `NOQUORUM ${usable} usable Sentinels. Not enough available Sentinels to reach the majority and authorize a failover`,
-      };
+/** The quorum is always the majority, so both of Sentinel's conditions fail together. */
+function checkQuorum({ usable, quorum }: View): Answer {
+  if (usable >= quorum)
+    return { status: `OK ${usable} usable Sentinels. Quorum and failover authorization can be reached` };
+  const lack = "Not enough available Sentinels to reach the";
+  return {
+    error: `NOQUORUM ${usable} usable Sentinels. ${lack} specified quorum for this master. ${lack} majority and authorize a failover`,
+  };
 }
 
-function isDown([host, port]: readonly string[], clusters: readonly Watched[]): boolean {
-  return clusters.some(({ primary }) => primary.isDown && nameOf(primary) === `${host}:${port}`);
+/** Never grants a vote: a real Sentinel must not win an election with the coordinators' help. */
+function isPrimaryDown([host, port = "", epoch = ""]: readonly string[], all: readonly Watched[]): Answer {
+  if (!isInteger(port) || !isInteger(epoch)) return { error: "ERR value is not an integer or out of range" };
+  const isDown = all.some(
+    (cluster) => cluster.primary.isDown && nameOf(endpointOf(cluster.primary, cluster)) === `${host}:${port}`,
+  );
+  return [isDown ? 1 : 0, "*", 0];
 }
 
-/** Names are given to clients as the configuration has them, and nothing else is announced. */
+/** Clients get host names as they are configured. */
 const SETTINGS: Readonly<Record<string, string>> = {
   "resolve-hostnames": "yes",
   "announce-hostnames": "yes",
@@ -88,37 +78,23 @@ const SETTINGS: Readonly<Record<string, string>> = {
   "sentinel-pass": "",
 };
 
-function config([verb = "", pattern]: readonly string[]): Answer {
-  if (!/^get$/i.test(verb) || pattern === undefined)
-    return {
-      error: "ERR Only CONFIG GET is known to SENTINEL here: settings stand in clusterduck's configuration",
-    };
-  const found = Object.entries(SETTINGS).filter(([name]) => isMatch(pattern.toLowerCase(), name));
-  return { record: Object.fromEntries(found) };
+function config([verb = "", ...args]: readonly string[]): Answer {
+  if (/^get$/i.test(verb) && args.length > 0) {
+    const found = args.flatMap((pattern) =>
+      Object.entries(SETTINGS).filter(([name]) => isMatch(pattern.toLowerCase(), name)),
+    );
+    return { record: Object.fromEntries(found) };
+  }
+  const [option = "", value] = args;
+  if (!/^set$/i.test(verb) || value === undefined)
+    return { error: "ERR Only SENTINEL CONFIG GET <option> / SET <option> <value> are supported." };
+  if (!Object.hasOwn(SETTINGS, option.toLowerCase()))
+    return { error: `ERR Invalid argument '${option}' to SENTINEL CONFIG SET` };
+  return args.length === 2 && SETTINGS[option.toLowerCase()] === value ? OK : cannotSet(option);
 }
 
-export function info(section: string, { clusters, others }: Knowledge): string {
-  const server = ["# Server", `redis_version:${VERSION}`, "redis_mode:sentinel"];
-  const lines = clusters.map(({ name, primary, replicas }, at) => {
-    const status = primary.isDown ? "odown" : "ok";
-    return `master${at}:name=${name},status=${status},address=${nameOf(primary)},slaves=${replicas.length},sentinels=${others.length + 1}`;
-  });
-  const own = [
-    "# Sentinel",
-    `sentinel_masters:${clusters.length}`,
-    "sentinel_tilt:0",
-    "sentinel_tilt_since_seconds:-1",
-    "sentinel_running_scripts:0",
-    "sentinel_scripts_queue_length:0",
-    "sentinel_simulate_failure_flags:0",
-    ...lines,
-  ];
-  const wanted = /^(|all|default|everything)$/i.test(section)
-    ? [...server, "", ...own]
-    : /^server$/i.test(section)
-      ? server
-      : /^sentinel$/i.test(section)
-        ? own
-        : [];
-  return wanted.map((line) => `${line}\r\n`).join("");
+export function cannotSet(option: string): Answer {
+  return {
+    error: `ERR Cannot set '${option}' here: it follows from clusterduck's configuration (duckctl config edit)`,
+  };
 }

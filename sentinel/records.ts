@@ -1,70 +1,162 @@
-/** Sentinel's records of instances: the fields that are known here, in its order. All values are texts, numbers too. */
+/**
+ * Sentinel's records of instances. Some clients read them by position, so every field is present and in Sentinel's
+ * order. All values are strings. Times are milliseconds since the event.
+ */
 import { createHash } from "node:crypto";
 
 import { isLoopbackHost } from "../common/net/loopback.js";
-import type { Answer } from "./answer.js";
-import { nameOf } from "./known-clusters.js";
-import type { Instance, Watched } from "./known-clusters.js";
+import { endpointOf, nameOf } from "./known-clusters.js";
+import type { Endpoint, Instance, KnownClusters, Watched } from "./known-clusters.js";
 
-/** One that answers as this one does. */
-export type Sentinel = {
+/** A coordinator that serves the Sentinel protocol. */
+export type Sentinel = Endpoint & {
   readonly id: string;
-  readonly host: string;
-  readonly port: number;
-  /** Equal for programs to which a loopback address means the same. */
+  /** Equal for processes that share a loopback interface. */
   readonly networkIdentity: string;
 };
 
-export function primaryRecord(
-  { name, primary, replicas, epoch }: Watched,
-  tier: { readonly others: readonly Sentinel[]; readonly quorum: number },
-): Answer {
-  return {
-    record: {
-      name,
-      ip: primary.host,
-      port: String(primary.port),
-      flags: flagsOf("master", primary),
-      "role-reported": "master",
-      "config-epoch": String(epoch),
-      "num-slaves": String(replicas.length),
-      "num-other-sentinels": String(tier.others.length),
-      quorum: String(tier.quorum),
-    },
-  };
+/** The coordinators, as far as the replying process knows them. */
+export type Tier = {
+  /** The ID of the replying coordinator or agent. */
+  readonly id: string;
+  readonly others: readonly (Sentinel & {
+    /** For how long the coordinator has been unreachable. Null: it is not known to be. */
+    readonly downMs: number | null;
+  })[];
+  /** How many coordinators have to agree. */
+  readonly quorum: number;
+  /** How many coordinators take part now. */
+  readonly usable: number;
+};
+
+/** Everything that a reply is made from. `nowMs` is monotonic. */
+export type View = Tier & { readonly clusters: Pick<KnownClusters, "all" | "since">; readonly nowMs: number };
+
+type Fields = Readonly<Record<string, string | number>>;
+export type InstanceRecord = { readonly record: Readonly<Record<string, string>> };
+
+/** clusterduck has no such settings. Clients that parse them get Sentinel's defaults. */
+const UNUSED_SETTINGS = { "failover-timeout": 180_000, "parallel-syncs": 1 };
+const DEFAULT_PRIORITY = 100;
+
+export function primaryRecord(cluster: Watched, view: View): InstanceRecord {
+  return toRecord({
+    ...serverFields(cluster.primary, cluster, view),
+    "config-epoch": cluster.epoch,
+    "num-slaves": cluster.replicas.length,
+    "num-other-sentinels": view.others.length,
+    quorum: view.quorum,
+    ...UNUSED_SETTINGS,
+  });
 }
 
-export function replicaRecord(replica: Instance, primary: Instance): Answer {
-  return {
-    record: {
-      name: nameOf(replica),
-      ip: replica.host,
-      port: String(replica.port),
-      flags: flagsOf("slave", replica),
-      "role-reported": "slave",
-      "master-link-status": replica.isDown || primary.isDown ? "err" : "ok",
-      "master-host": primary.host,
-      "master-port": String(primary.port),
-    },
-  };
+export function replicaRecords(cluster: Watched, view: View): readonly InstanceRecord[] {
+  const announced = cluster.replicas.filter(({ info }) => info?.isAnnounced !== false);
+  return announced.map((replica) => {
+    const { info, progress } = replica;
+    // Without an `info` health check, the health of both ends is the only evidence about the link.
+    const isLinkUp = info?.isLinkUp ?? !(replica.isDown || cluster.primary.isDown);
+    const source = info === undefined ? cluster.primary : info.source;
+    return toRecord({
+      ...serverFields(replica, cluster, view),
+      "master-link-down-time": progress?.linkDownMs ?? 0,
+      "master-link-status": isLinkUp ? "ok" : "err",
+      "master-host": source?.host ?? "?",
+      "master-port": source?.port ?? 0,
+      "slave-priority": info?.priority ?? DEFAULT_PRIORITY,
+      "slave-repl-offset": progress?.offset ?? 0,
+      "replica-announced": 1,
+    });
+  });
 }
 
-export function sentinelRecord({ id, host, port }: Sentinel): Answer {
-  const runId = runIdOf(id);
-  return { record: { name: runId, ip: host, port: String(port), runid: runId, flags: "sentinel" } };
+export function sentinelRecords({ downAfterMs }: Watched, { others }: View): readonly InstanceRecord[] {
+  return others.map(({ id, host, port, downMs }) =>
+    toRecord({
+      name: runIdOf(id),
+      ip: host,
+      port,
+      runid: runIdOf(id),
+      flags: downMs === null ? "sentinel" : "s_down,sentinel,disconnected",
+      ...LINK,
+      ...pingFields(downMs ?? 0, downMs),
+      "down-after-milliseconds": downAfterMs,
+      "last-hello-message": downMs ?? 0,
+      "voted-leader": "?",
+      "voted-leader-epoch": 0,
+    }),
+  );
 }
 
-/** Sentinels have no names but 40 hexadecimal digits, and some programs take nothing else. */
+/** Sentinel IDs are 40 hexadecimal digits, and some tools accept nothing else. */
 export function runIdOf(id: string): string {
   return createHash("sha1").update(id).digest("hex");
 }
 
-/** Clients refuse whoever has another flag than its role alone. */
-function flagsOf(role: string, { isDown }: Instance): string {
-  return isDown ? `s_down,${role === "master" ? "o_down," : ""}${role},disconnected` : role;
-}
-
-/** Clients connect to what they are told, and elsewhere a loopback address leads back to where they are. */
+/** Leaves out loopback addresses of other hosts, because clients connect to every listed Sentinel. */
 export function reachedFrom(networkIdentity: string, sentinels: readonly Sentinel[]): readonly Sentinel[] {
   return sentinels.filter((each) => !isLoopbackHost(each.host) || each.networkIdentity === networkIdentity);
+}
+
+/** These describe Sentinel's own connection to an instance. The values are those of an idle one. */
+const LINK = { "link-pending-commands": 0, "link-refcount": 1 };
+
+function serverFields(instance: Instance, cluster: Watched, { clusters, nowMs }: View): Fields {
+  const { isDown, info, progress } = instance;
+  const isPrimary = instance === cluster.primary;
+  const endpoint = endpointOf(instance, cluster);
+  const since = clusters.since(cluster.name, instance);
+  const downMs = isDown ? nowMs - since.stateMs : null;
+  const repliedMs = progress === undefined ? (downMs ?? 0) : nowMs - progress.repliedAtMs;
+  return {
+    name: isPrimary ? cluster.name : nameOf(endpoint),
+    ip: endpoint.host,
+    port: endpoint.port,
+    runid: info?.runId ?? "",
+    flags: flagsOf(instance, cluster),
+    ...LINK,
+    ...(isPrimary && cluster.failover !== undefined ? { "failover-state": "wait_promotion" } : {}),
+    ...pingFields(repliedMs, downMs),
+    ...(isPrimary && downMs !== null ? { "o-down-time": downMs } : {}),
+    "down-after-milliseconds": cluster.downAfterMs,
+    "info-refresh": progress === undefined ? 0 : repliedMs,
+    "role-reported": (info?.isPrimary ?? isPrimary) ? "master" : "slave",
+    "role-reported-time": nowMs - since.roleMs,
+  };
+}
+
+function pingFields(repliedMs: number, downMs: number | null): Fields {
+  return {
+    "last-ping-sent": downMs === null ? 0 : repliedMs,
+    "last-ok-ping-reply": repliedMs,
+    "last-ping-reply": repliedMs,
+    ...(downMs === null ? {} : { "s-down-time": downMs }),
+  };
+}
+
+function flagsOf(instance: Instance, { primary, failover }: Watched): string {
+  const { isDown, isSilent } = instance;
+  const isPrimary = instance === primary;
+  const flags = {
+    s_down: isDown,
+    // A node is down only by decision of a quorum, so a primary is never `s_down` alone.
+    o_down: isDown && isPrimary,
+    master: isPrimary,
+    slave: !isPrimary,
+    disconnected: isDown && isSilent !== true,
+    failover_in_progress: isPrimary && failover !== undefined,
+    promoted: failover?.to === nameOf(instance),
+    force_failover: isPrimary && failover?.isPlanned === true,
+  };
+  return Object.entries(flags)
+    .flatMap(([flag, isSet]) => (isSet ? [flag] : []))
+    .join(",");
+}
+
+function toRecord(fields: Fields): InstanceRecord {
+  const entries = Object.entries(fields).map(([name, value]) => [
+    name,
+    typeof value === "number" ? String(Math.round(value)) : value,
+  ]);
+  return { record: Object.fromEntries(entries) as InstanceRecord["record"] };
 }

@@ -1,6 +1,6 @@
+import { setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
 
-import { ReplyReader } from "../redis/resp/reply-reader.js";
 import type { Clock } from "../common/clock.js";
 import type { SentinelConfig } from "../common/config/model.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
@@ -13,9 +13,11 @@ import type { Operations } from "./changes.js";
 import { answersTo } from "./commands.js";
 import type { Client } from "./commands.js";
 import { Door } from "./door.js";
-import type { KnownClusters } from "./known-clusters.js";
+import { isFailoverDetector, waitForReconnects } from "./failover-detectors.js";
+import type { KnownClusters, News } from "./known-clusters.js";
 import { createListener } from "./listener.js";
-import type { Tier } from "./questions.js";
+import type { Tier } from "./records.js";
+import { createRequestReader } from "./request-reader.js";
 
 export type SentinelOptions = {
   readonly config: SentinelConfig;
@@ -23,7 +25,7 @@ export type SentinelOptions = {
   readonly tier: () => Tier;
   /** Null: it answers questions only. */
   readonly operations: Operations | null;
-  readonly clock: Pick<Clock, "after">;
+  readonly clock: Clock;
 };
 
 export type SentinelServer = { readonly port: number; close(): Promise<void> };
@@ -31,8 +33,6 @@ export type SentinelServer = { readonly port: number; close(): Promise<void> };
 const CONNECTIONS_MAX = 2_000;
 /** Of what was sent to somebody who does not read it. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
-const COMMAND_BYTES_MAX = 64 * 1024;
-const ASTERISK = 0x2a;
 
 /**
  * Answers clients of Redis Sentinel, which then need no other setting than the address: who the primary is, and when it is
@@ -43,37 +43,53 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
   const { listen } = config;
   const door = await Door.open(config);
   const clients = new Map<Socket, Client>();
+  const closing = new AbortController();
+  // One listener for each cluster whose failover detectors are waiting.
+  setMaxListeners(0, closing.signal);
+  const startedAtMs = clock.monotonicMs();
   let lastId = 0;
+  let commandsTotal = 0;
 
   const send = (socket: Socket, client: Client, answers: readonly Answer[]): void => {
-    if (answers.length === 0 || socket.writableEnded) return;
+    if (answers.length === 0 || !socket.writable) return;
     socket.write(answers.map((answer) => encodeAnswer(answer, client.protocol)).join(""));
     if (socket.writableLength > UNREAD_BYTES_MAX) socket.destroy();
-    else if (client.isOver) socket.end();
+    else if (client.isClosing) socket.end();
   };
   const serve = (socket: Socket): void => {
     const client: Client = {
       id: ++lastId,
       from: `${socket.remoteAddress ?? ""}:${socket.remotePort ?? ""}`,
       protocol: 2,
+      name: "",
+      library: "",
       channels: new Set(),
       patterns: new Map(),
-      isIn: door.isOpen,
-      isOver: false,
+      isAuthenticated: door.isOpen,
+      hasQueried: false,
+      isClosing: false,
     };
     clients.set(socket, client);
     socket.setNoDelay(true);
     socket.on("error", () => undefined).once("close", () => clients.delete(socket));
-    const read = readCommands();
+    const read = createRequestReader();
     const take = async (bytes: Buffer): Promise<void> => {
       const { commands, problem } = read(bytes);
       for (const command of commands) {
-        if (client.isOver || socket.destroyed) return;
-        const knowledge = { clusters: clusters.all, ...tier() };
-        send(socket, client, await answersTo(command, client, { door, knowledge, operations }));
+        if (client.isClosing || socket.destroyed) return;
+        const view = { ...tier(), clusters, nowMs: clock.monotonicMs() };
+        const stats = {
+          port: socket.localPort ?? listen.port,
+          uptimeMs: view.nowMs - startedAtMs,
+          clients: clients.size,
+          clientsMax: CONNECTIONS_MAX,
+          connectionsTotal: lastId,
+          commandsTotal: commandsTotal++,
+        };
+        send(socket, client, await answersTo(command, client, { door, view, stats, operations }));
       }
       if (problem === null) return;
-      client.isOver = true;
+      client.isClosing = true;
       send(socket, client, [{ error: `ERR Protocol error: ${problem}` }]);
     };
     socket.on("data", (bytes) => {
@@ -86,10 +102,26 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
     });
   };
 
-  const unsubscribe = clusters.onChange((news) => {
-    for (const announcement of news.flatMap(announcementsOf))
-      for (const [socket, client] of clients) send(socket, client, messagesFor(client, announcement));
-  });
+  const publish = (news: News, receivers: readonly (readonly [Socket, Client])[]): void => {
+    for (const announcement of announcementsOf(news, tier()))
+      for (const [socket, client] of receivers) send(socket, client, messagesFor(client, announcement));
+  };
+  const announce = (news: News): void => {
+    const all = [...clients];
+    const detectors = all.filter(([, client]) => isFailoverDetector(client));
+    if (news.kind !== "switched" || detectors.length === 0) return publish(news, all);
+    publish(
+      news,
+      all.filter(([, client]) => !isFailoverDetector(client)),
+    );
+    void waitForReconnects(news.from.primary, clock, closing.signal).then(() =>
+      publish(
+        news,
+        detectors.filter(([socket]) => clients.has(socket)),
+      ),
+    );
+  };
+  const unsubscribe = clusters.onChange((news) => news.forEach(announce));
   const { server, stop } = await createListener(config.tls, clock, serve);
   const isLoopback = isLoopbackHost(listen.host);
   limitConnections(server, { connectionsMax: CONNECTIONS_MAX, isLoopback });
@@ -111,32 +143,10 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
     port: typeof address === "object" && address !== null ? address.port : listen.port,
     close: async () => {
       unsubscribe();
+      closing.abort();
       stop();
       for (const socket of clients.keys()) socket.destroy();
       await new Promise((resolve) => server.close(resolve));
     },
-  };
-}
-
-type Read = { readonly commands: readonly (readonly string[])[]; readonly problem: string | null };
-
-/** The commands that have come in whole, in their order, and what stands after them that is none. */
-function readCommands(): (bytes: Buffer) => Read {
-  let commands: string[][] = [];
-  const reader = new ReplyReader((command) => {
-    reader.resetLimit();
-    commands.push(Array.isArray(command) ? command.map(String) : []);
-  }, COMMAND_BYTES_MAX);
-  return (bytes) => {
-    commands = [];
-    // People and simple checks write `PING` and a line end.
-    if (bytes[0] !== ASTERISK && reader.isBetween)
-      return { commands: [bytes.toString("latin1").trim().split(/\s+/)], problem: null };
-    try {
-      reader.push(bytes);
-      return { commands, problem: null };
-    } catch (thrown) {
-      return { commands, problem: messageOf(thrown) };
-    }
   };
 }

@@ -1,9 +1,18 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
+import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
 import type { Fencing } from "../common/model/delivery.js";
 import { fromName, fromUint64, invalid, toUint64 } from "../common/wire/values.js";
-import type { Primaries, PrimariesSchema, RedisInstance } from "../proto/gen/clusterduck/v1/agent_pb.js";
-import type { Instance, Watched } from "./known-clusters.js";
+import type {
+  Primaries,
+  PrimariesSchema,
+  RedisCluster,
+  RedisEndpoint,
+  RedisInstance,
+  RedisInstanceSchema,
+  RedisServerInfo,
+} from "../proto/gen/clusterduck/v1/agent_pb.js";
+import type { Endpoint, Instance, ServerInfo, Watched } from "./known-clusters.js";
 import type { Sentinel } from "./records.js";
 
 /** What an agent is told, to answer as the coordinators do. */
@@ -16,28 +25,55 @@ export type ToldPrimaries = {
   readonly quorum: number;
 };
 
-export function encodePrimaries(told: ToldPrimaries): MessageInitShape<typeof PrimariesSchema> {
+/** Monotonic clocks differ between processes, so times travel as ages. `nowMs` is the caller's monotonic time. */
+export function encodePrimaries(
+  told: ToldPrimaries,
+  nowMs: number,
+): MessageInitShape<typeof PrimariesSchema> {
   const { position, clusters, sentinels, quorum } = told;
   return {
-    ...{ term: toUint64(position.term), index: toUint64(position.index), quorum },
-    clusters: clusters.map((each) => ({
-      ...{ name: each.name, primary: each.primary, epoch: toUint64(each.epoch) },
-      replicas: [...each.replicas],
+    term: toUint64(position.term),
+    index: toUint64(position.index),
+    quorum,
+    clusters: clusters.map((cluster) => ({
+      name: cluster.name,
+      primary: toInstance(cluster.primary, nowMs),
+      replicas: cluster.replicas.map((replica) => toInstance(replica, nowMs)),
+      epoch: toUint64(cluster.epoch),
+      downAfterMs: toUint64(cluster.downAfterMs),
+      isPromoted: cluster.isPromoted === true,
+      failoverTo: cluster.failover?.to ?? "",
+      isFailoverPlanned: cluster.failover?.isPlanned === true,
     })),
     sentinels: [...sentinels],
   };
 }
 
+function toInstance(
+  { info, progress, ...state }: Instance,
+  nowMs: number,
+): MessageInitShape<typeof RedisInstanceSchema> {
+  return {
+    ...state,
+    info: info && {
+      ...info,
+      source: info.source ?? undefined,
+      priority: toUint64(info.priority),
+      announcedAs: info.announcedAs ?? undefined,
+    },
+    progress: progress && {
+      offset: toUint64(progress.offset),
+      linkDownMs: progress.linkDownMs,
+      replyAgeMs: nowMs - progress.repliedAtMs,
+    },
+  };
+}
+
 /** @throws ClusterduckError INVALID_ARGUMENT */
-export function decodePrimaries(wire: Primaries): ToldPrimaries {
+export function decodePrimaries(wire: Primaries, nowMs: number): ToldPrimaries {
   return {
     position: { term: fromUint64(wire.term, "the term"), index: fromUint64(wire.index, "the index") },
-    clusters: wire.clusters.map(({ name, primary, replicas, epoch }) => ({
-      name: fromName(name, "a cluster's name"),
-      primary: fromInstance(primary),
-      replicas: replicas.map(fromInstance),
-      epoch: fromUint64(epoch, "a cluster's epoch"),
-    })),
+    clusters: wire.clusters.map((cluster) => fromCluster(cluster, nowMs)),
     sentinels: wire.sentinels.map(({ id, host, port, networkIdentity }) => ({
       id,
       host,
@@ -48,8 +84,51 @@ export function decodePrimaries(wire: Primaries): ToldPrimaries {
   };
 }
 
-function fromInstance(wire: RedisInstance | undefined): Instance {
+function fromCluster(wire: RedisCluster, nowMs: number): Watched {
+  return {
+    name: fromName(wire.name, "a cluster's name"),
+    primary: fromInstance(wire.primary, nowMs),
+    replicas: wire.replicas.map((replica) => fromInstance(replica, nowMs)),
+    epoch: fromUint64(wire.epoch, "a cluster's epoch"),
+    downAfterMs: fromUint64(wire.downAfterMs, "down_after") || CONFIG_DEFAULTS.failover.downAfterMs,
+    ...(wire.isPromoted ? { isPromoted: true } : {}),
+    ...(wire.failoverTo === ""
+      ? {}
+      : { failover: { to: wire.failoverTo, isPlanned: wire.isFailoverPlanned } }),
+  };
+}
+
+function fromInstance(wire: RedisInstance | undefined, nowMs: number): Instance {
   if (wire === undefined) throw invalid("a Redis cluster without a primary");
-  const { host, port, isDown } = wire;
-  return { host, port, isDown };
+  const { host, port, isDown, isSilent, info, progress } = wire;
+  return {
+    host,
+    port,
+    isDown,
+    ...(isSilent ? { isSilent } : {}),
+    ...(info && { info: fromInfo(info) }),
+    ...(progress && {
+      progress: {
+        offset: fromUint64(progress.offset, "a replication offset"),
+        linkDownMs: progress.linkDownMs,
+        repliedAtMs: nowMs - progress.replyAgeMs,
+      },
+    }),
+  };
+}
+
+function fromInfo(wire: RedisServerInfo): ServerInfo {
+  return {
+    runId: wire.runId,
+    isPrimary: wire.isPrimary,
+    source: fromEndpoint(wire.source),
+    isLinkUp: wire.isLinkUp,
+    priority: fromUint64(wire.priority, "a replica's priority"),
+    isAnnounced: wire.isAnnounced,
+    announcedAs: fromEndpoint(wire.announcedAs),
+  };
+}
+
+function fromEndpoint(wire: RedisEndpoint | undefined): Endpoint | null {
+  return wire === undefined ? null : { host: wire.host, port: wire.port };
 }

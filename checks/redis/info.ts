@@ -5,6 +5,7 @@ import { parseOptions } from "../parse-options.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
 import { numberOf, parseInfo, type InfoFields } from "../../redis/info-text.js";
+import { AnnouncedAddress } from "./announced-address.js";
 import { judgeInfo } from "./judge-info.js";
 import { judgeProxy, judgeWithoutInfo, unlessRefused } from "./other-questions.js";
 import { sendOptional } from "./optional-command.js";
@@ -27,11 +28,15 @@ export function createInfoCheck(context: CheckContext, clock: Clock = systemCloc
   const options = parseOptions(infoOptions, context.config);
   const session = new RedisSession(context, options, clock);
   const roundTrips = new RoundTrips();
+  const announced = new AnnouncedAddress(clock);
   const ask = async (connection: RedisConnection): Promise<Finding> => {
     const startedAtMs = clock.monotonicMs();
-    const finding = await look(connection, options, session);
+    const [finding, address] = await Promise.all([
+      look(connection, options, session),
+      announced.facts(connection),
+    ]);
     roundTrips.add(clock.monotonicMs() - startedAtMs);
-    const facts = { ...finding.facts, round_trip_p99_ms: roundTrips.p99Text() };
+    const facts = { ...finding.facts, ...address, round_trip_p99_ms: roundTrips.p99Text() };
     if (finding.outcome !== "passed" || options.canary === undefined || finding.facts?.role !== "primary") {
       return { ...finding, facts };
     }

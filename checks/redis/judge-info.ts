@@ -195,6 +195,7 @@ const NEVER_UP_SECONDS = 1_000_000_000;
 const KEPT_FIELDS = [
   "run_id",
   "redis_version",
+  "valkey_version",
   "redis_mode",
   "uptime_in_seconds",
   "master_replid",
@@ -202,6 +203,7 @@ const KEPT_FIELDS = [
   "slave_repl_offset",
   "slave_read_repl_offset",
   "slave_priority",
+  "replica_announced",
   "master_link_status",
   "master_last_io_seconds_ago",
   "master_link_down_since_seconds",

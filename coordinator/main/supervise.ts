@@ -66,7 +66,8 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
     logger: logger.child("agents"),
   });
   closers.add(() => declarations.close());
-  const redisClusters = new RedisClusters(replica);
+  let decisions: DecisionLoop | null = null;
+  const redisClusters = new RedisClusters({ replica, checks: () => decisions, clock: options.clock });
   closers.add(() => redisClusters.close());
   const { networkIdentity } = parts.identity.self();
   const services = new KnownServices({ replica, log, networkIdentity, clock: options.clock });
@@ -74,7 +75,6 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
   const fleet = startFleet(parts, declarations, redisClusters, services);
   closers.add(() => fleet.close());
 
-  let decisions: DecisionLoop | null = null;
   const schedule = createSchedule({
     clock: options.clock,
     random,
@@ -171,7 +171,7 @@ function startFleet(
       );
       return [{ id, agentAddress: identity.agentAddress }, ...others];
     },
-    primaries: primariesFor({ clusters, replica, log, identity }),
+    primaries: primariesFor({ clusters, replica, log, identity, clock: options.clock }),
     services,
     isLed: () => log.leadership().leaderId !== null,
     onDeclared: (agent, nodes) => declarations.declare(agent, nodes),

@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError } from "../../common/errors.js";
 import type { BoundService, ServiceHandlers } from "../../common/grpc/service.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { PromoteNodeRequestSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -26,7 +26,7 @@ export function operationsOf({
   const promote = control.handlers["promoteNode"] as Promote;
   return {
     failOver: async (cluster, from) => {
-      if (failoverUnderWay(state, cluster) !== undefined) return { kind: "underWay" };
+      if (failoverUnderWay(state, cluster) !== undefined) return "inProgress";
       const name = "client of Redis Sentinel";
       const who = { role: "operator", clusters: [cluster], name, from } as const;
       const call = {
@@ -35,19 +35,17 @@ export function operationsOf({
         identity: null,
         who,
       };
-      let why = "No suitable replica to promote";
       for (const node of clusterNodes(state, cluster)) {
         if (node.role !== "replica" || heldStateOf(node) !== "healthy") continue;
         try {
           await promote(create(PromoteNodeRequestSchema, { node: { cluster, addr: node.addr } }), call);
-          return { kind: "done" };
+          return "done";
         } catch (thrown) {
           // Another replica may have what this one lacks.
           if (!(thrown instanceof ClusterduckError && thrown.code === "CONFLICT")) throw thrown;
-          why = messageOf(thrown);
         }
       }
-      return { kind: "refused", why };
+      return "noReplica";
     },
     lookAgain: (clusters) => look(clusters.flatMap((cluster) => clusterNodes(state, cluster))),
   };

@@ -1,3 +1,4 @@
+import type { Clock } from "../../common/clock.js";
 import { majorityOf } from "../../common/majority.js";
 import { encodePrimaries } from "../../sentinel/wire.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
@@ -7,29 +8,43 @@ import type { PrimariesSource } from "../observe/agent-streams.js";
 import type { RedisClusters } from "./redis-clusters.js";
 import { sentinelsOf } from "./tier.js";
 
+/** How often agents get offsets and reply times. Sentinel itself refreshes offsets every 10 s. */
+const PROGRESS_EVERY_MS = 5_000;
+
 /** What agents that answer clients of Redis Sentinel have to know. */
 export function primariesFor({
   clusters,
   replica,
   log,
   identity,
+  clock,
 }: {
   readonly clusters: RedisClusters;
   readonly replica: Pick<Replica, "state" | "onApplied">;
   readonly log: Pick<ReplicatedLog, "members" | "onLeadership">;
   readonly identity: OwnIdentity;
+  readonly clock: Clock;
 }): PrimariesSource {
   const { state } = replica;
   return {
     current: () =>
-      encodePrimaries({
-        position: { term: state.term, index: state.index },
-        clusters: clusters.known.all,
-        sentinels: sentinelsOf(state, identity.self()),
-        quorum: majorityOf(log.members().length),
-      }),
+      encodePrimaries(
+        {
+          position: { term: state.term, index: state.index },
+          clusters: clusters.known.all,
+          sentinels: sentinelsOf(state, identity.self()),
+          quorum: majorityOf(log.members().length),
+        },
+        clock.monotonicMs(),
+      ),
     onChange: (listener) => {
+      const sendProgress = (): void => {
+        cancel = clock.after(PROGRESS_EVERY_MS, sendProgress);
+        listener();
+      };
+      let cancel = clock.after(PROGRESS_EVERY_MS, sendProgress);
       const ends = [
+        () => cancel(),
         clusters.known.onChange(listener),
         log.onLeadership(listener),
         replica.onApplied(({ command }) => {

@@ -1,30 +1,79 @@
+import type { Clock } from "../../common/clock.js";
+import { nodeKey } from "../../common/model/node.js";
 import { KnownClusters } from "../../sentinel/known-clusters.js";
+import type { DecisionLoop } from "../decide/loop/decision-loop.js";
 import type { Replica } from "../log/replica/replica.js";
+import { clusterNodes } from "../state/state.js";
+import { serverReport } from "./server-reports.js";
+import type { ServerReport } from "./server-reports.js";
 import { watch } from "./watch.js";
 
-/** The Redis clusters as the state has them, from the moment on in which somebody wants to know. */
-export class RedisClusters {
-  readonly #replica: Pick<Replica, "state" | "onApplied" | "onReplaced">;
-  #known: KnownClusters | null = null;
-  #unsubscribe: readonly (() => void)[] = [];
+type Options = {
+  readonly replica: Pick<Replica, "state" | "onApplied" | "onReplaced">;
+  /** Null until health checking has started. */
+  readonly checks: () => Pick<DecisionLoop, "factsOf" | "evidenceOf"> | null;
+  readonly clock: Clock;
+};
 
-  constructor(replica: Pick<Replica, "state" | "onApplied" | "onReplaced">) {
-    this.#replica = replica;
+const REFRESH_EVERY_MS = 500;
+
+/**
+ * Combines the committed state, which names the primary, with this coordinator's latest health check results, which
+ * stay out of the log. It does no work until `known` is first used.
+ */
+export class RedisClusters {
+  readonly #options: Options;
+  #known: KnownClusters | null = null;
+  #reports: ReadonlyMap<string, ServerReport> = new Map();
+  #unsubscribe: readonly (() => void)[] = [];
+  #cancelRefresh: (() => void) | null = null;
+
+  constructor(options: Options) {
+    this.#options = options;
   }
 
   get known(): KnownClusters {
-    return (this.#known ??= this.#follow());
+    return (this.#known ??= this.#start());
   }
 
   close(): void {
+    this.#cancelRefresh?.();
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
   }
 
-  #follow(): KnownClusters {
-    const replica = this.#replica;
-    const known = new KnownClusters(watch(replica.state, []));
-    const follow = (): void => known.take(watch(replica.state, known.all));
-    this.#unsubscribe = [replica.onApplied(follow), replica.onReplaced(follow)];
+  #start(): KnownClusters {
+    const { replica, clock } = this.#options;
+    const known = new KnownClusters(clock);
+    const update = (): void => known.take(watch(replica.state, known.all, this.#reports));
+    const refresh = (): void => {
+      this.#reports = this.#collectReports();
+      update();
+      this.#cancelRefresh = clock.after(REFRESH_EVERY_MS, refresh);
+    };
+    refresh();
+    this.#unsubscribe = [replica.onApplied(update), replica.onReplaced(update)];
     return known;
+  }
+
+  #collectReports(): ReadonlyMap<string, ServerReport> {
+    const { replica, clock } = this.#options;
+    const checks = this.#options.checks();
+    const reports = new Map<string, ServerReport>();
+    if (checks === null) return reports;
+    const nowMs = clock.monotonicMs();
+    for (const { name, type } of Object.values(replica.state.config.value.clusters)) {
+      if (type !== "redis") continue;
+      for (const node of clusterNodes(replica.state, name)) {
+        const last = this.#reports.get(nodeKey(node));
+        const replies = checks.evidenceOf(node).filter(({ outcome }) => /^(passed|degraded)$/.test(outcome));
+        const repliedAtMs =
+          replies.length === 0
+            ? (last?.progress.repliedAtMs ?? nowMs)
+            : nowMs - Math.min(...replies.map(({ ageMs }) => ageMs));
+        const report = serverReport(node, checks.factsOf(node), repliedAtMs) ?? last;
+        if (report !== undefined) reports.set(nodeKey(node), report);
+      }
+    }
+    return reports;
   }
 }

@@ -1,7 +1,6 @@
 import { parseAddress } from "../../common/model/address.js";
-import type { Tier } from "../../sentinel/questions.js";
 import { reachedFrom } from "../../sentinel/records.js";
-import type { Sentinel } from "../../sentinel/records.js";
+import type { Sentinel, Tier } from "../../sentinel/records.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { LivingMember } from "../members/identity.js";
 import { quorumOf } from "../members/tier-health.js";
@@ -31,9 +30,14 @@ export function tierOf({
   readonly log: Pick<ReplicatedLog, "leadership">;
   readonly watch: Pick<TierWatch, "members">;
 }): Tier {
-  const { answering, voters, missing, needed } = quorumOf(watch.members());
+  const members = watch.members();
+  const { answering, voters, missing, needed } = quorumOf(members);
   // Whoever follows a leader hears of nobody else, and that a majority is there.
   const usable = log.leadership().leaderId === null ? answering : voters - missing;
   const others = sentinelsOf(state, self).filter(({ id }) => id !== self.id);
-  return { id: self.id, others: reachedFrom(self.networkIdentity, others), quorum: needed, usable };
+  const listed = reachedFrom(self.networkIdentity, others).map((other) => {
+    const health = members.find(({ id }) => id === other.id);
+    return { ...other, downMs: health?.state === "missing" ? (health.silentMs ?? 0) : null };
+  });
+  return { id: self.id, others: listed, quorum: needed, usable };
 }

@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { endpointOf } from "../../sentinel/known-clusters.js";
 import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { FailoverRecord, NodeRecord, StateView } from "../state/model.js";
+import { serverReport } from "./server-reports.js";
 import { watch } from "./watch.js";
 
-const DEAD = { state: "down", heldState: "down" } as const;
+const DEAD = { state: "down", heldState: "down", isConclusive: true } as const;
 
 function stateOf(
   nodes: Readonly<Record<string, Partial<NodeRecord>>>,
@@ -23,10 +25,12 @@ function stateOf(
 test("a primary that died is told until another one leads, also by a coordinator that has just started", () => {
   const state = stateOf({ "a:1": { role: "primary", ...DEAD }, "b:1": { role: "replica" } });
 
-  const [told] = watch(state, []);
+  const [told] = watch(state, [], new Map());
 
   assert.deepEqual(told, {
-    ...{ name: "cache", epoch: 0 },
+    name: "cache",
+    epoch: 0,
+    downAfterMs: 1_000,
     primary: { host: "a", port: 1, isDown: true },
     replicas: [{ host: "b", port: 1, isDown: false }],
   });
@@ -34,21 +38,40 @@ test("a primary that died is told until another one leads, also by a coordinator
 
 test("nobody is told of another primary before it leads", () => {
   const nodes = { "a:1": { role: "primary" }, "b:1": { role: "replica" } } as const;
-  const before = watch(stateOf(nodes), []);
+  const before = watch(stateOf(nodes), [], new Map());
   const begun = { id: "7", from: "a:1", to: "b:1", end: null };
   const done = { ...begun, end: { index: 1_000, atMs: 999_999, isDone: true, note: "", pauseMs: 3 } };
 
-  const during = watch(stateOf({ ...nodes, "b:1": { role: "primary" } }, [begun]), before);
-  const after = watch(stateOf(nodes, [done]), during);
+  const during = watch(stateOf({ ...nodes, "b:1": { role: "primary" } }, [begun]), before, new Map());
+  const after = watch(stateOf(nodes, [done]), during, new Map());
 
   assert.equal(during[0]?.primary.host, "a");
   assert.deepEqual([after[0]?.primary.host, after[0]?.epoch], ["b", 7]);
 });
 
 test("the last primary stays announced while every node reports the replica role", () => {
-  const before = watch(stateOf({ "a:1": { role: "replica" }, "b:1": { role: "primary" } }), []);
+  const before = watch(stateOf({ "a:1": { role: "replica" }, "b:1": { role: "primary" } }), [], new Map());
 
-  const after = watch(stateOf({ "a:1": { role: "replica" }, "b:1": { role: "replica" } }), before);
+  const after = watch(stateOf({ "a:1": { role: "replica" }, "b:1": { role: "replica" } }), before, new Map());
 
   assert.equal(after[0]?.primary.host, "b");
+});
+
+test("a promoted replica keeps the address that it announces", () => {
+  const facts = { role: "replica", run_id: "r", replica_announce_ip: "public", replica_announce_port: "7" };
+  const report = serverReport({ cluster: "cache", addr: "b:1" }, facts, 0);
+  assert.ok(report !== null);
+  const done = {
+    id: "7",
+    from: null,
+    replaced: "a:1",
+    to: "b:1",
+    end: { index: 1_000, atMs: 1, isDone: true, note: "", pauseMs: 3 },
+  };
+  const state = stateOf({ "a:1": { role: "primary", ...DEAD }, "b:1": { role: "replica" } }, [done]);
+
+  const [cluster] = watch(state, [], new Map([["cache/b:1", report]]));
+
+  assert.ok(cluster !== undefined);
+  assert.deepEqual(endpointOf(cluster.primary, cluster), { host: "public", port: 7 });
 });

@@ -1,36 +1,64 @@
 import { parseAddress } from "../../common/model/address.js";
+import { nodeKey } from "../../common/model/node.js";
 import { nameOf } from "../../sentinel/known-clusters.js";
 import type { Instance, Watched } from "../../sentinel/known-clusters.js";
+import { failoverUnderWay } from "../state/failovers.js";
 import type { NodeRecord, StateView } from "../state/model.js";
-import { currentPrimary, primaryRecord } from "../state/primary.js";
+import { currentPrimary, failoverPolicyOf, primaryRecord } from "../state/primary.js";
 import { heldStateOf, clusterNodes } from "../state/state.js";
+import type { ServerReport } from "./server-reports.js";
 
 type State = Pick<StateView, "config" | "nodes" | "failovers">;
+/** By `nodeKey()`. */
+type Reports = ReadonlyMap<string, ServerReport>;
 
 /** The Redis clusters as Sentinel clients see them. `before` is the previous result. */
-export function watch(state: State, before: readonly Watched[]): readonly Watched[] {
+export function watch(state: State, before: readonly Watched[], reports: Reports): readonly Watched[] {
   const clusters = Object.values(state.config.value.clusters).filter(({ type }) => type === "redis");
-  if (clusters.length === 0) return [];
   const known = new Map(before.map((each) => [each.name, each]));
-  return clusters.flatMap(({ name }) => watchOne(state, name, known.get(name)) ?? []);
+  return clusters.flatMap(({ name }) => watchOne(state, name, known.get(name), reports) ?? []);
 }
 
-function watchOne(state: State, name: string, last: Watched | undefined): Watched | null {
-  const nodes = clusterNodes(state, name).filter(({ addr }) => parseAddress(addr).kind === "tcp");
-  const current = currentPrimary(state, name)?.node;
-  // The protocol cannot say "no primary", so the last announcement stands while every node is a replica.
-  const primary = nodes.find((node) =>
-    current === undefined
-      ? last !== undefined && nameOf(instanceOf(node)) === nameOf(last.primary)
-      : node.addr === current.addr,
+function watchOne(state: State, name: string, last: Watched | undefined, reports: Reports): Watched | null {
+  const instances = new Map(clusterNodes(state, name).flatMap((node) => entriesOf(node, reports)));
+  const current = currentPrimary(state, name)?.node.addr;
+  const lastPrimary = [...instances.values()].find(
+    (each) => last !== undefined && nameOf(each) === nameOf(last.primary),
   );
+  // The protocol cannot say "no primary", so the last announcement stands while every node is a replica.
+  const primary = current === undefined ? lastPrimary : instances.get(current);
   if (primary === undefined) return null;
-  const replicas = nodes.filter((node) => node !== primary).map(instanceOf);
-  return { name, primary: instanceOf(primary), replicas, epoch: Number(primaryRecord(state, name)?.id ?? 0) };
+
+  const record = primaryRecord(state, name);
+  const hasReplacedOne = record?.to === current && (record?.replaced ?? record?.from ?? current) !== current;
+  const isPromoted =
+    hasReplacedOne || last?.isPromoted === true || (last !== undefined && primary !== lastPrimary);
+  const pending = failoverUnderWay(state, name);
+  const target = pending === undefined ? undefined : instances.get(pending.to);
+  return {
+    name,
+    primary,
+    replicas: [...instances.values()].filter((each) => each !== primary),
+    epoch: Number(record?.id ?? 0),
+    downAfterMs: failoverPolicyOf(state, name).downAfterMs,
+    ...(isPromoted ? { isPromoted } : {}),
+    ...(target === undefined || target === primary
+      ? {}
+      : { failover: { to: nameOf(target), isPlanned: pending?.from !== null } }),
+  };
 }
 
-function instanceOf(node: NodeRecord): Instance {
+/** Empty for a node at a Unix socket, which the protocol cannot name. */
+function entriesOf(node: NodeRecord, reports: Reports): readonly (readonly [addr: string, Instance])[] {
   const address = parseAddress(node.addr);
-  const place = address.kind === "tcp" ? address : { host: address.path, port: 0 };
-  return { host: place.host, port: place.port, isDown: heldStateOf(node) === "down" };
+  if (address.kind !== "tcp") return [];
+  const isDown = heldStateOf(node) === "down";
+  const instance: Instance = {
+    host: address.host,
+    port: address.port,
+    isDown,
+    ...(isDown && !node.isConclusive ? { isSilent: true } : {}),
+    ...reports.get(nodeKey(node)),
+  };
+  return [[node.addr, instance]];
 }

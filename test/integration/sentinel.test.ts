@@ -79,16 +79,8 @@ test("questions are answered as Sentinel answers them, and subscribers hear of t
   await assert.rejects(asking.auth("any"), /without any password configured for the default user/);
   assert.equal(await asking.auth("default", "any"), "OK");
   const [record] = (await sentinel("masters")) as readonly (readonly string[])[];
-  assert.deepEqual(record?.slice(0, 8), [
-    "name",
-    "cache",
-    "ip",
-    "127.0.0.1",
-    "port",
-    String(old.port),
-    "flags",
-    "master",
-  ]);
+  assert.deepEqual(record?.slice(0, 6), ["name", "cache", "ip", "127.0.0.1", "port", String(old.port)]);
+  assert.deepEqual(record?.slice(8, 10), ["flags", "master"]);
   assert.match(
     String(await asking.info()),
     new RegExp(`master0:name=cache,status=ok,address=127.0.0.1:${old.port},slaves=1,sentinels=1\r\n`),

@@ -8,6 +8,8 @@ import { DATA_PARENT } from "./data-parent.js";
 import { freePort } from "./free-port.js";
 
 export type RedisServerOptions = {
+  /** Default: redis-server. */
+  readonly program?: string;
   /** Default: a free one. A server that died can be started again on its port. */
   readonly port?: number;
   /** Directives as in redis.conf: `{ maxmemory: "1mb", save: "" }`; a list repeats the directive. */
@@ -44,7 +46,7 @@ export async function startRedis(options: RedisServerOptions = {}): Promise<Redi
   for (let attempt = 1; ; attempt++) {
     const port = options.port ?? (await freePort());
     const socketPath = join(dir, "redis.sock");
-    const { child, output } = launch(port, socketPath, dir, options.config ?? {});
+    const { child, output } = launch(port, socketPath, dir, options);
     const hasStarted = await waitUntilUp(child, port, options.waitFor ?? "answering");
     if (hasStarted && child.pid !== undefined) {
       return handle({ child, pid: child.pid, port, dir, socketPath, removeDir });
@@ -63,7 +65,7 @@ function launch(
   port: number,
   socketPath: string,
   dir: string,
-  config: Readonly<Record<string, string | readonly string[]>>,
+  { program = "redis-server", config }: RedisServerOptions,
 ): { child: ChildProcess; output: () => string } {
   const defaults = {
     port: String(port),
@@ -77,7 +79,7 @@ function launch(
   const lines = Object.entries({ ...defaults, ...config }).flatMap(([name, value]) =>
     (typeof value === "string" ? [value] : value).map((one) => `${name} ${one === "" ? '""' : one}`),
   );
-  const child = spawn("redis-server", ["-"], { stdio: ["pipe", "pipe", "pipe"] });
+  const child = spawn(program, ["-"], { stdio: ["pipe", "pipe", "pipe"] });
   let text = "";
   const keep = (chunk: Buffer): void => {
     text = (text + chunk.toString()).slice(-4_000);

@@ -797,6 +797,32 @@ export declare type RedisCluster = Message<"clusterduck.v1.RedisCluster"> & {
    * @generated from field: uint64 epoch = 4;
    */
   epoch: bigint;
+
+  /**
+   * failover_policy.down_after. 0 from coordinators that predate it.
+   *
+   * @generated from field: uint64 down_after_ms = 5;
+   */
+  downAfterMs: bigint;
+
+  /**
+   * The primary was a replica before, so clients know it by the address that it announces.
+   *
+   * @generated from field: bool is_promoted = 6;
+   */
+  isPromoted: boolean;
+
+  /**
+   * "host:port" of the replica that is being promoted. Empty: no failover is in progress.
+   *
+   * @generated from field: string failover_to = 7;
+   */
+  failoverTo: string;
+
+  /**
+   * @generated from field: bool is_failover_planned = 8;
+   */
+  isFailoverPlanned: boolean;
 };
 
 /**
@@ -823,6 +849,25 @@ export declare type RedisInstance = Message<"clusterduck.v1.RedisInstance"> & {
    * @generated from field: bool is_down = 3;
    */
   isDown: boolean;
+
+  /**
+   * It is down because requests time out, not because it refuses connections.
+   *
+   * @generated from field: bool is_silent = 4;
+   */
+  isSilent: boolean;
+
+  /**
+   * Both are absent until an `info` health check has reached the server.
+   *
+   * @generated from field: clusterduck.v1.RedisServerInfo info = 5;
+   */
+  info?: RedisServerInfo | undefined;
+
+  /**
+   * @generated from field: clusterduck.v1.RedisProgress progress = 6;
+   */
+  progress?: RedisProgress | undefined;
 };
 
 /**
@@ -830,6 +875,111 @@ export declare type RedisInstance = Message<"clusterduck.v1.RedisInstance"> & {
  * Use `create(RedisInstanceSchema)` to create a new message.
  */
 export declare const RedisInstanceSchema: GenMessage<RedisInstance>;
+
+/**
+ * The part of a server's INFO that rarely changes.
+ *
+ * @generated from message clusterduck.v1.RedisServerInfo
+ */
+export declare type RedisServerInfo = Message<"clusterduck.v1.RedisServerInfo"> & {
+  /**
+   * @generated from field: string run_id = 1;
+   */
+  runId: string;
+
+  /**
+   * @generated from field: bool is_primary = 2;
+   */
+  isPrimary: boolean;
+
+  /**
+   * The server that it replicates from. Absent for a primary.
+   *
+   * @generated from field: clusterduck.v1.RedisEndpoint source = 3;
+   */
+  source?: RedisEndpoint | undefined;
+
+  /**
+   * @generated from field: bool is_link_up = 4;
+   */
+  isLinkUp: boolean;
+
+  /**
+   * @generated from field: uint64 priority = 5;
+   */
+  priority: bigint;
+
+  /**
+   * @generated from field: bool is_announced = 6;
+   */
+  isAnnounced: boolean;
+
+  /**
+   * replica-announce-ip and replica-announce-port. Absent if neither is set.
+   *
+   * @generated from field: clusterduck.v1.RedisEndpoint announced_as = 7;
+   */
+  announcedAs?: RedisEndpoint | undefined;
+};
+
+/**
+ * Describes the message clusterduck.v1.RedisServerInfo.
+ * Use `create(RedisServerInfoSchema)` to create a new message.
+ */
+export declare const RedisServerInfoSchema: GenMessage<RedisServerInfo>;
+
+/**
+ * @generated from message clusterduck.v1.RedisEndpoint
+ */
+export declare type RedisEndpoint = Message<"clusterduck.v1.RedisEndpoint"> & {
+  /**
+   * @generated from field: string host = 1;
+   */
+  host: string;
+
+  /**
+   * @generated from field: uint32 port = 2;
+   */
+  port: number;
+};
+
+/**
+ * Describes the message clusterduck.v1.RedisEndpoint.
+ * Use `create(RedisEndpointSchema)` to create a new message.
+ */
+export declare const RedisEndpointSchema: GenMessage<RedisEndpoint>;
+
+/**
+ * Values that change with every health check. They are sent again every few seconds.
+ *
+ * @generated from message clusterduck.v1.RedisProgress
+ */
+export declare type RedisProgress = Message<"clusterduck.v1.RedisProgress"> & {
+  /**
+   * @generated from field: uint64 offset = 1;
+   */
+  offset: bigint;
+
+  /**
+   * 0 while the replication link is up, -1000 if it never was.
+   *
+   * @generated from field: double link_down_ms = 2;
+   */
+  linkDownMs: number;
+
+  /**
+   * The age of the server's last reply when this message was sent.
+   *
+   * @generated from field: double reply_age_ms = 3;
+   */
+  replyAgeMs: number;
+};
+
+/**
+ * Describes the message clusterduck.v1.RedisProgress.
+ * Use `create(RedisProgressSchema)` to create a new message.
+ */
+export declare const RedisProgressSchema: GenMessage<RedisProgress>;
 
 /**
  * The servers that the agent has to run for pools: all of them again after each change, and no others. An agent keeps to

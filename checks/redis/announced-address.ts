@@ -1,0 +1,46 @@
+import type { Clock } from "../../common/clock.js";
+import type { Facts } from "../../common/model/observation.js";
+import type { RedisConnection } from "../../redis/resp/connection.js";
+import { ReplyError } from "../../redis/resp/reply-reader.js";
+
+/** Sentinel refreshes its list of replicas at the same interval. */
+const REFRESH_EVERY_MS = 10_000;
+
+/** Reads `replica-announce-ip` and `replica-announce-port`, which a server's own INFO does not show. */
+export class AnnouncedAddress {
+  readonly #clock: Clock;
+  readonly #known = new WeakMap<RedisConnection, { readonly facts: Facts; readonly expiresAtMs: number }>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Empty if neither is set or CONFIG GET is refused. @throws ConnectionError */
+  async facts(connection: RedisConnection): Promise<Facts> {
+    if (connection.isBrief) return {};
+    const nowMs = this.#clock.monotonicMs();
+    const known = this.#known.get(connection);
+    if (known !== undefined && nowMs < known.expiresAtMs) return known.facts;
+    try {
+      const facts = factsIn(await connection.send("CONFIG", ["GET", "replica-announce-*"]));
+      this.#known.set(connection, { facts, expiresAtMs: nowMs + REFRESH_EVERY_MS });
+      return facts;
+    } catch (thrown) {
+      if (!(thrown instanceof ReplyError)) throw thrown;
+      // CONFIG is often forbidden or renamed. Asking once per connection keeps the server's ACL log quiet.
+      if (/^(NOPERM|ERR) /.test(thrown.message))
+        this.#known.set(connection, { facts: {}, expiresAtMs: Infinity });
+      return known?.facts ?? {};
+    }
+  }
+}
+
+function factsIn(reply: unknown): Facts {
+  const parts: readonly unknown[] = Array.isArray(reply) ? reply : [];
+  const facts: Record<string, string> = {};
+  for (const name of ["replica-announce-ip", "replica-announce-port"]) {
+    const value = parts.includes(name) ? parts[parts.indexOf(name) + 1] : null;
+    if (typeof value === "string" && value !== "" && value !== "0") facts[name.replaceAll("-", "_")] = value;
+  }
+  return facts;
+}

@@ -1,0 +1,57 @@
+/** Turns the facts of the `info` health check into what Sentinel reports about a server. */
+import type { NodeRef } from "../../common/model/node.js";
+import type { Facts } from "../../common/model/observation.js";
+import { parseAddress } from "../../common/model/address.js";
+import type { Endpoint, Progress, ServerInfo } from "../../sentinel/known-clusters.js";
+
+export type ServerReport = { readonly info: ServerInfo; readonly progress: Progress };
+
+/** Null: no `info` health check has reached the server. */
+export function serverReport(node: NodeRef, facts: Facts, repliedAtMs: number): ServerReport | null {
+  const runId = facts["run_id"];
+  if (runId === undefined) return null;
+  const isPrimary = facts["role"] !== "replica";
+  const isLinkUp = !isPrimary && facts["master_link_status"] === "up";
+  const linkDownSeconds = isPrimary || isLinkUp ? 0 : integerOf(facts["master_link_down_since_seconds"], 0);
+  return {
+    info: {
+      runId,
+      isPrimary,
+      source: isPrimary ? null : sourceOf(facts["primary"] ?? ""),
+      isLinkUp,
+      priority: Math.max(0, integerOf(facts["slave_priority"], 100)),
+      isAnnounced: facts["replica_announced"] !== "0",
+      announcedAs: announcedEndpoint(node, facts),
+    },
+    progress: {
+      offset: Math.max(0, integerOf(facts["slave_repl_offset"], 0)),
+      linkDownMs: Math.min(linkDownSeconds, 2 ** 32) * 1_000,
+      repliedAtMs,
+    },
+  };
+}
+
+/** Not `parseAddress()`, because a fenced server replicates from port 0. */
+function sourceOf(addr: string): Endpoint | null {
+  const colon = addr.lastIndexOf(":");
+  if (colon === -1) return null;
+  return { host: addr.slice(0, colon).replace(/^\[(.*)\]$/, "$1"), port: portOf(addr.slice(colon + 1)) };
+}
+
+function announcedEndpoint(node: NodeRef, facts: Facts): Endpoint | null {
+  const host = facts["replica_announce_ip"];
+  const port = portOf(facts["replica_announce_port"]);
+  const address = parseAddress(node.addr);
+  if (address.kind !== "tcp" || (host === undefined && port === 0)) return null;
+  return { host: host ?? address.host, port: port === 0 ? address.port : port };
+}
+
+function portOf(text: string | undefined): number {
+  const port = integerOf(text, 0);
+  return port > 0 && port <= 65_535 ? port : 0;
+}
+
+/** Facts come from the server, so a value that the agent protocol could not carry counts as missing. */
+function integerOf(text: string | undefined, fallback: number): number {
+  return text !== undefined && /^(-1|\d{1,15})$/.test(text) ? Number(text) : fallback;
+}
