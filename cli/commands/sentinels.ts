@@ -1,27 +1,48 @@
 import type { Command } from "commander";
 
 import { readText } from "../read-text.js";
-import { adopt, restore } from "../sentinels/adopt.js";
-import { NO_LOGINS, loginsIn } from "../sentinels/logins.js";
+import { adopt } from "../sentinels/adopt.js";
+import { loginsIn } from "../sentinels/logins.js";
+import { restore } from "../sentinels/restore.js";
+import { planTls } from "../sentinels/tls.js";
+import type { TlsFlags } from "../sentinels/tls.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
-type AdoptFlags = { readonly dryRun?: true; readonly sentinelConf?: string; readonly save: string };
+type AdoptFlags = TlsFlags & {
+  readonly dryRun?: true;
+  readonly force?: true;
+  readonly sentinelConf?: string;
+  readonly save: string;
+};
 
 export function addSentinelCommands(sentinels: Command, context: CommandContext): void {
   const { io } = context;
   sentinels
     .command("adopt")
     .argument("<address...>", "host:port of one Sentinel; it knows the others")
-    .option("--dry-run", "show what they watch only")
-    .option("--sentinel-conf <file>", "a Sentinel's own file, where the passwords stand")
-    .option("--save <file>", "where to keep what it takes to go back", "sentinels.json")
+    .option("--dry-run", "show what would be adopted, and change nothing")
+    .option("--force", "continue even if the failover checklist fails")
+    .option("--sentinel-conf <file>", "a sentinel.conf to read passwords and TLS settings from")
+    .option("--tls", "use TLS for the Sentinels and the Redis servers")
+    .option("--tls-ca <file>", "CA certificates of the Sentinels and the Redis servers")
+    .option("--tls-cert <file>", "client certificate for them")
+    .option("--tls-key <file>", "its private key")
+    .option("--tls-server-name <name>", "the name to verify in their certificates, instead of the host")
+    .option("--tls-skip-verify", "accept any certificate")
+    .option("--save <file>", "where to save the Sentinels' settings for restore", "sentinels.json")
     .description("take over the Redis clusters that Sentinels watch, and have these forget them")
     .action((addresses: string[], flags: AdoptFlags, command: Command) =>
       inSession(context, command, async (session) => {
-        const conf = flags.sentinelConf;
-        const logins = conf === undefined ? NO_LOGINS : loginsIn(await readText(conf, io));
-        await adopt(session, { addresses, logins, file: flags.save, isDryRun: flags.dryRun === true });
+        const conf = flags.sentinelConf === undefined ? "" : await readText(flags.sentinelConf, io);
+        await adopt(session, {
+          addresses,
+          logins: loginsIn(conf),
+          tls: planTls(conf, flags),
+          file: flags.save,
+          isDryRun: flags.dryRun === true,
+          isForced: flags.force === true,
+        });
       }),
     );
   sentinels

@@ -1,33 +1,82 @@
+/** Edits the configuration's text. Comments and everything unrelated stay as they are. */
 import { isMap, parseDocument } from "yaml";
 
+import type { TlsOption } from "../../common/config/checks/parts.js";
+import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
+import { formatDuration } from "../../common/duration.js";
 import type { Logins } from "./logins.js";
 
+/** A cluster that Sentinels monitor. */
 export type Found = {
   readonly name: string;
   /** Addresses, the primary's first. */
   readonly nodes: readonly string[];
   readonly login: Logins["redis"][string] | undefined;
+  readonly tls: TlsOption;
+  /** Sentinel's `down-after-milliseconds`. */
+  readonly downAfterMs: number;
 };
 
-/**
- * The configuration with these clusters, whose roles are in the hands of `failover`. One that is there already keeps what it says
- * otherwise; all else of the text stays as it is.
- */
-export function withClusters(text: string, found: readonly Found[], failover: "auto" | "off"): string {
+/** The range that `failover_policy` accepts. */
+const DOWN_AFTER = { minMs: 100, maxMs: 86_400_000 };
+
+/** Adds the clusters with `failover: off`. An existing cluster keeps its other settings, its own timeouts included. */
+export function withClusters(text: string, found: readonly Found[]): string {
   const document = parseDocument(text);
   if (!isMap(document.getIn(["clusters"]))) document.setIn(["clusters"], document.createNode({}));
-  for (const { name, nodes, login } of found) {
+  for (const { name, nodes, login, tls, downAfterMs } of found) {
     if (!document.hasIn(["clusters", name])) {
       const { "auth-user": username, "auth-pass": password } = login ?? {};
       const check = {
-        ...{ type: "info", every: "1s" },
+        type: "info",
+        every: "1s",
         ...(username === undefined ? {} : { username }),
         ...(password === undefined ? {} : { password }),
+        ...(tls === false ? {} : { tls: structuredClone(tls) }),
       };
-      const cluster = document.createNode({ type: "redis", nodes, health_checks: [check] });
-      document.setIn(["clusters", name], cluster);
+      document.setIn(
+        ["clusters", name],
+        document.createNode({ type: "redis", nodes, health_checks: [check] }),
+      );
     }
-    document.setIn(["clusters", name, "failover"], failover);
+    const policy = policyIn(document.toString(), name);
+    const timeouts = timeoutsFor(downAfterMs);
+    if (Object.keys(timeouts).every((key) => key in policy)) continue;
+    const path = ["clusters", name, "failover_policy"];
+    // An alias or a merged key is shared with other clusters, so this cluster gets a copy.
+    if (!isMap(document.getIn(path))) document.setIn(path, document.createNode(policy));
+    for (const [key, value] of Object.entries(timeouts))
+      if (!(key in policy)) document.setIn([...path, key], value);
   }
+  return withFailover(
+    document.toString(),
+    found.map(({ name }) => name),
+    "off",
+  );
+}
+
+export function withFailover(text: string, names: readonly string[], failover: "auto" | "off"): string {
+  const document = parseDocument(text);
+  for (const name of names) document.setIn(["clusters", name, "failover"], failover);
   return document.toString();
+}
+
+/** A cluster's `failover_policy` as it is written, with aliases resolved. */
+export function policyIn(text: string, name: string): Readonly<Record<string, unknown>> {
+  type Written = {
+    readonly clusters: Record<string, { readonly failover_policy?: Record<string, unknown> }>;
+  };
+  return (parseDocument(text, { merge: true }).toJS() as Written).clusters[name]?.failover_policy ?? {};
+}
+
+/** Sentinel waits equally long for a busy primary and a dead one. Neither timeout may become shorter than that. */
+export function timeoutsFor(downAfterMs: number): {
+  readonly down_after: string;
+  readonly busy_timeout: string;
+} {
+  const boundedMs = Math.min(Math.max(downAfterMs, DOWN_AFTER.minMs), DOWN_AFTER.maxMs);
+  return {
+    down_after: formatDuration(boundedMs),
+    busy_timeout: formatDuration(Math.max(boundedMs, CONFIG_DEFAULTS.failover.busyTimeoutMs)),
+  };
 }

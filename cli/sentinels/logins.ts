@@ -1,4 +1,6 @@
-/** The passwords in a Sentinel's own file: it tells them to nobody who asks. Source: sentinel.conf of Redis 7. */
+import { splitArguments } from "../../redis/resp/split-arguments.js";
+
+/** The credentials in sentinel.conf. No Sentinel command reveals them. */
 export type Logins = {
   /** At the Sentinels themselves, as their clients do. */
   readonly sentinel: { readonly username?: string; readonly password?: string };
@@ -6,13 +8,10 @@ export type Logins = {
   readonly redis: Readonly<Record<string, { readonly "auth-user"?: string; readonly "auth-pass"?: string }>>;
 };
 
-export const NO_LOGINS: Logins = { sentinel: {}, redis: {} };
-
 export function loginsIn(text: string): Logins {
   let sentinel: Logins["sentinel"] = {};
   const redis: Record<string, Logins["redis"][string]> = {};
-  for (const line of text.split("\n")) {
-    const [first = "", second = "", third = "", fourth = ""] = wordsOf(line);
+  for (const [first = "", second = "", third = "", fourth = ""] of directivesIn(text)) {
     const key = first.toLowerCase() === "sentinel" ? second.toLowerCase() : first.toLowerCase();
     if (key === "requirepass") sentinel = { ...sentinel, password: second };
     else if (key === "sentinel-pass") sentinel = { ...sentinel, password: third };
@@ -22,10 +21,10 @@ export function loginsIn(text: string): Logins {
   return { sentinel, redis };
 }
 
-/** Words may stand in quotes, with `\` before what would end them. */
-function wordsOf(line: string): readonly string[] {
-  const found = line.trim().startsWith("#") ? [] : line.matchAll(/"((?:[^"\\]|\\.)*)"|'([^']*)'|(\S+)/g);
-  return [...found].map(
-    ([, double, single, bare = ""]) => double?.replaceAll(/\\(.)/g, "$1") ?? single ?? bare,
-  );
+/** The directives of a Redis configuration file, each as its name and arguments. */
+export function directivesIn(text: string): readonly (readonly string[])[] {
+  return text.split("\n").flatMap((line) => {
+    const words = line.trim().startsWith("#") ? null : splitArguments(line);
+    return words === null || words.length === 0 ? [] : [words];
+  });
 }

@@ -1,5 +1,7 @@
 import { Redis } from "ioredis";
 
+import type { TlsOption } from "../../common/config/checks/parts.js";
+import { loadTls } from "../../common/tls/client-options.js";
 import { parseAddress, formatAddress } from "../../common/model/address.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logins } from "./logins.js";
@@ -24,6 +26,7 @@ type Fields = ReadonlyMap<string, string>;
 /** A running Redis Sentinel. Methods throw ClusterduckError COMMAND_FAILED with what it says, or that it does not answer. */
 export interface Sentinel {
   readonly address: string;
+  readonly tls: TlsOption;
   monitored(): Promise<readonly Monitored[]>;
   /** Addresses. */
   replicas(name: string): Promise<readonly string[]>;
@@ -36,15 +39,26 @@ export interface Sentinel {
   close(): void;
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT */
-export function connectSentinel(text: string, login: Logins["sentinel"]): Sentinel {
+/** @throws ClusterduckError INVALID_ARGUMENT, CONFIG_UNREADABLE */
+export async function connectSentinel(
+  text: string,
+  login: Logins["sentinel"],
+  tlsAt: (port: number) => TlsOption,
+): Promise<Sentinel> {
   const where = parseAddress(text);
   const address = formatAddress(where);
   if (where.kind === "unix") throw new ClusterduckError("INVALID_ARGUMENT", `${address} is no host:port`);
+  const tls = tlsAt(where.port);
+  const material = await loadTls(tls, where);
   const client = new Redis(where.port, where.host, {
     ...login,
-    ...{ lazyConnect: true, enableReadyCheck: false, retryStrategy: () => null },
-    ...{ connectTimeout: ANSWER_MS, commandTimeout: ANSWER_MS, maxRetriesPerRequest: 0 },
+    ...(material === undefined ? {} : { tls: material }),
+    lazyConnect: true,
+    enableReadyCheck: false,
+    retryStrategy: () => null,
+    connectTimeout: ANSWER_MS,
+    commandTimeout: ANSWER_MS,
+    maxRetriesPerRequest: 0,
   });
   let problem = "";
   client.on("error", (error: Error) => (problem = messageOf(error)));
@@ -57,8 +71,8 @@ export function connectSentinel(text: string, login: Logins["sentinel"]): Sentin
         ? `refuses SENTINEL ${args[0]}: ${messageOf(cause)}`
         : `does not answer: ${problem || messageOf(cause)}`;
       const hint = isRefused
-        ? "Its password stands in its own file: --sentinel-conf FILE"
-        : "Start it, so that it can be told; or have the others forget it: SENTINEL RESET NAME at each of them";
+        ? "Its password is in its configuration file: --sentinel-conf FILE"
+        : connectionHint(problem, tls);
       throw new ClusterduckError("COMMAND_FAILED", `Sentinel ${address} ${says}`, { cause, hint });
     }
   };
@@ -66,6 +80,7 @@ export function connectSentinel(text: string, login: Logins["sentinel"]): Sentin
     ((await ask(...args)) as readonly (readonly string[])[]).map(fieldsOf);
   return {
     address,
+    tls,
     monitored: async () => (await records("masters")).map(toMonitored),
     replicas: async (name) => (await records("replicas", name)).map(placeOf),
     others: async (name) => (await records("sentinels", name)).map(placeOf),
@@ -77,6 +92,15 @@ export function connectSentinel(text: string, login: Logins["sentinel"]): Sentin
     },
     close: () => client.disconnect(),
   };
+}
+
+function connectionHint(problem: string, tls: TlsOption): string {
+  if (/ECONNREFUSED|UNREACH|ENOTFOUND/.test(problem) || (tls === false && /ETIMEDOUT/.test(problem)))
+    return "Start it, or make the other Sentinels forget it: SENTINEL RESET NAME on each of them";
+  if (tls === false) return "If it uses TLS, give --sentinel-conf FILE, or --tls with --tls-ca FILE";
+  return /altnames|does not match/.test(problem)
+    ? "Redis does not verify host names, but clusterduck does: give --tls-server-name NAME with a name from the certificate"
+    : "Check that this port uses TLS, and the certificates: --tls-ca FILE, --tls-cert FILE, --tls-key FILE";
 }
 
 function fieldsOf(flat: readonly string[]): Fields {

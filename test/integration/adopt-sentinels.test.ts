@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { statSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -11,8 +11,10 @@ import { Redis } from "ioredis";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { freePorts } from "../support/free-port.js";
+import { startRealSentinel } from "../support/real-sentinel.js";
 import { startRedis } from "../support/redis-server.js";
 import { startTestTier } from "../support/test-tier.js";
+import { createTlsTier } from "../support/tls.js";
 import { until } from "../support/until.js";
 import { longTest } from "../support/effort.js";
 
@@ -49,11 +51,15 @@ test("Sentinels are relieved, the primary is replaced without them, and they tak
     await watched(),
     [1, 2].map(() => ["127.0.0.1", String(old.port)]),
   );
-  await succeed(tier, "sentinels", "adopt", ...args);
+  assert.match(
+    shown,
+    /down-after-milliseconds 4321 becomes failover_policy: down_after 4s321ms, busy_timeout 30s\n/,
+  );
+  assert.match(await succeed(tier, "sentinels", "adopt", ...args), /cache is ready for automatic failover/);
 
   assert.deepEqual(await watched(), [null, null]);
   assert.equal(statSync(saved).mode & 0o777, 0o600);
-  assert.match(await succeed(tier, "config", "show"), /^# ours\n.*failover: auto/s);
+  assert.match(await succeed(tier, "config", "show"), /^# ours\n.*down_after: 4s321ms.*failover: auto/s);
   // Whoever takes the servers over tells replicas their password again, and they connect anew.
   await tier.eventually(["nodes", "promote", "cache", next.addr], ({ code }) => code === 0);
   // With `failover: off` nobody would lift a fence.
@@ -75,6 +81,98 @@ test("Sentinels are relieved, the primary is replaced without them, and they tak
   assert.equal(await follower.set("after", "1"), "OK");
   const [record = []] = (await asked[1]?.call("SENTINEL", "masters")) as readonly (readonly string[])[];
   assert.equal(record[record.indexOf("down-after-milliseconds") + 1], "4321");
+});
+
+test("a failed readiness item stops the adoption and leaves nothing behind, unless it is forced", async (t) => {
+  const config = { "rename-command": ['REPLICAOF ""', 'SLAVEOF ""'] };
+  const primary = await startRedis({ config });
+  atEnd(t, () => primary.stop());
+  const { port } = await startRealSentinel(t, [`sentinel monitor cache 127.0.0.1 ${primary.port} 1`]);
+  const sentinel = new Redis(port, "127.0.0.1", { enableReadyCheck: false }).on("error", () => undefined);
+  atEnd(t, () => sentinel.disconnect());
+  await until(
+    async () => /,flags,master,link/.test(String(await sentinel.call("SENTINEL", "masters"))),
+    "Sentinel connects",
+  );
+  const tier = await startTestTier({ yaml: "# ours\nclusters: {}\n" });
+  atEnd(t, () => tier.stop());
+  const before = await succeed(tier, "config", "show");
+  const saved = join(await temporaryFolder(t), "sentinels.json");
+  const args = ["sentinels", "adopt", `127.0.0.1:${port}`, "--save", saved];
+
+  const { code, out, err } = await tier.duckctl(...args);
+
+  assert.notEqual(code, 0);
+  assert.match(out, /failed +commands +REPLICAOF is renamed or disabled/);
+  assert.match(err, /No Sentinel was removed: the failover checklist failed for cache\n.*--force/);
+  assert.equal(await succeed(tier, "config", "show"), before);
+  assert.equal(existsSync(saved), false);
+  assert.notEqual(await sentinel.call("SENTINEL", "get-master-addr-by-name", "cache"), null);
+
+  await succeed(tier, ...args, "--force");
+  assert.equal(await sentinel.call("SENTINEL", "get-master-addr-by-name", "cache"), null);
+});
+
+test("Sentinels and servers that require mutual TLS are adopted and restored", async (t) => {
+  const authority = await createTlsTier();
+  atEnd(t, () => authority.remove());
+  const { ca, cert, key } = await authority.issue("member", "redis", { hosts: ["redis.test"] });
+  const tls = {
+    "tls-ca-cert-file": ca,
+    "tls-cert-file": cert,
+    "tls-key-file": key,
+    "tls-replication": "yes",
+  };
+  const [primaryPort = 0, replicaPort = 0] = await freePorts(2);
+  const servers = [
+    await startRedis({
+      config: { ...tls, "tls-port": String(primaryPort), "repl-diskless-sync-delay": "0" },
+    }),
+    await startRedis({
+      config: { ...tls, "tls-port": String(replicaPort), replicaof: `127.0.0.1 ${primaryPort}` },
+    }),
+  ];
+  atEnd(t, () => Promise.all(servers.map((server) => server.stop())));
+  const directives = [
+    ...Object.entries(tls).map((each) => each.join(" ")),
+    `sentinel monitor cache 127.0.0.1 ${primaryPort} 1`,
+  ];
+  const { port, file } = await startRealSentinel(t, directives, { isTls: true });
+  const material = {
+    ca: readFileSync(ca),
+    cert: readFileSync(cert),
+    key: readFileSync(key),
+    servername: "redis.test",
+  };
+  const sentinel = new Redis(port, "127.0.0.1", { tls: material, enableReadyCheck: false }).on(
+    "error",
+    () => undefined,
+  );
+  atEnd(t, () => sentinel.disconnect());
+  await sentinel.call("SENTINEL", "debug", "info-period", "200");
+  await until(
+    async () => /master-link-status,ok/.test(String(await sentinel.call("SENTINEL", "replicas", "cache"))),
+    "Sentinel finds the replica",
+  );
+  const tier = await startTestTier({ withAgent: true, yaml: "clusters: {}" });
+  atEnd(t, () => tier.stop());
+  const saved = join(await temporaryFolder(t), "sentinels.json");
+  const adopt = ["sentinels", "adopt", `127.0.0.1:${port}`, "--save", saved];
+  const name = ["--tls-server-name", "redis.test"];
+
+  assert.match((await tier.duckctl(...adopt)).err, /If it uses TLS, give --sentinel-conf/);
+  assert.match((await tier.duckctl(...adopt, "--sentinel-conf", file)).err, /give --tls-server-name NAME/);
+  await succeed(tier, ...adopt, ...name, "--tls-ca", ca, "--tls-cert", cert, "--tls-key", key, "--dry-run");
+  await succeed(tier, ...adopt, ...name, "--sentinel-conf", file);
+
+  assert.deepEqual(await sentinel.call("SENTINEL", "masters"), []);
+  await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
+  assert.match(await succeed(tier, "nodes", "list", "cache"), new RegExp(`:${replicaPort} .* replica `));
+  await succeed(tier, "sentinels", "restore", saved);
+  assert.deepEqual(await sentinel.call("SENTINEL", "get-master-addr-by-name", "cache"), [
+    "127.0.0.1",
+    String(primaryPort),
+  ]);
 });
 
 longTest("a Sentinel that cannot be told keeps all of them in charge", async (t) => {

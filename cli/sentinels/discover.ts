@@ -1,0 +1,73 @@
+/** Finds all Sentinels of a deployment, and the clusters that they monitor. Changes nothing. */
+import { ClusterduckError } from "../../common/errors.js";
+import { formatAddress } from "../../common/model/address.js";
+import type { Found } from "./clusters-yaml.js";
+import type { Logins } from "./logins.js";
+import type { Saved } from "./saved.js";
+import { connectSentinel } from "./sentinel.js";
+import type { Sentinel } from "./sentinel.js";
+import type { TlsPlan } from "./tls.js";
+
+const SENTINEL_DOWN_AFTER_MS = 30_000;
+
+/** The named Sentinels and their peers. One that was left out would undo the next failover. @throws ClusterduckError */
+export async function everySentinel(
+  addresses: readonly string[],
+  logins: Logins,
+  tls: TlsPlan,
+): Promise<readonly Sentinel[]> {
+  const known = new Map<string, Sentinel>();
+  const waiting = [...addresses];
+  try {
+    for (let address = waiting.shift(); address !== undefined; address = waiting.shift()) {
+      const sentinel = await connectSentinel(address, logins.sentinel, (port) => tls.toSentinel(port));
+      if (known.has(sentinel.address)) {
+        sentinel.close();
+        continue;
+      }
+      known.set(sentinel.address, sentinel);
+      for (const { name } of await sentinel.monitored()) waiting.push(...(await sentinel.others(name)));
+    }
+  } catch (thrown) {
+    for (const each of known.values()) each.close();
+    throw thrown;
+  }
+  return [...known.values()];
+}
+
+/** @throws ClusterduckError CONFLICT unless all Sentinels agree on a healthy primary; NOT_FOUND */
+export async function clustersOf(
+  sentinels: readonly Sentinel[],
+  { sentinels: saved, logins }: Saved,
+  { toRedis }: TlsPlan,
+): Promise<readonly Found[]> {
+  const found = new Map<string, Found>();
+  for (const [at, { address, watches }] of saved.entries()) {
+    for (const { name, host, port, flags, settings } of watches) {
+      const primary = formatAddress({ kind: "tcp", host, port });
+      const before = found.get(name);
+      const other = before?.nodes[0] ?? primary;
+      if (flags !== "master" || other !== primary) {
+        const what = flags === "master" ? `and ${other} are both called its primary` : `is ${flags}`;
+        throw new ClusterduckError(
+          "CONFLICT",
+          `Cannot take over ${name}: ${primary} ${what}, says ${address}`,
+          {
+            hint: "Wait until all Sentinels report the same healthy primary",
+          },
+        );
+      }
+      const replicas = (await sentinels[at]?.replicas(name)) ?? [];
+      const downAfterMs = Number(settings["down-after-milliseconds"] ?? SENTINEL_DOWN_AFTER_MS);
+      found.set(name, {
+        name,
+        nodes: [...new Set([primary, ...(before?.nodes ?? []), ...replicas])],
+        login: logins.redis[name],
+        tls: toRedis,
+        downAfterMs: Math.max(downAfterMs, before?.downAfterMs ?? 0),
+      });
+    }
+  }
+  if (found.size > 0) return [...found.values()];
+  throw new ClusterduckError("NOT_FOUND", `${saved.map(({ address }) => address).join(", ")} watch nothing`);
+}

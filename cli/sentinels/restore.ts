@@ -1,0 +1,65 @@
+/** Gives Redis clusters back to the Sentinels that monitored them. */
+import { ClusterduckError } from "../../common/errors.js";
+import type { Session } from "../session.js";
+import { withFailover } from "./clusters-yaml.js";
+import { readSaved } from "./saved.js";
+import type { Saved } from "./saved.js";
+import { connectSentinel } from "./sentinel.js";
+import type { Monitored, Sentinel } from "./sentinel.js";
+
+/** @throws ClusterduckError */
+export async function restore(session: Session, file: string): Promise<void> {
+  const { control, call, io } = session;
+  const saved = await readSaved(file);
+  const sentinels: Sentinel[] = [];
+  try {
+    for (const { address, tls } of saved.sentinels)
+      sentinels.push(await connectSentinel(address, saved.logins.sentinel, () => tls));
+    // An unreachable Sentinel would silently monitor nothing.
+    await Promise.all(sentinels.map((sentinel) => sentinel.monitored()));
+    const names = new Set(saved.sentinels.flatMap(({ watches }) => watches.map(({ name }) => name)));
+    const primaries = new Map<string, string>();
+    for (const name of names) primaries.set(name, await primaryOf(session, name));
+    const { yaml, revision } = await control.getConfig({}, call);
+    await control.applyConfig({ yaml: withFailover(yaml, [...names], "off"), ifRevision: revision }, call);
+    await monitorAgain(sentinels, saved, primaries);
+    for (const [name, primary] of primaries) io.out(`cluster ${name} with primary ${primary}\n`);
+    io.err("The Sentinels replace primaries again\n");
+  } finally {
+    for (const sentinel of sentinels) sentinel.close();
+  }
+}
+
+/** `primaries` has the present primary by cluster. A cluster that it lacks still has the saved one. */
+export async function monitorAgain(
+  sentinels: readonly Sentinel[],
+  { sentinels: saved, logins }: Saved,
+  primaries: ReadonlyMap<string, string>,
+): Promise<void> {
+  for (const [at, { watches }] of saved.entries()) {
+    const sentinel = sentinels[at] as Sentinel;
+    const present = new Set((await sentinel.monitored()).map(({ name }) => name));
+    for (const each of watches) {
+      if (present.has(each.name)) continue;
+      await sentinel.monitor(movedTo(primaries.get(each.name), each), logins.redis[each.name]);
+    }
+  }
+}
+
+/** Prefers the newest failover record, because health checks may not have seen the change yet. */
+async function primaryOf({ control, call }: Session, cluster: string): Promise<string> {
+  const { failovers } = await control.listFailovers({ cluster }, call);
+  const chosen = failovers.find(({ outcome }) => outcome === "done");
+  if (chosen !== undefined) return chosen.to;
+  const { nodes } = await control.listNodes({ cluster }, call);
+  const primary = nodes.find(({ role }) => role === "primary");
+  if (primary !== undefined) return primary.addr;
+  throw new ClusterduckError("CONFLICT", `Cluster "${cluster}" has no primary now`, {
+    hint: `duckctl nodes list ${cluster}`,
+  });
+}
+
+function movedTo(addr: string | undefined, monitored: Monitored): Monitored {
+  const [, host, port] = /^\[?(.+?)\]?:(\d+)$/.exec(addr ?? "") ?? [];
+  return host === undefined ? monitored : { ...monitored, host, port: Number(port) };
+}

@@ -1,0 +1,55 @@
+/** The file in which `sentinels adopt` keeps what `sentinels restore` needs. It contains passwords. */
+import { readFile, writeFile } from "node:fs/promises";
+import * as z from "zod";
+
+import { tlsOption } from "../../common/config/checks/parts.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+
+const monitoredSchema = z.object({
+  name: z.string(),
+  host: z.string(),
+  port: z.int(),
+  quorum: z.int(),
+  flags: z.string(),
+  settings: z.record(z.string(), z.string()),
+});
+
+const savedSchema = z.object({
+  version: z.literal(1),
+  logins: z.object({
+    sentinel: z.object({ username: z.string().exactOptional(), password: z.string().exactOptional() }),
+    redis: z.record(
+      z.string(),
+      z.object({ "auth-user": z.string().exactOptional(), "auth-pass": z.string().exactOptional() }),
+    ),
+  }),
+  sentinels: z.array(
+    z.object({ address: z.string(), tls: tlsOption.default(false), watches: z.array(monitoredSchema) }),
+  ),
+});
+
+export type Saved = z.infer<typeof savedSchema>;
+
+/** Never overwrites a file. @throws ClusterduckError COMMAND_FAILED */
+export async function writeSaved(file: string, saved: Saved): Promise<void> {
+  try {
+    await writeFile(file, `${JSON.stringify(saved, null, 2)}\n`, { mode: 0o600, flag: "wx" });
+  } catch (cause) {
+    throw new ClusterduckError("COMMAND_FAILED", `Cannot save the Sentinels' settings: ${messageOf(cause)}`, {
+      cause,
+      hint: "Name another file: --save FILE",
+    });
+  }
+}
+
+/** @throws ClusterduckError CONFIG_UNREADABLE */
+export async function readSaved(file: string): Promise<Saved> {
+  try {
+    return savedSchema.parse(JSON.parse(await readFile(file, "utf8")));
+  } catch (cause) {
+    throw new ClusterduckError("CONFIG_UNREADABLE", `Cannot read ${file}: ${messageOf(cause)}`, {
+      cause,
+      hint: "Name the file that duckctl sentinels adopt has written",
+    });
+  }
+}
