@@ -1,5 +1,5 @@
 /**
- * Redis servers, the agents beside them and three coordinators, under faults of every kind. SEEDS=10000 runs more seeds;
+ * Redis servers, their local agents and three coordinators, under faults of every kind. SEEDS=10000 runs more seeds;
  * SEED=7 replays one with its events: SEED=7 node --import tsx --test test/simulation/failover/failover.test.ts
  */
 import { test } from "node:test";
@@ -7,17 +7,23 @@ import { test } from "node:test";
 import { effort } from "../../support/effort.js";
 import { run } from "./run.js";
 
-test("whatever goes wrong, one primary takes writes, and it is the freshest", async (context) => {
+test("under random faults, one primary accepts writes and no acknowledged write is destroyed", async (context) => {
   const one = process.env["SEED"];
   if (one !== undefined) {
     await run(Number(one), (line) => process.stdout.write(`${line}\n`));
     return;
   }
-  const totals = { seeds: effort("SEEDS", { usual: 6, all: 100 }), acknowledged: 0, failovers: 0 };
+  const totals = {
+    seeds: effort("SEEDS", { usual: 6, all: 100 }),
+    acknowledged: 0,
+    failovers: 0,
+    interventions: 0,
+  };
   for (let seed = 1; seed <= totals.seeds; seed++) {
-    const { acknowledged, failovers } = await run(seed);
+    const { acknowledged, failovers, interventions } = await run(seed);
     totals.acknowledged += acknowledged;
     totals.failovers += failovers;
+    totals.interventions += interventions;
   }
   context.diagnostic(JSON.stringify(totals));
 });

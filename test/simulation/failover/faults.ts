@@ -1,49 +1,80 @@
-import type { Random } from "../../../common/random.js";
 import type { SimulatedCoordinator } from "./coordinator.js";
+import { after, pick, until } from "./fault-timing.js";
+import { TRANSFER_MS } from "./redis.js";
 import type { SimulatedRedis } from "./redis.js";
+import { restart, restartCoordinator, restartSeveral } from "./restarts.js";
 import type { World } from "./world.js";
 
-/** Each strikes once, and ends by itself. */
+/** Each fault ends by itself, and returns a description for the trace. */
 export const FAULTS = {
-  /** A server stands still: a slow disk, a debugger, SIGSTOP. */
+  /** A server hangs: a slow disk, a debugger, SIGSTOP. */
   freeze: (world) => {
     const redis = pick(world.random, world.servers);
     redis.process.freeze();
     until(world, redis, [0, 6_000], () => redis.process.wake());
     return redis.addr;
   },
-  /** A whole host stands still, and goes on as if nothing had been. */
+  /** A whole host pauses, as a virtual machine can. */
   freezeHost: (world) => {
     const redis = pick(world.random, world.servers);
     const agent = world.agentOf(redis);
     redis.process.freeze();
     agent.process.freeze();
     until(world, redis, [100, 8_000], () => {
-      // Whoever wakes first.
+      // Either process may wake first.
       if (world.random() < 0.5) redis.process.wake();
       agent.wake();
       redis.process.wake();
     });
     return redis.addr;
   },
-  crash: (world) => {
-    const redis = pick(world.random, world.servers);
-    crash(world, redis);
-    return redis.addr;
+  crash: (world) => restart(world, pick(world.random, world.servers), { how: "crash" }),
+  shutdown: (world) => restart(world, pick(world.random, world.servers), { how: "shutdown" }),
+  powerLoss: (world) => restart(world, pick(world.random, world.servers), { how: "powerLoss" }),
+  restartSeveral,
+  /** One or all replicas lose their link, while the coordinators reach every server. The primary may then restart. */
+  brokenLink: (world) => {
+    const { random, network } = world;
+    const primary = primaryOf(world);
+    const replicas = someReplicas(world, primary);
+    // With dropped packets INFO reports the link as up until `repl-timeout`.
+    const isSilent = random() < 0.5;
+    const setBroken = (isBroken: boolean): void => {
+      for (const replica of replicas) {
+        if (isSilent) {
+          network[isBroken ? "cut" : "mend"](primary.host, replica.host);
+          network[isBroken ? "cut" : "mend"](replica.host, primary.host);
+        } else {
+          replica.isLinkRejected = isBroken;
+          if (isBroken) replica.process.run(() => replica.replication.disconnect());
+        }
+      }
+    };
+    const durationMs = 2_000 + random() ** 3 * 58_000;
+    setBroken(true);
+    after(world, [durationMs, durationMs], () => setBroken(false));
+    if (random() < 0.6) restartLater(world, primary, durationMs * (1 - random() ** 2));
+    return `${addrsOf(replicas)} for ${Math.round(durationMs)} ms (${isSilent ? "dropped" : "rejected"})`;
   },
-  /** A host loses its power: nobody is told. */
-  powerLoss: (world) => {
-    const redis = pick(world.random, world.servers);
-    const agent = world.agentOf(redis);
-    world.network.power(redis.host, false);
-    redis.crash();
-    agent.kill();
-    until(world, redis, [500, 6_000], () => {
-      world.network.power(redis.host, true);
-      if (agent.process.isDead) agent.start();
-      start(world, redis);
-    });
-    return redis.addr;
+  /** One or all replicas are replaced by empty servers, and their first sync is slow. The primary may restart during it. */
+  slowFirstSync: (world) => {
+    const { random } = world;
+    const primary = primaryOf(world);
+    const replicas = someReplicas(world, primary);
+    const transferMs = 1_000 + random() ** 2 * 9_000;
+    primary.transferMs = transferMs;
+    after(world, [2 * transferMs, 2 * transferMs], () => (primary.transferMs = TRANSFER_MS));
+    for (const replica of replicas) restart(world, replica, { how: "crash", isWiped: true, downMaxMs: 200 });
+    if (random() < 0.7) restartLater(world, primary, 500 + random() * transferMs);
+    return `${addrsOf(replicas)} for ${Math.round(transferMs)} ms or more`;
+  },
+  /** The primary runs a slow script, in rare cases for longer than `busy_timeout`. */
+  busy: (world) => {
+    const primary = primaryOf(world);
+    const durationMs = 1_000 + world.random() ** 4 * 39_000;
+    world.runScript(primary, durationMs);
+    world.faultsEndMs = Math.max(world.faultsEndMs, primary.nowMs + durationMs);
+    return `${primary.addr} for ${Math.round(durationMs)} ms`;
   },
   agentCrash: (world) => {
     const redis = pick(world.random, world.servers);
@@ -54,7 +85,7 @@ export const FAULTS = {
     });
     return redis.addr;
   },
-  /** A server's host is cut off from some others, in one direction or both. */
+  /** A server's host is partitioned from some others, in one direction or both. */
   cut: (world) => {
     const { random, network, servers, tier } = world;
     const redis = pick(random, servers);
@@ -104,14 +135,8 @@ export const FAULTS = {
   },
   crashCoordinator: (world) => {
     const chosen = coordinator(world);
-    const { member } = chosen;
-    member.process.kill();
-    after(world, [100, 3_000], () => {
-      if (!member.process.isDead) return;
-      member.restart();
-      chosen.start();
-    });
-    return member.id;
+    restartCoordinator(world, chosen);
+    return chosen.member.id;
   },
   /** A server closes the connections of its clients. */
   hangUp: (world) => {
@@ -119,7 +144,7 @@ export const FAULTS = {
     world.asStranger(redis, "CLIENT", "KILL", "TYPE", "normal");
     return redis.addr;
   },
-  /** Somebody gives a server another role by hand. */
+  /** A stranger changes a server's role by hand. */
   stranger: (world) => {
     const { random, servers } = world;
     const redis = pick(random, servers);
@@ -137,17 +162,15 @@ export const FAULTS = {
 
 export type FaultName = keyof typeof FAULTS;
 
-export function pick<T>(random: Random, items: readonly T[]): T {
-  return items[Math.floor(random() * items.length)] as T;
-}
-
-/** Everything that still stands still, is away or cut off comes back. */
+/** Resumes, restarts and reconnects everything. */
 export function heal(world: World): void {
   world.network.heal();
   for (const redis of world.servers) {
     const agent = world.agentOf(redis);
     redis.process.wake();
-    if (redis.process.isDead) redis.start(redis.entries.length);
+    redis.isLinkRejected = false;
+    redis.transferMs = TRANSFER_MS;
+    if (redis.process.isDead) redis.start();
     if (agent.process.isDead) agent.start();
     else if (!agent.process.isRunning) agent.wake();
   }
@@ -159,41 +182,25 @@ export function heal(world: World): void {
   }
 }
 
-function crash(world: World, redis: SimulatedRedis): void {
-  redis.crash();
-  until(world, redis, [20, 4_000], () => start(world, redis));
+function primaryOf({ committedPrimary, random, servers }: World): SimulatedRedis {
+  return committedPrimary ?? pick(random, servers);
 }
 
-/** With all that it had, with what an earlier copy holds, or with nothing. */
-function start(world: World, redis: SimulatedRedis): void {
-  if (!redis.process.isDead) return;
-  // Nobody would keep it from giving what it finds to its replicas.
-  if (!world.agentOf(redis).process.isRunning) return after(world, [50, 50], () => start(world, redis));
-  const { length } = redis.entries;
-  const chance = world.random();
-  redis.start(chance < 0.4 ? length : chance < 0.7 ? Math.floor(length * world.random()) : 0);
+function someReplicas({ random, servers }: World, primary: SimulatedRedis): readonly SimulatedRedis[] {
+  const replicas = servers.filter((redis) => redis !== primary);
+  return random() < 0.6 ? replicas : [pick(random, replicas)];
 }
 
-/** Often the one that leads. */
+function restartLater(world: World, redis: SimulatedRedis, delayMs: number): void {
+  after(world, [delayMs, delayMs], () => world.note("fault", "restart", restart(world, redis)));
+}
+
+function addrsOf(servers: readonly SimulatedRedis[]): string {
+  return servers.map(({ addr }) => addr).join();
+}
+
+/** Usually the leader. */
 function coordinator({ random, coordinators, tier }: World): SimulatedCoordinator {
   const leader = coordinators.find(({ member }) => member === tier.leader);
   return leader !== undefined && random() < 0.7 ? leader : pick(random, coordinators);
-}
-
-function until(
-  world: World,
-  { host }: SimulatedRedis,
-  range: readonly [number, number],
-  end: () => void,
-): void {
-  world.disturb(host, false);
-  after(world, range, () => {
-    end();
-    world.disturb(host, true);
-  });
-}
-
-/** Short ones are more frequent. */
-function after(world: World, [fromMs, toMs]: readonly [number, number], end: () => void): void {
-  world.clock.after(fromMs + world.random() ** 2 * (toMs - fromMs), end);
 }

@@ -6,19 +6,23 @@
 import { run, SimulationFailure } from "./run.js";
 
 const [from = "1", to = "1", most = "10"] = process.argv.slice(2);
-const totals = { seeds: 0, broken: 0, acknowledged: 0, failovers: 0, bothMaxMs: 0 };
+const totals = { seeds: 0, broken: 0, bothMaxMs: 0 };
+const counts = { acknowledged: 0, failovers: 0, backups: 0, interventions: 0, exemptLosses: 0 };
+const brokenByRule: Record<string, number> = {};
 for (let seed = Number(from); seed <= Number(to) && totals.broken < Number(most); seed++) {
   totals.seeds++;
   try {
-    const { acknowledged, failovers, bothMs } = await run(seed);
-    totals.acknowledged += acknowledged;
-    totals.failovers += failovers;
-    totals.bothMaxMs = Math.max(totals.bothMaxMs, bothMs);
+    const report = await run(seed);
+    for (const name of Object.keys(counts) as (keyof typeof counts)[]) counts[name] += report[name];
+    totals.bothMaxMs = Math.max(totals.bothMaxMs, report.bothMs);
   } catch (thrown) {
     if (!(thrown instanceof SimulationFailure)) throw thrown;
     totals.broken++;
+    brokenByRule[thrown.rule] = (brokenByRule[thrown.rule] ?? 0) + 1;
     process.stdout.write(`${JSON.stringify({ seed, found: thrown.rule, text: thrown.message })}\n`);
   }
 }
-process.stdout.write(`${JSON.stringify({ ...totals, seconds: Math.round(performance.now() / 1_000) })}\n`);
+process.stdout.write(
+  `${JSON.stringify({ ...totals, ...counts, brokenByRule, seconds: Math.round(performance.now() / 1_000) })}\n`,
+);
 process.exitCode = totals.broken === 0 ? 0 : 1;

@@ -1,8 +1,8 @@
 import type { Clock } from "../../../common/clock.js";
 
 /**
- * One life of a program on a host, and its clock. It may stand still: what happens to it meanwhile, it finds in the order
- * of arrival when it wakes. Once it is dead, nothing happens to it any more.
+ * One process on a host, and its clock. While it is frozen or busy, events queue up and then run in their order of
+ * arrival. A dead process receives no events.
  */
 export class Process implements Clock {
   readonly host: string;
@@ -10,7 +10,10 @@ export class Process implements Clock {
   readonly #bornMs: number;
   readonly #wallSkewMs: number;
   #state: "running" | "frozen" | "dead" = "running";
+  #isBusy = false;
   #held: (() => void)[] = [];
+  /** Completes work that ended while the process was frozen. */
+  #finishWork: (() => void) | null = null;
 
   constructor(world: Clock, host: string, wallSkewMs = 0) {
     this.host = host;
@@ -21,16 +24,30 @@ export class Process implements Clock {
   }
 
   get isRunning(): boolean {
-    return this.#state === "running";
+    return this.#state === "running" && !this.#isBusy;
   }
 
   get isDead(): boolean {
     return this.#state === "dead";
   }
 
+  get activity(): "busy" | "stopped" | null {
+    if (this.#state === "frozen") return "stopped";
+    return this.#state === "running" && this.#isBusy ? "busy" : null;
+  }
+
   run(task: () => void): void {
-    if (this.#state === "running") task();
-    else if (this.#state === "frozen") this.#held.push(task);
+    if (this.isRunning) task();
+    else if (!this.isDead) this.#held.push(task);
+  }
+
+  /** Uses the CPU for `durationMs` and handles no events. `onDone` runs before the queued events. */
+  work(durationMs: number, onDone: () => void): void {
+    this.#isBusy = true;
+    this.#world.after(durationMs, () => {
+      this.#finishWork = onDone;
+      if (this.#state === "running") this.#resume();
+    });
   }
 
   freeze(): void {
@@ -40,6 +57,14 @@ export class Process implements Clock {
   wake(): void {
     if (this.#state !== "frozen") return;
     this.#state = "running";
+    this.#resume();
+  }
+
+  #resume(): void {
+    const finishWork = this.#finishWork;
+    this.#finishWork = null;
+    if (finishWork !== null) this.#isBusy = false;
+    finishWork?.();
     for (const task of this.#held.splice(0)) this.run(task);
   }
 

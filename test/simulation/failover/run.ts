@@ -1,17 +1,30 @@
 import { must, Violation } from "../raft/violation.js";
-import { FAULTS, heal, pick } from "./faults.js";
+import { pick } from "./fault-timing.js";
+import { FAULTS, heal } from "./faults.js";
 import type { FaultName } from "./faults.js";
 import { World } from "./world.js";
 
 const NAMES = Object.keys(FAULTS) as FaultName[];
 const FAULTY_MS = 20_000;
-/** For everything to be well again afterwards. Milliseconds. */
-const SETTLED_MS = 60_000;
+/** Time for the cluster to become healthy. It covers the operator's delay and Redis's `repl-timeout`. */
+const SETTLED_MS = 120_000;
+/** The operator intervenes after this long without a writable primary. */
+const OPERATOR_DELAY_MS = 40_000;
 
-/** What one seed has shown. */
-export type Report = { readonly acknowledged: number; readonly failovers: number; readonly bothMs: number };
+/** The counts of one seed. */
+export type Report = {
+  readonly acknowledged: number;
+  readonly failovers: number;
+  readonly backups: number;
+  /** Forced promotions by the operator. */
+  readonly interventions: number;
+  /** Full syncs that destroyed writes under an exemption. */
+  readonly exemptLosses: number;
+  /** The longest time for which two servers accepted writes. */
+  readonly bothMs: number;
+};
 
-/** A seed that broke a rule, with all that is needed to look into it. */
+/** A seed that broke a rule, with the state and the latest events. */
 export class SimulationFailure extends Error {
   override readonly name = "SimulationFailure";
   readonly rule: string;
@@ -28,7 +41,7 @@ export class SimulationFailure extends Error {
   }
 }
 
-/** Faults of some kinds, then peace. @throws SimulationFailure */
+/** Injects random faults, removes them, and waits for a healthy cluster. @throws SimulationFailure */
 export async function run(seed: number, echo?: (line: string) => void): Promise<Report> {
   const world = new World(seed, echo);
   try {
@@ -36,11 +49,13 @@ export async function run(seed: number, echo?: (line: string) => void): Promise<
   } catch (thrown) {
     throw new SimulationFailure(seed, thrown, world);
   }
-  const { acknowledged, bothMaxMs: bothMs } = world.observer;
-  return { acknowledged, bothMs, failovers: world.tier.leader?.state.failovers.size ?? 0 };
+  const { ledger, observer, tier, backups, interventions } = world;
+  const { acknowledged, exemptLosses } = ledger;
+  const failovers = tier.leader?.state.failovers.size ?? 0;
+  return { acknowledged, failovers, backups, interventions, exemptLosses, bothMs: observer.bothMaxMs };
 }
 
-/** The first server has the others follow it, and is chosen. */
+/** Makes the other servers replicas of the first, and waits until the coordinators have adopted it. */
 export async function begin(world: World): Promise<void> {
   const [first, ...others] = world.servers;
   for (const each of others) world.asStranger(each, "REPLICAOF", ...(first?.addr.split(":") ?? []));
@@ -49,8 +64,14 @@ export async function begin(world: World): Promise<void> {
 
 async function play(world: World): Promise<void> {
   const { random, network, clock } = world;
+  configure(world);
   await begin(world);
-  for (const each of world.servers) each.copyDelayMs = pick(random, [0, 0, 5_000]);
+  for (const each of world.servers) {
+    each.syncDelayMs = pick(random, [0, 0, 5_000]);
+    if (random() < 0.7) world.asStranger(each, "CONFIG", "REWRITE");
+  }
+  // The leader needs time to sample and commit the state of replication.
+  await world.run(3_000);
   network.maxDelayMs = 0.5 + random() ** 4 * 40;
   if (random() < 0.3) await loseOne(world);
   const some = NAMES.filter(() => random() < 0.35);
@@ -62,13 +83,33 @@ async function play(world: World): Promise<void> {
     const name = pick(random, names);
     world.note("fault", name, FAULTS[name](world));
   }
+  if (random() < 0.5) while (clock.monotonicMs() < world.faultsEndMs) await world.run(500);
   network.maxDelayMs = 2;
+  world.backupFaultRate = 0;
   heal(world);
-  world.note("fault", "none any more");
+  world.note("fault", "all removed");
   await settled(world, "after the faults");
 }
 
-/** A server stays away, and its host perhaps, while coordinators come and go: another one leads soon. */
+function configure(world: World): void {
+  const { random } = world;
+  const modes = ["aof-always", "aof-everysec", "rdb", "rdb", "none"] as const;
+  const persistence = random() < 0.85 ? pick(random, modes) : null;
+  const startsDetached = random() < 0.3;
+  const backlogBytes = pick(random, [2 ** 14, 2 ** 20]);
+  for (const redis of world.servers) {
+    redis.disk.persistence = persistence ?? pick(random, modes);
+    redis.saveEveryMs = 2_000 + random() * 20_000;
+    redis.startsDetached = startsDetached;
+    redis.backlogBytes = backlogBytes;
+  }
+  // Rare writes leave offsets equal for a while, and make a seed cheaper.
+  world.writeEveryMs = pick(random, [40, 150, 150, 600]);
+  world.backupFaultRate = pick(random, [0, 0.2]);
+  world.note("setup", persistence ?? "mixed persistence", { startsDetached, backlogBytes });
+}
+
+/** One server or host is lost while coordinators fail and return. The cluster must recover without the operator. */
 async function loseOne(world: World): Promise<void> {
   const { random, network, servers } = world;
   const lost = pick(random, servers);
@@ -82,7 +123,7 @@ async function loseOne(world: World): Promise<void> {
   lost.crash();
   for (let count = Math.floor(random() * 3); count > 0; count--) {
     await world.run(random() ** 2 * 3_000);
-    // One that has started since knows of no agent that would keep the lost server from taking writes.
+    // A restarted coordinator has never heard from the lost host's agent, so it cannot rely on its fencing.
     const kinds = [
       "freezeCoordinator",
       "cutCoordinator",
@@ -94,12 +135,30 @@ async function loseOne(world: World): Promise<void> {
   await settled(world, `without ${lost.addr}`);
   heal(world);
   await settled(world, `with ${lost.addr} again`);
+  must(world.interventions === 0, "a single fault needs no operator", () => `${lost.addr} was lost`);
 }
 
+/** Runs until the cluster is healthy. Failover may refuse to choose a primary, so an operator steps in after a delay. */
 export async function settled(world: World, when: string): Promise<void> {
-  const untilMs = world.clock.monotonicMs() + SETTLED_MS;
+  const { clock } = world;
+  const untilMs = clock.monotonicMs() + SETTLED_MS;
+  let waitingSinceMs = clock.monotonicMs();
   do {
     await world.run(200);
-    must(world.clock.monotonicMs() < untilMs, "all comes to its end", () => `${when}: ${world.unrest}`);
+    must(clock.monotonicMs() < untilMs, "the cluster recovers", () => `${when}: ${world.unrest}`);
+    if (clock.monotonicMs() - Math.max(waitingSinceMs, world.lastWriteMs) >= OPERATOR_DELAY_MS) {
+      waitingSinceMs = clock.monotonicMs();
+      intervene(world);
+    }
   } while (world.unrest !== "");
+}
+
+/** Forces the promotion of the running server with the most writes. */
+function intervene(world: World): void {
+  const [best] = world.servers
+    .filter(({ process }) => process.isRunning)
+    .sort((left, right) => right.entries.length - left.entries.length);
+  if (best === undefined) return;
+  world.interventions++;
+  world.promote(best.addr, { force: true });
 }

@@ -54,7 +54,7 @@ test("an empty primary that still loads when it is told to take no writes takes 
   const [old] = servers;
 
   old.crash();
-  old.start(0, 250);
+  old.start({ isWiped: true, loadMs: 250 });
   await settled(world, "after its start");
 
   mustHave(first, servers);
@@ -69,7 +69,7 @@ test("replicas that have asked an empty primary for its data keep their own, whe
 
     old.crash();
     // Before they ask whether it is back, and before a coordinator has them follow another one.
-    old.start(0, 0);
+    old.start({ isWiped: true, loadMs: 0 });
     for (const { process } of world.tier.members) process.freeze();
     await world.run(500);
     for (const { process } of world.tier.members) process.wake();
@@ -84,10 +84,10 @@ test("a copy of an empty primary's data that has been asked for is not given onc
   const [old] = servers;
   const standing = [world.agentOf(old).process, ...world.tier.members.map(({ process }) => process)];
 
-  old.copyDelayMs = 2_000;
+  old.syncDelayMs = 2_000;
   old.crash();
   for (const process of standing) process.freeze();
-  old.start(0, 0);
+  old.start({ isWiped: true, loadMs: 0 });
   // Replicas ask every second.
   await world.run(1_200);
   world.agentOf(old).wake();
@@ -107,7 +107,7 @@ test("an empty primary gives nothing to its replicas, though the agent beside it
     for (const { process } of world.tier.members) process.freeze();
     old.crash();
     await world.run(20);
-    old.start(0, 0);
+    old.start({ isWiped: true, loadMs: 0 });
     await world.run(awayMs);
     mustHave(first, others);
     for (const { process } of world.tier.members) process.wake();
@@ -126,7 +126,7 @@ test("an empty primary is met as one that has just started, though its agent sta
   const agent = world.agentOf(old);
 
   old.crash();
-  old.start(0, 400);
+  old.start({ isWiped: true, loadMs: 400 });
   for (const { process } of world.tier.members) process.freeze();
   await world.run(200);
   agent.kill();
@@ -145,7 +145,7 @@ test("a new primary goes on leading when the old one is back and loads its data"
 
     old.crash();
     await world.run(awayMs);
-    old.start(old.entries.length, 5_000);
+    old.start({ loadMs: 5_000 });
     await settled(world, "after its start");
 
     const { size } = (world.tier.leader as Member).state.failovers;
@@ -159,7 +159,7 @@ test("a new primary that has lost its data before it led does not lead", async (
   const [old, next, other] = servers;
 
   next.crash();
-  next.start(0, 0);
+  next.start({ isWiped: true, loadMs: 0 });
   old.crash();
   const command = { type: "beginFailover", cluster: "cache", from: null, to: next.addr } as const;
   world.tier.append(encodeCommand({ atMs: world.clock.wallMs(), by: UNATTENDED, command }));
@@ -176,15 +176,15 @@ test("one that was away while the primary changed twice is not promoted before o
   stale.crash();
   old.crash();
   await settled(world, "without the old one");
-  old.start(old.entries.length, 0);
+  old.start({ loadMs: 0 });
   await settled(world, "with the old one again");
   world.promote(old.addr);
   await world.run(1_000);
   const late = old.entries.at(-1)?.write ?? 0;
   await world.run(100);
   // It remains without the data of the others.
-  old.copyDelayMs = 60_000;
-  stale.start(stale.entries.length, 0);
+  old.syncDelayMs = 60_000;
+  stale.start({ loadMs: 0 });
   await world.run(1_000);
   old.crash();
   await world.run(1_000);
@@ -324,7 +324,7 @@ test("a primary that has just started is granted nothing while another one is ab
 
     old.crash();
     await world.run(afterMs);
-    old.start(old.entries.length, 300);
+    old.start({ loadMs: 300 });
     await world.run(90);
     cutOff(world, old);
     await until(world, 5, () => old.primary !== null);
@@ -361,7 +361,7 @@ test("a choice that a majority confirms only much later is made anew", async () 
     member.patienceMs = Infinity;
   }
   await world.run(500);
-  old.start(old.entries.length, 0);
+  old.start({ loadMs: 0 });
   world.network.heal();
   await world.run(5_000);
   for (const { process } of members) process.wake();
@@ -380,10 +380,10 @@ test("a primary that starts empty after it was replaced gives its data to nobody
   await until(world, 20, () => next.primary === null);
   await world.run(1_000);
   for (const { process } of tier.members) process.freeze();
-  old.copyDelayMs = 2_000;
+  old.syncDelayMs = 2_000;
   // Right before it is asked whether it is back, which happens every second.
   await world.run(1_999 - (clock.monotonicMs() % 1_000));
-  old.start(0, 0);
+  old.start({ isWiped: true, loadMs: 0 });
   await world.run(4_000);
   for (const { process } of tier.members) process.wake();
   world.network.heal();
@@ -398,7 +398,7 @@ test("a primary that is back with its data takes no writes before it is granted 
   for (const { process } of world.tier.members) process.freeze();
 
   old.crash();
-  old.start(old.entries.length, 100);
+  old.start({ loadMs: 100 });
   const kept = old.entries.length;
   for (let write = -1; write > -300; write--) {
     old.write(write);
@@ -433,15 +433,15 @@ test("two that follow each other while both are out of sync are brought back to 
   const { world, servers } = await start();
   const [old, one, other] = servers;
 
-  old.copyDelayMs = 60_000;
+  old.syncDelayMs = 60_000;
   for (const each of [one, other]) {
     each.crash();
-    each.start(0, 0);
+    each.start({ isWiped: true, loadMs: 0 });
   }
   await world.run(3_000);
   world.asStranger(one, "REPLICAOF", ...other.addr.split(":"));
   world.asStranger(other, "REPLICAOF", ...one.addr.split(":"));
-  old.copyDelayMs = 0;
+  old.syncDelayMs = 0;
 
   await settled(world, "after the stranger");
 });
@@ -451,7 +451,7 @@ test("a change that is asked for while the next unattended one has to wait comes
   const [old] = servers;
   old.crash();
   await settled(world, "without the old one");
-  old.start(old.entries.length, 0);
+  old.start({ loadMs: 0 });
   await settled(world, "with the old one again");
 
   // The second within a minute.
@@ -517,7 +517,7 @@ test("an empty primary gives nothing to its replicas, though it is back before t
   await world.run(1_000);
 
   old.crash();
-  old.start(0, 0);
+  old.start({ isWiped: true, loadMs: 0 });
   await world.run(3_000);
   await settled(world, "after its start");
 
@@ -594,7 +594,7 @@ test("a primary that is fenced before any replica has its data does not give way
   const world = new World(1);
   const [primary, ...others] = world.servers as unknown as Three;
   // Without a replica Redis counts nothing.
-  Object.assign(primary, { entries: [{ write: -1, end: 0 }], write: () => undefined, copyDelayMs: 5_000 });
+  Object.assign(primary, { entries: [{ write: -1 }], write: () => undefined, syncDelayMs: 5_000 });
   for (const each of others) Object.assign(each, { write: () => undefined });
   await until(world, 10, () => others.every((each) => each.primary === primary.addr));
 

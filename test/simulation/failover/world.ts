@@ -1,3 +1,4 @@
+import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { CheckConfig } from "../../../common/config/model.js";
 import { silentLogger } from "../../../common/logger.js";
 import type { LogFields, Logger } from "../../../common/logger.js";
@@ -8,26 +9,34 @@ import { VERSION } from "../../../common/version.js";
 import { VirtualClock } from "../../../common/virtual-clock.js";
 import { encodeCommand } from "../../../coordinator/state/codec.js";
 import type { Command } from "../../../coordinator/state/commands.js";
-import { chosenPrimary, failoverUnderWay } from "../../../coordinator/state/failovers.js";
+import { failoverUnderWay } from "../../../coordinator/state/failovers.js";
 import { FEATURE_LEVEL } from "../../../coordinator/state/features.js";
+import { primaryRecord } from "../../../coordinator/state/primary.js";
 import { nodeOf } from "../../support/cluster-config.js";
 import { aCheck, aCluster } from "../../support/decision-fixtures.js";
 import { Trace } from "../raft/trace.js";
 import { SimulatedAgent } from "./agent.js";
 import { SimulatedCoordinator } from "./coordinator.js";
+import { Exemptions } from "./exemptions.js";
 import { Network } from "./network.js";
 import { Observer } from "./observer.js";
+import type { Process } from "./process.js";
+import { OPERATOR, PromotionRules } from "./promotion-rules.js";
+import { WRITE_BYTES } from "./redis-replication.js";
 import { SimulatedRedis } from "./redis.js";
+import type { RedisEvents, Session } from "./redis.js";
 import { Tier } from "./tier.js";
+import { WriteLedger } from "./write-ledger.js";
 
 const CLUSTER = "cache";
 const CHECKS: readonly CheckConfig[] = [aCheck({ id: "info", type: "info" })];
 const ADDRS = ["10.0.0.1:6379", "10.0.0.2:6379", "10.0.0.3:6379"];
-const WRITE_EVERY_MS = 40;
-/** From the choice of a new primary until it leads. */
-const STRANGE_MS = 1_000;
+const POLICY = CONFIG_DEFAULTS.failover;
+const SAMPLE_EVERY_MS = 250;
+/** `run` checks for a broken rule and yields to the event loop this often. */
+const STEP_MS = 500;
 
-/** Three coordinators, three servers with an agent beside each, and clients that write to whoever takes it. */
+/** Three coordinators, three servers with a local agent each, and clients that write to any server that accepts it. */
 export class World {
   readonly clock = new VirtualClock({ turns: 0 });
   readonly random: Random;
@@ -38,12 +47,24 @@ export class World {
   readonly tier: Tier;
   readonly coordinators: readonly SimulatedCoordinator[];
   readonly observer: Observer;
-  /** The first rule that was broken, wherever that was noticed. */
+  readonly ledger: WriteLedger;
+  readonly #exemptions = new Exemptions(this.clock, (redis) => this.agentOf(redis));
+  readonly #promotions: PromotionRules;
+  /** The first rule that was broken. */
   failure: Error | null = null;
-  /** When somebody who knows nothing of clusterduck gave a server a command. */
-  readonly #strangerMs = new Map<SimulatedRedis, number>();
+  /** Mean interval between writes. */
+  writeEveryMs = 40;
+  /** Probability that a backup fails, and that it is slow. */
+  backupFaultRate = 0;
+  backups = 0;
+  /** Forced promotions by the operator. */
+  interventions = 0;
+  /** When the last fault that has been injected so far ends. */
+  faultsEndMs = 0;
+  /** When a server last accepted a write. */
+  lastWriteMs = this.clock.monotonicMs();
   #writes = 0;
-  /** By host: how many things keep it from being heard, and when the last one ended. */
+  /** By host: the number of active faults, and when the last one ended. */
   readonly #disturbed = new Map<string, { readonly count: number; readonly endedMs: number }>();
 
   constructor(seed: number, echo?: (line: string) => void) {
@@ -55,33 +76,27 @@ export class World {
       nowMs: () => this.clock.monotonicMs(),
       servers: () => this.servers,
       agentOf: (redis) => this.agentOf(redis),
+    });
+    const servers = (): readonly SimulatedRedis[] => this.servers;
+    const exemptions = this.#exemptions;
+    this.ledger = new WriteLedger({ servers, exemptions, maxDiscardBytes: POLICY.maxDiscardBytes });
+    this.#promotions = new PromotionRules({
+      policy: POLICY,
+      ledger: this.ledger,
+      exemptions,
+      servers,
+      committedPrimary: () => this.committedPrimary,
       steadySinceMs: ({ host }) => {
         const { count = 0, endedMs = 0 } = this.#disturbed.get(host) ?? {};
         const { leader } = this.tier;
         if (count > 0 || leader === null) return this.clock.monotonicMs();
         return Math.max(endedMs, this.network.uncutSinceMs(leader.id, host));
       },
-      underWay: () => {
-        const state = this.tier.leader?.state;
-        return state === undefined ? undefined : failoverUnderWay(state, CLUSTER);
-      },
+      underWay: () => failoverUnderWay(this.#newestState, CLUSTER),
     });
     const peers = new Map<string, SimulatedRedis>();
     for (const addr of ADDRS)
-      peers.set(
-        addr,
-        new SimulatedRedis(addr, this.network, peers, {
-          note,
-          onChange: () => this.#judge(() => this.observer.onChange()),
-          onWrite: (entry) => this.#judge(() => this.observer.onWrite(entry)),
-          onPromotion: (redis, isLate) => {
-            // What a stranger does to it between the choice and the promotion, nobody can know.
-            const strangerMs = this.clock.monotonicMs() - (this.#strangerMs.get(redis) ?? -Infinity);
-            if (!isLate && strangerMs > STRANGE_MS) this.#judge(() => this.observer.onPromotion(redis));
-          },
-          onCopy: (from, to) => this.#judge(() => this.observer.onCopy(from, to)),
-        }),
-      );
+      peers.set(addr, new SimulatedRedis(addr, this.network, peers, this.#redisEvents()));
     this.servers = [...peers.values()];
     this.tier = new Tier(["c1", "c2", "c3"], this.network, note);
     this.agents = this.servers.map(
@@ -94,7 +109,7 @@ export class World {
             for (const coordinator of this.coordinators) coordinator.ask(agent);
           },
           onLease: (_agent, word, askedTrueMs) =>
-            this.#judge(() => this.observer.onLease(redis, word, askedTrueMs)),
+            this.#check(() => this.observer.onLease(redis, word, askedTrueMs)),
         }),
     );
     this.coordinators = this.tier.members.map(
@@ -114,7 +129,14 @@ export class World {
     });
     const config = { clusters: { [CLUSTER]: cluster }, balancers: {} };
     this.#execute({ type: "applyConfig", config, yaml: "", source: "file", fileHash: "", ifRevision: null });
-    for (const redis of this.servers) this.#write(redis);
+    this.#write();
+    this.#sample();
+  }
+
+  /** Undefined until the coordinators have chosen the first primary. */
+  get committedPrimary(): SimulatedRedis | undefined {
+    const addr = primaryRecord(this.#newestState, CLUSTER)?.to;
+    return this.servers.find((redis) => redis.addr === addr);
   }
 
   note(who: string, what: string, detail: unknown = null): void {
@@ -125,25 +147,27 @@ export class World {
     return this.agents[this.servers.indexOf(redis)] as SimulatedAgent;
   }
 
-  /** @throws whatever rule was broken. */
+  /** @throws the first rule that was broken. */
   async run(durationMs: number): Promise<void> {
     const untilMs = this.clock.monotonicMs() + durationMs;
     while (this.clock.monotonicMs() < untilMs) {
-      // Whoever wants to end a test that hangs has to get a turn.
+      // Lets the test runner time out a test that hangs.
       await nextTurn();
-      await this.clock.advance(Math.min(20, untilMs - this.clock.monotonicMs()));
+      await this.clock.advance(Math.min(STEP_MS, untilMs - this.clock.monotonicMs()));
       if (this.failure !== null) throw this.failure;
     }
   }
 
-  /** Something keeps a host, and who is on it, from being heard, or has ended. */
+  /** Records the start or the end of a fault that affects a host. */
   disturb(host: string, isOver: boolean): void {
     const count = (this.#disturbed.get(host)?.count ?? 0) + (isOver ? -1 : 1);
     this.#disturbed.set(host, { count, endedMs: this.clock.monotonicMs() });
   }
 
+  /** Sends a command as a client that knows nothing of clusterduck. */
   asStranger(redis: SimulatedRedis, name: string, ...args: readonly string[]): void {
-    const session = {
+    const session: Session = {
+      isStranger: true,
       run: redis.run,
       isBlocked: false,
       queue: [],
@@ -152,48 +176,80 @@ export class World {
       isAbandoned: () => false,
     };
     redis.process.run(() => {
-      if (name === "REPLICAOF") this.#strangerMs.set(redis, this.clock.monotonicMs());
       redis.connected(session);
       redis.receive(session, name, args);
     });
   }
 
-  /** Asks the leader, as `duckctl nodes promote` does. */
-  promote(addr: string): void {
+  /** A client runs a slow script that writes. */
+  runScript(redis: SimulatedRedis, durationMs: number): void {
+    redis.runScript(++this.#writes, durationMs);
+  }
+
+  /**
+   * Saves the server's current dataset. Its writes count as kept once the promise resolves.
+   * @param client The process that makes the backup. It must reach the server, and survive until the end.
+   */
+  backUp(
+    redis: SimulatedRedis,
+    client?: Process,
+  ): Promise<{ readonly keys: number; readonly bytes: number }> {
+    const { random, network } = this;
+    const { process } = redis;
+    const isReachable = (): boolean =>
+      process.isRunning && !redis.isLoading && network.connects(client?.host ?? redis.host, redis.host);
+    const entries = isReachable() && random() >= this.backupFaultRate ? [...redis.entries] : null;
+    const durationMs = 10 + random() * (random() < this.backupFaultRate ? 8_000 : 200);
+    return new Promise((resolve, reject) => {
+      (client ?? this.clock).after(durationMs, () => {
+        const isSaved = entries !== null && isReachable();
+        this.note(redis.addr, isSaved ? "backed up" : "backup failed", entries?.length);
+        if (!isSaved) return reject(new Error(`Cannot back up ${redis.addr}: the transfer failed`));
+        this.backups++;
+        this.ledger.onBackup(entries);
+        resolve({ keys: entries.length, bytes: entries.length * WRITE_BYTES });
+      });
+    });
+  }
+
+  /** Sends the request of `duckctl nodes promote` to the leader. */
+  promote(addr: string, { force = false } = {}): void {
     const leader = this.coordinators.find(({ member }) => member === this.tier.leader);
-    this.note("operator", `promotes ${addr}`);
-    leader?.failovers.promote({ cluster: CLUSTER, addr }, { by: "operator", requestId: "" }).then(
+    const request = { cluster: CLUSTER, addr, force };
+    this.note("operator", `promotes ${addr}`, { force });
+    leader?.failovers.promote(request, { by: OPERATOR, requestId: "" }).then(
       (record) => this.note("operator", `${addr} is promoted`, record?.end),
       (thrown: Error) => this.note("operator", `${addr} is not promoted`, thrown.message),
     );
   }
 
-  /** What is still not as it should be; empty: all is well. */
+  /** Why the cluster is not healthy yet. Empty: it is healthy. */
   get unrest(): string {
     const state = this.tier.leader?.state;
-    if (state === undefined) return "nobody leads the coordinators";
+    if (state === undefined) return "the coordinators have no leader";
     const open = failoverUnderWay(state, CLUSTER);
     if (open !== undefined) return `failover ${open.id} has not ended`;
     const taking = this.servers.filter(({ takesWrites }) => takesWrites);
     const [primary] = taking;
     if (primary === undefined || taking.length > 1) return `${taking.length} servers take writes`;
-    const chosen = chosenPrimary(state, CLUSTER);
+    const chosen = this.committedPrimary?.addr;
     if (chosen !== primary.addr) return `${primary.addr} takes writes, and ${chosen} was chosen`;
-    // Also by way of another replica.
+    // Chained replication is accepted.
     const lost = this.servers.find(
       (each) =>
         each !== primary &&
         !each.process.isDead &&
-        (each.link !== "connected" || each.lineage !== primary.lineage),
+        (each.link !== "connected" || each.replication.id !== primary.replication.id),
     );
-    return lost === undefined ? "" : `${lost.addr} follows ${lost.primary} (${lost.link})`;
+    return lost === undefined ? "" : `${lost.addr} replicates from ${lost.primary} (${lost.link})`;
   }
 
   describe(): string {
     const servers = this.servers.map(
-      ({ addr, primary, link, offset, process, entries }) =>
-        `${addr} ${process.isDead ? "dead" : process.isRunning ? "runs" : "frozen"}, ` +
-        `${primary === null ? "primary" : `follows ${primary} (${link})`}, ${entries.length} writes to ${offset}`,
+      ({ addr, primary, link, replication, process, activity, entries, disk }) =>
+        `${addr} ${process.isDead ? "dead" : (activity ?? "running")}, ${disk.persistence}, ` +
+        `${primary === null ? "primary" : `replica of ${primary} (${link})`}, ` +
+        `${entries.length} writes, offset ${replication.offset}`,
     );
     const agents = this.agents.map(({ id, state }) => `${id} ${state}`);
     const members = this.tier.members.map(
@@ -208,15 +264,63 @@ export class World {
     this.tier.append(encodeCommand({ atMs, by: "simulation", command }));
   }
 
-  /** Clients beside each server write as soon as it takes writes. */
-  #write(redis: SimulatedRedis): void {
-    this.clock.after(WRITE_EVERY_MS * (0.5 + this.random()), () => {
-      redis.write(++this.#writes);
-      this.#write(redis);
+  /** The state of the coordinator that has applied the most entries. It exists also without a leader. */
+  get #newestState() {
+    return this.tier.members.reduce((a, b) => (b.state.index > a.state.index ? b : a)).state;
+  }
+
+  #redisEvents(): RedisEvents {
+    const exemptions = this.#exemptions;
+    const onChange = (): void => this.#check(() => this.observer.onChange());
+    return {
+      note: (who, what, detail) => this.note(who, what, detail),
+      onChange,
+      onStart: (redis) => exemptions.onStart(redis),
+      onWrite: (redis, entry) => {
+        this.lastWriteMs = redis.nowMs;
+        this.ledger.onWrite(redis, entry);
+        onChange();
+      },
+      onRoleChange: (redis, primary, { isStranger = false, isAbandoned }) => {
+        // A command that the network delayed beyond its timeout was decided on an older state.
+        const isExempt = isStranger || isAbandoned() || exemptions.isRacingStranger(redis);
+        if (primary === null && !isExempt) this.#check(() => this.#promotions.onPromotion(redis));
+        exemptions.onRoleChange(redis, primary, isStranger);
+      },
+      onFullSync: (from, to) => {
+        const { run } = from;
+        const { onSent, onReceived } = this.ledger.watchFullSync(from, to);
+        return {
+          onSent,
+          onReceived: (entries) =>
+            this.#check(() => {
+              onReceived(entries);
+              if (from.run === run) this.observer.onFullSync(from, to);
+            }),
+        };
+      },
+    };
+  }
+
+  /** A local client of each server tries to write. */
+  #write(): void {
+    this.clock.after(this.writeEveryMs * (0.5 + this.random()), () => {
+      for (const redis of this.servers) redis.write(++this.#writes);
+      this.#write();
     });
   }
 
-  #judge(rule: () => void): void {
+  #sample(): void {
+    const { leader } = this.tier;
+    const primary = this.committedPrimary;
+    const isReached =
+      leader !== null && primary !== undefined && this.network.connects(leader.id, primary.host);
+    this.#promotions.sample(isReached ? leader.term : null);
+    if (primary !== undefined && this.unrest === "") this.#exemptions.onHealthy(primary);
+    this.clock.after(SAMPLE_EVERY_MS, () => this.#sample());
+  }
+
+  #check(rule: () => void): void {
     try {
       rule();
     } catch (thrown) {

@@ -10,7 +10,7 @@ import { AgentRuns } from "../../../coordinator/triggers/agent-runs.js";
 import { placeOfRun } from "../../../coordinator/triggers/run-owners.js";
 import { startTriggerRunner } from "../../../coordinator/triggers/runner.js";
 import { clusterOf, triggerOf } from "../../support/cluster-config.js";
-import { pick } from "../failover/faults.js";
+import { pick } from "../failover/fault-timing.js";
 import { Network } from "../failover/network.js";
 import { Tier } from "../failover/tier.js";
 import type { Member } from "../failover/tier.js";

@@ -1,0 +1,123 @@
+/** The commands that coordinators and agents send to a simulated server. */
+import { ReplyError } from "../../../redis/resp/reply-reader.js";
+import type { Reply } from "../../../redis/resp/reply-reader.js";
+import { info, role } from "./redis-info.js";
+import type { Session, SimulatedRedis } from "./redis.js";
+
+const REFUSED_WHILE_LOADING: ReadonlySet<string> = new Set([
+  "REPLICAOF",
+  "SLAVEOF",
+  "WAIT",
+  "PING",
+  "DBSIZE",
+]);
+
+export function execute(
+  redis: SimulatedRedis,
+  session: Session,
+  name: string,
+  args: readonly string[],
+): void {
+  if (redis.isLoading && REFUSED_WHILE_LOADING.has(name))
+    return session.reply(new ReplyError("LOADING Redis is loading the dataset in memory"));
+  if (name === "WAIT") return wait(redis, session, Number(args[1]));
+  session.reply(query(redis, name, args) ?? change(redis, session, name, args));
+}
+
+/** Null: the command changes something, or is unknown. */
+function query(redis: SimulatedRedis, name: string, args: readonly string[]): Reply {
+  if (name === "PING") return "PONG";
+  if (name === "ROLE") return role(redis);
+  if (name === "DBSIZE") return redis.entries.length;
+  if (name === "INFO")
+    return info(
+      redis,
+      args.map((section) => section.toLowerCase()),
+    );
+  if (name === "CLIENT" && args[0] === "SETNAME") return "OK";
+  if (name === "CONFIG" && args[0] === "GET") return configGet(redis, args.slice(1));
+  return null;
+}
+
+function change(redis: SimulatedRedis, session: Session, name: string, args: readonly string[]): Reply {
+  const [first = "", second = "", third = ""] = args;
+  if (name === "REPLICAOF" || name === "SLAVEOF") return replicaOf(redis, session, first, second);
+  redis.events.note(redis.addr, [name, ...args].join(" "));
+  switch (`${name} ${first}`) {
+    case "CLIENT PAUSE":
+      redis.pauseWrites(Number(second));
+      return "OK";
+    case "CLIENT UNPAUSE":
+      redis.unpauseWrites();
+      return "OK";
+    case "CLIENT KILL":
+      return killClients(redis, session, third);
+    case "CONFIG REWRITE":
+      redis.disk.configuredPrimary = redis.primary;
+      return "OK";
+    case "CONFIG SET":
+      redis.config.set(second, third);
+      return "OK";
+    default:
+      return new ReplyError(`ERR unknown command '${name} ${first}'`);
+  }
+}
+
+function replicaOf(redis: SimulatedRedis, session: Session, host: string, port: string): Reply {
+  const isNoOne = `${host} ${port}`.toUpperCase() === "NO ONE";
+  if (!isNoOne && !(/^\d+$/.test(port) && Number(port) <= 65_535))
+    return new ReplyError("ERR Invalid master port");
+  const target = isNoOne ? null : `${host}:${port}`;
+  if (target === redis.primary) return isNoOne ? "OK" : "OK Already connected to specified master";
+  redis.events.note(redis.addr, `REPLICAOF ${host} ${port}`, { was: redis.primary });
+  redis.events.onRoleChange(redis, target, session);
+  if (target === null) {
+    redis.isConfirmed = true;
+    redis.replication.promote();
+  } else {
+    if (redis.primary === null) redis.demotedMs = redis.nowMs;
+    redis.replication.replicateFrom(target);
+  }
+  redis.events.onChange();
+  return "OK";
+}
+
+function killClients(redis: SimulatedRedis, session: Session, type: string): number {
+  if (type === "normal") return redis.disconnectClients(session);
+  if (type !== "replica" && type !== "slave") return 0;
+  const { length } = redis.replication.replicas;
+  redis.replication.disconnectReplicas();
+  return length;
+}
+
+function configGet({ config, disk }: SimulatedRedis, names: readonly string[]): Reply {
+  const defaults: Readonly<Record<string, string>> = {
+    "replica-read-only": "yes",
+    "slave-read-only": "yes",
+    "min-replicas-to-write": "0",
+    masterauth: "",
+    masteruser: "",
+    appendonly: disk.hasAof ? "yes" : "no",
+    appendfsync: disk.persistence === "aof-always" ? "always" : "everysec",
+    save: disk.persistence === "rdb" ? "3600 1 300 100 60 10000" : "",
+  };
+  return names.flatMap((name) => {
+    const value = config.get(name) ?? defaults[name];
+    return value === undefined ? [] : [name, value];
+  });
+}
+
+/** Always waits for the timeout, as Redis does when the client asks for more replicas than there are. */
+function wait(redis: SimulatedRedis, session: Session, timeoutMs: number): void {
+  const { replication } = redis;
+  if (redis.primary !== null)
+    return session.reply(new ReplyError("ERR WAIT cannot be used with replica instances."));
+  const { offset } = replication;
+  session.isBlocked = true;
+  if (!redis.isPaused) replication.requestAcks();
+  redis.process.after(timeoutMs, () => {
+    session.isBlocked = false;
+    session.reply(replication.replicas.filter(({ ackOffset }) => ackOffset >= offset).length);
+    while (!session.isBlocked && session.queue.length > 0) session.queue.shift()?.();
+  });
+}

@@ -1,0 +1,54 @@
+/** `aof-always` and `aof-everysec` name the `appendfsync` policy. */
+export type Persistence = "aof-always" | "aof-everysec" | "rdb" | "none";
+
+/** A place in a replication stream. The offset is in bytes. */
+export type Position = { readonly id: string; readonly offset: number };
+
+/** One acknowledged write. Each adds one key. */
+export type Entry = { readonly write: number };
+
+/** The contents of an RDB file. A server without a replication position stores none. */
+export type Snapshot = { readonly entries: readonly Entry[]; readonly position: Position | null };
+
+const EMPTY: Snapshot = { entries: [], position: null };
+
+/** The files of one server, which outlive its process. Source: `loadDataFromDisk` in Redis 7.0. */
+export class Disk {
+  persistence: Persistence = "aof-always";
+  /** The `replicaof` line of the configuration file. */
+  configuredPrimary: string | null = null;
+  #stored = EMPTY;
+  /** Number of writes in the AOF that survive a power loss. */
+  #fsynced = 0;
+
+  get hasAof(): boolean {
+    return this.persistence.startsWith("aof");
+  }
+
+  /** An AOF restores the data, but neither the replication ID nor the offset. */
+  load(): Snapshot {
+    return this.hasAof ? { entries: this.#stored.entries, position: null } : this.#stored;
+  }
+
+  /** Also called for a full sync: a replica stores the received RDB file even if persistence is off. */
+  save(snapshot: Snapshot): void {
+    this.#stored = snapshot;
+    this.#fsynced = snapshot.entries.length;
+  }
+
+  fsync(writes: number): void {
+    this.#fsynced = writes;
+  }
+
+  /** Redis appends to the AOF before it replies, so only a power loss can lose the tail. */
+  close(memory: readonly Entry[], isPowerLoss: boolean): void {
+    if (!this.hasAof) return;
+    const losesTail = isPowerLoss && this.persistence === "aof-everysec";
+    this.save({ entries: losesTail ? memory.slice(0, this.#fsynced) : memory, position: null });
+  }
+
+  /** Deletes the data files and keeps the configuration file. */
+  wipe(): void {
+    this.save(EMPTY);
+  }
+}

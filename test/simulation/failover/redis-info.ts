@@ -1,0 +1,92 @@
+/** The replies to INFO and ROLE. Source: `genRedisInfoString` and `roleCommand` in Redis 7.0. */
+import type { Reply } from "../../../redis/resp/reply-reader.js";
+import { WRITE_BYTES } from "./redis-replication.js";
+import type { SimulatedRedis } from "./redis.js";
+
+const EMPTY_SERVER_BYTES = 900_000;
+
+const SECTIONS: Readonly<Record<string, (redis: SimulatedRedis) => readonly string[]>> = {
+  Server: (redis) => [
+    "redis_version:7.0.15",
+    "redis_mode:standalone",
+    `process_id:${1_000 + redis.run}`,
+    `run_id:${redis.runId}`,
+    `uptime_in_seconds:${secondsSince(redis, redis.startedMs)}`,
+  ],
+  Memory: (redis) => [`used_memory:${EMPTY_SERVER_BYTES + keyCount(redis) * WRITE_BYTES}`],
+  Persistence: ({ isLoading, disk }) => [
+    `loading:${Number(isLoading)}`,
+    "rdb_last_bgsave_status:ok",
+    `aof_enabled:${Number(disk.hasAof)}`,
+    "aof_last_write_status:ok",
+  ],
+  Replication: replicationFields,
+  Keyspace: (redis) => (keyCount(redis) === 0 ? [] : [`db0:keys=${keyCount(redis)},expires=0,avg_ttl=0`]),
+};
+
+/** @param sections In lower case. Empty: all. */
+export function info(redis: SimulatedRedis, sections: readonly string[]): string {
+  const isAll = sections.length === 0 || sections.some((name) => /^(default|all|everything)$/.test(name));
+  return Object.entries(SECTIONS)
+    .filter(([name]) => isAll || sections.includes(name.toLowerCase()))
+    .map(([name, fields]) => `${[`# ${name}`, ...fields(redis)].join("\r\n")}\r\n`)
+    .join("\r\n");
+}
+
+export function role({ replication }: SimulatedRedis): Reply {
+  const { primary, link, offset, replicas } = replication;
+  if (primary === null) {
+    const online = replicas.filter(({ state }) => state === "online");
+    const rows = online.map(({ replica, ackOffset }) => [...replica.server.addr.split(":"), `${ackOffset}`]);
+    return ["master", offset, rows];
+  }
+  const [host = "", port = ""] = primary.split(":");
+  return ["slave", host, Number(port), link, link === "connected" ? offset : -1];
+}
+
+function replicationFields(redis: SimulatedRedis): readonly string[] {
+  const { primary, replicas, id, previousId, offset, secondOffset, backlog } = redis.replication;
+  return [
+    ...(primary === null ? ["role:master"] : replicaFields(redis, primary)),
+    `connected_slaves:${replicas.length}`,
+    ...replicas.map(({ replica, state, ackOffset, ackMs }, index) => {
+      const [ip, port] = replica.server.addr.split(":");
+      const lag = state === "online" ? secondsSince(redis, ackMs) : 0;
+      return `slave${index}:ip=${ip},port=${port},state=${state},offset=${ackOffset},lag=${lag}`;
+    }),
+    `master_replid:${id}`,
+    `master_replid2:${previousId}`,
+    `master_repl_offset:${offset}`,
+    `second_repl_offset:${secondOffset}`,
+    `repl_backlog_active:${Number(backlog !== null)}`,
+  ];
+}
+
+function replicaFields(redis: SimulatedRedis, primary: string): readonly string[] {
+  const { link, hasPosition, offset, linkDownSinceMs, lastIoMs } = redis.replication;
+  const [host, port] = primary.split(":");
+  const isUp = link === "connected";
+  const downSeconds = linkDownSinceMs === null ? -1 : secondsSince(redis, linkDownSinceMs);
+  return [
+    "role:slave",
+    `master_host:${host}`,
+    `master_port:${port}`,
+    `master_link_status:${isUp ? "up" : "down"}`,
+    `master_last_io_seconds_ago:${isUp ? secondsSince(redis, lastIoMs) : -1}`,
+    `master_sync_in_progress:${Number(link === "sync")}`,
+    `slave_repl_offset:${hasPosition ? offset : 1}`,
+    ...(isUp ? [] : [`master_link_down_since_seconds:${downSeconds}`]),
+    "slave_priority:100",
+    "slave_read_only:1",
+  ];
+}
+
+/** A loading server reports the keys that it has read so far. */
+function keyCount({ entries, isLoading }: SimulatedRedis): number {
+  return isLoading ? Math.floor(entries.length / 2) : entries.length;
+}
+
+/** Redis subtracts whole Unix seconds. */
+function secondsSince({ nowMs }: SimulatedRedis, sinceMs: number): number {
+  return Math.floor(nowMs / 1_000) - Math.floor(sinceMs / 1_000);
+}

@@ -1,0 +1,347 @@
+import { Pipe } from "./network.js";
+import type { Process } from "./process.js";
+import type { Entry, Position, Snapshot } from "./redis-disk.js";
+import type { SimulatedRedis } from "./redis.js";
+
+/** Sizes in the replication stream. */
+export const WRITE_BYTES = 100;
+const GETACK_BYTES = 37;
+const PING_BYTES = 14;
+/** `repl-ping-replica-period`, in runs of the one-second cron. */
+const PING_PERIOD = 10;
+/** `repl-timeout`. */
+const TIMEOUT_MS = 60_000;
+const NO_ID = "0".repeat(40);
+
+/** A write and the stream offset after it. */
+type Logged = { readonly entry: Entry; readonly end: number };
+
+/** One replication connection. Each side learns of a close only through the network. */
+type Connection = {
+  readonly replica: Replication;
+  /** Null until the connection is accepted. */
+  primary: Replication | null;
+  readonly up: Pipe;
+  readonly down: Pipe;
+  state: "handshake" | "wait_bgsave" | "online";
+  /** The stream since the snapshot of a full sync in progress. */
+  buffered: (() => void)[];
+  ackOffset: number;
+  ackMs: number;
+};
+
+/** The replication state of one Redis process, as a primary and as a replica. Source: replication.c of Redis 7.0. */
+export class Replication {
+  readonly server: SimulatedRedis;
+  readonly #process: Process;
+  id: string;
+  previousId = NO_ID;
+  /** `second_repl_offset`: one more than the last offset shared with `previousId`. */
+  secondOffset = -1;
+  offset = 0;
+  /** Without a backlog, writes do not advance the offset and no replica can resync partially. */
+  backlog: { readonly start: number; readonly writes: Logged[] } | null = null;
+  /** Null: this server is a primary. */
+  primary: string | null;
+  /** As ROLE reports it. */
+  link: "connect" | "handshake" | "sync" | "connected" = "connect";
+  /** A replica that can request a partial resync: it has a `master` or `cached_master` client. */
+  hasPosition = false;
+  /** Null: the link was never up in this process, or not since its last promotion. */
+  linkDownSinceMs: number | null = null;
+  lastIoMs = 0;
+  #upstream: Connection | null = null;
+  /** What arrives from the primary while the snapshot of a full sync is loading. */
+  readonly #unread: (() => void)[] = [];
+  readonly #accepted = new Set<Connection>();
+  #cronRuns = 0;
+
+  constructor(server: SimulatedRedis, primary: string | null) {
+    this.server = server;
+    this.#process = server.process;
+    this.primary = primary;
+    this.id = server.newId();
+  }
+
+  get replicas(): readonly Connection[] {
+    return [...this.#accepted].filter(({ state }) => state !== "handshake");
+  }
+
+  /** What an RDB file saved now would store. Source: `rdbPopulateSaveInfo`. */
+  get position(): Position | null {
+    const isKnown = this.primary === null ? this.backlog !== null : this.hasPosition;
+    return isKnown ? { id: this.id, offset: this.offset } : null;
+  }
+
+  /** Applies the position from an RDB file at startup. A replica has no backlog until it connects. */
+  restore({ id, offset }: Position): void {
+    this.id = id;
+    this.offset = offset;
+    if (this.primary !== null) return void (this.hasPosition = true);
+    this.#shiftId(this.server.newId());
+    this.#createBacklog();
+  }
+
+  /** REPLICAOF NO ONE on a replica. */
+  promote(): void {
+    this.disconnect();
+    this.primary = null;
+    this.hasPosition = false;
+    this.linkDownSinceMs = null;
+    this.#shiftId(this.server.newId());
+    this.disconnectReplicas();
+  }
+
+  /** REPLICAOF with a new address. The server's own replicas stay connected. */
+  replicateFrom(addr: string): void {
+    if (this.primary === null) this.hasPosition = true;
+    this.disconnect();
+    this.primary = addr;
+    this.connect();
+  }
+
+  /** Sends a client's write to the replicas. */
+  propagate(entry: Entry): void {
+    if (this.backlog !== null) this.#feed(this.offset + WRITE_BYTES, entry);
+  }
+
+  /** REPLCONF GETACK. */
+  requestAcks(): void {
+    if (this.primary === null && this.backlog !== null) this.#feed(this.offset + GETACK_BYTES, "getack");
+  }
+
+  /** Runs once per second. */
+  cron(): void {
+    const { nowMs } = this.server;
+    if (this.#upstream !== null && nowMs - this.lastIoMs > TIMEOUT_MS) this.disconnect();
+    if (this.link === "connect") this.connect();
+    else if (this.link === "connected") this.#acknowledge();
+    const { replicas } = this;
+    if (++this.#cronRuns % PING_PERIOD === 0 && this.primary === null && replicas.length > 0)
+      this.#feed(this.offset + PING_BYTES, "ping");
+    for (const connection of replicas) {
+      // A newline keeps a replica that waits for its snapshot from timing out.
+      if (connection.state !== "online") this.#send(connection, () => undefined);
+      else if (nowMs - connection.ackMs > TIMEOUT_MS) this.#close(connection);
+    }
+  }
+
+  /** The kernel delivers what an exited process has sent. After a power loss that is gone. */
+  exit(isPowerLoss: boolean): void {
+    this.disconnect();
+    for (const connection of this.#accepted) {
+      if (!isPowerLoss) this.#close(connection);
+      else {
+        const { down, replica } = connection;
+        down.close();
+        const reset = new Pipe(this.server.network, this.server.host, replica.server.host);
+        reset.send(() => replica.#receive(connection, () => replica.#onClose()));
+      }
+    }
+    this.#accepted.clear();
+  }
+
+  // The replica's side.
+
+  connect(): void {
+    const { network, host, peers, isLoading, isLinkRejected, nowMs } = this.server;
+    const target = peers.get(this.primary ?? "");
+    if (target === undefined || target === this.server || isLoading || isLinkRejected) return;
+    const connection: Connection = {
+      replica: this,
+      primary: null,
+      up: new Pipe(network, host, target.host),
+      down: new Pipe(network, target.host, host),
+      state: "handshake",
+      buffered: [],
+      ackOffset: 0,
+      ackMs: nowMs,
+    };
+    this.#upstream = connection;
+    this.link = "handshake";
+    this.lastIoMs = nowMs;
+    connection.up.send(() => target.replication.#accept(connection));
+  }
+
+  disconnect(): void {
+    const connection = this.#upstream;
+    if (this.link === "connected") this.linkDownSinceMs = this.server.nowMs;
+    this.link = "connect";
+    this.#upstream = null;
+    connection?.up.send(() => {
+      const { primary } = connection;
+      if (primary !== null) primary.#process.run(() => primary.#accepted.delete(connection));
+    });
+  }
+
+  #receive(connection: Connection, task: () => void): void {
+    this.#process.run(() => {
+      if (connection !== this.#upstream) return;
+      this.lastIoMs = this.server.nowMs;
+      if (this.server.isLoading) this.#unread.push(() => this.#receive(connection, task));
+      else task();
+    });
+  }
+
+  /** A lost link is retried immediately, a failed attempt by the next cron. */
+  #onClose(): void {
+    const wasConnected = this.link === "connected";
+    this.disconnect();
+    if (wasConnected) this.connect();
+  }
+
+  #onContinue({ id, offset }: Position, missed: readonly Logged[]): void {
+    if (id !== this.id) {
+      this.#shiftId(id);
+      this.disconnectReplicas();
+    }
+    if (this.backlog === null) this.#createBacklog();
+    for (const { end, entry } of missed) this.#apply(end, entry);
+    if (offset > this.offset) this.#apply(offset, "ping");
+    this.#onSynced();
+  }
+
+  /** The old data and position stay intact until the whole snapshot has arrived. */
+  #onSnapshot(snapshot: Snapshot & { readonly position: Position }): void {
+    this.hasPosition = false;
+    this.backlog = null;
+    this.disconnectReplicas();
+    this.server.replaceDataset(snapshot, () => {
+      this.id = snapshot.position.id;
+      this.offset = snapshot.position.offset;
+      this.#clearPreviousId();
+      this.#createBacklog();
+      if (this.#upstream !== null) this.#onSynced();
+      for (const task of this.#unread.splice(0)) task();
+    });
+  }
+
+  #onSynced(): void {
+    this.link = "connected";
+    this.hasPosition = true;
+    this.linkDownSinceMs = null;
+    this.server.hasSynced = true;
+    this.server.isConfirmed = true;
+    this.#acknowledge();
+  }
+
+  #apply(end: number, command: Entry | "ping" | "getack"): void {
+    // The reply to GETACK does not include the bytes of GETACK itself.
+    if (command === "getack") this.#acknowledge();
+    else if (command !== "ping") this.server.entries.push(command);
+    this.#feed(end, command);
+  }
+
+  #acknowledge(): void {
+    const { offset } = this;
+    const connection = this.#upstream;
+    const primary = connection?.primary ?? null;
+    if (connection === null || primary === null) return;
+    connection.up.send(() =>
+      primary.#process.run(() => {
+        connection.ackOffset = offset;
+        connection.ackMs = this.server.nowMs;
+      }),
+    );
+  }
+
+  // The primary's side.
+
+  disconnectReplicas(): void {
+    for (const connection of this.replicas) this.#close(connection);
+  }
+
+  #accept(connection: Connection): void {
+    if (this.#process.isDead) return this.#close(connection);
+    connection.primary = this;
+    this.#accepted.add(connection);
+    this.#process.run(() => this.#psync(connection));
+  }
+
+  #psync(connection: Connection): void {
+    const { replica } = connection;
+    const isRefused = this.server.isLoading || (this.primary !== null && this.link !== "connected");
+    // The handshake takes several round trips, so a replica that has given up never sends PSYNC.
+    if (isRefused || replica.#upstream !== connection) return this.#close(connection);
+    const missed = this.#writesSince(replica.position);
+    if (missed === null) return this.#fullSync(connection);
+    const position = { id: this.id, offset: this.offset };
+    connection.state = "online";
+    connection.ackMs = this.server.nowMs;
+    this.#send(connection, () => replica.#onContinue(position, missed));
+  }
+
+  /** Null: a partial resync is impossible. Source: `masterTryPartialResynchronization`. */
+  #writesSince(position: Position | null): readonly Logged[] | null {
+    if (position === null || this.backlog === null) return null;
+    const { id, offset } = position;
+    const isSameHistory = id === this.id || (id === this.previousId && offset < this.secondOffset);
+    const oldest = Math.max(this.backlog.start, this.offset - this.server.backlogBytes);
+    if (!isSameHistory || offset < oldest || offset > this.offset) return null;
+    return this.backlog.writes.filter(({ end }) => end > offset);
+  }
+
+  #fullSync(connection: Connection): void {
+    const { server } = this;
+    const { replica } = connection;
+    connection.state = "wait_bgsave";
+    if (this.backlog === null) {
+      this.id = server.newId();
+      this.#clearPreviousId();
+      this.#createBacklog();
+    }
+    const watcher = server.events.onFullSync(server, replica.server);
+    this.#process.after(server.syncDelayMs, () => {
+      if (!this.#accepted.has(connection)) return;
+      const snapshot = { entries: [...server.entries], position: { id: this.id, offset: this.offset } };
+      connection.buffered = [];
+      this.#send(connection, () => (replica.link = "sync"));
+      this.#process.after(server.transferMs * (1 + server.network.random()), () => {
+        if (!this.#accepted.has(connection)) return;
+        watcher.onSent();
+        this.#send(connection, () => {
+          watcher.onReceived(snapshot.entries);
+          replica.#onSnapshot(snapshot);
+        });
+        connection.state = "online";
+        connection.ackMs = server.nowMs;
+        for (const task of connection.buffered.splice(0)) this.#send(connection, task);
+      });
+    });
+  }
+
+  #feed(end: number, command: Entry | "ping" | "getack"): void {
+    this.offset = end;
+    if (typeof command !== "string") this.backlog?.writes.push({ entry: command, end });
+    for (const connection of this.#accepted) {
+      if (connection.state === "online")
+        this.#send(connection, () => connection.replica.#apply(end, command));
+      else if (connection.state === "wait_bgsave")
+        connection.buffered.push(() => connection.replica.#apply(end, command));
+    }
+  }
+
+  #send(connection: Connection, task: () => void): void {
+    connection.down.send(() => connection.replica.#receive(connection, task));
+  }
+
+  #close(connection: Connection): void {
+    this.#accepted.delete(connection);
+    this.#send(connection, () => connection.replica.#onClose());
+  }
+
+  #createBacklog(): void {
+    this.backlog = { start: this.offset, writes: [] };
+  }
+
+  #shiftId(id: string): void {
+    this.previousId = this.id;
+    this.secondOffset = this.offset + 1;
+    this.id = id;
+  }
+
+  #clearPreviousId(): void {
+    this.previousId = NO_ID;
+    this.secondOffset = -1;
+  }
+}

@@ -1,0 +1,72 @@
+import { must } from "../raft/violation.js";
+import type { Exemptions } from "./exemptions.js";
+import type { Entry } from "./redis-disk.js";
+import { WRITE_BYTES } from "./redis-replication.js";
+import type { FullSyncWatcher, SimulatedRedis } from "./redis.js";
+
+export type WriteLedgerOptions = {
+  readonly servers: () => readonly SimulatedRedis[];
+  readonly exemptions: Exemptions;
+  /** `failover_policy.max_discard`. */
+  readonly maxDiscardBytes: number;
+};
+
+/** Tracks acknowledged writes, and checks that no full sync replaces the last copy of one. */
+export class WriteLedger {
+  readonly #options: WriteLedgerOptions;
+  /** When each write was acknowledged. The writes of an unattended server are exempt and not listed. */
+  readonly #acknowledgedMs = new Map<number, number>();
+  readonly #backedUp = new Set<number>();
+  acknowledged = 0;
+  /** Full syncs that destroyed writes under an exemption. */
+  exemptLosses = 0;
+
+  constructor(options: WriteLedgerOptions) {
+    this.#options = options;
+  }
+
+  onWrite(redis: SimulatedRedis, { write }: Entry): void {
+    this.acknowledged++;
+    if (!this.#options.exemptions.isUnattended(redis)) this.#acknowledgedMs.set(write, redis.nowMs);
+  }
+
+  onBackup(entries: readonly Entry[]): void {
+    for (const { write } of entries) this.#backedUp.add(write);
+  }
+
+  /** The writes in `entries` that `other` lacks, of those acknowledged before `beforeMs`. */
+  missing(entries: readonly Entry[], other: readonly Entry[], beforeMs = Infinity): readonly Entry[] {
+    const present = new Set(other.map(({ write }) => write));
+    return entries.filter(
+      ({ write }) => !present.has(write) && (this.#acknowledgedMs.get(write) ?? Infinity) < beforeMs,
+    );
+  }
+
+  /** Its `onReceived` throws a Violation if the sync destroys writes. */
+  watchFullSync(from: SimulatedRedis, to: SimulatedRedis): FullSyncWatcher {
+    const { exemptions, maxDiscardBytes } = this.#options;
+    let isExempt = exemptions.isSetByStranger(from) || exemptions.isSetByStranger(to);
+    return {
+      // Until the last byte is sent, the source's agent can still cancel the sync.
+      onSent: () => void (isExempt ||= exemptions.isUnattended(from)),
+      onReceived: (snapshot) => {
+        const destroyed = this.#lastCopies(to, snapshot);
+        if (destroyed.length * WRITE_BYTES <= maxDiscardBytes) return;
+        must(
+          isExempt || exemptions.isUnattended(to),
+          "no acknowledged write is destroyed",
+          () => `a full sync from ${from.addr} replaces the last copy of ${destroyed.length} on ${to.addr}`,
+        );
+        this.exemptLosses++;
+      },
+    };
+  }
+
+  /** A running server's disk holds nothing that its memory lacks, so `entries` covers both. */
+  #lastCopies(redis: SimulatedRedis, snapshot: readonly Entry[]): readonly Entry[] {
+    let entries = this.missing(redis.entries, snapshot).filter(({ write }) => !this.#backedUp.has(write));
+    for (const other of this.#options.servers())
+      if (other !== redis && entries.length > 0) entries = [...this.missing(entries, other.entries)];
+    return entries;
+  }
+}
