@@ -5,7 +5,8 @@ import type { Reply } from "../../../redis/resp/reply-reader.js";
 import { Pipe } from "./network.js";
 import type { Network } from "./network.js";
 import type { Process } from "./process.js";
-import type { Session, SimulatedRedis } from "./redis.js";
+import type { Session } from "./redis-commands.js";
+import type { SimulatedRedis } from "./redis.js";
 
 type Waiter = { readonly resolve: (reply: Reply) => void; readonly reject: (error: Error) => void };
 

@@ -2,7 +2,31 @@
 import { ReplyError } from "../../../redis/resp/reply-reader.js";
 import type { Reply } from "../../../redis/resp/reply-reader.js";
 import { info, role } from "./redis-info.js";
-import type { Session, SimulatedRedis } from "./redis.js";
+import type { InfoSource } from "./redis-info.js";
+
+/** One client connection, as the server sees it. */
+export type Session = {
+  readonly run: number;
+  /** The client is neither a coordinator nor an agent. */
+  readonly isStranger?: true;
+  isBlocked: boolean;
+  readonly queue: (() => void)[];
+  readonly reply: (reply: Reply) => void;
+  readonly hangUp: () => void;
+  /** The client has stopped waiting for replies. */
+  readonly isAbandoned: () => boolean;
+};
+
+export interface CommandTarget extends InfoSource {
+  readonly primary: string | null;
+  readonly isPaused: boolean;
+  readonly config: Map<string, string>;
+  changeRole(primary: string | null, session: Session): void;
+  pauseWrites(durationMs: number): void;
+  unpauseWrites(): void;
+  disconnectClients(except: Session | null): number;
+  note(what: string): void;
+}
 
 const REFUSED_WHILE_LOADING: ReadonlySet<string> = new Set([
   "REPLICAOF",
@@ -12,12 +36,7 @@ const REFUSED_WHILE_LOADING: ReadonlySet<string> = new Set([
   "DBSIZE",
 ]);
 
-export function execute(
-  redis: SimulatedRedis,
-  session: Session,
-  name: string,
-  args: readonly string[],
-): void {
+export function execute(redis: CommandTarget, session: Session, name: string, args: readonly string[]): void {
   if (redis.isLoading && REFUSED_WHILE_LOADING.has(name))
     return session.reply(new ReplyError("LOADING Redis is loading the dataset in memory"));
   if (name === "WAIT") return wait(redis, session, Number(args[1]));
@@ -25,7 +44,7 @@ export function execute(
 }
 
 /** Null: the command changes something, or is unknown. */
-function query(redis: SimulatedRedis, name: string, args: readonly string[]): Reply {
+function query(redis: CommandTarget, name: string, args: readonly string[]): Reply {
   if (name === "PING") return "PONG";
   if (name === "ROLE") return role(redis);
   if (name === "DBSIZE") return redis.entries.length;
@@ -39,10 +58,10 @@ function query(redis: SimulatedRedis, name: string, args: readonly string[]): Re
   return null;
 }
 
-function change(redis: SimulatedRedis, session: Session, name: string, args: readonly string[]): Reply {
+function change(redis: CommandTarget, session: Session, name: string, args: readonly string[]): Reply {
   const [first = "", second = "", third = ""] = args;
   if (name === "REPLICAOF" || name === "SLAVEOF") return replicaOf(redis, session, first, second);
-  redis.events.note(redis.addr, [name, ...args].join(" "));
+  redis.note([name, ...args].join(" "));
   switch (`${name} ${first}`) {
     case "CLIENT PAUSE":
       redis.pauseWrites(Number(second));
@@ -63,26 +82,17 @@ function change(redis: SimulatedRedis, session: Session, name: string, args: rea
   }
 }
 
-function replicaOf(redis: SimulatedRedis, session: Session, host: string, port: string): Reply {
+function replicaOf(redis: CommandTarget, session: Session, host: string, port: string): Reply {
   const isNoOne = `${host} ${port}`.toUpperCase() === "NO ONE";
   if (!isNoOne && !(/^\d+$/.test(port) && Number(port) <= 65_535))
     return new ReplyError("ERR Invalid master port");
   const target = isNoOne ? null : `${host}:${port}`;
   if (target === redis.primary) return isNoOne ? "OK" : "OK Already connected to specified master";
-  redis.events.note(redis.addr, `REPLICAOF ${host} ${port}`, { was: redis.primary });
-  redis.events.onRoleChange(redis, target, session);
-  if (target === null) {
-    redis.isConfirmed = true;
-    redis.replication.promote();
-  } else {
-    if (redis.primary === null) redis.demotedMs = redis.nowMs;
-    redis.replication.replicateFrom(target);
-  }
-  redis.events.onChange();
+  redis.changeRole(target, session);
   return "OK";
 }
 
-function killClients(redis: SimulatedRedis, session: Session, type: string): number {
+function killClients(redis: CommandTarget, session: Session, type: string): number {
   if (type === "normal") return redis.disconnectClients(session);
   if (type !== "replica" && type !== "slave") return 0;
   const { length } = redis.replication.replicas;
@@ -90,7 +100,7 @@ function killClients(redis: SimulatedRedis, session: Session, type: string): num
   return length;
 }
 
-function configGet({ config, disk }: SimulatedRedis, names: readonly string[]): Reply {
+function configGet({ config, disk }: CommandTarget, names: readonly string[]): Reply {
   const defaults: Readonly<Record<string, string>> = {
     "replica-read-only": "yes",
     "slave-read-only": "yes",
@@ -108,7 +118,7 @@ function configGet({ config, disk }: SimulatedRedis, names: readonly string[]): 
 }
 
 /** Always waits for the timeout, as Redis does when the client asks for more replicas than there are. */
-function wait(redis: SimulatedRedis, session: Session, timeoutMs: number): void {
+function wait(redis: CommandTarget, session: Session, timeoutMs: number): void {
   const { replication } = redis;
   if (redis.primary !== null)
     return session.reply(new ReplyError("ERR WAIT cannot be used with replica instances."));

@@ -1,11 +1,19 @@
 /** The replies to INFO and ROLE. Source: `genRedisInfoString` and `roleCommand` in Redis 7.0. */
 import type { Reply } from "../../../redis/resp/reply-reader.js";
+import type { Disk } from "./redis-disk.js";
 import { WRITE_BYTES } from "./redis-replication.js";
-import type { SimulatedRedis } from "./redis.js";
+import type { ReplicationHost } from "./redis-replication.js";
+
+export interface InfoSource extends ReplicationHost {
+  readonly run: number;
+  readonly runId: string;
+  readonly startedMs: number;
+  readonly disk: Disk;
+}
 
 const EMPTY_SERVER_BYTES = 900_000;
 
-const SECTIONS: Readonly<Record<string, (redis: SimulatedRedis) => readonly string[]>> = {
+const SECTIONS: Readonly<Record<string, (redis: InfoSource) => readonly string[]>> = {
   Server: (redis) => [
     "redis_version:7.0.15",
     "redis_mode:standalone",
@@ -25,7 +33,7 @@ const SECTIONS: Readonly<Record<string, (redis: SimulatedRedis) => readonly stri
 };
 
 /** @param sections In lower case. Empty: all. */
-export function info(redis: SimulatedRedis, sections: readonly string[]): string {
+export function info(redis: InfoSource, sections: readonly string[]): string {
   const isAll = sections.length === 0 || sections.some((name) => /^(default|all|everything)$/.test(name));
   return Object.entries(SECTIONS)
     .filter(([name]) => isAll || sections.includes(name.toLowerCase()))
@@ -33,7 +41,7 @@ export function info(redis: SimulatedRedis, sections: readonly string[]): string
     .join("\r\n");
 }
 
-export function role({ replication }: SimulatedRedis): Reply {
+export function role({ replication }: InfoSource): Reply {
   const { primary, link, offset, replicas } = replication;
   if (primary === null) {
     const online = replicas.filter(({ state }) => state === "online");
@@ -44,7 +52,7 @@ export function role({ replication }: SimulatedRedis): Reply {
   return ["slave", host, Number(port), link, link === "connected" ? offset : -1];
 }
 
-function replicationFields(redis: SimulatedRedis): readonly string[] {
+function replicationFields(redis: InfoSource): readonly string[] {
   const { primary, replicas, id, previousId, offset, secondOffset, backlog } = redis.replication;
   return [
     ...(primary === null ? ["role:master"] : replicaFields(redis, primary)),
@@ -62,7 +70,7 @@ function replicationFields(redis: SimulatedRedis): readonly string[] {
   ];
 }
 
-function replicaFields(redis: SimulatedRedis, primary: string): readonly string[] {
+function replicaFields(redis: InfoSource, primary: string): readonly string[] {
   const { link, hasPosition, offset, linkDownSinceMs, lastIoMs } = redis.replication;
   const [host, port] = primary.split(":");
   const isUp = link === "connected";
@@ -82,11 +90,11 @@ function replicaFields(redis: SimulatedRedis, primary: string): readonly string[
 }
 
 /** A loading server reports the keys that it has read so far. */
-function keyCount({ entries, isLoading }: SimulatedRedis): number {
+function keyCount({ entries, isLoading }: InfoSource): number {
   return isLoading ? Math.floor(entries.length / 2) : entries.length;
 }
 
 /** Redis subtracts whole Unix seconds. */
-function secondsSince({ nowMs }: SimulatedRedis, sinceMs: number): number {
+function secondsSince({ nowMs }: InfoSource, sinceMs: number): number {
   return Math.floor(nowMs / 1_000) - Math.floor(sinceMs / 1_000);
 }

@@ -1,7 +1,7 @@
 import { Pipe } from "./network.js";
+import type { Network } from "./network.js";
 import type { Process } from "./process.js";
 import type { Entry, Position, Snapshot } from "./redis-disk.js";
-import type { SimulatedRedis } from "./redis.js";
 
 /** Sizes in the replication stream. */
 export const WRITE_BYTES = 100;
@@ -12,6 +12,34 @@ const PING_PERIOD = 10;
 /** `repl-timeout`. */
 const TIMEOUT_MS = 60_000;
 const NO_ID = "0".repeat(40);
+
+export type FullSyncWatcher = {
+  /** The source has sent the last byte of the snapshot. */
+  readonly onSent: () => void;
+  /** The snapshot is about to replace the replica's memory and disk. */
+  readonly onReceived: (entries: readonly Entry[]) => void;
+};
+
+/** What replication needs from its server. `SimulatedRedis` documents the members. */
+export interface ReplicationHost {
+  readonly addr: string;
+  readonly host: string;
+  readonly network: Network;
+  readonly peers: ReadonlyMap<string, ReplicationHost>;
+  readonly process: Process;
+  readonly replication: Replication;
+  readonly nowMs: number;
+  readonly entries: Entry[];
+  readonly isLoading: boolean;
+  readonly isLinkRejected: boolean;
+  readonly syncDelayMs: number;
+  readonly transferMs: number;
+  readonly backlogBytes: number;
+  newId(): string;
+  watchFullSync(replicaAddr: string): FullSyncWatcher;
+  replaceDataset(snapshot: Snapshot, onLoaded: () => void): void;
+  onSynced(): void;
+}
 
 /** A write and the stream offset after it. */
 type Logged = { readonly entry: Entry; readonly end: number };
@@ -32,7 +60,7 @@ type Connection = {
 
 /** The replication state of one Redis process, as a primary and as a replica. Source: replication.c of Redis 7.0. */
 export class Replication {
-  readonly server: SimulatedRedis;
+  readonly server: ReplicationHost;
   readonly #process: Process;
   id: string;
   previousId = NO_ID;
@@ -56,7 +84,7 @@ export class Replication {
   readonly #accepted = new Set<Connection>();
   #cronRuns = 0;
 
-  constructor(server: SimulatedRedis, primary: string | null) {
+  constructor(server: ReplicationHost, primary: string | null) {
     this.server = server;
     this.#process = server.process;
     this.primary = primary;
@@ -220,8 +248,7 @@ export class Replication {
     this.link = "connected";
     this.hasPosition = true;
     this.linkDownSinceMs = null;
-    this.server.hasSynced = true;
-    this.server.isConfirmed = true;
+    this.server.onSynced();
     this.#acknowledge();
   }
 
@@ -290,7 +317,7 @@ export class Replication {
       this.#clearPreviousId();
       this.#createBacklog();
     }
-    const watcher = server.events.onFullSync(server, replica.server);
+    const watcher = server.watchFullSync(replica.server.addr);
     this.#process.after(server.syncDelayMs, () => {
       if (!this.#accepted.has(connection)) return;
       const snapshot = { entries: [...server.entries], position: { id: this.id, offset: this.offset } };

@@ -1,30 +1,11 @@
-import type { Reply } from "../../../redis/resp/reply-reader.js";
 import type { Network } from "./network.js";
 import { Process } from "./process.js";
 import { execute } from "./redis-commands.js";
+import type { CommandTarget, Session } from "./redis-commands.js";
 import { Disk } from "./redis-disk.js";
 import type { Entry, Snapshot } from "./redis-disk.js";
 import { Replication } from "./redis-replication.js";
-
-/** One client connection, as the server sees it. */
-export type Session = {
-  readonly run: number;
-  /** The client is neither a coordinator nor an agent. */
-  readonly isStranger?: true;
-  isBlocked: boolean;
-  readonly queue: (() => void)[];
-  readonly reply: (reply: Reply) => void;
-  readonly hangUp: () => void;
-  /** The client has stopped waiting for replies. */
-  readonly isAbandoned: () => boolean;
-};
-
-export type FullSyncWatcher = {
-  /** The source has sent the last byte of the snapshot. */
-  readonly onSent: () => void;
-  /** The snapshot is about to replace the replica's memory and disk. */
-  readonly onReceived: (entries: readonly Entry[]) => void;
-};
+import type { FullSyncWatcher, ReplicationHost } from "./redis-replication.js";
 
 export type RedisEvents = {
   /** After anything that may change which servers accept writes. */
@@ -48,7 +29,7 @@ const SHUTDOWN_TIMEOUT_MS = 10_000;
 const SHUTDOWN_POLL_MS = 100;
 
 /** A Redis 7.0 server as far as failover depends on it: its processes, its dataset and its clients. */
-export class SimulatedRedis {
+export class SimulatedRedis implements CommandTarget, ReplicationHost {
   readonly addr: string;
   readonly host: string;
   readonly network: Network;
@@ -150,7 +131,7 @@ export class SimulatedRedis {
     this.#savedMs = this.nowMs;
     this.isConfirmed = false;
     this.hasSynced = entries.length > 0;
-    this.events.note(this.addr, "starts", { writes: entries.length, primary: this.primary });
+    this.note("starts", { writes: entries.length, primary: this.primary });
     this.#load(loadMs, () => {
       if (position !== null) this.replication.restore(position);
       this.replication.connect();
@@ -167,7 +148,7 @@ export class SimulatedRedis {
     this.disk.close(this.entries, isPowerLoss);
     const inMemory = this.entries.length;
     this.entries = [...this.disk.load().entries];
-    this.events.note(this.addr, "exits", { inMemory, onDisk: this.entries.length });
+    this.note("exits", { inMemory, onDisk: this.entries.length });
     this.busy.untilMs = Math.min(this.busy.untilMs, this.nowMs);
     this.#isShuttingDown = false;
     this.#pausedUntilMs = 0;
@@ -252,10 +233,37 @@ export class SimulatedRedis {
     this.#resumeWrites();
   }
 
+  /** REPLICAOF with a new target. @param primary Null: NO ONE. */
+  changeRole(primary: string | null, session: Session): void {
+    this.note(`REPLICAOF ${primary ?? "NO ONE"}`, { was: this.primary });
+    this.events.onRoleChange(this, primary, session);
+    if (primary === null) {
+      this.isConfirmed = true;
+      this.replication.promote();
+    } else {
+      if (this.primary === null) this.demotedMs = this.nowMs;
+      this.replication.replicateFrom(primary);
+    }
+    this.events.onChange();
+  }
+
+  watchFullSync(replicaAddr: string): FullSyncWatcher {
+    return this.events.onFullSync(this, this.peers.get(replicaAddr) as SimulatedRedis);
+  }
+
+  onSynced(): void {
+    this.hasSynced = true;
+    this.isConfirmed = true;
+  }
+
+  note(what: string, detail?: unknown): void {
+    this.events.note(this.addr, what, detail);
+  }
+
   /** A full sync replaces both memory and disk. */
   replaceDataset(snapshot: Snapshot, onLoaded: () => void): void {
     const detail = { from: this.primary, had: this.entries.length, has: snapshot.entries.length };
-    this.events.note(this.addr, "full sync", detail);
+    this.note("full sync", detail);
     this.entries = [...snapshot.entries];
     this.disk.save(snapshot);
     this.#load(this.network.random() * 20, onLoaded);

@@ -22,9 +22,10 @@ import { Network } from "./network.js";
 import { Observer } from "./observer.js";
 import type { Process } from "./process.js";
 import { OPERATOR, PromotionRules } from "./promotion-rules.js";
+import type { Session } from "./redis-commands.js";
 import { WRITE_BYTES } from "./redis-replication.js";
 import { SimulatedRedis } from "./redis.js";
-import type { RedisEvents, Session } from "./redis.js";
+import type { RedisEvents } from "./redis.js";
 import { Tier } from "./tier.js";
 import { WriteLedger } from "./write-ledger.js";
 
@@ -324,6 +325,7 @@ export class World {
     try {
       rule();
     } catch (thrown) {
+      if (this.failure === null) this.note("RULE", "broken", (thrown as Error).message);
       this.failure ??= thrown as Error;
     }
   }

@@ -2,7 +2,8 @@ import { must } from "../raft/violation.js";
 import type { Exemptions } from "./exemptions.js";
 import type { Entry } from "./redis-disk.js";
 import { WRITE_BYTES } from "./redis-replication.js";
-import type { FullSyncWatcher, SimulatedRedis } from "./redis.js";
+import type { FullSyncWatcher } from "./redis-replication.js";
+import type { SimulatedRedis } from "./redis.js";
 
 export type WriteLedgerOptions = {
   readonly servers: () => readonly SimulatedRedis[];

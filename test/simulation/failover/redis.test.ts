@@ -1,0 +1,125 @@
+/** The simulated server against the behaviour of Redis 7.0.15, and the data loss rule without any failover code. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { parseInfo } from "../../../redis/info-text.js";
+import type { Persistence } from "./redis-disk.js";
+import { info } from "./redis-info.js";
+import { DETACHED } from "./redis.js";
+import type { SimulatedRedis } from "./redis.js";
+import { World } from "./world.js";
+
+/** A primary and a replica with three writes. No coordinator or agent runs, and clients stop after one write. */
+async function startPair(persistence: Persistence) {
+  const world = new World(1);
+  const [primary, replica] = world.servers as readonly [SimulatedRedis, SimulatedRedis];
+  for (const { process } of [...world.tier.members, ...world.agents]) process.kill();
+  for (const redis of world.servers) redis.disk.persistence = persistence;
+  world.writeEveryMs = Infinity;
+  replica.replication.replicateFrom(primary.addr);
+  primary.write(-1);
+  await world.run(500);
+  primary.write(-2);
+  await world.run(10);
+  return { world, primary, replica };
+}
+
+function fields(redis: SimulatedRedis, ...names: readonly string[]): readonly (string | undefined)[] {
+  const all = parseInfo(info(redis, []));
+  return names.map((name) => all.get(name));
+}
+
+async function restartBoth(world: World, primary: SimulatedRedis, replica: SimulatedRedis): Promise<void> {
+  replica.startsDetached = true;
+  for (const redis of [primary, replica]) {
+    redis.shutDown();
+    await world.run(1_500);
+  }
+  for (const redis of [primary, replica]) redis.start();
+  await world.run(500);
+}
+
+test("a restart from an AOF keeps the data and loses the replication position", async () => {
+  const { world, primary, replica } = await startPair("aof-always");
+  const { id } = primary.replication;
+
+  await restartBoth(world, primary, replica);
+  primary.write(-3);
+
+  for (const redis of [primary, replica]) {
+    const names = ["master_repl_offset", "second_repl_offset", "repl_backlog_active"];
+    assert.deepEqual(fields(redis, ...names), ["0", "-1", "0"]);
+    assert.notEqual(redis.replication.id, id);
+  }
+  assert.deepEqual([primary.entries.length, replica.entries.length], [4, 3]);
+  assert.deepEqual(fields(replica, "slave_repl_offset", "master_link_down_since_seconds"), ["1", "-1"]);
+});
+
+test("a restart from an RDB file restores the position, with a backlog only on the primary", async () => {
+  const { world, primary, replica } = await startPair("rdb");
+  const { id } = primary.replication;
+
+  await restartBoth(world, primary, replica);
+
+  const names = ["master_repl_offset", "second_repl_offset", "repl_backlog_active"];
+  assert.deepEqual(fields(primary, "master_replid2", ...names), [id, "237", "238", "1"]);
+  assert.deepEqual(fields(replica, "master_replid", ...names), [id, "237", "-1", "0"]);
+  assert.equal(replica.primary, DETACHED);
+});
+
+for (const [persistence, afterCrash, afterPowerLoss] of [
+  ["aof-always", 3, 3],
+  ["aof-everysec", 3, 0],
+  ["rdb", 0, 0],
+] as const)
+  test(`${persistence} keeps ${afterCrash} recent writes in a crash and ${afterPowerLoss} in a power loss`, async () => {
+    const crashed = await startPair(persistence);
+    const unpowered = await startPair(persistence);
+
+    crashed.primary.crash();
+    unpowered.world.network.power(unpowered.primary.host, false);
+    unpowered.primary.crash();
+
+    assert.equal(crashed.primary.entries.length, afterCrash);
+    assert.equal(unpowered.primary.entries.length, afterPowerLoss);
+  });
+
+/** The primary has one write that its replica lacks, and the replica is promoted. */
+async function diverge() {
+  const { world, primary, replica } = await startPair("aof-always");
+  replica.replication.promote();
+  primary.write(-3);
+  return { world, primary, resync: () => primary.replication.replicateFrom(replica.addr) };
+}
+
+test("a full sync that replaces the last copy of a write breaks the rule", async () => {
+  const { world, resync } = await diverge();
+
+  resync();
+
+  await assert.rejects(world.run(500), /no acknowledged write is destroyed: .* last copy of 1 on/);
+});
+
+test("a write in a backup counts as kept", async () => {
+  const { world, primary, resync } = await diverge();
+  const backup = world.backUp(primary);
+  await world.run(500);
+
+  resync();
+  await world.run(500);
+
+  assert.equal((await backup).keys, 4);
+  assert.equal(primary.entries.length, 3);
+});
+
+test("a busy server acknowledges its script's write before it runs a queued REPLICAOF", async () => {
+  const { world, primary } = await startPair("none");
+
+  world.runScript(primary, 5_000);
+  world.asStranger(primary, "REPLICAOF", ...DETACHED.split(":"));
+  await world.run(4_000);
+  assert.deepEqual([primary.activity, primary.primary], ["busy", null]);
+  await world.run(2_000);
+
+  assert.deepEqual([primary.activity, primary.primary, primary.entries.length], [null, DETACHED, 4]);
+});
