@@ -17,7 +17,7 @@ import type { Tier } from "../sentinel/records.js";
 import type { SentinelServer } from "../sentinel/server.js";
 import { serveAgentCheck } from "./agent-check.js";
 import { ProxyHealthLog } from "./proxy-health.js";
-import { Guards } from "./guard/guards.js";
+import { Fencers } from "./fencing/fencers.js";
 import { Applies } from "./applies.js";
 import type { DeclaredProxy } from "./applies.js";
 import { mergeAssignments } from "./assignments.js";
@@ -124,7 +124,7 @@ class Agent {
   #cancelSavingServices: (() => void) | null = null;
   #config: AgentConfig;
   readonly #proxyHealth: ProxyHealthLog;
-  readonly #guards: Guards;
+  readonly #fencers: Fencers;
   readonly #servers: HostServers;
   readonly #triggerRuns: TriggerRuns;
   readonly #pool: PoolServers;
@@ -154,13 +154,13 @@ class Agent {
       signal,
     });
     this.#proxyHealth = new ProxyHealthLog({ clock, applies: this.#applies });
-    this.#guards = new Guards({
+    this.#fencers = new Fencers({
       ...{ clock, random, logger: logger.child("guard") },
-      ask: () => {
+      requestLeases: () => {
         for (const stream of this.#coordinators.streams()) stream.askLease();
       },
-      runs: new Map(Object.entries(state.runs)),
-      onRuns: () => this.#saveSoon(),
+      memories: new Map(Object.entries(state.fencing)),
+      onMemoryChange: () => this.#saveSoon(),
     });
     this.#servers = new HostServers({
       ...{ clock, logger: logger.child("servers"), stateDir: config.stateDir },
@@ -211,8 +211,8 @@ class Agent {
             onProbe: (node, durationMs) => this.#schedule.probe(node, durationMs),
             onBundle: (bundle) => this.#applies.offer(bundle),
             latest: () => this.#schedule.latest(),
-            leaseRequest: () => this.#guards.request(),
-            onLease: (lease) => this.#guards.heard(lease),
+            leaseRequest: () => this.#fencers.request(),
+            onLease: (lease) => this.#fencers.onLease(lease),
             onRun: (order) => this.#triggerRuns.take(order),
             heartbeat: () => {
               const { checks, latenessP99Ms } = this.#schedule.stats();
@@ -236,7 +236,7 @@ class Agent {
     const { id, bootId, version } = this.#identity;
     try {
       this.#schedule.assign(this.#nodes);
-      this.#guards.assign(this.#nodes);
+      this.#fencers.assign(this.#nodes);
       this.#pool.start();
       await this.#applies.observeAll();
       await this.#triggerRuns.load();
@@ -256,12 +256,12 @@ class Agent {
         this.#coordinators.run(signal),
         this.#lookForDrift(signal),
         this.#proxyHealth.run(signal),
-        this.#guards.run(signal),
+        this.#fencers.run(signal),
         this.#servers.run(signal),
       ]);
     } finally {
       this.#schedule.close();
-      this.#guards.close();
+      this.#fencers.close();
       this.#triggerRuns.close();
       await this.#pool.close();
       await this.#saving;
@@ -417,7 +417,7 @@ class Agent {
     if (merged === null || isSameWork(this.#nodes, merged)) return;
     this.#nodes = merged;
     this.#schedule.assign(merged);
-    this.#guards.assign(merged);
+    this.#fencers.assign(merged);
     this.#options.logger.info("agent.assigned", { nodes: merged.length });
     this.#saveSoon();
   }
@@ -456,7 +456,7 @@ class Agent {
           clusterId: this.#clusterId,
           nodes: this.#nodes,
           coordinators: this.#coordinators.named(),
-          runs: Object.fromEntries(this.#guards.runs),
+          fencing: Object.fromEntries(this.#fencers.memories),
           primaries: this.#primaries.kept,
         });
       } catch (thrown) {

@@ -6,6 +6,7 @@ import type { ScheduledNode } from "../checks/schedule.js";
 import { ClusterduckError } from "../common/errors.js";
 import type { KeptServices } from "./discovery/known-services.js";
 import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
+import type { FencingMemory } from "./fencing/memory.js";
 import { NOTHING_TOLD } from "./told-primaries.js";
 import type { KeptPrimaries } from "./told-primaries.js";
 
@@ -16,8 +17,8 @@ export type AgentState = {
   readonly nodes: readonly ScheduledNode[];
   /** Coordinators that were named by others: those of the configuration may all be replaced by now. */
   readonly coordinators: readonly string[];
-  /** Which start of each Redis was last dealt with, by node. */
-  readonly runs: Readonly<Record<string, string>>;
+  /** By node. */
+  readonly fencing: Readonly<Record<string, FencingMemory>>;
   /** For clients of Redis Sentinel. */
   readonly primaries: KeptPrimaries;
 };
@@ -81,10 +82,23 @@ const workSchema = z.object({
       epoch: z.int(),
       clusterType: z.enum(["redis", "http", "tcp", "grpc"]),
       checks: z.array(checkSchema),
-      guard: z.object({ others: z.array(z.string()) }).exactOptional(),
+      guard: z
+        .object({ others: z.array(z.string()), peers: z.array(z.string()).exactOptional() })
+        .exactOptional(),
     }),
   ),
+  /** `FencingMemory.runId` by node, where older agents also read it. */
   runs: z.record(z.string(), z.string()).default({}),
+  /** The rest of `FencingMemory`. */
+  fencing: z
+    .record(
+      z.string(),
+      z.object({
+        upstream: z.object({ addr: z.string(), runId: z.string() }).optional(),
+        wasWritableReplica: z.boolean().optional(),
+      }),
+    )
+    .default({}),
 });
 const servicesSchema = z.object({
   version: z.literal(1),
@@ -131,14 +145,17 @@ export class StateStore {
       clusterId: work?.clusterId ?? "",
       nodes: work?.nodes ?? [],
       coordinators: work?.coordinators ?? [],
-      runs: work?.runs ?? {},
+      fencing: Object.fromEntries(
+        Object.entries(work?.runs ?? {}).map(([key, runId]) => [key, { ...work?.fencing[key], runId }]),
+      ),
       primaries: work?.primaries ?? NOTHING_TOLD,
     };
   }
 
   /** @throws ClusterduckError DISK_FAILED */
   save(state: AgentState): Promise<void> {
-    return this.#write(WORK_FILE, { version: 1, ...state });
+    const runs = Object.fromEntries(Object.entries(state.fencing).map(([key, { runId }]) => [key, runId]));
+    return this.#write(WORK_FILE, { version: 1, ...state, runs });
   }
 
   /** Null: nothing that could be used. All of it is told again, so that it keeps no agent from starting. */

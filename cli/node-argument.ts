@@ -67,3 +67,5 @@ export function splitNode(
   }
   return { cluster: null, addr: canonicalAddress(first) };
 }
+
+export const NODE_HELP = "node: CLUSTER ADDR, CLUSTER/ADDR, or ADDR alone where only one cluster has it";

@@ -2,22 +2,21 @@ import { Option } from "commander";
 import type { Command } from "commander";
 
 import { ClusterduckError } from "../../common/errors.js";
-import { FailoverSchema, NodeSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import { NodeSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { confirmCapacity } from "../confirm.js";
 import { describeNode } from "../describe-node.js";
 import { NODES, stateWord } from "../listings.js";
-import { resolveNode, resolveScope, splitNode } from "../node-argument.js";
+import { NODE_HELP, resolveNode, resolveScope, splitNode } from "../node-argument.js";
 import { durationOption } from "../options.js";
 import { printData, printList, printOne } from "../output/print.js";
 import type { Session } from "../session.js";
+import { addPrimaryCommands } from "./primary.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
 const STATES = ["healthy", "degraded", "down", "unknown"] as const;
 type ListOptions = { readonly state?: (typeof STATES)[number] };
-
-const NODE_HELP = "node: CLUSTER ADDR, CLUSTER/ADDR, or ADDR alone where only one cluster has it";
 
 export function addNodeCommands(nodes: Command, context: CommandContext): void {
   nodes
@@ -83,16 +82,7 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
       inSession(context, command, (session) => removeNode(session, first, second, options.yes === true)),
     );
 
-  nodes
-    .command("promote")
-    .argument("<cluster-or-node>")
-    .argument("[addr]")
-    .description("make a Redis replica the primary of its cluster, without losing a write")
-    .option("--dry-run", "only say what would be done, or what stands in the way")
-    .addHelpText("after", `\n${NODE_HELP}`)
-    .action((first: string, second: string | undefined, options: { dryRun?: true }, command: Command) =>
-      inSession(context, command, (session) => promoteNode(session, first, second, options.dryRun === true)),
-    );
+  addPrimaryCommands(nodes, context);
 
   addIntent("enable", "end any overlay: traffic follows the node's state again", {
     done: "enabled",
@@ -186,46 +176,6 @@ export async function removeNode(
   if (format === "json" || format === "yaml") printData(io, format, { removed: name, index: Number(index) });
   else if (format === "name") io.out(`${name}\n`);
   else io.out(`node ${name} removed (index ${index})\n`);
-}
-
-async function promoteNode(
-  session: Session,
-  first: string,
-  second: string | undefined,
-  isDryRun: boolean,
-): Promise<void> {
-  const { io, format } = session;
-  const node = await resolveNode(session, first, second);
-  const { failover } = await session.control.promoteNode({ node, isDryRun }, session.call);
-  if (failover === undefined) {
-    io.out(`${node.addr} is the primary of ${node.cluster} already\n`);
-    return;
-  }
-  const { from, to, cluster, note, pauseMs } = failover;
-  if (isDryRun) {
-    const steps =
-      from === ""
-        ? "It leads as soon as nobody else can take writes"
-        : `Writes wait until it has all that ${from} has taken, a second at most; then it leads, and all others follow it`;
-    const place = from === "" ? "" : ` in place of ${from}`;
-    io.out(`${to} would be the primary of ${cluster}${place}. ${steps}\n`);
-    io.err("Nothing was done (--dry-run)\n");
-    return;
-  }
-  printOne(io, format, {
-    schema: FailoverSchema,
-    message: failover,
-    name: failover.id,
-    forPeople: () =>
-      [
-        `${to} is the primary of ${cluster} now${from === "" ? "" : `, in place of ${from}`}`,
-        pauseMs === undefined || from === "" || failover.kind === "failover"
-          ? ""
-          : `; writes waited for ${pauseMs.toFixed(0)} ms`,
-        note === "" ? "" : `\nwarning: ${note}`,
-        "\n",
-      ].join(""),
-  });
 }
 
 export function printChanged(

@@ -26,7 +26,8 @@ export function crossCheck(data: JsonObject, report: Report): void {
     checkNames(listOf(cluster["health_checks"]), [...path, "health_checks"], report);
     checkNames(listOf(cluster["triggers"]), [...path, "triggers"], report);
     if (cluster["failover"] === "auto") checkFailover(cluster, [...path, "failover"], report);
-    if (cluster["failover_policy"] !== undefined && !String(cluster["type"] as string).endsWith("redis"))
+    const isRedis = cluster["type"] === "redis" || cluster["type"] === "clusterduck-redis";
+    if (cluster["failover_policy"] !== undefined && !isRedis)
       report([...path, "failover_policy"], "applies only to clusters of type redis: remove it");
   }
   checkBalancers(data, report);

@@ -31,6 +31,8 @@ export const KEEPER_CHECK: CheckConfig = {
 export type Guard = {
   /** Addresses of the other nodes of its cluster: while all follow it, it needs no lease. Empty: it always does. */
   readonly others: readonly string[];
+  /** The same nodes by their configured addresses. Absent where those are the same, and from older coordinators. */
+  readonly peers?: readonly string[];
 };
 
 /** How far an observer trusts itself, after Lifeguard (Dadgar et al., 2018). */

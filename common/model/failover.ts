@@ -4,6 +4,9 @@
  */
 export const FIRST_CHOICE = "first choice";
 
+/** The `by` of a record that automatic failover made. */
+export const AUTOMATIC = "failover: auto";
+
 /** The `by` of a record made when the live topology was taken over, after a restore or a manual change. */
 export const ADOPTED = "adopted";
 

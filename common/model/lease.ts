@@ -1,31 +1,50 @@
-/** The right to take writes: what the agent beside a Redis and the coordinators have to agree on. */
+/** The right of a Redis to accept writes: what agents and coordinators must agree on. */
 import type { NodeRef } from "./node.js";
 
-/** For how long an agent may rely on an answer, from when it asked. Milliseconds. */
+/** How long a lease lasts, counted from the agent's request. */
 export const LEASE_MS = 1_500;
-/** Between two questions: some may get lost. Milliseconds. */
+/** Short enough that several requests may get lost. */
 export const RENEW_EVERY_MS = 300;
 /**
- * Without coordinators a primary goes on while all others follow it, for they cannot be promoted meanwhile; for how long
- * one look at them counts. Whoever promotes one of them has one follow nobody for longer than this. Milliseconds.
+ * Without a lease, a primary accepts writes for this long after it has seen all other nodes replicate from it. Before a
+ * promotion the leader therefore keeps one replica detached for longer than this.
  */
-export const FOLLOWED_MS = 1_000;
+export const FAILSAFE_MS = 1_000;
 
-export type GuardState =
+/** These are wire values. */
+export type FencingState =
+  /** A primary that accepts writes. */
   | "leading"
   | "following"
-  /** It follows, and would take writes at once if it were promoted. */
+  /** A replica whose agent expects its promotion. */
   | "ready"
-  /** Takes no writes, or will not when it wakes. */
+  /** Rejects writes, or will as soon as the process continues. */
   | "fenced"
-  /** It cannot be kept from taking writes. */
+  /** The agent cannot fence it. */
   | "unable";
 
-export type GuardedNode = { readonly node: NodeRef; readonly state: GuardState };
+/** What a server is doing, as its local agent sees it. `unknown`: it does not respond, and its process is not visible. */
+export type Activity = "responsive" | "busy" | "stopped" | "stuck" | "gone" | "unknown";
 
-/** What an agent is told of its nodes. */
-export type LeaseWord = {
-  /** By the agent's clock; 0: it did not ask. */
+export type Liveness = {
+  readonly activity: Activity;
+  /** Time since the server last responded. Null: it never has. */
+  readonly silentMs: number | null;
+  readonly isProcessVisible: boolean;
+};
+
+export type FencingReport = {
+  readonly state: FencingState;
+  /** The server is fenced, but the failsafe may make it the primary again. */
+  readonly isResumable: boolean;
+  /** Null from older agents. */
+  readonly liveness: Liveness | null;
+};
+
+export type GuardedNode = FencingReport & { readonly node: NodeRef };
+
+export type LeaseResponse = {
+  /** By the agent's clock. Zero: the message is unsolicited. */
   readonly askedAtMs: number;
   readonly granted: readonly NodeRef[];
   readonly refused: readonly NodeRef[];

@@ -5,7 +5,7 @@ import type {
   AssignedNodeSchema,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { CheckConfig, CheckType, ClusterType } from "../config/model.js";
-import type { ScheduledNode } from "../model/assignment.js";
+import type { Guard, ScheduledNode } from "../model/assignment.js";
 import { fromDuration, fromName, fromNodeRef, fromUint64, invalid, toUint64 } from "./values.js";
 
 type NodeInit = MessageInitShape<typeof AssignedNodeSchema>;
@@ -27,7 +27,9 @@ export function encodeNode(scheduled: ScheduledNode): NodeInit {
       fall: check.fall,
       rise: check.rise,
     })),
-    ...(scheduled.guard === undefined ? {} : { guard: { others: [...scheduled.guard.others] } }),
+    ...(scheduled.guard === undefined
+      ? {}
+      : { guard: { others: [...scheduled.guard.others], peers: [...(scheduled.guard.peers ?? [])] } }),
   };
 }
 
@@ -43,10 +45,13 @@ export function decodeNode(wire: AssignedNode | undefined): ScheduledNode {
     epoch: fromUint64(wire.epoch, "a node's epoch"),
     clusterType: fromName(wire.clusterType, "a node's cluster type") as ClusterType,
     checks: wire.checks.map(decodeCheck),
-    ...(wire.guard === undefined
-      ? {}
-      : { guard: { others: wire.guard.others.map((addr) => fromName(addr, "a guarded node's neighbour")) } }),
+    ...(wire.guard === undefined ? {} : { guard: decodeGuard(wire.guard) }),
   };
+}
+
+function decodeGuard({ others, peers }: NonNullable<AssignedNode["guard"]>): Guard {
+  const read = (addr: string): string => fromName(addr, "a guarded node's neighbour");
+  return { others: others.map(read), ...(peers.length === 0 ? {} : { peers: peers.map(read) }) };
 }
 
 function decodeCheck(wire: AssignedCheck): CheckConfig {

@@ -1,36 +1,55 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { LeaseRequest, LeaseSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type {
+  GuardedNodeSchema,
+  LeaseRequest,
+  LeaseSchema,
+} from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { LEASE_MS } from "../model/lease.js";
-import type { GuardState, GuardedNode, LeaseWord } from "../model/lease.js";
+import type { Activity, FencingReport, FencingState, GuardedNode, LeaseResponse } from "../model/lease.js";
+import type { NodeRef } from "../model/node.js";
 import { fromDuration, fromNodeRef } from "./values.js";
 
-const STATES: ReadonlySet<string> = new Set<GuardState>([
-  "leading",
-  "following",
-  "ready",
-  "fenced",
-  "unable",
-]);
+const STATES: readonly FencingState[] = ["leading", "following", "ready", "fenced", "unable"];
+const ACTIVITIES: readonly Activity[] = ["responsive", "busy", "stopped", "stuck", "gone", "unknown"];
 
 export function encodeLease({
   askedAtMs,
   granted,
   refused,
-}: LeaseWord): MessageInitShape<typeof LeaseSchema> {
+}: LeaseResponse): MessageInitShape<typeof LeaseSchema> {
   return { askedAtMs, durationMs: LEASE_MS, granted: [...granted], refused: [...refused] };
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT for what no agent of ours sends. */
+export function encodeReport(
+  node: NodeRef,
+  { state, isResumable, liveness }: FencingReport,
+): MessageInitShape<typeof GuardedNodeSchema> {
+  if (liveness === null) return { node, state, isResumable };
+  const { activity, silentMs, isProcessVisible } = liveness;
+  return { node, state, isResumable, activity, isProcessVisible, ...(silentMs === null ? {} : { silentMs }) };
+}
+
+/** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
 export function decodeLeaseRequest({ askedAtMs, nodes }: LeaseRequest): {
   readonly askedAtMs: number;
   readonly nodes: readonly GuardedNode[];
 } {
   return {
     askedAtMs: fromDuration(askedAtMs, "the time of a request for a lease"),
-    nodes: nodes.map(({ node, state }) => ({
+    nodes: nodes.map(({ node, state, isResumable, activity, silentMs, isProcessVisible }) => ({
       node: fromNodeRef(node),
-      // A newer agent's word that we do not know promises nothing.
-      state: STATES.has(state) ? (state as GuardState) : "unable",
+      // An unknown value from a newer agent guarantees nothing.
+      state: STATES.find((known) => known === state) ?? "unable",
+      isResumable,
+      liveness:
+        activity === ""
+          ? null
+          : {
+              activity: ACTIVITIES.find((known) => known === activity) ?? "unknown",
+              silentMs:
+                silentMs === undefined ? null : fromDuration(silentMs, "the time since a server responded"),
+              isProcessVisible,
+            },
     })),
   };
 }

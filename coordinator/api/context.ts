@@ -11,7 +11,7 @@ import type { NodeRef } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import type { BalancerLine } from "../deliver/ledger.js";
-import type { Failovers } from "../failover/conductor.js";
+import type { Failovers } from "../failover/failovers.js";
 import type { Declarations } from "../observe/declarations.js";
 import type { Fleet } from "../observe/fleet.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
@@ -37,7 +37,7 @@ export type ControlContext = {
   readonly declarations: Pick<Declarations, "waitingOf">;
   readonly schedule: Pick<Schedule, "runOnce" | "selfDoubt">;
   readonly knowledge: NodeKnowledge;
-  readonly failovers: Pick<Failovers, "promote" | "preview">;
+  readonly failovers: Pick<Failovers, "promote" | "preview" | "resync" | "problemsOf">;
   readonly readiness: Pick<Readiness, "check">;
   readonly balancers: BalancerLedger;
   /** Null or left out: without TLS. */

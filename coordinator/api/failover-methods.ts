@@ -11,7 +11,10 @@ import { askerOf, once } from "./propose.js";
 import { upToDate } from "./up-to-date.js";
 import { failoverView } from "./views/failover.js";
 
-type FailoverMethods = Pick<ServiceHandlers<typeof ControlService>, "promoteNode" | "listFailovers">;
+type FailoverMethods = Pick<
+  ServiceHandlers<typeof ControlService>,
+  "promoteNode" | "resyncNode" | "listFailovers"
+>;
 
 export function failoverMethods(context: ControlContext): FailoverMethods {
   const { replica, failovers } = context;
@@ -22,7 +25,7 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
       await replica.readBarrier();
       if (request.isDryRun) {
         requireNode(replica.state, node);
-        const change = await failovers.preview(node);
+        const change = await failovers.preview(node, request.isForced);
         return change === null ? {} : { failover: { ...change, from: change.from ?? "" } };
       }
       let refusal: Error | null = null;
@@ -32,7 +35,7 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
         async () => {
           requireNode(replica.state, node);
           await knownToAll(context, "failovers", "failovers");
-          const record = await failovers.promote(node, asker).catch((thrown: unknown) => {
+          const record = await failovers.promote(node, asker, request.isForced).catch((thrown: unknown) => {
             if (thrown instanceof Error) refusal = thrown;
             throw thrown;
           });
@@ -52,6 +55,18 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
           return record === undefined ? {} : { failover: failoverView(record, context) };
         },
       );
+    },
+
+    resyncNode: async (request, call) => {
+      const node = readNodeRef(request.node);
+      await replica.readBarrier();
+      requireNode(replica.state, node);
+      const { keys, ...result } = await failovers.resync(
+        node,
+        askerOf({ requestId: "" }, call),
+        request.isDryRun,
+      );
+      return { ...result, keys: BigInt(keys) };
     },
 
     listFailovers: async (request) => {

@@ -33,6 +33,7 @@ const CHANGES: ReadonlySet<string> = new Set([
   "reloadBalancer",
   "rollBackBalancer",
   "promoteNode",
+  "resyncNode",
   "acknowledgeIncident",
   "runTrigger",
   "createAccessToken",

@@ -6,7 +6,7 @@ import { isHeld } from "../state/rotation.js";
 import { heldStateOf, isActive, isJudged, nodeCounts } from "../state/state.js";
 import { consequenceOfState } from "./consequences.js";
 import type { ControlContext, Problem } from "./context.js";
-import { formationProblems, guardProblems, replicaProblems, whyNotYet } from "./role-problems.js";
+import { failoverProblems, guardProblems, replicaProblems } from "./role-problems.js";
 import { rotationWords } from "./rotation-words.js";
 import { routedRole } from "./routed-role.js";
 import { causeOf as seenCause } from "./views/node.js";
@@ -36,9 +36,8 @@ export function nodeProblems(context: ControlContext): Problem[] {
     const inUse = nodes.filter((node) => node.overlay === null);
     return [
       ...outageProblems(cluster, nodes, context),
-      ...(cluster.failover === "auto"
-        ? formationProblems(cluster, nodes, context)
-        : primaryProblems(cluster, inUse)),
+      ...(cluster.type === "redis" ? failoverProblems(cluster, context) : []),
+      ...(cluster.failover === "auto" ? [] : primaryProblems(cluster, inUse)),
       ...guardProblems(cluster, inUse, context),
       ...replicaProblems(inUse, context),
       ...heldProblems(nodes, context),
@@ -77,11 +76,15 @@ function outageProblems(
       : successor === undefined
         ? "No nodes in rotation"
         : "No primary accepts writes";
-  const heir = failover === "off" ? undefined : successor;
+  // With `failover: auto` the reconciler gives the advice. A silent primary may still accept writes.
+  const isSafe = nodes.every(({ role, isConclusive }) => role !== "primary" || isConclusive);
   const hint =
-    heir === undefined ? `duckctl nodes list ${name}` : `duckctl nodes promote ${name} ${heir.addr}`;
-  const consequence = heir === undefined ? "" : whyNotYet(name, context);
-  return [{ severity: "error", subject: `cluster ${name}`, message, hint, consequence }];
+    successor === undefined || failover !== undefined
+      ? `duckctl nodes list ${name}`
+      : isSafe
+        ? `duckctl nodes promote ${name} ${successor.addr}`
+        : `Stop the old primary or power off its host. Only then run: duckctl nodes promote ${name} ${successor.addr} --force`;
+  return [{ severity: "error", subject: `cluster ${name}`, message, hint }];
 }
 
 /** A replica that could lead in the place of a dead primary. */

@@ -1,10 +1,11 @@
 /** What a Redis server is beyond "primary" or "replica", for somebody who has just been woken. */
-import { NOBODY_ADDR } from "../../checks/redis/redis-server.js";
 import { spanWords } from "../../common/time-words.js";
 import { formatAddress, parseAddress } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
-import { chosenPrimary, isStranger } from "../state/failovers.js";
+import { FENCE_ADDR } from "../../redis/status.js";
+import { isStranger } from "../state/failovers.js";
+import { primaryRecord } from "../state/primary.js";
 import type { NodeRecord } from "../state/model.js";
 import { clusterNodes, heldStateOf } from "../state/state.js";
 import type { ControlContext } from "./context.js";
@@ -31,16 +32,15 @@ export function oddityOf(node: NodeRecord, context: Around): Oddity | null {
     return besideAnother(node, context);
   }
   if (facts["role"] !== "replica" || facts["primary"] === undefined) return null;
-  if (facts["primary"] === NOBODY_ADDR)
-    return { words: "kept from taking writes until it follows or leads", remedy: "" };
+  if (facts["primary"] === FENCE_ADDR) return { words: "fenced", remedy: "" };
   if (node.role === "primary") return { words: `becoming a replica of ${facts["primary"]}`, remedy: "" };
   return ofReplica(node, facts, facts["primary"], context);
 }
 
 function besideAnother(node: NodeRecord, { replica: { state } }: Around): Oddity | null {
   const { cluster, addr } = node;
-  const chosen = chosenPrimary(state, cluster);
-  const leader = chosen === null ? undefined : state.nodes.get(nodeKey({ cluster, addr: chosen }));
+  const chosen = primaryRecord(state, cluster)?.to;
+  const leader = chosen === undefined ? undefined : state.nodes.get(nodeKey({ cluster, addr: chosen }));
   if (leader === undefined || leader.addr === addr || leader.role !== "primary") return null;
   // Nobody knows what a silent one is by now: it follows as soon as it is heard of.
   if (heldStateOf(node) === "down")

@@ -59,7 +59,13 @@ function reckon(
   records: readonly NodeRecord[],
   { nowMs = 60_000, cluster = {} }: { nowMs?: number; cluster?: Partial<ClusterConfig> } = {},
 ) {
-  const state = { failovers: new Map(), agents: AGENTS, members: new Map() };
+  const state = {
+    failovers: new Map(),
+    config: { value: { clusters: {} } },
+    nodes: new Map(records.map((record) => [record.addr, record])),
+    agents: AGENTS,
+    members: new Map(),
+  };
   return serviceNodesOf(
     { name: "web", type: "tcp", checks: [{ id: "tcp" }], ...cluster } as unknown as ClusterConfig,
     records,

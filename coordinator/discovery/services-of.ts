@@ -19,7 +19,7 @@ export function serviceNodesOf(
   cluster: ClusterConfig,
   records: readonly NodeRecord[],
   around: {
-    readonly state: Pick<StateView, "failovers" | "agents" | "members">;
+    readonly state: Pick<StateView, "config" | "nodes" | "failovers" | "agents" | "members">;
     /** Of this coordinator. */
     readonly networkIdentity: string;
     readonly nowMs: number;
@@ -36,9 +36,8 @@ export function serviceNodesOf(
       place: isTaken ? "in" : record.rotation.place,
     };
   });
-  const failovers = [...around.state.failovers.values()];
   const having = (role: "primary" | "replica"): ReadonlySet<string> => {
-    const nodes = cluster.type === "redis" ? byRole(role, placed, records, failovers) : [];
+    const nodes = cluster.type === "redis" ? byRole(role, placed, around.state, cluster.name) : [];
     return new Set(nodes.filter(({ place }) => place === "in").map(({ addr }) => addr));
   };
   const [primaries, replicas] = [having("primary"), having("replica")];

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { LEASE_MS } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { VirtualClock } from "../../common/virtual-clock.js";
@@ -9,7 +10,7 @@ import { Leases } from "./leases.js";
 
 const nodeAt = (addr: string): NodeRef => ({ cluster: "cache", addr });
 
-/** Leases of a follower, in whose state there are these nodes, and agents that guard some. */
+/** The leases of a coordinator that has just started, with these nodes and their committed agents. */
 function leasesOf(nodes: readonly NodeRef[], agents: Readonly<Record<string, NodeRef>> = {}) {
   const listeners: FleetListener[] = [];
   const state = {
@@ -30,51 +31,64 @@ function leasesOf(nodes: readonly NodeRef[], agents: Readonly<Record<string, Nod
       },
     },
     clock: new VirtualClock(),
-    answers: async () => false,
-    onAstray: () => undefined,
+    responds: async () => false,
+    onChange: () => undefined,
   });
   const hear = (agentId: string, ...guarded: readonly NodeRef[]): void => {
-    const all = guarded.map((node) => ({ node, state: "leading" as const }));
+    const all = guarded.map((node) => ({
+      node,
+      state: "leading" as const,
+      isResumable: false,
+      liveness: null,
+    }));
     for (const { onLeaseRequest } of listeners) onLeaseRequest?.(agentId, 1, all);
   };
   const lose = (id: string, hasGoneSilent: boolean): void => {
     for (const { onLost } of listeners) onLost?.({ id, hasGoneSilent } as never, "");
   };
-  return { leases, hear, lose };
+  const isGuarded = (node: NodeRef): boolean => (leases.agentOf(node)?.state ?? "unable") !== "unable";
+  return { leases, hear, lose, isGuarded };
 }
 
-test("a server stays guarded while its agent is cut off, and not once that has ended", () => {
+test("a server stays guarded while its agent is partitioned, but not after the agent has exited", () => {
   const [one, two] = [nodeAt("a:1"), nodeAt("b:1")];
-  const { leases, hear, lose } = leasesOf([one, two]);
+  const { isGuarded, hear, lose } = leasesOf([one, two]);
   hear("a", one);
   hear("b", two);
 
   lose("a", true);
   lose("b", false);
 
-  assert.deepEqual([leases.isGuarded(one), leases.isGuarded(two)], [true, false]);
+  assert.deepEqual([isGuarded(one), isGuarded(two)], [true, false]);
 });
 
-test("a server is guarded by an agent that was cut off before this coordinator started, and that others heard", () => {
+test("an agent that was partitioned before this coordinator started is known from the committed state", () => {
   const [one, two] = [nodeAt("a:1"), nodeAt("b:1")];
-  const { leases, hear, lose } = leasesOf([one, two], { a: one, b: two });
+  const { isGuarded, hear, lose } = leasesOf([one, two], { a: one, b: two });
   hear("b", two);
 
   lose("b", false);
 
-  assert.deepEqual([leases.isGuarded(one), leases.isGuarded(two)], [true, false]);
-  assert.ok(leases.canLead(one), "nobody has shown that its agent hears others only");
+  assert.deepEqual([isGuarded(one), isGuarded(two)], [true, false]);
 });
 
 test("servers that were removed are forgotten after some time", () => {
   const nodes = Array.from({ length: 200 }, (_, at) => nodeAt(`10.0.0.${at}:1`));
-  const { leases, hear } = leasesOf(nodes);
+  const { isGuarded, hear } = leasesOf(nodes);
   const removed = nodeAt("gone:1");
   hear("a", removed);
-  assert.ok(leases.isGuarded(removed));
+  assert.ok(isGuarded(removed));
 
   for (const node of nodes) hear("b", node);
 
-  assert.ok(!leases.isGuarded(removed));
-  assert.ok(nodes.every((node) => leases.isGuarded(node)));
+  assert.ok(!isGuarded(removed));
+  assert.ok(nodes.every((node) => isGuarded(node)));
+});
+
+test("a coordinator that is the leader from its start waits out the leases of its previous process", () => {
+  const node = nodeAt("a:1");
+
+  const { leases } = leasesOf([node], { a: node });
+
+  assert.equal(leases.agentOf(node)?.leaseUntilMs, new VirtualClock().monotonicMs() + LEASE_MS);
 });

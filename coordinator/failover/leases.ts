@@ -1,237 +1,233 @@
+/**
+ * Grants the right to accept writes to one Redis per cluster. An agent that cannot renew its lease fences its server
+ * within a known time, and only then may another node be promoted.
+ *
+ * A majority confirms each lease after it was requested, and the lease counts from the request. All leases of an earlier
+ * leader have therefore expired once a new one has led for `LEASE_MS`. Source: Gray and Cheriton, "Leases", 1989.
+ */
 import type { Clock } from "../../common/clock.js";
-import { ClusterduckError } from "../../common/errors.js";
-import { FOLLOWED_MS, LEASE_MS } from "../../common/model/lease.js";
-import type { GuardState, GuardedNode } from "../../common/model/lease.js";
+import { LEASE_MS } from "../../common/model/lease.js";
+import type { FencingReport, GuardedNode } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import { Wakeup } from "../../common/wakeup.js";
-import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../log/replica/replica.js";
+import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../observe/fleet.js";
 import { recordedGuard } from "../state/agents.js";
-import { chosenPrimary, failoverUnderWay } from "../state/failovers.js";
+import { failoverUnderWay } from "../state/failovers.js";
+import { primaryRecord } from "../state/primary.js";
+import { mayPredateRestore } from "./records.js";
+import type { AgentView } from "./view.js";
 
 export type LeaseOptions = {
   readonly replica: Pick<Replica, "state" | "readBarrier">;
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
   readonly fleet: Pick<Fleet, "lease" | "listen">;
   readonly clock: Clock;
-  /** Whether a node answers this coordinator itself. */
-  readonly answers: (node: NodeRef) => Promise<boolean>;
-  /** A node is kept from taking writes, or does not lead though it should; told again and again while it is so. */
-  readonly onAstray: (node: NodeRef) => void;
+  /** Whether a node responds to this coordinator. */
+  readonly responds: (node: NodeRef) => Promise<boolean>;
+  /** An agent has reported something that may change the plan for a cluster. */
+  readonly onChange: (cluster: string) => void;
 };
 
-/** An agent needs it to notice that its lease is over, and its Redis to obey. Milliseconds. */
-const FENCING_MS = 300;
-/** An agent that is there answers within milliseconds. */
+/** A connected agent acknowledges within milliseconds. */
 const RECEIPT_MS = 1_000;
-/** So many nodes may be remembered before those that are gone are looked for. */
+/** Removed nodes are forgotten once this many reports are stored. */
 const SWEEP_FROM = 100;
 
-type Guarded = {
+type Report = FencingReport & {
   readonly agentId: string;
-  readonly state: GuardState;
   readonly heardMs: number;
+  /** When the server last responded to its agent, and when it last did so as a writable primary. */
+  readonly respondedMs: number | null;
+  readonly writableMs: number | null;
 };
 
-/**
- * Which Redis may take writes: one of each cluster, by the word of whoever leads. An agent that does not hear it any more
- * keeps its own from taking writes within a known time; only then another one is promoted.
- *
- * A lease is confirmed by a majority after it was asked for, and lasts from when it was asked for. So those that an earlier
- * leader granted are over when a new one has led for that long. Source: Gray and Cheriton, "Leases", 1989.
- */
+/** While the primary changes, the committed record does not say who holds the lease. */
+type Transfer = {
+  readonly holder: string | null;
+  readonly next: string;
+  readonly sinceMs: number;
+  readonly revoked: Set<string>;
+};
+
 export class Leases {
   readonly #options: LeaseOptions;
-  /** An agent that was cut off still keeps its Redis from taking writes; one that has ended, or hangs, is `unable` to. */
-  readonly #guarded = new Map<NodeKey, Guarded>();
+  /** Followers collect reports too, so that a new leader knows how long an agent has been silent. */
+  readonly #reports = new Map<NodeKey, Report>();
   #sweepFrom = SWEEP_FROM;
-  /** Until when each may last, by this coordinator's monotonic clock. */
-  readonly #untilMs = new Map<NodeKey, number>();
-  /** Clusters whose primary changes: who has the right, null: nobody; and who is about to be promoted. */
-  readonly #changing = new Map<string, { readonly holder: string | null; readonly next: string }>();
-  readonly #news = new Set<Wakeup>();
+  readonly #grantedUntilMs = new Map<NodeKey, number>();
+  readonly #transfers = new Map<string, Transfer>();
+  readonly #waiters = new Set<Wakeup>();
   readonly #unsubscribe: readonly (() => void)[];
-  #ledSinceMs = Number.NEGATIVE_INFINITY;
+  #leaderSinceMs: number;
 
   constructor(options: LeaseOptions) {
     const { log, fleet, clock } = options;
     this.#options = options;
+    // A single coordinator is the leader from its start, and its previous process may have granted leases.
+    this.#leaderSinceMs = clock.monotonicMs();
     this.#unsubscribe = [
       log.onLeadership(({ isLeader }) => {
-        if (isLeader) this.#ledSinceMs = clock.monotonicMs();
-        else this.#changing.clear();
+        if (isLeader) this.#leaderSinceMs = clock.monotonicMs();
+        else this.#transfers.clear();
       }),
       fleet.listen({
-        onLeaseRequest: (agentId, askedAtMs, nodes) => void this.#hear(agentId, askedAtMs, nodes),
+        onLeaseRequest: (agentId, askedAtMs, nodes) => void this.#onRequest(agentId, askedAtMs, nodes),
         onLost: ({ id, hasGoneSilent }) => {
-          for (const [key, known] of this.#guarded) {
-            if (known.agentId !== id) continue;
-            if (hasGoneSilent === true) void this.#judgeSilent(key, known);
-            else this.#guarded.set(key, { ...known, state: "unable" });
-          }
-          this.#tell();
+          for (const [key, report] of this.#reports)
+            if (report.agentId === id) void this.#onAgentLost(key, report, hasGoneSilent === true);
         },
       }),
     ];
   }
 
-  /** Whether an agent keeps it from taking writes unless it may, also while nobody hears from that agent. */
-  isGuarded(node: NodeRef): boolean {
-    const known = this.#known(node);
-    return known !== undefined && known.state !== "unable";
+  /** Null: no agent fences the node. An agent that is partitioned still does; one that exited or hangs is `unable`. */
+  agentOf(node: NodeRef): (AgentView & Pick<Report, "respondedMs" | "writableMs">) | null {
+    const report = this.#reportOf(node);
+    if (report === undefined) return null;
+    const leaseUntilMs = Math.max(
+      this.#grantedUntilMs.get(nodeKey(node)) ?? 0,
+      this.#leaderSinceMs + LEASE_MS,
+    );
+    return {
+      ...report,
+      leaseUntilMs,
+      zone: this.#options.replica.state.agents.get(report.agentId)?.zone ?? "",
+    };
   }
 
-  /** Whether it could take writes if it were promoted: its agent, where it has one, hears this coordinator. */
-  canLead(node: NodeRef): boolean {
-    const known = this.#guarded.get(nodeKey(node));
-    if (known === undefined || known.state === "unable") return true;
-    const { heardMs } = known;
-    return this.#options.clock.monotonicMs() - heardMs < LEASE_MS;
+  /** Null: leases are granted. */
+  withheldSinceMs(cluster: string): number | null {
+    const transfer = this.#transfers.get(cluster);
+    return transfer?.holder === null ? transfer.sinceMs : null;
   }
 
-  /** Resolves when `canLead` is known: an agent that was cut off, as this coordinator may have been, is about to call again. */
-  async heard(node: NodeRef): Promise<void> {
-    if (!this.canLead(node)) await this.#until(node, LEASE_MS, () => this.canLead(node));
+  /** Until `settle`, only `holder` is granted a lease, and `next` is not refused one. */
+  transfer(cluster: string, holder: string | null, next: string): void {
+    const sinceMs = this.withheldSinceMs(cluster) ?? this.#options.clock.monotonicMs();
+    const revoked = this.#transfers.get(cluster)?.revoked ?? new Set();
+    this.#transfers.set(cluster, { holder, next, sinceMs, revoked });
   }
 
-  /** Who has the right from now on, until the change that is under way is settled; null: nobody. */
-  pass(cluster: string, holder: string | null, next: string): void {
-    this.#changing.set(cluster, { holder, next });
+  /** The committed record applies again. */
+  settle(cluster: string): void {
+    this.#transfers.delete(cluster);
   }
 
-  /** What is committed counts again. */
-  settled(cluster: string): void {
-    this.#changing.delete(cluster);
+  /** Tells the node's agent to fence it now. Only during a transfer. */
+  revoke(node: NodeRef): void {
+    const agentId = this.#reportOf(node)?.agentId;
+    const revoked = this.#transfers.get(node.cluster)?.revoked;
+    if (agentId === undefined || revoked?.has(node.addr) !== false) return;
+    revoked.add(node.addr);
+    this.#options.fleet.lease(agentId, { askedAtMs: 0, granted: [], refused: [node] });
   }
 
-  /** Resolves when a node's agent knows that it is about to be promoted, or there is none. */
-  async expect(node: NodeRef): Promise<void> {
-    const known = this.#guarded.get(nodeKey(node));
-    if (known === undefined || known.state === "unable") return;
-    this.#options.fleet.lease(known.agentId, { askedAtMs: 0, granted: [node], refused: [] });
-    const nowMs = this.#options.clock.monotonicMs();
-    await this.#until(node, RECEIPT_MS, ({ heardMs, state }) => heardMs >= nowMs && state !== "following");
-  }
-
-  /**
-   * Resolves when a node takes no writes, and will not before it is promoted: its agent says so, or has been without a
-   * lease for long enough. Another node of its cluster must have followed nobody since before this call.
-   * @throws ClusterduckError CONFLICT when nobody keeps it from taking writes.
-   */
-  async fenced(node: NodeRef): Promise<void> {
-    const { fleet, clock } = this.#options;
-    const key = nodeKey(node);
-    const known = this.#known(node);
-    if (known !== undefined) fleet.lease(known.agentId, { askedAtMs: 0, granted: [], refused: [node] });
-    const nowMs = clock.monotonicMs();
-    const leaseUntilMs = Math.max(this.#untilMs.get(key) ?? 0, this.#ledSinceMs + LEASE_MS);
-    const overMs = Math.max(leaseUntilMs, nowMs + FOLLOWED_MS) + FENCING_MS;
-    const isFenced = ({ state, heardMs }: Guarded): boolean => heardMs >= nowMs && state !== "leading";
-    await this.#until(node, overMs - nowMs, (each) => !this.isGuarded(node) || isFenced(each));
-    if (!this.isGuarded(node))
-      throw new ClusterduckError(
-        "CONFLICT",
-        `${node.addr} may still take writes: no agent beside it prevents that`,
-      );
+  /** Tells the node's agent not to fence it when it is promoted. Resolves on acknowledgement, or after a second. */
+  async announcePromotion(node: NodeRef): Promise<void> {
+    const { clock, fleet } = this.#options;
+    const report = this.#reports.get(nodeKey(node));
+    if (report === undefined || report.state === "unable") return;
+    fleet.lease(report.agentId, { askedAtMs: 0, granted: [node], refused: [] });
+    const sentMs = clock.monotonicMs();
+    const isAcknowledged = ({ heardMs, state } = report): boolean =>
+      heardMs >= sentMs && state !== "following";
+    const [news, timeout] = [new Wakeup(), new AbortController()];
+    const cancel = clock.after(RECEIPT_MS, () => timeout.abort());
+    this.#waiters.add(news);
+    while (!isAcknowledged(this.#reports.get(nodeKey(node))) && !timeout.signal.aborted)
+      await news.wait(timeout.signal);
+    this.#waiters.delete(news);
+    cancel();
   }
 
   close(): void {
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
-    this.#tell();
   }
 
-  async #hear(agentId: string, askedAtMs: number, nodes: readonly GuardedNode[]): Promise<void> {
-    const { log, replica, clock, fleet, onAstray } = this.#options;
-    const heardMs = clock.monotonicMs();
-    for (const { node, state } of nodes) this.#guarded.set(nodeKey(node), { agentId, state, heardMs });
-    if (this.#guarded.size >= this.#sweepFrom) this.#sweep();
-    this.#tell();
+  async #onRequest(agentId: string, askedAtMs: number, nodes: readonly GuardedNode[]): Promise<void> {
+    const { log, replica, clock, fleet } = this.#options;
+    for (const node of nodes) this.#store(agentId, node);
+    if (this.#reports.size >= this.#sweepFrom) this.#sweep();
+    for (const waiter of this.#waiters) waiter.wake();
     if (!log.leadership().isLeader) return;
-    // Whoever was deposed without noticing gets no answer here.
+    // A leader that was deposed without noticing fails here.
     const isConfirmed = await replica.readBarrier().then(
       () => true,
       () => false,
     );
     if (!isConfirmed || !log.leadership().isLeader) return;
-    const granted: NodeRef[] = [];
-    const refused: NodeRef[] = [];
-    for (const { node, state } of nodes) {
-      const holder = this.#holder(node.cluster);
-      const isAstray = state === "fenced" || (holder === node.addr && state !== "leading");
-      if (isAstray && !this.#changing.has(node.cluster)) {
-        onAstray(node);
-        // Another one may be promoted any moment. If it is this one, its agent asks again.
-        if (holder === node.addr && state !== "unable") continue;
-      }
-      // Refused, it would not take writes in the moment in which it is promoted.
-      const isNext = this.#changing.get(node.cluster)?.next === node.addr;
-      if (holder === undefined || (isNext && holder !== node.addr)) continue;
-      (holder === node.addr ? granted : refused).push(node);
-      if (holder !== node.addr) continue;
-      this.#untilMs.set(nodeKey(node), clock.monotonicMs() + LEASE_MS);
+    const decided = (decision: string): readonly NodeRef[] =>
+      nodes.filter((each) => this.#decide(each) === decision).map(({ node }) => node);
+    const granted = decided("grant");
+    for (const node of granted) this.#grantedUntilMs.set(nodeKey(node), clock.monotonicMs() + LEASE_MS);
+    fleet.lease(agentId, { askedAtMs, granted, refused: decided("refuse") });
+  }
+
+  #decide({ node: { cluster, addr }, state: fencing }: GuardedNode): "grant" | "refuse" | "ignore" {
+    const { state } = this.#options.replica;
+    const record = primaryRecord(state, cluster);
+    const transfer = this.#transfers.get(cluster);
+    if (transfer !== undefined) {
+      if (addr === transfer.holder) return "grant";
+      // The old primary's lease just runs out unless it is revoked, so a false alarm stops no writes.
+      const isExpiring = transfer.holder === null && addr === record?.to && !transfer.revoked.has(addr);
+      return addr === transfer.next || isExpiring ? "ignore" : "refuse";
     }
-    fleet.lease(agentId, { askedAtMs, granted, refused });
+    // An earlier leader began a change, and how far it got is not known yet.
+    if (record === undefined || failoverUnderWay(state, cluster) !== undefined) return "ignore";
+    // A fenced primary gets no lease in advance, because another node may be promoted instead.
+    if (addr === record.to) return fencing === "leading" || fencing === "unable" ? "grant" : "ignore";
+    return mayPredateRestore(state, record) ? "ignore" : "refuse";
   }
 
-  /** An agent hangs where its Redis answers, and would not keep that from taking writes if it were cut off now. */
-  async #judgeSilent(key: NodeKey, known: Guarded): Promise<void> {
-    const node = this.#options.replica.state.nodes.get(key);
-    if (node === undefined || !(await this.#options.answers(node)) || this.#guarded.get(key) !== known)
-      return;
-    this.#guarded.set(key, { ...known, state: "unable" });
-    this.#tell();
+  #store(agentId: string, { node, ...report }: GuardedNode): void {
+    const { clock, onChange } = this.#options;
+    const before = this.#reports.get(nodeKey(node));
+    const heardMs = clock.monotonicMs();
+    const silentMs = report.liveness?.silentMs ?? null;
+    const respondedMs = silentMs === null ? (before?.respondedMs ?? null) : heardMs - silentMs;
+    const writableMs =
+      report.state === "leading" && silentMs !== null ? respondedMs : (before?.writableMs ?? null);
+    this.#reports.set(nodeKey(node), { ...report, agentId, heardMs, respondedMs, writableMs });
+    const isNews = report.state !== before?.state || report.liveness?.activity !== before.liveness?.activity;
+    if (isNews || this.withheldSinceMs(node.cluster) !== null) onChange(node.cluster);
   }
 
-  /** An agent that was cut off before this coordinator started has told it nothing: what others heard is committed. */
-  #known(node: NodeRef): Guarded | undefined {
-    const heard = this.#guarded.get(nodeKey(node));
-    if (heard !== undefined) return heard;
+  /** An agent that is silent while its Redis responds is hung, not partitioned, and would not fence it. */
+  async #onAgentLost(key: NodeKey, report: Report, hasGoneSilent: boolean): Promise<void> {
+    const { replica, responds, onChange } = this.#options;
+    const node = replica.state.nodes.get(key);
+    if (node === undefined) return;
+    if (hasGoneSilent && (!(await responds(node)) || this.#reports.get(key) !== report)) return;
+    this.#reports.set(key, { ...report, state: "unable" });
+    onChange(node.cluster);
+  }
+
+  /** An agent that was partitioned before this coordinator started is known only from the committed state. */
+  #reportOf(node: NodeRef): Report | undefined {
+    const report = this.#reports.get(nodeKey(node));
+    if (report !== undefined) return report;
     const agentId = recordedGuard(this.#options.replica.state, node);
-    return agentId === undefined
-      ? undefined
-      : { agentId, state: "leading", heardMs: Number.NEGATIVE_INFINITY };
+    if (agentId === undefined) return undefined;
+    const heardMs = Number.NEGATIVE_INFINITY;
+    return {
+      agentId,
+      state: "leading",
+      isResumable: false,
+      liveness: null,
+      heardMs,
+      respondedMs: null,
+      writableMs: null,
+    };
   }
 
-  /** Forgets nodes that were removed. */
   #sweep(): void {
     const { nodes } = this.#options.replica.state;
-    for (const known of [this.#guarded, this.#untilMs])
+    for (const known of [this.#reports, this.#grantedUntilMs])
       for (const key of known.keys()) if (!nodes.has(key)) known.delete(key);
-    this.#sweepFrom = Math.max(SWEEP_FROM, 2 * this.#guarded.size);
-  }
-
-  /** Undefined: that is not known now. */
-  #holder(cluster: string): string | null | undefined {
-    const { state } = this.#options.replica;
-    const changing = this.#changing.get(cluster);
-    if (changing !== undefined) return changing.holder;
-    // Begun by an earlier leader: how far it got is found out first.
-    return failoverUnderWay(state, cluster) === undefined
-      ? (chosenPrimary(state, cluster) ?? undefined)
-      : undefined;
-  }
-
-  async #until(node: NodeRef, timeoutMs: number, isSo: (guarded: Guarded) => boolean): Promise<void> {
-    const { clock } = this.#options;
-    const news = new Wakeup();
-    const over = new AbortController();
-    const cancel = clock.after(timeoutMs, () => over.abort());
-    this.#news.add(news);
-    try {
-      for (;;) {
-        const known = this.#known(node);
-        if (known === undefined || isSo(known) || over.signal.aborted) return;
-        await news.wait(over.signal);
-      }
-    } finally {
-      this.#news.delete(news);
-      cancel();
-    }
-  }
-
-  #tell(): void {
-    for (const news of this.#news) news.wake();
+    this.#sweepFrom = Math.max(SWEEP_FROM, 2 * this.#reports.size);
   }
 }

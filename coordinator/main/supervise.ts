@@ -9,7 +9,8 @@ import { startDelivery } from "../deliver/delivery.js";
 import type { Delivery } from "../deliver/delivery.js";
 import { EnvoyService } from "../deliver/envoy/service.js";
 import { KnownServices } from "../discovery/known-services.js";
-import { Failovers } from "../failover/conductor.js";
+import { backupsIn } from "../failover/backups.js";
+import { Failovers } from "../failover/failovers.js";
 import { ownerOf } from "../members/identity.js";
 import type { OwnIdentity } from "../members/identity.js";
 import { createFleet } from "../observe/agent-streams.js";
@@ -119,6 +120,7 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
     clock: options.clock,
     logger: logger.child("failover"),
     look: (nodes) => loop.look(nodes),
+    saveDataset: backupsIn(config.dataDir, config.id, options.clock),
   });
   closers.add(() => failovers.close());
   const readiness = new Readiness({ replica, clock: options.clock });

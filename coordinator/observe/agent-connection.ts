@@ -10,7 +10,7 @@ import { encodeNode } from "../../common/wire/assignment.js";
 import { encodeBundle } from "../../common/wire/bundle.js";
 import { encodeLease } from "../../common/wire/lease.js";
 import { decodeReport } from "../../common/wire/observation.js";
-import type { LeaseWord } from "../../common/model/lease.js";
+import type { LeaseResponse } from "../../common/model/lease.js";
 import { fromDuration, invalid, toUint64 } from "../../common/wire/values.js";
 import { encodeOrder } from "../../triggers/order.js";
 import type { RunOrder } from "../../triggers/order.js";
@@ -51,7 +51,7 @@ export class AgentConnection {
   readonly #probes = new Map<NodeKey, Probe>();
   /** Key: the trigger. */
   readonly #runs = new Map<string, RunOrder>();
-  readonly #leases: LeaseWord[] = [];
+  readonly #leases: LeaseResponse[] = [];
   readonly observations = new ObservationReader();
   #hasWork = false;
   #hasMembers = false;
@@ -90,7 +90,7 @@ export class AgentConnection {
     this.#wakeup.wake();
   }
 
-  lease(lease: LeaseWord): void {
+  lease(lease: LeaseResponse): void {
     this.#leases.push(lease);
     if (this.#leases.length > LEASES_MAX) this.#leases.shift();
     this.#wakeup.wake();

@@ -12,7 +12,7 @@ import { bindService } from "../../common/grpc/service.js";
 import type { BoundService } from "../../common/grpc/service.js";
 import type { Logger } from "../../common/logger.js";
 import type { Bundle } from "../../common/model/delivery.js";
-import type { LeaseWord } from "../../common/model/lease.js";
+import type { LeaseResponse } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
@@ -218,7 +218,7 @@ class StreamFleet implements FleetServer {
     return connection !== null && connection !== undefined;
   }
 
-  lease(agentId: string, lease: LeaseWord): void {
+  lease(agentId: string, lease: LeaseResponse): void {
     this.#agents.get(agentId)?.connection?.lease(lease);
   }
 

@@ -10,9 +10,9 @@ import { canonicalHost } from "./agent-place.js";
 import type { ShownPlace } from "./agent-place.js";
 import { mayKnow } from "./may-declare.js";
 import type { AppliedEntry } from "../log/replica/replica.js";
-import { chosenPrimary } from "../state/failovers.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
+import { primaryRecord } from "../state/primary.js";
 import { clusterConfig, clusterNodes, declaredNodes } from "../state/state.js";
 
 /** Where an agent stands. */
@@ -208,9 +208,12 @@ function guardOf(state: PlanState, record: NodeRecord): Guard | null {
   const cluster = clusterConfig(state, record.cluster);
   // One that never joined has its own data, and perhaps its own clients: nothing is done to it.
   if (record.hasJoined !== true || cluster?.failover !== "auto") return null;
-  if (!allows(state, "leases") || chosenPrimary(state, cluster.name) === null) return null;
+  if (!allows(state, "leases") || primaryRecord(state, cluster.name) === undefined) return null;
   const others = clusterNodes(state, cluster.name).filter((other) => other !== record);
-  return others.length === 0 ? null : { others: cluster.failsafe === false ? [] : others.map(placeOf) };
+  if (others.length === 0) return null;
+  if (cluster.failsafe === false) return { others: [] };
+  const hasNames = others.some((other) => placeOf(other) !== other.addr);
+  return { others: others.map(placeOf), ...(hasNames ? { peers: others.map(({ addr }) => addr) } : {}) };
 }
 
 /** As Redis names its replicas. */

@@ -1,7 +1,7 @@
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import type { ApplyOutcome, Bundle } from "../../appliers/applier.js";
 import type { ScheduledNode, SelfDoubt } from "../../checks/schedule.js";
-import type { GuardedNode, LeaseWord } from "../../common/model/lease.js";
+import type { GuardedNode, LeaseResponse } from "../../common/model/lease.js";
 import type { ProxyHealth } from "../../common/model/delivery.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
@@ -79,7 +79,7 @@ export interface Fleet {
   /** Hands a bundle to an agent; false when it is not connected. Its outcome arrives at `onApplied`. */
   apply(agentId: string, bundle: Bundle): boolean;
   /** Tells an agent which of its Redis servers may take writes. Does nothing when it is not connected. */
-  lease(agentId: string, lease: LeaseWord): void;
+  lease(agentId: string, lease: LeaseResponse): void;
   /** Has an agent run something for a trigger; false when it is not connected. Its end arrives at `onRunEnded`. */
   run(agentId: string, order: RunOrder): boolean;
   listen(listener: FleetListener): () => void;

@@ -3,7 +3,7 @@ import type { Address } from "../../common/model/address.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import type { NodeAttributes, NodeRole, Rotation } from "../../common/model/node.js";
 import type { NodeRecord, StateView } from "../state/model.js";
-import { clusterNodes, isJudged } from "../state/state.js";
+import { isJudged } from "../state/state.js";
 import { byRole } from "./by-role.js";
 
 /** What a renderer reads of the state, and nothing else: what is not here cannot change a generation. */
@@ -87,7 +87,6 @@ function sidesOf(
 ): readonly ClusterSlice[] {
   const leading = Object.entries(frontends).filter(([name, { cluster = name }]) => cluster === slice.name);
   if (leading.every(([name, { role }]) => name === slice.name && role === undefined)) return [slice];
-  const records = clusterNodes(state, slice.name);
   return leading.map(([name, { role }]) =>
     role === undefined
       ? { ...slice, name }
@@ -96,7 +95,7 @@ function sidesOf(
           name,
           ...(role === "primary" && !usesTls(checks) ? { isPlainPrimary: true as const } : {}),
           visibleRole: role === "replica" || isLocked(checks) ? null : role,
-          nodes: byRole(role, slice.nodes, records, state.failovers.values()),
+          nodes: byRole(role, slice.nodes, state, slice.name),
         },
   );
 }

@@ -147,7 +147,10 @@ export type Command =
       readonly to: string;
       readonly reason?: string;
     }
-  | ({ readonly type: "endFailover"; readonly id: string } & Omit<FailoverEnd, "atMs">)
+  | ({ readonly type: "endFailover"; readonly id: string; readonly replication?: ReplicationEvidence } & Omit<
+      FailoverEnd,
+      "atMs"
+    >)
   /** Adds to what is known of one: its steps, or what it cost. */
   | {
       readonly type: "noteFailover";

@@ -7,8 +7,8 @@ import { MAX_FAILOVERS, MAX_FAILOVER_STEPS } from "./bounds.js";
 import { lossesOf } from "./apply-config.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
-import { chosenPrimary } from "./failovers.js";
 import { FEATURE_LEVEL } from "./features.js";
+import { primaryRecord } from "./primary.js";
 import { StateMachine } from "./machine.js";
 import type { FailoverStep } from "./model.js";
 
@@ -38,7 +38,7 @@ test("who leads is not forgotten, however many failovers are told of afterwards"
     apply({ type: "endFailover", id: String(machine.view.index), isDone: at === 0, note: "", pauseMs: null });
   }
 
-  assert.equal(chosenPrimary(machine.view, "cache"), "a:1");
+  assert.equal(primaryRecord(machine.view, "cache")?.to, "a:1");
   assert.equal(machine.view.failovers.size, MAX_FAILOVERS + 2);
 });
 

@@ -5,11 +5,10 @@ import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { reportBegin, reportEnd, reportLoss } from "./failover-events.js";
 import { allows } from "./features.js";
-import type { CommandResult, FailoverEnd, FailoverRecord, NodeRecord, StateView } from "./model.js";
+import type { CommandResult, FailoverRecord, NodeRecord, StateView } from "./model.js";
 import { currentPrimary, primaryRecord } from "./primary.js";
 import { clusterConfig } from "./state.js";
 
-/** The one that is under way in a cluster. */
 export function failoverUnderWay(
   state: Pick<StateView, "failovers">,
   cluster: string,
@@ -17,41 +16,13 @@ export function failoverUnderWay(
   return [...state.failovers.values()].find((each) => each.cluster === cluster && each.end === null);
 }
 
-/** Who is to be a cluster's primary, and since when, as far as somebody has said; undefined: nobody has. */
-export function newestFailover(
-  state: Pick<StateView, "failovers">,
-  cluster: string,
-): (Pick<FailoverRecord, "id" | "by"> & FailoverEnd & { readonly addr: string }) | undefined {
-  const done = [...state.failovers.values()].flatMap(({ id, cluster: of, to, by, end }) =>
-    of === cluster && end?.isDone === true ? [{ ...end, id, by, addr: to }] : [],
-  );
-  return done.at(-1);
-}
-
-export function chosenPrimary(state: Pick<StateView, "failovers">, cluster: string): string | null {
-  return newestFailover(state, cluster)?.addr ?? null;
-}
-
-/** Who led before the chosen primary; null: nobody is known to have. */
-export function replacedPrimary(state: Pick<StateView, "failovers">, cluster: string): string | null {
-  const chosen = chosenPrimary(state, cluster);
-  const led = [...state.failovers.values()].flatMap(({ cluster: of, from, to, end }) =>
-    of === cluster && end?.isDone === true ? [from, to] : [],
-  );
-  return led.findLast((addr) => addr !== null && addr !== chosen) ?? null;
-}
-
-/**
- * It was never part of its cluster, which has another primary: should it be one, too, then with data of its own, and
- * nobody is to take it for the cluster's.
- */
+/** The node has never replicated in its cluster. If it is a primary, its data belongs to something else. */
 export function isStranger(
   state: Pick<StateView, "config" | "failovers" | "featureLevel">,
   { cluster, addr, hasJoined }: NodeRecord,
 ): boolean {
   if (hasJoined === true || clusterConfig(state, cluster)?.failover !== "auto") return false;
-  const chosen = allows(state, "formation") ? chosenPrimary(state, cluster) : null;
-  return chosen !== null && chosen !== addr;
+  return allows(state, "formation") && (primaryRecord(state, cluster)?.to ?? addr) !== addr;
 }
 
 export function beginFailover(
@@ -85,7 +56,7 @@ function lostPrimary({ state }: Context, cluster: string, to: string): string | 
   return observed !== undefined && observed !== to ? observed : (primaryRecord(state, cluster)?.to ?? null);
 }
 
-/** The newest that was done in a cluster is no history: it says who leads. */
+/** The newest completed record of a cluster names its primary, and is always kept. */
 function forgetOldest(state: Context["state"]): void {
   const over = [...state.failovers.values()].filter(({ end }) => end !== null);
   const inForce = new Map<string, string>();
@@ -98,7 +69,7 @@ function forgetOldest(state: Context["state"]): void {
 
 export function endFailover(
   context: Context,
-  { type: _type, id, ...end }: Extract<Command, { type: "endFailover" }>,
+  { type: _type, id, replication, ...end }: Extract<Command, { type: "endFailover" }>,
 ): CommandResult {
   const { state, atMs, index } = context;
   const known = state.failovers.get(id);
@@ -106,7 +77,11 @@ export function endFailover(
   const { cluster, to } = known;
   const isNewPrimary = to !== primaryRecord(state, cluster)?.to;
   const place = allows(state, "failoverEnds") ? { index } : {};
-  const record = { ...known, end: { ...end, ...place, atMs } };
+  const record = {
+    ...known,
+    end: { ...end, ...place, atMs },
+    ...(replication === undefined ? {} : { replication }),
+  };
   state.failovers.set(id, record);
   const primary = state.nodes.get(nodeKey({ cluster, addr: to }));
   if (end.isDone && primary !== undefined && allows(state, "formation"))
@@ -123,9 +98,9 @@ export function noteFailover(
   const known = state.failovers.get(id);
   if (known === undefined) return refused("NOT_FOUND", `Failover ${id} is not known any more`);
   const all = [...(known.steps ?? []), ...steps].slice(0, MAX_FAILOVER_STEPS);
-  const { isRestored: _, ...verified } = known;
   state.failovers.set(id, {
-    ...(replication === undefined ? known : { ...verified, replication }),
+    ...known,
+    ...(replication === undefined ? {} : { replication }),
     steps: all,
     ...(lostBytes === undefined ? {} : { lostBytes }),
     ...(backup === undefined

@@ -361,8 +361,6 @@ export type FailoverRecord = {
   readonly backups?: readonly DatasetBackup[];
   /** Only in the record of the current primary. Absent until the leader has observed that primary. */
   readonly replication?: ReplicationEvidence;
-  /** The state was restored from a backup after this record was written, so the servers may have moved on. */
-  readonly isRestored?: true;
 };
 
 /** An RDB file with the dataset of a server that may have held writes the primary lacks. */
@@ -378,11 +376,15 @@ export type DatasetBackup = {
 
 /** What the leader knew about replication when it last saw the primary. Committed only when it changes materially. */
 export type ReplicationEvidence = {
+  /** The `run_id` of the primary process that it describes. */
+  readonly runId: string;
+  /** The Raft term in which a leader confirmed the primary. */
+  readonly term: number;
   /** Replication IDs of the primary's dataset, newest first. */
   readonly history: readonly ReplicationEpoch[];
   /** The primary's key count. It is committed again when it has doubled or halved, and when the primary is lost. */
   readonly keys: number;
-  /** Replicas that completed a sync from this primary process, by address. */
+  /** Replicas of this primary process, by address. They hold no writes of their own. */
   readonly replicas: Readonly<Record<string, ReplicaEvidence>>;
   /** The last observation of a primary that does not respond. Absent while it responds, or if no leader saw it fail. */
   readonly lastSeen?: {
@@ -404,8 +406,10 @@ export type ReplicaEvidence = {
   readonly runId: string;
   /** When the replica was last in sync, Unix milliseconds. Null: it is in sync. */
   readonly behindSinceMs: number | null;
-  /** Null: automatic failover may promote it. */
-  readonly exclusion: "lagging" | "disconnected" | "restarted" | null;
+  /** Null: automatic failover may promote it. `syncing`: it may be overwritten, but has not caught up yet. */
+  readonly exclusion: "syncing" | "lagging" | "disconnected" | "restarted" | null;
+  /** While `syncing`: the replication ID of the dataset that the sync may overwrite. */
+  readonly releasedId?: string;
 };
 
 /** What was found or done, in words. */
@@ -423,6 +427,8 @@ export type FailoverEnd = {
   readonly pauseMs: number | null;
   /** Which start of its server leads: after another one it may lack what its replicas have. Absent: not known. */
   readonly run?: string;
+  /** The change was abandoned, and its target was certainly not promoted. */
+  readonly isUntouched?: true;
 };
 
 /** What happened to clusters at about the same time, until all of them have been well for a while. */

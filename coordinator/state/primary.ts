@@ -36,11 +36,12 @@ export function currentPrimary(
   const record = primaryRecord(state, cluster);
   const committed = record === undefined ? undefined : state.nodes.get(nodeKey({ cluster, addr: record.to }));
   if (committed !== undefined) {
-    // Health checks that predate the promotion describe a replica. Clients do not wait for newer ones.
-    const isJustPromoted = committed.cutIndex < (record?.end.index ?? 0);
+    // Health checks that predate the promotion describe a replica, perhaps a fenced one. Clients do not wait for newer ones.
+    const isRunning = record?.end.run !== undefined || heldStateOf(committed) !== "down";
+    const isJustPromoted = isRunning && committed.cutIndex < (record?.end.index ?? 0);
     const isServing = isJustPromoted ? committed.overlay === null : servesAsPrimary(committed);
-    const isAuthoritative = clusterConfig(state, cluster)?.failover === "auto" && record?.isRestored !== true;
-    if (isServing || isAuthoritative) return { node: committed, isServing };
+    if (isServing || clusterConfig(state, cluster)?.failover === "auto")
+      return { node: committed, isServing };
   }
   const claimants = clusterNodes(state, cluster)
     .filter(({ role }) => role === "primary")

@@ -7,9 +7,9 @@ import type { ClusterConfig } from "../../common/config/model.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Rotation } from "../../common/model/node.js";
 import { isDamped } from "./damping.js";
-import { chosenPrimary } from "./failovers.js";
 import { allows } from "./features.js";
 import type { NodeRecord, StateView } from "./model.js";
+import { primaryRecord } from "./primary.js";
 import { RemovalBudget } from "./removal-budget.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "./state.js";
 
@@ -109,8 +109,8 @@ function isSecond(node: NodeRecord, { leader }: Around): boolean {
 }
 
 function leaderOf(state: RotationState, cluster: string): NodeRecord | null {
-  const addr = chosenPrimary(state, cluster);
-  return addr === null ? null : (state.nodes.get(nodeKey({ cluster, addr })) ?? null);
+  const addr = primaryRecord(state, cluster)?.to;
+  return addr === undefined ? null : (state.nodes.get(nodeKey({ cluster, addr })) ?? null);
 }
 
 /** Not knowing moves no traffic in either direction. */

@@ -40,7 +40,7 @@ type Waiter = { readonly resolve: (reply: Reply) => void; readonly reject: (erro
 export class RedisConnection {
   readonly #load: () => Promise<RedisEndpoint>;
   readonly #onIdleLoss: () => void;
-  readonly #reader = new ReplyReader((reply) => this.#onReply(reply));
+  readonly #reader: ReplyReader;
   /** In the order of their commands, which is that of the replies. */
   #waiters: Waiter[] = [];
   #socket: Socket | null = null;
@@ -58,8 +58,14 @@ export class RedisConnection {
   /**
    * @param load Reads the endpoint, with its password and TLS files, when the connection opens.
    * @param onIdleLoss The service ended the connection while nobody waited for a reply.
+   * @param replies For large or binary replies.
    */
-  constructor(load: () => Promise<RedisEndpoint>, onIdleLoss: () => void) {
+  constructor(
+    load: () => Promise<RedisEndpoint>,
+    onIdleLoss: () => void,
+    replies?: { readonly bytesMax: number; readonly encoding: "latin1" },
+  ) {
+    this.#reader = new ReplyReader((reply) => this.#onReply(reply), replies?.bytesMax, replies?.encoding);
     this.#load = load;
     this.#onIdleLoss = onIdleLoss;
   }

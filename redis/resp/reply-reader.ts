@@ -34,6 +34,8 @@ type OpenArray = { readonly items: Reply[]; readonly length: number };
 export class ReplyReader {
   readonly #onReply: (reply: Reply) => void;
   readonly #bytesMax: number;
+  /** Of bulk strings. latin1 keeps binary data intact. */
+  readonly #encoding: "utf8" | "latin1";
   /** What was received and is not yet read: the beginning of a line or of a text. */
   #parts: Buffer[] = [];
   #partsBytes = 0;
@@ -42,7 +44,12 @@ export class ReplyReader {
   readonly #arrays: OpenArray[] = [];
   #receivedBytes = 0;
 
-  constructor(onReply: (reply: Reply) => void, bytesMax = MAX_REPLY_BYTES) {
+  constructor(
+    onReply: (reply: Reply) => void,
+    bytesMax = MAX_REPLY_BYTES,
+    encoding: "utf8" | "latin1" = "utf8",
+  ) {
+    this.#encoding = encoding;
     this.#onReply = onReply;
     this.#bytesMax = bytesMax;
   }
@@ -63,7 +70,7 @@ export class ReplyReader {
    */
   push(chunk: Buffer): void {
     this.#receivedBytes += chunk.length;
-    if (this.#receivedBytes > this.#bytesMax) throw tooLarge();
+    if (this.#receivedBytes > this.#bytesMax) throw tooLarge(this.#bytesMax);
     let bytes = chunk;
     if (this.#partsBytes > 0) {
       this.#keep(chunk);
@@ -122,7 +129,7 @@ export class ReplyReader {
       this.#take(null);
       return from;
     }
-    if (length > MAX_REPLY_BYTES) throw tooLarge();
+    if (length > this.#bytesMax) throw tooLarge(this.#bytesMax);
     const next = from + length + 2;
     if (next > bytes.length) {
       this.#wantedBytes = next - at;
@@ -130,7 +137,7 @@ export class ReplyReader {
     }
     if (bytes[next - 2] !== CR || bytes[next - 1] !== LF)
       throw unreadable("a text of another length than it says");
-    this.#take(bytes.toString("utf8", from, from + length));
+    this.#take(bytes.toString(this.#encoding, from, from + length));
     return next;
   }
 
@@ -165,8 +172,8 @@ function integerIn(bytes: Buffer, at: number, lineEnd: number): number {
   return Number(text);
 }
 
-function tooLarge(): ConnectionError {
-  return new ConnectionError("tooLarge", `the reply is larger than ${MAX_REPLY_BYTES} bytes`);
+function tooLarge(bytesMax: number): ConnectionError {
+  return new ConnectionError("tooLarge", `the reply is larger than ${bytesMax} bytes`);
 }
 
 function unreadable(what: string): ConnectionError {

@@ -52,7 +52,10 @@ clusters:
     ),
   );
   assert.match(planned, /Data loss: none\n/);
-  assert.match(planned, new RegExp(`ms  ${old.addr} holds writes back.*ms  ${next.addr} leads\n`, "s"));
+  assert.match(
+    planned,
+    new RegExp(`ms  ${old.addr} stopped accepting writes.*ms  ${next.addr} is the primary\n`, "s"),
+  );
 
   await until(async () => (await one.info("replication")).includes("master_link_status:up"), "it follows");
   // The other one is without a link, and cannot make another one, when the last write comes.
@@ -62,7 +65,9 @@ clusters:
   await next.kill("SIGSTOP");
   await old.kill("SIGCONT");
   await tier.eventually(["nodes", "list"], ({ out }) => new RegExp(`${next.addr} +down`).test(out));
-  await succeed(tier, "nodes", "promote", "cache", old.addr);
+  const refused = await tier.duckctl("nodes", "promote", "cache", old.addr);
+  assert.match(refused.err, new RegExp(`${next.addr} may still accept writes.*--force`, "s"));
+  await succeed(tier, "nodes", "promote", "cache", old.addr, "--force");
   const unplanned = await succeed(tier, "failovers", "show");
   assert.match(
     unplanned,
@@ -71,7 +76,7 @@ clusters:
       "s",
     ),
   );
-  assert.match(unplanned, new RegExp(`${next.addr} is down: .*ms  ${old.addr} leads\n`, "s"));
+  assert.match(unplanned, new RegExp(`${next.addr} is down: .*ms  ${old.addr} is the primary\n`, "s"));
   await next.kill("SIGCONT");
 
   const isTold = new RegExp(`[1-9]\\d* bytes of writes never reached.*${next.addr} is back, with`, "s");

@@ -7,8 +7,8 @@ import { Redis } from "ioredis";
 import { systemClock } from "../../common/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
 import { createLogger } from "../../common/logger.js";
-import { Failovers } from "../../coordinator/failover/conductor.js";
-import type { FailoverOptions } from "../../coordinator/failover/conductor.js";
+import { Failovers } from "../../coordinator/failover/failovers.js";
+import type { FailoverOptions } from "../../coordinator/failover/failovers.js";
 import { encodeCommand } from "../../coordinator/state/codec.js";
 import type { Command } from "../../coordinator/state/commands.js";
 import { FEATURE_LEVEL } from "../../coordinator/state/features.js";
@@ -104,6 +104,7 @@ longTest("its leader died in the middle of a first choice, and the servers have 
 function takeOver(t: TestContext, replica: FailoverOptions["replica"]): void {
   const failovers = new Failovers({
     ...{ replica, clock: systemClock, look: () => undefined },
+    saveDataset: () => assert.fail("no dataset has diverged"),
     fleet: { lease: () => undefined, listen: () => () => undefined },
     logger: createLogger({ program: "test", write: () => undefined }),
     log: {

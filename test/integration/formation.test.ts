@@ -54,7 +54,9 @@ longTest(
     await primary.kill("SIGKILL");
     const next = client(t, replica);
     await until(async () => (await next.set("after", "1").catch(() => "")) === "OK", "the replica leads");
-    await tier.eventually(["failovers", "show"], (seen) => /follow/.test(seen.out));
+    await tier.eventually(["failovers", "show"], (seen) =>
+      seen.out.includes(`ms  ${replica.addr} is the primary`),
+    );
     assert.equal(await theirs.get("theirs"), "1");
     await theirs.flushall();
 

@@ -50,6 +50,7 @@ const NEEDS: { readonly [Name in keyof Methods]: Need<MessageShape<Methods[Name]
   removeNode: { role: "operator", about: ofNode },
   setNodeIntent: { role: "operator", about: ofNode },
   promoteNode: { role: "operator", about: ofNode },
+  resyncNode: { role: "operator", about: ofNode, isNoted: true },
   acknowledgeIncident: { role: "operator", about: "tier" },
   runCheck: { role: "operator", about: ofNode, isNoted: true },
   runTrigger: { role: "operator", about: ofCluster },

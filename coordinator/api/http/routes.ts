@@ -78,6 +78,9 @@ export const ROUTES: readonly Route[] = [
     names: NODE,
     answer: "failover",
   }),
+  post("/nodes/{cluster}/{addr}/resync", "resyncNode", "Discard a Redis node's data and make it a replica", {
+    names: NODE,
+  }),
   intent("enable", "End whatever keeps traffic from a node"),
   intent("disable", "Take a node out of rotation"),
   intent("drain", "Send a node no new sessions"),

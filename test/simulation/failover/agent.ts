@@ -2,9 +2,8 @@ import { create } from "@bufbuild/protobuf";
 import type { Logger } from "../../../common/logger.js";
 import type { CheckConfig } from "../../../common/config/model.js";
 import { encodeLease } from "../../../common/wire/lease.js";
-import { Guards } from "../../../agent/guard/guards.js";
-import { RedisBeside } from "../../../agent/guard/guarded-redis.js";
-import type { LeaseWord } from "../../../common/model/lease.js";
+import { Fencers } from "../../../agent/fencing/fencers.js";
+import type { LeaseResponse } from "../../../common/model/lease.js";
 import { LeaseSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { SimulatedLine } from "./line.js";
 import type { Network } from "./network.js";
@@ -21,18 +20,18 @@ export type AgentOptions = {
   readonly logger: Logger;
   /** Has all coordinators asked for a lease. */
   readonly ask: (agent: SimulatedAgent) => void;
-  readonly onLease: (agent: SimulatedAgent, word: LeaseWord, askedTrueMs: number) => void;
+  readonly onLease: (agent: SimulatedAgent, word: LeaseResponse, askedTrueMs: number) => void;
 };
 
-/** The real guard beside one server, and the lives of its program. */
+/** The real fencing code of one server's agent, which can be killed and started again. */
 export class SimulatedAgent {
   readonly id: string;
   readonly redis: SimulatedRedis;
   readonly #options: AgentOptions;
   /** On its disk. */
-  #runs: ReadonlyMap<string, string> = new Map();
+  #memories: Fencers["memories"] = new Map();
   process!: Process;
-  #guards!: Guards;
+  #fencers!: Fencers;
   #stopping!: AbortController;
   #isDue = false;
   /** Since when it looks after its server. */
@@ -50,32 +49,29 @@ export class SimulatedAgent {
     const process = new Process(network.clock, redis.host);
     this.process = process;
     this.thereSinceMs = network.clock.monotonicMs();
-    const guards = new Guards({
+    const fencers = new Fencers({
       clock: process,
       random: network.random,
       logger,
-      ask: () => this.#ask(process),
-      runs: this.#runs,
-      onRuns: () => (this.#runs = new Map(guards.runs)),
-      connect: () =>
-        new RedisBeside(
-          [],
-          redis.addr,
-          (addr, onLoss) => new SimulatedLine(network, process, servers.get(addr) as SimulatedRedis, onLoss),
-        ),
+      requestLeases: () => this.#ask(process),
+      memories: this.#memories,
+      onMemoryChange: () => (this.#memories = new Map(fencers.memories)),
+      connect: (addr, onLoss) =>
+        new SimulatedLine(network, process, servers.get(addr) as SimulatedRedis, onLoss),
+      findProcess: () => ({ activity: () => redis.activity ?? "stuck" }),
     });
-    this.#guards = guards;
+    this.#fencers = fencers;
     this.#isDue = false;
     this.#stopping = new AbortController();
     const node = { cluster, addr: redis.addr };
-    guards.assign([{ node, epoch: 1, clusterType: "redis", checks, guard: { others } }]);
-    void guards.run(this.#stopping.signal);
+    fencers.assign([{ node, epoch: 1, clusterType: "redis", checks, guard: { others } }]);
+    void fencers.run(this.#stopping.signal);
   }
 
   kill(): void {
     this.process.kill();
     this.#stopping.abort();
-    this.#guards.close();
+    this.#fencers.close();
   }
 
   wake(): void {
@@ -87,17 +83,17 @@ export class SimulatedAgent {
     return this.request()?.nodes?.[0]?.state ?? "";
   }
 
-  request(): ReturnType<Guards["request"]> {
-    return this.#guards.request();
+  request(): ReturnType<Fencers["request"]> {
+    return this.#fencers.request();
   }
 
   /** A word of a coordinator has arrived. */
-  hear(word: LeaseWord): void {
+  hear(word: LeaseResponse): void {
     const nowMs = this.process.monotonicMs();
     const agoMs = (this.request()?.askedAtMs ?? 0) - word.askedAtMs;
     const isOurs = word.askedAtMs === 0 || (agoMs >= 0 && agoMs <= nowMs);
     if (isOurs) this.#options.onLease(this, word, this.#options.network.clock.monotonicMs() - agoMs);
-    this.#guards.heard(create(LeaseSchema, encodeLease(word)));
+    this.#fencers.onLease(create(LeaseSchema, encodeLease(word)));
   }
 
   #ask(process: Process): void {

@@ -3,7 +3,7 @@ import type { Logger } from "../../../common/logger.js";
 import type { Transition } from "../../../common/model/cut.js";
 import type { NodeRef, NodeRole, NodeState } from "../../../common/model/node.js";
 import { decodeLeaseRequest } from "../../../common/wire/lease.js";
-import { Failovers } from "../../../coordinator/failover/conductor.js";
+import { Failovers } from "../../../coordinator/failover/failovers.js";
 import type { AgentSession, FleetListener } from "../../../coordinator/observe/fleet.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
 import { LeaseRequestSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
@@ -29,6 +29,7 @@ export type CoordinatorOptions = {
   readonly agents: readonly SimulatedAgent[];
   readonly servers: ReadonlyMap<string, SimulatedRedis>;
   readonly logger: Logger;
+  readonly backUp: (redis: SimulatedRedis, client: Process) => Promise<{ readonly bytes: number }>;
 };
 
 const LOOK_EVERY_MS = 200;
@@ -37,7 +38,7 @@ const SILENT_MS = 1_500;
 /** As the heartbeats of real streams. */
 const STREAM_LOST_MS = 3_000;
 
-/** The real conductor of failovers on one coordinator, with simple eyes, and the lives of its program. */
+/** The real failover code of one coordinator, with simplified health checks. It can be killed and started again. */
 export class SimulatedCoordinator {
   readonly member: Member;
   readonly #options: CoordinatorOptions;
@@ -63,6 +64,10 @@ export class SimulatedCoordinator {
     this.failovers = new Failovers({
       ...{ replica, log, logger, clock: process },
       look: () => this.#look(process),
+      saveDataset: async ({ node }) => {
+        const { bytes } = await this.#options.backUp(servers.get(node.addr) as SimulatedRedis, process);
+        return { coordinator: member.id, path: `${node.addr}.rdb`, bytes };
+      },
       connect: (addr) => new SimulatedLine(network, process, servers.get(addr) as SimulatedRedis),
       fleet: {
         lease: (agentId, word) => {

@@ -1,5 +1,5 @@
 import type { NodeRef } from "../../../common/model/node.js";
-import type { LeaseWord } from "../../../common/model/lease.js";
+import type { LeaseResponse } from "../../../common/model/lease.js";
 import { LEASE_MS } from "../../../common/model/lease.js";
 import { must } from "../raft/violation.js";
 import type { SimulatedAgent } from "./agent.js";
@@ -51,7 +51,7 @@ export class Observer {
     );
   }
 
-  onLease(redis: SimulatedRedis, { granted, refused, askedAtMs }: LeaseWord, askedTrueMs: number): void {
+  onLease(redis: SimulatedRedis, { granted, refused, askedAtMs }: LeaseResponse, askedTrueMs: number): void {
     const isNamed = (nodes: readonly NodeRef[]): boolean => nodes.some(({ addr }) => addr === redis.addr);
     if (isNamed(refused)) this.#leases.delete(redis);
     if (askedAtMs === 0 || !isNamed(granted)) return;

@@ -2,11 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { NOBODY_ADDR } from "../../../checks/redis/redis-server.js";
+import { FENCE_ADDR } from "../../../redis/status.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { encodeCommand } from "../../../coordinator/state/codec.js";
-import { UNATTENDED } from "../../../coordinator/failover/due.js";
-import { chosenPrimary, failoverUnderWay } from "../../../coordinator/state/failovers.js";
+import { AUTOMATIC } from "../../../common/model/failover.js";
+import { failoverUnderWay } from "../../../coordinator/state/failovers.js";
+import { primaryRecord } from "../../../coordinator/state/primary.js";
 import { effort } from "../../support/effort.js";
 import { begin, settled } from "./run.js";
 import type { SimulatedRedis } from "./redis.js";
@@ -113,6 +114,8 @@ test("an empty primary gives nothing to its replicas, though the agent beside it
     for (const { process } of world.tier.members) process.wake();
     await world.run(awayMs);
     mustHave(first, others);
+    // With an AOF, the writes that it has accepted since could pass for its old data, so the operator decides.
+    if (awayMs === 10_000) world.promote(others[0].addr, { force: true });
     world.agentOf(old).wake();
     await settled(world, "after its start");
 
@@ -162,7 +165,7 @@ test("a new primary that has lost its data before it led does not lead", async (
   next.start({ isWiped: true, loadMs: 0 });
   old.crash();
   const command = { type: "beginFailover", cluster: "cache", from: null, to: next.addr } as const;
-  world.tier.append(encodeCommand({ atMs: world.clock.wallMs(), by: UNATTENDED, command }));
+  world.tier.append(encodeCommand({ atMs: world.clock.wallMs(), by: AUTOMATIC, command }));
   await settled(world, "without the old one");
 
   assert.equal(other.primary, null);
@@ -259,7 +262,7 @@ test("one who has more, and comes within reach while an old lease runs out, lead
   network.power(old.host, false);
   world.agentOf(old).kill();
   old.crash();
-  await until(world, 20, () => behind.primary === NOBODY_ADDR);
+  await until(world, 20, () => behind.primary === FENCE_ADDR);
   network.heal();
   network.power(old.host, false);
   await settled(world, "without the old one");
@@ -562,7 +565,7 @@ test("a replica that could not be told of a change does not go on following by w
   const leader = world.tier.leader as Member;
 
   world.promote(next.addr);
-  await until(world, 0.1, () => chosenPrimary(leader.state, "cache") === next.addr);
+  await until(world, 0.1, () => primaryRecord(leader.state, "cache")?.to === next.addr);
   cutOff(world, other);
   await world.run(100);
   // With all that it has still to send.
@@ -583,7 +586,7 @@ test("a new leader does not stumble over a change that the one before has ended 
   const leader = world.tier.leader as Member;
 
   world.promote(next.addr);
-  await until(world, 0.1, () => chosenPrimary(leader.state, "cache") === next.addr);
+  await until(world, 0.1, () => primaryRecord(leader.state, "cache")?.to === next.addr);
   leader.process.kill();
   await settled(world, "with the next leader");
 
@@ -598,7 +601,7 @@ test("a primary that is fenced before any replica has its data does not give way
   for (const each of others) Object.assign(each, { write: () => undefined });
   await until(world, 10, () => others.every((each) => each.primary === primary.addr));
 
-  world.asStranger(primary, "REPLICAOF", ...NOBODY_ADDR.split(":"));
+  world.asStranger(primary, "REPLICAOF", ...FENCE_ADDR.split(":"));
   await settled(world, "after the fence");
 
   mustHave(-1, world.servers);

@@ -118,6 +118,7 @@ export class World {
         new SimulatedCoordinator({
           ...{ member, network: this.network, agents: this.agents, servers: peers },
           logger: this.#logger(member.id),
+          backUp: (redis, client) => this.backUp(redis, client),
         }),
     );
     this.#execute({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: VERSION });
@@ -216,9 +217,9 @@ export class World {
   /** Sends the request of `duckctl nodes promote` to the leader. */
   promote(addr: string, { force = false } = {}): void {
     const leader = this.coordinators.find(({ member }) => member === this.tier.leader);
-    const request = { cluster: CLUSTER, addr, force };
+    const request = { cluster: CLUSTER, addr };
     this.note("operator", `promotes ${addr}`, { force });
-    leader?.failovers.promote(request, { by: OPERATOR, requestId: "" }).then(
+    leader?.failovers.promote(request, { by: OPERATOR, requestId: "" }, force).then(
       (record) => this.note("operator", `${addr} is promoted`, record?.end),
       (thrown: Error) => this.note("operator", `${addr} is not promoted`, thrown.message),
     );

@@ -1367,6 +1367,13 @@ export declare type Guard = Message<"clusterduck.v1.Guard"> & {
    * @generated from field: repeated string others = 1;
    */
   others: string[];
+
+  /**
+   * The same nodes by their configured addresses, which TLS certificates name. Empty from older coordinators.
+   *
+   * @generated from field: repeated string peers = 2;
+   */
+  peers: string[];
 };
 
 /**
@@ -1613,6 +1620,34 @@ export declare type GuardedNode = Message<"clusterduck.v1.GuardedNode"> & {
    * @generated from field: string state = 2;
    */
   state: string;
+
+  /**
+   * The server is fenced, but the agent promotes it again when all other nodes replicate from it.
+   *
+   * @generated from field: bool is_resumable = 3;
+   */
+  isResumable: boolean;
+
+  /**
+   * "responsive", "busy", "stopped", "stuck", "gone" or "unknown". Empty from older agents.
+   *
+   * @generated from field: string activity = 4;
+   */
+  activity: string;
+
+  /**
+   * Time since the server last responded to the agent. Unset: it never has.
+   *
+   * @generated from field: optional double silent_ms = 5;
+   */
+  silentMs?: number | undefined;
+
+  /**
+   * The agent can see the server's process, and so tell a busy server from a stuck one.
+   *
+   * @generated from field: bool is_process_visible = 6;
+   */
+  isProcessVisible: boolean;
 };
 
 /**

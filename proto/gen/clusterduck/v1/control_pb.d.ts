@@ -1274,6 +1274,13 @@ export declare type PromoteNodeRequest = Message<"clusterduck.v1.PromoteNodeRequ
    * @generated from field: bool is_dry_run = 3;
    */
   isDryRun: boolean;
+
+  /**
+   * Promote even if the old primary may still accept writes, or another node has newer data.
+   *
+   * @generated from field: bool is_forced = 4;
+   */
+  isForced: boolean;
 };
 
 /**
@@ -1299,6 +1306,61 @@ export declare type PromoteNodeResponse = Message<"clusterduck.v1.PromoteNodeRes
  * Use `create(PromoteNodeResponseSchema)` to create a new message.
  */
 export declare const PromoteNodeResponseSchema: GenMessage<PromoteNodeResponse>;
+
+/**
+ * @generated from message clusterduck.v1.ResyncNodeRequest
+ */
+export declare type ResyncNodeRequest = Message<"clusterduck.v1.ResyncNodeRequest"> & {
+  /**
+   * @generated from field: clusterduck.v1.NodeRef node = 1;
+   */
+  node?: NodeRef | undefined;
+
+  /**
+   * Only report what would be discarded.
+   *
+   * @generated from field: bool is_dry_run = 2;
+   */
+  isDryRun: boolean;
+};
+
+/**
+ * Describes the message clusterduck.v1.ResyncNodeRequest.
+ * Use `create(ResyncNodeRequestSchema)` to create a new message.
+ */
+export declare const ResyncNodeRequestSchema: GenMessage<ResyncNodeRequest>;
+
+/**
+ * @generated from message clusterduck.v1.ResyncNodeResponse
+ */
+export declare type ResyncNodeResponse = Message<"clusterduck.v1.ResyncNodeResponse"> & {
+  /**
+   * The node that it replicates from.
+   *
+   * @generated from field: string primary = 1;
+   */
+  primary: string;
+
+  /**
+   * The keys that the node held before.
+   *
+   * @generated from field: uint64 keys = 2;
+   */
+  keys: bigint;
+
+  /**
+   * The node replicated from the primary already.
+   *
+   * @generated from field: bool is_unchanged = 3;
+   */
+  isUnchanged: boolean;
+};
+
+/**
+ * Describes the message clusterduck.v1.ResyncNodeResponse.
+ * Use `create(ResyncNodeResponseSchema)` to create a new message.
+ */
+export declare const ResyncNodeResponseSchema: GenMessage<ResyncNodeResponse>;
 
 /**
  * @generated from message clusterduck.v1.ListFailoversRequest
@@ -4100,6 +4162,16 @@ export declare const ControlService: GenService<{
     methodKind: "unary";
     input: typeof PromoteNodeRequestSchema;
     output: typeof PromoteNodeResponseSchema;
+  },
+  /**
+   * Discards the dataset of a Redis node without a backup, and makes the node a replica of the primary.
+   *
+   * @generated from rpc clusterduck.v1.ControlService.ResyncNode
+   */
+  resyncNode: {
+    methodKind: "unary";
+    input: typeof ResyncNodeRequestSchema;
+    output: typeof ResyncNodeResponseSchema;
   },
   /**
    * @generated from rpc clusterduck.v1.ControlService.ListFailovers

@@ -1,0 +1,57 @@
+/**
+ * Confirms a primary without coordinators. While every other node is its replica, no other node is a primary, and a
+ * leader must keep one of them detached for longer than `FAILSAFE_MS` before it promotes any node.
+ */
+import type { Clock } from "../../common/clock.js";
+import type { RedisDriver } from "../../redis/driver.js";
+import type { ServerStatus } from "../../redis/status.js";
+
+/** `configured`: all are replicas of the server, but some are not connected to it. */
+export type Following = "replicating" | "configured" | "no";
+
+type Peer = Pick<RedisDriver, "status" | "close">;
+
+/** Must stay below the time that the leader allows for fencing after a lease expires. */
+const CHECK_TIMEOUT_MS = 200;
+
+export class Failsafe {
+  readonly #addr: string;
+  readonly #clock: Clock;
+  readonly #connect: (addr: string) => Peer;
+  /** Opened on first use: with a leader present, replicas are never queried. */
+  readonly #peers = new Map<string, Peer>();
+
+  constructor(addr: string, clock: Clock, connect: (addr: string) => Peer) {
+    this.#addr = addr;
+    this.#clock = clock;
+    this.#connect = connect;
+  }
+
+  /** @param others The other nodes of the cluster. Empty: the failsafe is turned off. */
+  async check(others: readonly string[], own: ServerStatus): Promise<Following> {
+    if (others.length === 0) return "no";
+    const timeout = new AbortController();
+    const replicas = await Promise.race([
+      Promise.all(others.map((addr) => this.#peer(addr).status())).catch(() => null),
+      this.#clock.sleep(CHECK_TIMEOUT_MS, timeout.signal).then(() => null),
+    ]);
+    timeout.abort();
+    const isInSync = (replica: ServerStatus): boolean =>
+      replica.isLinkUp && replica.replicationId === own.replicationId;
+    if (replicas === null || !replicas.every((each) => isInSync(each) || each.source === this.#addr))
+      return "no";
+    // A replica in a full sync reports its link as down, but the primary counts it as connected.
+    return replicas.every(isInSync) || own.connectedReplicas >= others.length ? "replicating" : "configured";
+  }
+
+  close(): void {
+    for (const peer of this.#peers.values()) peer.close();
+    this.#peers.clear();
+  }
+
+  #peer(addr: string): Peer {
+    const peer = this.#peers.get(addr) ?? this.#connect(addr);
+    this.#peers.set(addr, peer);
+    return peer;
+  }
+}

@@ -1,0 +1,281 @@
+import type { Clock } from "../../common/clock.js";
+import { messageOf } from "../../common/errors.js";
+import type { Logger } from "../../common/logger.js";
+import { FAILSAFE_MS, LEASE_MS } from "../../common/model/lease.js";
+import type { FencingState, FencingReport } from "../../common/model/lease.js";
+import { RIGHTS_HINT, replyErrorOf } from "../../redis/driver.js";
+import type { ServerStatus } from "../../redis/status.js";
+import type { Failsafe } from "./failsafe.js";
+import type { LocalRedis } from "./local-redis.js";
+import type { MemoryCell } from "./memory.js";
+import type { UpstreamWatch } from "./upstream-watch.js";
+
+const CHECK_EVERY_MS = 250;
+/** A restarted server accepts writes until the agent reaches it, and most servers are restarted immediately. */
+const RETRY_EVERY_MS = { least: 2, most: 20, growth: 1.05 };
+/** The leader has this long to confirm a promotion that the agent has observed. */
+const PROMOTION_GRACE_MS = 300;
+/** A replaced primary that does not report a new role within this time is fenced without waiting for its reply. */
+const LAST_CHECK_MS = 50;
+/** With less of the lease left, the failsafe is checked ahead, so that a replica may reply late twice. */
+const FAILSAFE_AHEAD_MS = 700;
+/** Replicas reconnect once per second, so a resumed primary waits this long for them. */
+const RECONNECT_GRACE_MS = 3_000;
+/** The delay before the next attempt when replicas did not reconnect to a resumed primary. */
+const RESUME_BACKOFF_MS = 60_000;
+
+const REASONS = {
+  restarted: "the server restarted, and may hold less data than its replicas",
+  replaced: "another node is the primary",
+  expired: "no coordinator renewed the lease, and not all other nodes replicate from this server",
+} as const;
+type Reason = keyof typeof REASONS;
+
+export type FencerOptions = {
+  readonly addr: string;
+  readonly redis: Pick<LocalRedis, keyof LocalRedis>;
+  readonly upstream: Pick<UpstreamWatch, "follow" | "close">;
+  readonly failsafe: Pick<Failsafe, "check" | "close">;
+  readonly memory: MemoryCell;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** The report has changed, and the leader should get it now. */
+  readonly onChange: () => void;
+};
+
+/**
+ * Lets one Redis accept writes only while it holds a lease, or while all other nodes replicate from it. A server that
+ * restarts, or that an operator promotes by hand, is fenced until the leader confirms it. Times are monotonic.
+ */
+export class Fencer {
+  /** The other nodes of the cluster. Empty: the failsafe is turned off. */
+  others: readonly string[] = [];
+  readonly #options: FencerOptions;
+  /** A server that has not been seen yet may be the primary. */
+  #state: FencingState = "leading";
+  #last: ServerStatus | null = null;
+  #leaseUntilMs = Number.NEGATIVE_INFINITY;
+  /** A lease requested before this time was for an earlier process or an earlier term as primary. */
+  #leaseValidFromMs = Number.NEGATIVE_INFINITY;
+  #leaderSays: "nothing" | "granted" | "refused" = "nothing";
+  #isLeaseLogged = false;
+  /** A fence that the server has not confirmed yet. */
+  #pendingFence: Reason | null = null;
+  #isFencing = false;
+  /** The server was fenced only because its lease expired, so the failsafe may make it the primary again. */
+  #isResumable = false;
+  /** Set from a resume until the replicas have reconnected. */
+  #resumedMs = Number.NEGATIVE_INFINITY;
+  #sleep = new AbortController();
+  #cancelFence = (): void => undefined;
+
+  constructor(options: FencerOptions) {
+    this.#options = options;
+  }
+
+  report(): FencingReport {
+    const isReady = this.#state === "following" && this.#leaderSays === "granted";
+    const state = !this.#options.redis.canFence ? "unable" : isReady ? "ready" : this.#state;
+    return { state, isResumable: this.#isResumable, liveness: this.#options.redis.liveness() };
+  }
+
+  /** @param askedAtMs Zero: the leader announces a promotion, and grants no time yet. */
+  granted(askedAtMs: number, durationMs: number): void {
+    const { addr, logger } = this.#options;
+    this.#leaderSays = "granted";
+    if (askedAtMs < this.#leaseValidFromMs) return;
+    if (askedAtMs > 0 && !this.#isLeaseLogged) {
+      this.#isLeaseLogged = true;
+      logger.info("guard.granted", { addr });
+    }
+    this.#leaseUntilMs = Math.max(this.#leaseUntilMs, askedAtMs + durationMs);
+  }
+
+  /** Another node is the primary, or is about to be. */
+  refused(): void {
+    const wasRefused = this.#leaderSays === "refused";
+    this.#leaderSays = "refused";
+    this.#leaseUntilMs = Number.NEGATIVE_INFINITY;
+    this.#isResumable = false;
+    // A server that has not been seen yet may be a replica, which a fence would detach.
+    if (wasRefused || this.#last === null || this.#state !== "leading") return;
+    // After a switchover the server is a replica already, and one more check shows that.
+    this.wake();
+    this.#cancelFence();
+    this.#cancelFence = this.#options.clock.after(LAST_CHECK_MS, () => {
+      if (this.#leaderSays === "refused" && this.#state === "leading") void this.#fence("replaced");
+    });
+  }
+
+  /** Checks the server now. */
+  wake(): void {
+    this.#sleep.abort();
+  }
+
+  /** Keeps a replica from copying the dataset of a primary that may have lost data. */
+  async detachFrom(primary: string): Promise<void> {
+    const { redis, addr, logger } = this.#options;
+    // The replica is being promoted, and a late detach would undo that.
+    if (this.#leaderSays === "granted") return;
+    if (!(await redis.detachFrom(primary).catch(() => false))) return;
+    logger.info("guard.parted", { addr, primary, why: "its primary exited, restarted or changed" });
+    this.wake();
+  }
+
+  /** Runs until `signal` aborts. Never throws. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { redis, clock } = this.#options;
+    signal.addEventListener("abort", () => this.#close(), { once: true });
+    let retryMs = RETRY_EVERY_MS.least;
+    while (!signal.aborted) {
+      this.#sleep = new AbortController();
+      let sleepMs = CHECK_EVERY_MS;
+      try {
+        const status = await redis.status();
+        await this.#reconcile(status);
+        await redis.reconcileReadOnly(status, this.#state === "fenced");
+        const leftMs = this.#leaseUntilMs - clock.monotonicMs();
+        if (this.#state === "leading") sleepMs = Math.max(0, Math.min(sleepMs, leftMs));
+        if (this.#pendingFence === null) retryMs = RETRY_EVERY_MS.least;
+        else if (this.#state !== "unable") sleepMs = RETRY_EVERY_MS.most;
+      } catch (thrown) {
+        this.#onError(thrown);
+        sleepMs = retryMs;
+        retryMs = Math.min(RETRY_EVERY_MS.most, retryMs * RETRY_EVERY_MS.growth);
+      }
+      await clock.sleep(sleepMs, this.#sleep.signal);
+    }
+  }
+
+  async #reconcile(status: ServerStatus): Promise<void> {
+    const { clock, memory } = this.#options;
+    const last = this.#last;
+    this.#last = status;
+    const knownRun = memory.read().runId;
+    const hasRestarted = knownRun !== "" && status.runId !== knownRun;
+    // An operator may promote it right after a switchover. Its earlier lease does not cover that.
+    const wasPromotedAgain = status.previous !== null && status.previous.id !== last?.previous?.id;
+    const hasYielded =
+      this.#state === "leading" && last !== null && (status.role !== "primary" || wasPromotedAgain);
+    if (hasRestarted || hasYielded) {
+      this.#leaseUntilMs = Number.NEGATIVE_INFINITY;
+      this.#leaseValidFromMs = clock.monotonicMs();
+    }
+    if (hasRestarted) {
+      this.#isResumable = false;
+      if (this.#leaderSays === "granted") this.#leaderSays = "nothing";
+    }
+    if (status.role !== "primary") return this.#reconcileReplica(status, hasRestarted);
+    this.#options.upstream.follow(status);
+    // The status may be older than a fence that is on its way.
+    if (this.#isFencing) return;
+    if (hasRestarted) return this.#fence("restarted");
+    if (this.#pendingFence !== null) return this.#fence(this.#pendingFence);
+    this.#isResumable = false;
+    if (knownRun === "") memory.update({ runId: status.runId });
+    if (this.#leaderSays === "refused") return this.#fence("replaced");
+    const nowMs = clock.monotonicMs();
+    // A restart of the agent must not stop writes.
+    if (last === null) this.#leaseUntilMs = Math.max(this.#leaseUntilMs, nowMs + LEASE_MS);
+    else if ((hasYielded || this.#state !== "leading") && nowMs >= this.#leaseUntilMs) {
+      this.#leaseUntilMs = nowMs + PROMOTION_GRACE_MS;
+      if (hasYielded) this.#options.onChange();
+      return this.#become("leading");
+    }
+    return this.#reconcileLease(status);
+  }
+
+  async #reconcileLease(status: ServerStatus): Promise<void> {
+    const { clock, failsafe } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (nowMs < this.#leaseUntilMs) this.#become("leading");
+    if (this.#leaseUntilMs - nowMs > FAILSAFE_AHEAD_MS) return;
+    const following = await failsafe.check(this.others, status);
+    if (this.#leaderSays === "refused") return;
+    const isReconnecting = following === "configured" && nowMs - this.#resumedMs < RECONNECT_GRACE_MS;
+    if (following === "replicating") this.#resumedMs = Number.NEGATIVE_INFINITY;
+    if (following === "replicating" || isReconnecting)
+      this.#leaseUntilMs = Math.max(this.#leaseUntilMs, nowMs + FAILSAFE_MS);
+    else if (clock.monotonicMs() >= this.#leaseUntilMs) await this.#fence("expired");
+  }
+
+  async #reconcileReplica(status: ServerStatus, hasRestarted: boolean): Promise<void> {
+    const { memory, upstream } = this.#options;
+    this.#pendingFence = null;
+    // Its configuration file names an outdated primary, whose dataset may be older than its own.
+    const isMisdirected =
+      hasRestarted && status.role === "replica" && status.source !== memory.read().upstream?.addr;
+    if (isMisdirected && !status.isLinkUp && (status.isLoading || status.keys > 0)) {
+      this.#pendingFence = "restarted";
+      this.#become("following");
+      return this.detachFrom(status.source);
+    }
+    if (status.runId !== memory.read().runId) memory.update({ runId: status.runId });
+    upstream.follow(status);
+    // A restarted replica may start a full sync as soon as it has loaded its data.
+    if (status.isLoading && status.role === "replica") this.#pendingFence = "restarted";
+    if (status.role !== "fenced") this.#isResumable = false;
+    this.#become(status.role === "fenced" ? "fenced" : "following");
+    if (this.#isResumable) await this.#resume(status);
+  }
+
+  /** A fenced server refuses its replicas, so it has to become the primary again before they can reconnect. */
+  async #resume(status: ServerStatus): Promise<void> {
+    const { addr, clock, failsafe, logger, redis } = this.#options;
+    const checkedMs = clock.monotonicMs();
+    if (checkedMs - this.#resumedMs < RESUME_BACKOFF_MS) return;
+    if ((await failsafe.check(this.others, status)) === "no") return;
+    if (!this.#isResumable || clock.monotonicMs() - checkedMs > PROMOTION_GRACE_MS) return;
+    await redis.promote();
+    this.#resumedMs = checkedMs;
+    this.#leaseUntilMs = checkedMs + FAILSAFE_MS;
+    logger.info("guard.resumed", { addr, why: "all other nodes replicate from this server" });
+    this.wake();
+  }
+
+  async #fence(reason: Reason): Promise<void> {
+    const { redis, addr, logger, memory } = this.#options;
+    if (this.#pendingFence === null) logger.warn("guard.fenced", { addr, why: REASONS[reason] });
+    const fenced = redis.fence(this.#last?.runId !== memory.read().runId);
+    this.#isLeaseLogged = false;
+    this.#isResumable = reason === "expired" && this.others.length > 0;
+    this.#pendingFence = reason;
+    this.#isFencing = true;
+    // A stopped server has the command in its socket, and one that has exited is fenced when it starts.
+    if (this.#state !== "unable") this.#become("fenced");
+    try {
+      await fenced;
+      this.#pendingFence = null;
+      this.#become("fenced");
+      // Only now: if the agent dies earlier, its successor must find that the server has restarted.
+      if (reason === "restarted" && this.#last !== null) memory.update({ runId: this.#last.runId });
+    } catch (thrown) {
+      this.#onError(thrown);
+    } finally {
+      this.#isFencing = false;
+    }
+  }
+
+  #become(state: FencingState): void {
+    if (state === this.#state) return;
+    this.#state = state;
+    this.#options.onChange();
+  }
+
+  #onError(thrown: unknown): void {
+    const reply = replyErrorOf(thrown);
+    // A server that is loading or running a script rejects commands only for a while.
+    if (reply === "" || /^(LOADING|BUSY)/.test(reply)) return;
+    const { addr, logger } = this.#options;
+    if (this.#state !== "unable")
+      logger.warn("guard.unable", { addr, message: messageOf(thrown), hint: RIGHTS_HINT });
+    this.#become("unable");
+  }
+
+  #close(): void {
+    const { redis, upstream, failsafe } = this.#options;
+    for (const part of [redis, upstream, failsafe]) part.close();
+    this.#cancelFence();
+    this.wake();
+  }
+}

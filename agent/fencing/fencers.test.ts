@@ -1,0 +1,92 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { create } from "@bufbuild/protobuf";
+import { LEASE_MS } from "../../common/model/lease.js";
+import { silentLogger } from "../../common/logger.js";
+import { nodeKey } from "../../common/model/node.js";
+import { seededRandom } from "../../common/random.js";
+import { encodeLease } from "../../common/wire/lease.js";
+import { LeaseSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import { VirtualClock } from "../../common/virtual-clock.js";
+import type { RedisLine } from "../../redis/resp/connection.js";
+import { Fencers } from "./fencers.js";
+import type { FencingMemory } from "./memory.js";
+
+/** Fencers of writable primaries, and the addresses that they are connected to. */
+function fencersOf(memories: ReadonlyMap<string, FencingMemory> = new Map(), random = seededRandom(1)) {
+  const clock = new VirtualClock();
+  const open = new Set<string>();
+  const connect = (addr: string): RedisLine => {
+    open.add(addr);
+    let role = "role:master";
+    return {
+      isOpen: true,
+      isEnded: false,
+      password: undefined,
+      open: async () => undefined,
+      destroy: () => void open.delete(addr),
+      send: async (name, args) => {
+        if (name === "REPLICAOF" && args[1] === "0")
+          role = "role:slave\r\nmaster_host:127.0.0.1\r\nmaster_port:0";
+        return name === "INFO" ? `run_id:run of ${addr}\r\n${role}` : "OK";
+      },
+    };
+  };
+  const fencers = new Fencers({
+    clock,
+    random,
+    memories,
+    connect,
+    logger: silentLogger,
+    requestLeases: () => undefined,
+    onMemoryChange: () => undefined,
+  });
+  const assign = (...addrs: readonly string[]): void =>
+    fencers.assign(
+      addrs.map((addr) => ({
+        ...{ node: { cluster: "cache", addr }, epoch: 1, clusterType: "redis" as const, checks: [] },
+        guard: { others: [] },
+      })),
+    );
+  return { clock, open, fencers, assign };
+}
+
+test("a server that is assigned while the agent stops is disconnected too", async () => {
+  const { open, fencers, assign } = fencersOf();
+  await fencers.run(AbortSignal.abort());
+  assign("a:1", "b:1");
+
+  fencers.close();
+
+  assert.deepEqual([...open], []);
+});
+
+test("the run IDs of unassigned servers are remembered, up to a limit", async () => {
+  const gone = Array.from({ length: 300 }, (_, at) => [`cache\ngone-${at}:1`, { runId: "run" }] as const);
+  const { clock, fencers, assign } = fencersOf(new Map(gone));
+
+  assign("a:1");
+  await clock.advance(1_000);
+  assign();
+
+  const key = nodeKey({ cluster: "cache", addr: "a:1" });
+  assert.equal(fencers.memories.get(key)?.runId, "run of a:1");
+  assert.ok(fencers.memories.size <= 101, `${fencers.memories.size} are remembered`);
+  fencers.close();
+});
+
+test("a lease that the agent's previous process requested is ignored", async () => {
+  const [before, now] = [fencersOf(), fencersOf(new Map(), seededRandom(2))];
+  const node = { cluster: "cache", addr: "a:1" };
+  for (const { assign } of [before, now]) assign(node.addr);
+  await before.clock.advance(100 * LEASE_MS);
+  const { askedAtMs = 0 } = before.fencers.request() ?? {};
+
+  await now.clock.advance(10);
+  const answer = create(LeaseSchema, encodeLease({ askedAtMs, granted: [node], refused: [] }));
+  now.fencers.onLease(answer);
+  await now.clock.advance(2 * LEASE_MS);
+
+  assert.equal(now.fencers.request()?.nodes?.[0]?.state, "fenced");
+  for (const { fencers } of [before, now]) fencers.close();
+});

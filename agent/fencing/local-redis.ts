@@ -1,0 +1,168 @@
+/** The Redis on the agent's own host: how to observe it, fence it, and tell why it does not respond. */
+import type { Clock } from "../../common/clock.js";
+import type { Activity, Liveness } from "../../common/model/lease.js";
+import { RedisDriver, causeOf, isForbidden, replyErrorOf } from "../../redis/driver.js";
+import type { DriverOptions } from "../../redis/driver.js";
+import type { InfoFields } from "../../redis/info-text.js";
+import { findRedisProcess } from "../../redis/process-activity.js";
+import type { RedisProcess } from "../../redis/process-activity.js";
+import { isHangUp, isRefused } from "../../redis/resp/connection-error.js";
+import { parseStatus } from "../../redis/status.js";
+import type { ServerStatus } from "../../redis/status.js";
+import type { MemoryCell } from "./memory.js";
+
+export type LocalRedisOptions = Pick<DriverOptions, "addr" | "checks" | "clock" | "connect"> & {
+  readonly memory: MemoryCell;
+  readonly findProcess?: ((fields: InfoFields) => RedisProcess | null) | undefined;
+  /** The server closed the connection, so it may be restarting. */
+  readonly onLoss: () => void;
+};
+
+/** A server that has not replied for this long is examined in /proc. */
+const OVERDUE_MS = 100;
+/** Work that alternates with disk waits, such as SAVE, counts as busy throughout. */
+const BUSY_MEMORY_MS = 1_000;
+/** ACLs and settings can change at run time. */
+const INSPECT_EVERY_MS = 30_000;
+const READ_ONLY = "replica-read-only";
+
+/** Requests never time out, so a stopped server finds the fence in its socket when it continues. */
+export class LocalRedis {
+  readonly #options: LocalRedisOptions;
+  readonly #clock: Clock;
+  readonly #driver: RedisDriver;
+  #process: RedisProcess | null = null;
+  #inspected = { runId: "", atMs: Number.NEGATIVE_INFINITY };
+  #hasRoleCommand = true;
+  #canSetReadOnly = true;
+  #allowsReplicaWrites = false;
+  #respondedMs: number | null = null;
+  /** When the oldest unanswered request was sent. */
+  #askedMs: number | null = null;
+  #isGone = false;
+  #busyMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: LocalRedisOptions) {
+    const { clock, onLoss } = options;
+    this.#options = options;
+    this.#clock = clock;
+    this.#driver = new RedisDriver({
+      ...options,
+      timeoutMs: null,
+      onLoss: () => {
+        this.#respondedMs = clock.monotonicMs();
+        onLoss();
+      },
+    });
+  }
+
+  get canFence(): boolean {
+    return this.#hasRoleCommand && (this.#canSetReadOnly || !this.#allowsReplicaWrites);
+  }
+
+  liveness(): Liveness {
+    const nowMs = this.#clock.monotonicMs();
+    return {
+      activity: this.#activity(nowMs),
+      silentMs: this.#respondedMs === null ? null : nowMs - this.#respondedMs,
+      isProcessVisible: this.#process !== null,
+    };
+  }
+
+  /** @throws as `RedisDriver`. */
+  async status(): Promise<ServerStatus> {
+    this.#askedMs ??= this.#clock.monotonicMs();
+    const fields = await this.#driver.info().catch((thrown: unknown) => {
+      this.#isGone = isRefused(causeOf(thrown)) || isHangUp(causeOf(thrown));
+      if (replyErrorOf(thrown).startsWith("BUSY")) this.#busyMs = this.#clock.monotonicMs();
+      throw thrown;
+    });
+    this.#respondedMs = this.#clock.monotonicMs();
+    this.#askedMs = null;
+    this.#isGone = false;
+    const status = parseStatus(fields);
+    const { runId, atMs } = this.#inspected;
+    // Not awaited: a restarted server has to be fenced first.
+    if (status.runId !== runId || this.#respondedMs - atMs >= INSPECT_EVERY_MS)
+      void this.#inspect(fields, status);
+    return status;
+  }
+
+  /** @throws as `RedisDriver`. */
+  async fence(hasRestarted: boolean): Promise<void> {
+    this.#askedMs ??= this.#clock.monotonicMs();
+    if (this.#allowsReplicaWrites) void this.#makeReadOnly();
+    await this.#driver.fence({ hasRestarted }).catch((thrown: unknown) => {
+      if (isForbidden(thrown)) this.#hasRoleCommand = false;
+      throw thrown;
+    });
+  }
+
+  /** @throws as `RedisDriver`. */
+  promote(): Promise<void> {
+    return this.#driver.promote();
+  }
+
+  /** Resolves to whether the server still replicated from `source`. @throws as `RedisDriver`. */
+  async detachFrom(source: string): Promise<boolean> {
+    if ((await this.#driver.status()).source !== source) return false;
+    await this.#driver.detach();
+    return true;
+  }
+
+  /** With `replica-read-only no` a fenced server accepts writes, so the setting is overridden while it is fenced. */
+  async reconcileReadOnly(
+    { role, isLinkUp, isWritableReplica }: ServerStatus,
+    isFenced: boolean,
+  ): Promise<void> {
+    const { memory } = this.#options;
+    if (isWritableReplica) this.#allowsReplicaWrites = true;
+    if (isFenced) {
+      if (isWritableReplica && this.#canSetReadOnly) await this.#makeReadOnly();
+    } else if (memory.read().wasWritableReplica === true && (role === "primary" || isLinkUp)) {
+      await this.#driver.setConfig(READ_ONLY, "no");
+      memory.update({ wasWritableReplica: undefined });
+      // The leader may have rewritten the file while the override was in effect.
+      await this.#driver.persistConfig();
+    }
+  }
+
+  close(): void {
+    this.#driver.close();
+  }
+
+  async #makeReadOnly(): Promise<void> {
+    const { memory } = this.#options;
+    memory.update({ wasWritableReplica: true });
+    await this.#driver.setConfig(READ_ONLY, "yes").catch((thrown: unknown) => {
+      if (!isForbidden(thrown)) return;
+      this.#canSetReadOnly = false;
+      memory.update({ wasWritableReplica: undefined });
+    });
+  }
+
+  async #inspect(fields: InfoFields, { runId }: ServerStatus): Promise<void> {
+    const { findProcess = findRedisProcess, memory } = this.#options;
+    const isNewProcess = runId !== this.#inspected.runId;
+    this.#inspected = { runId, atMs: this.#clock.monotonicMs() };
+    const [hasRoleCommand, readOnly] = await Promise.all([
+      this.#driver.canChangeRole(),
+      this.#driver.getConfig(READ_ONLY).catch(() => ""),
+    ]);
+    this.#hasRoleCommand = hasRoleCommand;
+    if (readOnly !== "") {
+      this.#allowsReplicaWrites = readOnly === "no" || memory.read().wasWritableReplica === true;
+      this.#canSetReadOnly = true;
+    }
+    if (isNewProcess || this.#process === null) this.#process = findProcess(fields);
+  }
+
+  #activity(nowMs: number): Activity {
+    if (this.#isGone) return "gone";
+    if (this.#askedMs === null || nowMs - this.#askedMs < OVERDUE_MS) return "responsive";
+    const activity = this.#process?.activity() ?? "unknown";
+    if (activity === "stopped") return activity;
+    if (activity === "busy") this.#busyMs = nowMs;
+    return nowMs - this.#busyMs < BUSY_MEMORY_MS ? "busy" : activity;
+  }
+}

@@ -1,0 +1,69 @@
+/**
+ * Protects a replica from a primary that restarts. Redis reconnects by itself and copies whatever the restarted primary
+ * has loaded, even nothing. The agent therefore keeps its own connection to the primary and notices when it exits.
+ */
+import { causeOf } from "../../redis/driver.js";
+import type { RedisDriver } from "../../redis/driver.js";
+import { isHangUp, isRefused } from "../../redis/resp/connection-error.js";
+import type { ServerStatus } from "../../redis/status.js";
+import type { MemoryCell } from "./memory.js";
+
+export type UpstreamWatchOptions = {
+  readonly connect: (addr: string, onLoss: () => void) => Pick<RedisDriver, "addr" | "status" | "close">;
+  readonly memory: MemoryCell;
+  /** The replica must not sync from `addr`. Repeated at every check until the replica is detached. */
+  readonly onUnsafe: (addr: string) => void;
+};
+
+type Replica = Pick<ServerStatus, "source" | "replicationId">;
+
+export class UpstreamWatch {
+  readonly #options: UpstreamWatchOptions;
+  #driver: ReturnType<UpstreamWatchOptions["connect"]> | null = null;
+  #replicationId = "";
+  /** Connected to the remembered process, or connecting. */
+  #isWatching = false;
+
+  constructor(options: UpstreamWatchOptions) {
+    this.#options = options;
+  }
+
+  /** Call with every status of the local server. */
+  follow({ source, replicationId }: Replica): void {
+    const { connect, memory } = this.#options;
+    this.#replicationId = replicationId;
+    if (memory.read().upstream !== undefined && memory.read().upstream?.addr !== source)
+      memory.update({ upstream: undefined });
+    if (source !== (this.#driver?.addr ?? "")) {
+      this.close();
+      if (source !== "") this.#driver = connect(source, () => void this.#verify());
+    }
+    if (!this.#isWatching) void this.#verify();
+  }
+
+  close(): void {
+    this.#driver?.close();
+    this.#driver = null;
+    this.#isWatching = false;
+  }
+
+  async #verify(): Promise<void> {
+    const { memory, onUnsafe } = this.#options;
+    const driver = this.#driver;
+    if (driver === null) return;
+    this.#isWatching = true;
+    const primary = await driver.status().catch((thrown: unknown) => {
+      // A container's proxy accepts the connection and closes it when the server behind it is gone.
+      return isRefused(causeOf(thrown)) || isHangUp(causeOf(thrown)) ? "exited" : "unreachable";
+    });
+    if (driver !== this.#driver) return;
+    const known = memory.read().upstream?.runId;
+    if (typeof primary !== "string") {
+      if (primary.runId === known) return;
+      if (known === undefined || primary.replicationId === this.#replicationId)
+        return memory.update({ upstream: { addr: driver.addr, runId: primary.runId } });
+    }
+    this.#isWatching = false;
+    if (primary !== "unreachable" && known !== undefined) onUnsafe(driver.addr);
+  }
+}

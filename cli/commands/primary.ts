@@ -1,0 +1,105 @@
+/** `nodes promote` and `nodes resync`: the operator's decisions about Redis roles. */
+import type { Command } from "commander";
+
+import { ClusterduckError } from "../../common/errors.js";
+import type { NodeRef } from "../../common/model/node.js";
+import { FailoverSchema, ResyncNodeResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import { NODE_HELP, resolveNode } from "../node-argument.js";
+import { printOne } from "../output/print.js";
+import type { Session } from "../session.js";
+import { inSession } from "./command.js";
+import type { CommandContext } from "./command.js";
+
+type PromoteFlags = { readonly dryRun?: true; readonly force?: true };
+type ResyncFlags = { readonly dryRun?: true; readonly yes?: true };
+
+export function addPrimaryCommands(nodes: Command, context: CommandContext): void {
+  const nodeCommand = (name: string): Command =>
+    nodes
+      .command(name)
+      .argument("<cluster-or-node>")
+      .argument("[addr]")
+      .addHelpText("after", `\n${NODE_HELP}`);
+
+  nodeCommand("promote")
+    .description("make a Redis replica the primary of its cluster, without losing a write")
+    .option("--dry-run", "only show what would be done, or what prevents it")
+    .option("--force", "even if the old primary may still accept writes, or another node has newer data")
+    .action((first: string, second: string | undefined, flags: PromoteFlags, command: Command) =>
+      inSession(context, command, async (session) =>
+        promote(session, await resolveNode(session, first, second), flags),
+      ),
+    );
+
+  nodeCommand("resync")
+    .description("discard a Redis node's data without a backup, and make it a replica of the primary")
+    .option("--dry-run", "only show what would be discarded")
+    .option("-y, --yes", "do not ask")
+    .action((first: string, second: string | undefined, flags: ResyncFlags, command: Command) =>
+      inSession(context, command, async (session) =>
+        resync(session, await resolveNode(session, first, second), flags),
+      ),
+    );
+}
+
+async function promote(
+  { io, format, control, call }: Session,
+  node: NodeRef,
+  flags: PromoteFlags,
+): Promise<void> {
+  const isDryRun = flags.dryRun === true;
+  const { failover } = await control.promoteNode({ node, isDryRun, isForced: flags.force === true }, call);
+  if (failover === undefined) return io.out(`${node.addr} is the primary of ${node.cluster} already\n`);
+  const { from, to, cluster, note, pauseMs, kind } = failover;
+  if (isDryRun) {
+    io.out(
+      from === ""
+        ? `${to} would be the primary of ${cluster}, as soon as the old primary is fenced\n`
+        : `${to} would be the primary of ${cluster} in place of ${from}. Writes wait until it has caught up, for a second at most\n`,
+    );
+    return io.err("Nothing was done (--dry-run)\n");
+  }
+  printOne(io, format, {
+    schema: FailoverSchema,
+    message: failover,
+    name: failover.id,
+    forPeople: () =>
+      [
+        `${to} is the primary of ${cluster} now${from === "" || from === to ? "" : `, in place of ${from}`}`,
+        pauseMs === undefined || kind !== "switchover" ? "" : `; writes waited for ${pauseMs.toFixed(0)} ms`,
+        note === "" ? "" : `\nwarning: ${note}`,
+        "\n",
+      ].join(""),
+  });
+}
+
+async function resync(session: Session, node: NodeRef, flags: ResyncFlags): Promise<void> {
+  const { io, format, control, call } = session;
+  let answer = await control.resyncNode({ node, isDryRun: true }, call);
+  const stake = `${answer.keys} ${answer.keys === 1n ? "key" : "keys"} of ${node.addr}`;
+  if (!answer.isUnchanged && flags.dryRun !== true) {
+    if (flags.yes !== true)
+      await confirm(session, node, `This replaces the ${stake} with the data of ${answer.primary}`);
+    answer = await control.resyncNode({ node }, call);
+  }
+  const { primary, isUnchanged } = answer;
+  printOne(io, format, {
+    schema: ResyncNodeResponseSchema,
+    message: answer,
+    name: node.addr,
+    forPeople: () =>
+      isUnchanged
+        ? `${node.addr} replicates from ${primary} already\n`
+        : `The ${stake} ${flags.dryRun === true ? "would be" : "are being"} replaced with the data of ${primary}\n`,
+  });
+  if (flags.dryRun === true) io.err("Nothing was done (--dry-run)\n");
+}
+
+async function confirm({ io }: Session, { cluster }: NodeRef, stake: string): Promise<void> {
+  if (io.ask === null)
+    throw new ClusterduckError("INVALID_ARGUMENT", `${stake}, and needs confirmation`, {
+      hint: "Repeat it with --yes",
+    });
+  if ((await io.ask(`${stake}. Type the cluster's name to continue: `)).trim() !== cluster)
+    throw new ClusterduckError("COMMAND_FAILED", `Not done: the answer was not ${JSON.stringify(cluster)}`);
+}

@@ -1,0 +1,45 @@
+/** What automatic failover would do if the primary failed now, for the readiness checklist. Pure. */
+import { eligibleReplicas, ineligibility } from "./candidates.js";
+import { isGuarded } from "./plan-promotion.js";
+import { isLive, serverAt } from "./view.js";
+import type { ClusterView } from "./view.js";
+
+export type Assessment = {
+  readonly primary: string | null;
+  readonly wouldPromote: string | null;
+  readonly nodes: readonly {
+    readonly addr: string;
+    readonly isEligible: boolean;
+    /** A phrase that follows the address, such as "has replica-priority 0". Empty for an eligible replica. */
+    readonly ineligibleBecause: string;
+    readonly fencing: "agent" | "noAgent" | "agentUnable";
+    readonly isProcessVisible: boolean;
+  }[];
+};
+
+/** @param primaryAddr Outside `failover: auto` the primary need not be the committed one. */
+export function assess(observed: ClusterView, primaryAddr: string | undefined): Assessment {
+  const primary =
+    serverAt(observed, primaryAddr ?? "") ??
+    observed.servers.find(({ status }) => status?.role === "primary");
+  const isTracked = observed.mode === "auto" && primary === observed.primary;
+  const view = isTracked ? observed : { ...observed, primary, evidence: undefined };
+  // Without evidence a replica's link has to prove that it is in sync with this primary.
+  const whyNot = (server: ClusterView["servers"][number]): string | null => {
+    if (server === primary) return "is the primary";
+    const isOfPrimary =
+      isTracked || !isLive(primary) || server.status?.replicationId === primary.status.replicationId;
+    return ineligibility(view, server) ?? (isOfPrimary ? null : "does not replicate from the primary");
+  };
+  return {
+    primary: primary?.addr ?? null,
+    wouldPromote: eligibleReplicas(view).find((server) => whyNot(server) === null)?.addr ?? null,
+    nodes: view.servers.map((server) => ({
+      addr: server.addr,
+      isEligible: whyNot(server) === null,
+      ineligibleBecause: whyNot(server) ?? "",
+      fencing: server.agent === null ? "noAgent" : isGuarded(server) ? "agent" : "agentUnable",
+      isProcessVisible: server.agent?.liveness?.isProcessVisible ?? false,
+    })),
+  };
+}

@@ -1,0 +1,87 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { aServer } from "../../test/support/failover-views.js";
+import { nodeRecord } from "../../test/support/fake-replica.js";
+import { firstPrimary } from "./bootstrap.js";
+import type { ServerView } from "./view.js";
+
+const primary = (addr: string, keys = 0, replicationId = addr) =>
+  aServer(addr, { role: "primary", keys, replicationId });
+const replica = (addr: string, source: string, replicationId = source) =>
+  aServer(addr, { source, keys: 1, replicationId });
+const waiting = (addr: string, keys = 0) => aServer(addr, { role: "fenced", keys, replicationId: addr });
+const silent = (addr: string, wasPrimary = false) =>
+  aServer(addr, null, {
+    node: nodeRecord("cache", addr, { role: wasPrimary ? "primary" : null }),
+    failure: { kind: "refused", message: "refused" },
+  });
+
+const CHOSEN: readonly (readonly [what: string, nodes: readonly ServerView[], addr: string, why: RegExp])[] =
+  [
+    ["one with replicas", [primary("a"), primary("b"), replica("c", "b")], "b", /found as it was/],
+    ["known by another name", [replica("c", "cache-b:1", "x"), primary("b", 5, "x")], "b", /found as it was/],
+    ["a server alone", [primary("a", 5)], "a", /only one with data/],
+    ["an empty server alone", [primary("a")], "a", /found as it was/],
+    ["several empty servers", [primary("a"), primary("b"), primary("c")], "a", /first of 3 empty servers/],
+    [
+      "one of several that were started fenced",
+      [waiting("a"), waiting("b")],
+      "a",
+      /first of 2 empty servers/,
+    ],
+    ["one that waits, and has the data", [waiting("a"), waiting("b", 3)], "b", /only one with data/],
+    ["one with data", [primary("a"), primary("b", 1), silent("c")], "b", /only one with data/],
+    [
+      "one with data rather than an empty one with replicas",
+      [primary("a"), replica("c", "a"), primary("b", 1)],
+      "b",
+      /data/,
+    ],
+    [
+      "a dead one that its replicas name",
+      [silent("a"), replica("b", "a"), replica("c", "b")],
+      "a",
+      /does not respond/,
+    ],
+    [
+      "a dead one that was the primary",
+      [silent("a", true), replica("b", "cache-a:1")],
+      "a",
+      /does not respond/,
+    ],
+  ];
+
+for (const [what, nodes, addr, why] of CHOSEN) {
+  test(`the first primary is ${what}`, () => {
+    const choice = firstPrimary(nodes);
+
+    assert.ok(choice.kind === "chosen", JSON.stringify(choice));
+    assert.equal(choice.addr, addr);
+    assert.match(choice.reason, why);
+  });
+}
+
+const LOADING = aServer("b", { role: "primary", isLoading: true, keys: 0 });
+const SHARD = aServer("b", { role: "other", keys: 7 });
+
+const OPEN: readonly (readonly [what: string, nodes: readonly ServerView[], problem: RegExp])[] = [
+  [
+    "two have data",
+    [primary("a", 5), primary("b", 1), primary("c")],
+    /^a \(5 keys\) and b \(1 key\) are primaries/,
+  ],
+  ["a silent one may have the data", [primary("a"), silent("b")], /data may be on b \(refused\)/],
+  ["one is still loading", [primary("a"), LOADING], /data may be on b \(it is loading/],
+  ["all follow a stranger", [replica("a", "x"), replica("b", "x")], /they replicate from x$/],
+  ["all are of a Redis Cluster", [SHARD], /No node is a primary or a replica/],
+];
+
+for (const [why, nodes, problem] of OPEN) {
+  test(`no primary is chosen when ${why}`, () => {
+    const choice = firstPrimary(nodes);
+
+    assert.ok(choice.kind === "undecided", JSON.stringify(choice));
+    assert.match(choice.problem.message, problem);
+  });
+}

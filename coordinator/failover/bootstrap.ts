@@ -1,0 +1,82 @@
+/** Chooses the first primary of a cluster. Where several nodes hold data of their own, the operator has to choose. */
+import { counted } from "./problems.js";
+import { isLive } from "./view.js";
+import type { LiveServer, Problem, ServerView } from "./view.js";
+
+export type FirstPrimary =
+  | { readonly kind: "chosen"; readonly addr: string; readonly reason: string }
+  | { readonly kind: "undecided"; readonly problem: Problem };
+
+const FOUND = "found as it was";
+
+/** @param servers In order of preference. */
+export function firstPrimary(servers: readonly ServerView[]): FirstPrimary {
+  const ready = servers.filter(isLive).filter(({ status }) => !status.isLoading);
+  const absent = servers.filter((server) => !ready.some((each) => each === server));
+  // A server that was started fenced, to wait for its role, may be the primary too.
+  const primaries = ready.filter(({ status }) => status.role === "primary" || status.role === "fenced");
+  const owners = primaries.filter(({ status }) => status.keys > 0);
+  if (owners.length > 1) return disputed(owners);
+  const isFollowed = (primary: LiveServer): boolean => ready.some((server) => follows(server, primary));
+  const found = owners[0] ?? primaries.find(isFollowed);
+  if (found !== undefined)
+    return { kind: "chosen", addr: found.addr, reason: isFollowed(found) ? FOUND : "the only one with data" };
+  const [first] = primaries;
+  if (first === undefined) return withoutPrimary(ready, absent);
+  if (absent.length > 0) return awaiting(absent);
+  const reason = primaries.length === 1 ? FOUND : `the first of ${primaries.length} empty servers`;
+  return { kind: "chosen", addr: first.addr, reason };
+}
+
+/** A replica may know its primary by another name, but then they share a replication ID. */
+function follows({ status }: LiveServer, primary: LiveServer): boolean {
+  return (
+    status.role === "replica" &&
+    (status.source === primary.addr || status.replicationId === primary.status.replicationId)
+  );
+}
+
+function withoutPrimary(ready: readonly LiveServer[], absent: readonly ServerView[]): FirstPrimary {
+  const replicas = ready.filter(({ status }) => status.role === "replica");
+  const isReplica = (addr: string): boolean => replicas.some((each) => each.addr === addr);
+  const roots = [...new Set(replicas.map(({ status }) => status.source))].filter((addr) => !isReplica(addr));
+  const [former, another] = absent.filter(({ addr, node }) => node.role === "primary" || addr === roots[0]);
+  if (replicas.length > 0 && roots.length <= 1 && former !== undefined && another === undefined)
+    return {
+      kind: "chosen",
+      addr: former.addr,
+      reason: "the others replicate from it, though it does not respond",
+    };
+  if (absent.length > 0) return awaiting(absent);
+  if (replicas.length === 0)
+    return undecided(
+      "No node is a primary or a replica",
+      "Set `failover: off` for Redis Cluster and other kinds of servers",
+    );
+  return undecided(
+    `No node is a primary${roots.length === 0 ? "" : `: they replicate from ${roots.join(" and ")}`}`,
+    "Choose one with duckctl nodes promote, or add the primary with duckctl nodes add",
+  );
+}
+
+function disputed(owners: readonly LiveServer[]): FirstPrimary {
+  const named = owners.map(({ addr, status }) => `${addr} (${counted(status.keys, "key")})`);
+  return undecided(
+    `${named.join(" and ")} are primaries with data of their own, so nothing was changed`,
+    "Keep the one whose data you need, and empty each of the others: redis-cli -h HOST -p PORT FLUSHALL",
+  );
+}
+
+function awaiting(absent: readonly ServerView[]): FirstPrimary {
+  const named = absent.map(
+    ({ addr, failure }) => `${addr} (${failure?.message ?? "it is loading its data"})`,
+  );
+  return undecided(
+    `No primary is chosen yet, because data may be on ${named.join(", ")}`,
+    "Start it, or remove it from the cluster",
+  );
+}
+
+function undecided(message: string, hint: string): FirstPrimary {
+  return { kind: "undecided", problem: { message, hint } };
+}

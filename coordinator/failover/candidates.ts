@@ -1,0 +1,147 @@
+/** Which replicas automatic failover may promote, and in which order. */
+import { formatDuration } from "../../common/duration.js";
+import type { ServerStatus } from "../../redis/status.js";
+import { UNCOUNTED, positionIn } from "./lineage.js";
+import { isLive } from "./view.js";
+import type { ClusterView, LiveServer, ServerView } from "./view.js";
+
+/** Redis reports how long a link has been down in whole seconds. */
+const ROUNDING_MS = 1_000;
+/** Some keys expire or are deleted between the last observation and a crash. */
+const KEYS_TOLERANCE = 0.9;
+
+/** Why automatic failover must not promote a server, as a phrase that follows its address. Null: it is eligible. */
+export function ineligibility(view: ClusterView, server: ServerView): string | null {
+  const { status } = server;
+  if (status === null) return "does not respond";
+  if (status.role === "other") return "is not a standalone Redis server";
+  if (status.isLoading) return "is loading its data";
+  if (status.priority === 0) return "has replica-priority 0";
+  if (!canHoldLease(server)) return "has an agent that cannot reach the leader, and would fence it";
+  return wasPromotedByUs(view, server) ? null : staleness(view, server.addr, status);
+}
+
+/** Why a replica's data may be older than the policy allows. Null: it is recent enough. */
+export function staleness(view: ClusterView, addr: string, status: ServerStatus): string | null {
+  const recorded = recordedStaleness(view, addr, status);
+  return recorded === null || isProvenByLink(view, addr, status) ? null : recorded;
+}
+
+function recordedStaleness(view: ClusterView, addr: string, status: ServerStatus): string | null {
+  const { evidence, policy } = view;
+  const entry = evidence?.replicas[addr];
+  if (evidence === undefined) return "was not seen in sync with the primary";
+  const disconnected = `was disconnected for more than ${formatDuration(policy.maxDisconnectMs)} (max_disconnect)`;
+  if (entry === undefined || entry.exclusion === "syncing")
+    return "has not completed a sync from the primary";
+  if (entry.exclusion === "lagging")
+    return `lagged by more than ${formatDuration(policy.maxLagMs)} (max_lag)`;
+  if (entry.exclusion === "disconnected") return disconnected;
+  const position = positionIn(evidence.history, status);
+  if (status.runId === entry.runId) {
+    if (position === null && status.role === "replica" && status.source !== view.primary?.addr)
+      return `replicates from ${status.source}`;
+    return (disconnectedMs(view, status) ?? 0) > policy.maxDisconnectMs + ROUNDING_MS ? disconnected : null;
+  }
+  if (entry.exclusion === "restarted" || entry.behindSinceMs !== null)
+    return "restarted, and did not catch up before the primary was lost";
+  // An RDB file may be hours old, so only its offset can vouch for it. An AOF has no offset, but is written continuously.
+  const isIntact =
+    position === null
+      ? status.hasAof && !hasFewerKeys(view, status)
+      : position >= (evidence.lastSeen?.settledOffset || Infinity);
+  return isIntact ? null : "restarted, and may have lost data";
+}
+
+/** A replica that caught up after the last observation: its own link shows that it was in sync. */
+function isProvenByLink(view: ClusterView, addr: string, status: ServerStatus): boolean {
+  const { evidence, policy } = view;
+  const exclusion = evidence?.replicas[addr]?.exclusion ?? "syncing";
+  if (exclusion !== "syncing" && evidence?.lastSeen === undefined) return false;
+  const id = evidence?.history[0]?.id ?? UNCOUNTED;
+  const sinceLossMs = view.nowMs - (view.primary?.respondedMs ?? view.nowMs);
+  return (
+    status.role !== "primary" &&
+    status.hasBacklog &&
+    (id === UNCOUNTED || id === status.replicationId) &&
+    status.linkDownMs !== null &&
+    (disconnectedMs(view, status) ?? status.linkDownMs - sinceLossMs) <=
+      policy.maxDisconnectMs + ROUNDING_MS &&
+    status.offset >= (evidence?.lastSeen?.settledOffset ?? 0)
+  );
+}
+
+/** How long a replica's link had been down when the primary last accepted writes. Null: that is not known. */
+function disconnectedMs({ primary, nowMs }: ClusterView, { linkDownMs }: ServerStatus): number | null {
+  const writableMs = primary?.writableMs ?? null;
+  return linkDownMs === null || writableMs === null ? null : linkDownMs - (nowMs - writableMs);
+}
+
+/** Eligible replicas, best first: most data, then `replica-priority`, then the primary's zone. */
+export function eligibleReplicas(view: ClusterView): readonly LiveServer[] {
+  const eligible = view.servers
+    .filter(isLive)
+    .filter((server) => server !== view.primary && ineligibility(view, server) === null);
+  return rank(view, eligible);
+}
+
+export function rank(view: ClusterView, servers: readonly LiveServer[]): readonly LiveServer[] {
+  const zone = view.primary?.agent?.zone ?? "";
+  const criteria = (server: LiveServer): readonly number[] => [
+    Number(wasPromotedByUs(view, server)),
+    positionIn(view.evidence?.history ?? [], server.status) ?? -1,
+    server.status.offset,
+    server.status.offset === 0 ? server.status.keys : 0,
+    Number(server.addr === view.underWay?.to),
+    -server.status.priority,
+    Number(zone !== "" && server.agent?.zone === zone),
+  ];
+  return servers.toSorted((left, right) => {
+    const [ours, theirs] = [criteria(left), criteria(right)];
+    const difference = ours.map((value, at) => (theirs[at] ?? 0) - value).find((each) => each !== 0);
+    return difference ?? (left.addr < right.addr ? -1 : 1);
+  });
+}
+
+/** The target of the change under way has been promoted already, and may have accepted writes since. */
+export function wasPromotedByUs({ underWay, evidence }: ClusterView, { addr, status }: ServerView): boolean {
+  if (underWay?.to !== addr || status === null || status.previous === null || status.role === "replica")
+    return false;
+  const history = evidence?.history ?? [];
+  if (history.some(({ id }) => id === status.replicationId)) return false;
+  const { previous } = status;
+  return (
+    history.some(({ id }) => id === previous.id) ||
+    evidence?.replicas[addr]?.runId === status.runId ||
+    evidence === undefined
+  );
+}
+
+/** The bytes of writes that the primary is known to have accepted and a server lacks. */
+export function knownLossBytes({ evidence }: ClusterView, status: ServerStatus): number {
+  const position = positionIn(evidence?.history ?? [], status);
+  const lastSeen = evidence?.lastSeen;
+  if (position === null || lastSeen === undefined) return 0;
+  return position < lastSeen.settledOffset ? lastSeen.offset - position : 0;
+}
+
+/** Whether an eligible replica lacks at most the writes that were in flight when the primary was lost. */
+export function isUpToDate(view: ClusterView, { addr, status }: LiveServer): boolean {
+  const entry = view.evidence?.replicas[addr];
+  if (view.underWay?.to === addr) return true;
+  if (status.linkDownMs === null && entry?.runId !== status.runId) return false;
+  if (view.evidence?.lastSeen === undefined) return (entry?.behindSinceMs ?? null) === null;
+  return knownLossBytes(view, status) === 0;
+}
+
+/** Whether a restarted server holds clearly fewer keys than the primary did. */
+export function hasFewerKeys({ evidence }: ClusterView, { keys }: ServerStatus): boolean {
+  if (evidence === undefined) return false;
+  // Without `lastSeen` the committed count is accurate only within a factor of two.
+  return keys < evidence.keys * (evidence.lastSeen === undefined ? 0.5 : KEYS_TOLERANCE);
+}
+
+/** A server whose agent does not hear the leader would be fenced as soon as it was promoted. */
+export function canHoldLease({ agentMissedMs }: ServerView): boolean {
+  return agentMissedMs === null;
+}

@@ -1,0 +1,159 @@
+/** Turns observations of a working primary into the evidence that decides, after its loss, which replicas are eligible. */
+import { isDeepStrictEqual } from "node:util";
+import type { FailoverPolicy } from "../../common/config/model.js";
+import type { ServerStatus } from "../../redis/status.js";
+import type { ReplicaEvidence, ReplicationEpoch, ReplicationEvidence } from "../state/model.js";
+import { divergedBytes, historyOf } from "./lineage.js";
+import type { ServerView } from "./view.js";
+
+type Sample = { readonly atMs: number; readonly offset: number };
+
+export type Observation = {
+  readonly primary: ServerStatus;
+  readonly replicas: readonly Pick<ServerView, "addr" | "status">[];
+  readonly policy: FailoverPolicy;
+  readonly nowMs: number;
+  readonly wallMs: number;
+  readonly term: number;
+};
+
+/** A replica counts as in sync if it has reached the offset that the primary had this long ago. */
+const SETTLE_MS = 900;
+/** A falling key count is committed rarely, so that a queue that fills and empties does not keep the log busy. */
+const SHRINK_COMMIT_MS = 600_000;
+
+export class EvidenceTracker {
+  /** The record that the evidence belongs to. */
+  readonly recordId: string;
+  #evidence: ReplicationEvidence | undefined;
+  /** Offsets of the primary, oldest first. One is older than `max_lag`. */
+  #samples: Sample[] = [];
+  readonly #replicaOffsets = new Map<string, number>();
+  #seenWallMs = 0;
+  #keysGrewMs = 0;
+
+  constructor(recordId: string, committed: ReplicationEvidence | undefined) {
+    this.recordId = recordId;
+    this.#evidence = committed;
+  }
+
+  get evidence(): ReplicationEvidence | undefined {
+    return this.#evidence;
+  }
+
+  observe(observation: Observation): void {
+    const { primary, replicas, policy, nowMs, wallMs, term } = observation;
+    const before = this.#evidence;
+    const isSameProcess = before?.runId === primary.runId;
+    if (!isSameProcess) this.#samples = [];
+    const history = historyOf(primary, before?.history ?? [], isSameProcess);
+    const entries = replicas.flatMap(({ addr, status }) => {
+      const known = isSameProcess ? before.replicas[addr] : undefined;
+      const isTainted = status !== null && mayHoldOwnWrites(status, known, history);
+      const entry = isTainted ? undefined : this.#judge(addr, status, known, observation);
+      return entry === undefined ? [] : [[addr, entry] as const];
+    });
+    this.#evidence = {
+      runId: primary.runId,
+      term,
+      history,
+      keys: primary.keys,
+      replicas: Object.fromEntries(entries),
+    };
+    this.#samples.push({ atMs: nowMs, offset: primary.offset });
+    while ((this.#samples[1]?.atMs ?? nowMs) <= nowMs - policy.maxLagMs) this.#samples.shift();
+    this.#seenWallMs = wallMs;
+  }
+
+  /** Freezes the last observation. */
+  primaryLost(): void {
+    const last = this.#samples.at(-1);
+    if (this.#evidence === undefined || last === undefined || this.#evidence.lastSeen !== undefined) return;
+    const settledOffset = this.#offsetAt(last.atMs - SETTLE_MS) ?? 0;
+    const lastSeen = { atMs: Math.round(this.#seenWallMs), offset: last.offset, settledOffset };
+    this.#evidence = { ...this.#evidence, lastSeen };
+  }
+
+  /** The leader has allowed the primary to overwrite a replica's dataset. */
+  attached(addr: string, { runId, replicationId }: ServerStatus): void {
+    const known = this.#evidence?.replicas[addr];
+    if (this.#evidence === undefined || known?.exclusion === null) return;
+    const entry = { runId, behindSinceMs: null, exclusion: "syncing", releasedId: replicationId } as const;
+    this.#evidence = { ...this.#evidence, replicas: { ...this.#evidence.replicas, [addr]: entry } };
+  }
+
+  /** Whether the evidence differs enough from the committed one to be worth a log entry. */
+  isWorthCommitting(committed: ReplicationEvidence | undefined, nowMs: number): boolean {
+    const current = this.#evidence;
+    if (current === undefined) return false;
+    if (committed === undefined || current.keys > 2 * committed.keys) return true;
+    if (current.keys >= committed.keys / 2) this.#keysGrewMs = nowMs;
+    else if (nowMs - this.#keysGrewMs >= SHRINK_COMMIT_MS) return true;
+    return !isDeepStrictEqual({ ...current, keys: 0, term: 0 }, { ...committed, keys: 0, term: 0 });
+  }
+
+  /** Undefined: the replica has not completed a sync from this primary. */
+  #judge(
+    addr: string,
+    status: ServerStatus | null,
+    known: ReplicaEvidence | undefined,
+    { primary, policy, nowMs, wallMs }: Observation,
+  ): ReplicaEvidence | undefined {
+    const hasSameId = status?.replicationId === primary.replicationId;
+    if (hasSameId) this.#replicaOffsets.set(addr, status.offset);
+    const offset = this.#replicaOffsets.get(addr) ?? 0;
+    const oldestRequired = this.#offsetAt(nowMs - policy.maxLagMs);
+    const isLagging = oldestRequired !== undefined && offset < oldestRequired;
+    const behindSinceMs = known?.behindSinceMs ?? Math.round(this.#seenWallMs || wallMs);
+    if (hasSameId && status.isLinkUp) {
+      const { runId } = status;
+      const settled = this.#offsetAt(nowMs - SETTLE_MS);
+      if (offset >= (settled ?? this.#samples[0]?.offset ?? primary.offset))
+        return { runId, behindSinceMs: null, exclusion: null };
+      // Without older samples, a small lag cannot be told from a large one.
+      if (settled === undefined) return known ?? { runId, behindSinceMs: null, exclusion: "syncing" };
+      const wasExcluded = oldestRequired === undefined && known?.exclusion !== null;
+      return { runId, behindSinceMs, exclusion: isLagging || wasExcluded ? "lagging" : null };
+    }
+    if (known?.exclusion !== null) return known;
+    if (status !== null && status.runId !== known.runId)
+      return { ...known, behindSinceMs, exclusion: "restarted" };
+    const isDisconnected = wallMs - behindSinceMs > policy.maxDisconnectMs;
+    return {
+      ...known,
+      behindSinceMs,
+      exclusion: isDisconnected ? "disconnected" : isLagging ? "lagging" : null,
+    };
+  }
+
+  #offsetAt(atMs: number): number | undefined {
+    return this.#samples.findLast((sample) => sample.atMs <= atMs)?.offset;
+  }
+}
+
+function mayHoldOwnWrites(
+  status: ServerStatus,
+  known: ReplicaEvidence | undefined,
+  history: readonly ReplicationEpoch[],
+): boolean {
+  if (status.role === "primary") return true;
+  if (status.replicationId === known?.releasedId) return false;
+  const wasPromoted = status.previous !== null && !history.some(({ id }) => id === status.replicationId);
+  return wasPromoted || (divergedBytes(history, status) ?? 0) > 0;
+}
+
+/** The evidence with which a newly promoted primary starts. Replicas stay eligible only if the process is the same. */
+export function evidenceAfterPromotion(
+  primary: ServerStatus,
+  before: ReplicationEvidence | undefined,
+  term: number,
+): ReplicationEvidence {
+  const isSameProcess = before?.runId === primary.runId;
+  return {
+    runId: primary.runId,
+    term,
+    history: historyOf(primary, before?.history ?? [], isSameProcess),
+    keys: primary.keys,
+    replicas: isSameProcess ? before.replicas : {},
+  };
+}

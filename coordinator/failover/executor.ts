@@ -1,0 +1,352 @@
+/** Carries out one action of `plan()`. It makes no decisions: after every action the servers are observed again. */
+import type { Clock } from "../../common/clock.js";
+import { ClusterduckError, assertNever, messageOf } from "../../common/errors.js";
+import type { Logger } from "../../common/logger.js";
+import { ADOPTED, FIRST_CHOICE } from "../../common/model/failover.js";
+import type { NodeRef } from "../../common/model/node.js";
+import type { Replica } from "../log/replica/replica.js";
+import type { ReplicatedLog } from "../log/replicated-log.js";
+import type { FailoverEnd, FailoverRecord } from "../state/model.js";
+import type { Asker } from "../state/requests.js";
+import { clusterConfig } from "../state/state.js";
+import type { SaveDataset } from "./backups.js";
+import { evidenceAfterPromotion } from "./evidence.js";
+import type { Journal } from "./journal.js";
+import type { Leases } from "./leases.js";
+import { datasetId, divergedBytes } from "./lineage.js";
+import type { ClusterObserver } from "./observer.js";
+import { hasRestarted } from "./primary-health.js";
+import { counted, divergedDataset } from "./problems.js";
+import { switchOver } from "./switchover.js";
+import { serverAt } from "./view.js";
+import type { Action, Choice, ClusterView, LiveServer, Problem } from "./view.js";
+
+export type ExecutorOptions = {
+  readonly replica: Replica;
+  readonly log: Pick<ReplicatedLog, "leadership">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly leases: Leases;
+  readonly observer: ClusterObserver;
+  readonly journal: Journal;
+  readonly saveDataset: SaveDataset;
+  /** Runs the health checks of these nodes now. */
+  readonly look: (nodes: readonly NodeRef[]) => void;
+  /** A backup has finished in the background. */
+  readonly onChange: () => void;
+  readonly signal: AbortSignal;
+};
+
+export type Executable = Exclude<Action, { kind: "wait" | "probeAgain" | "refuse" }>;
+
+const BACKOFF_MS = { first: 1_000, most: 60_000 };
+/** A backup reads the whole dataset, so a failed one is repeated less often. */
+const BACKUP_BACKOFF_MS = { first: 5_000, most: 600_000 };
+
+export class Executor {
+  readonly #options: ExecutorOptions;
+  /** The record whose target's agent expects the promotion. */
+  #announced = "";
+
+  constructor(options: ExecutorOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * @param asker The author of `view.request`.
+   * @throws ClusterduckError when the action fails. The server is then not tried again for a while.
+   */
+  async execute(action: Executable, view: ClusterView, asker: Asker | null): Promise<void> {
+    const { observer, journal } = this.#options;
+    switch (action.kind) {
+      case "fence":
+        return this.#attempt(view, action.addr, async ({ addr, status }) => {
+          await observer
+            .driverOf(addr)
+            .fence({ hasRestarted: addr !== view.primary?.addr || hasRestarted(view, status.runId) });
+          journal.step(`${addr} was fenced`);
+        });
+      case "detach":
+        return this.#attempt(view, action.addr, ({ addr }) => observer.driverOf(addr).detach());
+      case "expireLeases":
+        return this.#expireLeases(view, action);
+      case "begin":
+        return this.#begin(view, null, action.choice, asker).then(() => undefined);
+      case "promote":
+        return this.#promote(view, view.underWay as FailoverRecord, action.lostBytes);
+      case "abort":
+        return this.#abort(view, view.underWay as FailoverRecord, action.note);
+      case "switchover":
+        return this.#attempt(view, action.choice.addr, () =>
+          this.#switchOver(view, action.from, action.choice, asker),
+        );
+      case "backUp":
+        return void this.#backUp(view, serverAt(view, action.addr) as LiveServer);
+      case "attach":
+        return this.#attempt(view, action.addr, (server) =>
+          this.#attach(view, server, action.isConfirmed ? asker : null),
+        );
+      case "authenticate": {
+        const driver = observer.driverOf(action.addr);
+        observer.noteAttempt(action.addr, { authenticatedMs: view.nowMs });
+        if (await driver.setMasterAuth(observer.driverOf(view.record?.to ?? "")))
+          await driver.persistConfig();
+        return;
+      }
+      default:
+        return assertNever(action);
+    }
+  }
+
+  async #expireLeases(
+    view: ClusterView,
+    { next, revoke, detach }: Extract<Action, { kind: "expireLeases" }>,
+  ): Promise<void> {
+    const { leases, observer, journal } = this.#options;
+    if (view.withheldSinceMs === null) journal.step("The lease of the old primary is not renewed");
+    leases.transfer(view.name, null, next);
+    for (const addr of revoke) leases.revoke({ cluster: view.name, addr });
+    if (detach === null) return;
+    await this.#attempt(view, detach, () => observer.driverOf(detach).detach());
+    journal.step(`${detach} was detached, which ends the failsafe of the old primary`);
+  }
+
+  async #begin(
+    view: ClusterView,
+    from: string | null,
+    { addr, by, reason }: Choice,
+    asker: Asker | null,
+  ): Promise<FailoverRecord> {
+    const { leases, journal } = this.#options;
+    const author = by === null && asker !== null ? asker : { by: by ?? "leader", requestId: "" };
+    leases.transfer(view.name, from, addr);
+    const [record] = await Promise.all([
+      journal.begin({ from, to: addr, reason }, author),
+      leases.announcePromotion({ cluster: view.name, addr }),
+    ]);
+    this.#announced = record.id;
+    return record;
+  }
+
+  async #promote(view: ClusterView, record: FailoverRecord, lostBytes: number): Promise<void> {
+    const { leases, observer, journal, clock } = this.#options;
+    const { cluster, from, to } = record;
+    if (this.#announced !== record.id) {
+      // An earlier leader began it. The next cycle promotes, with fresh observations.
+      leases.transfer(cluster, null, to);
+      await leases.announcePromotion({ cluster, addr: to });
+      journal.step("Another coordinator took over");
+      this.#announced = record.id;
+      return;
+    }
+    leases.transfer(cluster, to, to);
+    const role = serverAt(view, to)?.status?.role ?? "primary";
+    if (role !== "primary") {
+      await this.#attempt(view, to, () => observer.driverOf(to).promote()).catch(async (thrown: unknown) => {
+        // Without a reply the promotion may have happened. The next cycle finds out.
+        if (isRejection(thrown)) await this.#abort(view, record, messageOf(thrown), true);
+        throw thrown;
+      });
+    }
+    if (lostBytes > 0) journal.lost(lostBytes);
+    await this.#complete(view, record, from === null ? outageMs(view, record, clock.monotonicMs()) : null);
+  }
+
+  async #switchOver(view: ClusterView, from: string, choice: Choice, asker: Asker | null): Promise<void> {
+    const { leases, observer, journal, clock, replica, log } = this.#options;
+    const { addr: to } = choice;
+    const record = await this.#begin(view, from, choice, asker);
+    let isDemoted = false;
+    const pauseMs = await switchOver(observer.driverOf(from), observer.driverOf(to), {
+      clock,
+      confirm: async () => {
+        await replica.readBarrier();
+        if (!log.leadership().isLeader || replica.state.failovers.get(record.id)?.end !== null)
+          throw new ClusterduckError("CONFLICT", "Another coordinator has become the leader");
+      },
+      onDemoted: () => {
+        isDemoted = true;
+        leases.transfer(view.name, to, to);
+        journal.step(`${from} stopped accepting writes, and ${to} has received all of them`);
+      },
+    }).catch(async (thrown: unknown) => {
+      const isUntouched = !isDemoted || isRejection(thrown);
+      if (isUntouched && log.leadership().isLeader) await this.#abort(view, record, messageOf(thrown), true);
+      throw thrown;
+    });
+    journal.lost(0);
+    await this.#complete(view, record, pauseMs);
+  }
+
+  /** Commits the new primary before the old one closes its clients, because they look for the primary immediately. */
+  async #complete(view: ClusterView, record: FailoverRecord, pauseMs: number | null): Promise<void> {
+    const { observer, journal, replica, leases, look } = this.#options;
+    const { from, to, by, reason = "" } = record;
+    const driver = observer.driverOf(to);
+    const before = serverAt(view, to)?.status ?? null;
+    const status = before === null ? null : await driver.status();
+    if (status?.runId !== before?.runId)
+      throw new ClusterduckError("UNREACHABLE", `${to} restarted during its promotion`);
+    journal.step(`${to} is the primary`);
+    const note = by === FIRST_CHOICE || by === ADOPTED ? reason : "";
+    const end: Omit<FailoverEnd, "atMs"> = {
+      isDone: true,
+      note,
+      pauseMs,
+      ...(status === null ? {} : { run: status.runId }),
+    };
+    await journal.end(
+      record,
+      end,
+      status === null ? undefined : evidenceAfterPromotion(status, view.evidence, replica.state.term),
+    );
+    leases.settle(view.name);
+    look(view.servers.map(({ node }) => node));
+    if (from !== null && serverAt(view, from)?.status != null) {
+      const old = observer.driverOf(from);
+      // Most clients retry a write when the connection closes, but report READONLY to the application.
+      await old.dropClients();
+      await old.resumeWrites().catch(() => undefined);
+      await old.persistConfig();
+      journal.step(`${from} closed its client connections`);
+    }
+    if (before !== null && before.role !== "primary") await driver.persistConfig();
+  }
+
+  /** @param isUntouched The target was certainly not promoted. */
+  async #abort(view: ClusterView, record: FailoverRecord, note: string, isUntouched = false): Promise<void> {
+    const { observer, journal, leases } = this.#options;
+    const from = serverAt(view, record.from ?? "");
+    if (from?.status != null)
+      await observer
+        .driverOf(from.addr)
+        .resumeWrites()
+        .catch(() => undefined);
+    await journal.end(record, {
+      isDone: false,
+      note,
+      pauseMs: null,
+      ...(isUntouched ? { isUntouched } : {}),
+    });
+    await journal.flush();
+    leases.settle(view.name);
+  }
+
+  /** @param confirmedBy The operator who agreed to discard the dataset. */
+  async #attach(view: ClusterView, server: LiveServer, confirmedBy: Asker | null): Promise<void> {
+    const { observer, journal, logger, look } = this.#options;
+    const { addr, status, node } = server;
+    const primary = view.record?.to ?? "";
+    const driver = observer.driverOf(addr);
+    await driver.setMasterAuth(observer.driverOf(primary));
+    await driver.replicateFrom(primary);
+    observer.noteAttempt(addr, { releasedDataset: datasetId(status) });
+    observer.noteAttached(addr, status);
+    await driver.persistConfig();
+    if (status.role === "primary") await driver.dropClients();
+    this.#reportLoss(view, server);
+    if (confirmedBy !== null) journal.attachTo(view.record?.id ?? "");
+    journal.step(
+      `${addr} replicates from ${primary}${confirmedBy === null ? "" : `; ${confirmedBy.by} agreed to discard its dataset`}`,
+    );
+    logger.warn("failover.returned", {
+      cluster: view.name,
+      addr,
+      was: node.role ?? "unknown",
+      follows: primary,
+    });
+    look([node]);
+  }
+
+  /** Runs in the background, so that a failover does not wait for it. Never rejects. */
+  async #backUp(view: ClusterView, server: LiveServer): Promise<void> {
+    const { observer, journal, replica, clock, logger, saveDataset, signal, onChange } = this.#options;
+    const { addr, status, node } = server;
+    observer.noteAttempt(addr, { isBackingUp: true });
+    this.#reportLoss(view, server);
+    try {
+      const checks = clusterConfig(replica.state, view.name)?.checks ?? [];
+      const file = await saveDataset({ node, checks, policy: view.policy, signal });
+      const atMs = Math.round(clock.wallMs());
+      const text = `The dataset of ${addr} was saved to ${file.path} on coordinator ${file.coordinator}`;
+      await journal.note(view.record?.id ?? "", [{ atMs, text }], {
+        backup: { ...file, addr, keys: status.keys, atMs },
+      });
+      logger.warn("failover.backed_up", { cluster: view.name, addr, path: file.path, keys: status.keys });
+      observer.noteAttempt(addr, { releasedDataset: datasetId(status), failures: 0, problem: null });
+    } catch (thrown) {
+      if (!signal.aborted)
+        logger.error("failover.backup_failed", { cluster: view.name, addr, message: messageOf(thrown) });
+      this.#backOff(server, divergedDataset(view, server, messageOf(thrown)), BACKUP_BACKOFF_MS);
+    }
+    observer.noteAttempt(addr, { isBackingUp: false });
+    onChange();
+  }
+
+  /** What the old primary accepted alone is known only when it returns with its offset. */
+  #reportLoss(
+    { record, formerPrimary, evidence }: ClusterView,
+    { addr, status, attempts }: LiveServer,
+  ): void {
+    const { journal } = this.#options;
+    const bytes = divergedBytes(evidence?.history ?? [], status);
+    if (
+      record === undefined ||
+      record.from !== null ||
+      addr !== (record.replaced ?? formerPrimary) ||
+      bytes === null
+    )
+      return;
+    if (
+      bytes <= (record.lostBytes ?? -1) ||
+      attempts.releasedDataset === datasetId(status) ||
+      !status.hasBacklog
+    )
+      return;
+    journal.attachTo(record.id);
+    journal.step(
+      `${addr} is back, with ${bytes === 0 ? "nothing" : counted(bytes, "byte")} that ${record.to} lacks`,
+    );
+    journal.lost(bytes);
+  }
+
+  async #attempt(
+    view: ClusterView,
+    addr: string,
+    work: (server: LiveServer) => Promise<void>,
+  ): Promise<void> {
+    const server = serverAt(view, addr) as LiveServer;
+    try {
+      await work(server);
+      this.#options.observer.noteAttempt(addr, { failures: 0, problem: null });
+    } catch (thrown) {
+      // A closed connection is usually the agent fencing the server, and the next cycle shows its state.
+      if (isRejection(thrown))
+        this.#backOff(server, { message: thrown.message, hint: thrown.hint ?? "" }, BACKOFF_MS);
+      throw thrown;
+    }
+  }
+
+  #backOff({ addr, attempts }: LiveServer, problem: Problem, { first, most }: typeof BACKOFF_MS): void {
+    const { observer, clock } = this.#options;
+    const retryAtMs = clock.monotonicMs() + Math.min(most, first * 2 ** attempts.failures);
+    observer.noteAttempt(addr, { failures: attempts.failures + 1, retryAtMs, problem });
+  }
+}
+
+function isRejection(thrown: unknown): thrown is ClusterduckError {
+  return thrown instanceof ClusterduckError && thrown.code === "CONFLICT";
+}
+
+/** How long no server accepted writes. Null: there was no outage, or its start is not known. */
+function outageMs(
+  { primary, servers, evidence, nowMs, wallMs }: ClusterView,
+  { by }: FailoverRecord,
+  endMs: number,
+): number | null {
+  if (by === FIRST_CHOICE || by === ADOPTED) return null;
+  const old = primary ?? servers.find(({ node }) => node.role === "primary");
+  if (old?.writableMs != null) return endMs - old.writableMs;
+  const lostAtMs = evidence?.lastSeen?.atMs ?? (old?.node.state === "down" ? old.node.sinceMs : null);
+  return lostAtMs === null ? null : Math.max(0, wallMs - lostAtMs + endMs - nowMs);
+}

@@ -1,0 +1,214 @@
+/** Runs one reconciler per Redis cluster while this coordinator is the leader, and takes operators' requests. */
+import { ClusterduckError } from "../../common/errors.js";
+import type { NodeRef } from "../../common/model/node.js";
+import { RedisDriver } from "../../redis/driver.js";
+import type { ReplicatedLog } from "../log/replicated-log.js";
+import type { Fleet } from "../observe/fleet.js";
+import type { Command } from "../state/commands.js";
+import type { FailoverRecord } from "../state/model.js";
+import { currentPrimary, primaryRecord } from "../state/primary.js";
+import type { Asker } from "../state/requests.js";
+import { clusterConfig } from "../state/state.js";
+import { assess } from "./assessment.js";
+import type { Assessment } from "./assessment.js";
+import { DrainedPrimaries } from "./drained-primaries.js";
+import { Leases } from "./leases.js";
+import { COMMAND_TIMEOUT_MS } from "./observer.js";
+import { planRequest } from "./plan-request.js";
+import { Reconciler, refusal } from "./reconciler.js";
+import type { ReconcilerOptions } from "./reconciler.js";
+import { serverAt } from "./view.js";
+import type { Action, ClusterView, Problem, Request } from "./view.js";
+
+export type FailoverOptions = Omit<ReconcilerOptions, "cluster" | "leases" | "log"> & {
+  readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
+  readonly fleet: Pick<Fleet, "lease" | "listen">;
+};
+
+export type Resync = { readonly primary: string; readonly keys: number; readonly isUnchanged: boolean };
+
+const PREVIEW_RETRY_MS = 100;
+
+export class Failovers {
+  readonly #options: FailoverOptions;
+  readonly #leases: Leases;
+  readonly #drained: DrainedPrimaries;
+  readonly #reconcilers = new Map<string, Reconciler>();
+  readonly #stopping = new Set<Promise<void>>();
+  readonly #unsubscribe: readonly (() => void)[];
+
+  constructor(options: FailoverOptions) {
+    const { replica, log } = options;
+    this.#options = options;
+    this.#leases = new Leases({
+      ...options,
+      responds: (node) => this.#responds(node),
+      onChange: (cluster) => this.#reconcilers.get(cluster)?.wake(),
+    });
+    this.#unsubscribe = [
+      log.onLeadership(({ isLeader }) => this.#follow(isLeader)),
+      replica.onReplaced(() => this.#follow(log.leadership().isLeader)),
+      replica.onApplied(({ command, result }) => {
+        if (command === null || !result.isAccepted || !log.leadership().isLeader) return;
+        if (command.type === "applyConfig" || command.type === "raiseFeatureLevel") this.#follow(true);
+        for (const cluster of clustersOf(command)) this.#reconcilers.get(cluster)?.wake();
+      }),
+    ];
+    this.#follow(log.leadership().isLeader);
+    this.#drained = new DrainedPrimaries({ ...options, leave: (node, by) => this.switchOverFrom(node, by) });
+  }
+
+  /**
+   * Makes a node the primary. Resolves when its replicas have been reconfigured; null: it was the primary already.
+   * @throws ClusterduckError CONFLICT or UNREACHABLE, with what would work.
+   */
+  async promote({ cluster, addr }: NodeRef, asker: Asker, isForced = false): Promise<FailoverRecord | null> {
+    const { state } = this.#options.replica;
+    const before = primaryRecord(state, cluster)?.id;
+    const view = await this.#managed(cluster)
+      .submit({ kind: "promote", addr, isForced }, asker)
+      .catch(cannotPromote(addr));
+    const record = [...state.failovers.values()].findLast(
+      (each) => each.cluster === cluster && each.to === addr && each.end?.isDone === true,
+    );
+    if (record?.end == null || Number(record.id) <= Number(before ?? 0)) return null;
+    const note = view.servers
+      .filter((server) => server.addr !== addr && server.status?.role !== "replica")
+      .map(
+        (server) =>
+          `${server.addr} does not replicate from it yet${server.failure === null ? "" : `: ${server.failure.message}`}`,
+      );
+    return { ...record, end: { ...record.end, note: note.join("; ") } };
+  }
+
+  /** What `promote` would do now; null: nothing. @throws as `promote`. */
+  async preview(
+    { cluster, addr }: NodeRef,
+    isForced = false,
+  ): Promise<Pick<FailoverRecord, "cluster" | "from" | "to"> | null> {
+    const { action } = await this.#dryRun(cluster, { kind: "promote", addr, isForced }).catch(
+      cannotPromote(addr),
+    );
+    return action.kind === "wait"
+      ? null
+      : { cluster, from: action.kind === "switchover" ? action.from : null, to: addr };
+  }
+
+  /** Switches over to the best replica on another host if the node is still the primary. @throws as `promote`. */
+  async switchOverFrom({ cluster, addr }: NodeRef, by: string): Promise<void> {
+    await this.#managed(cluster).submit({ kind: "switchOverFrom", addr }, { by, requestId: "" });
+  }
+
+  /** Discards a node's dataset without a backup, and makes it a replica of the primary. @throws as `promote`. */
+  async resync({ cluster, addr }: NodeRef, asker: Asker, isDryRun: boolean): Promise<Resync> {
+    const request = { kind: "resync", addr } as const;
+    const { view, action } = await this.#dryRun(cluster, request);
+    const isUnchanged = action.kind === "wait";
+    if (!isDryRun && !isUnchanged) await this.#managed(cluster).submit(request, asker);
+    return { primary: view.primary?.addr ?? "", keys: serverAt(view, addr)?.status?.keys ?? 0, isUnchanged };
+  }
+
+  /** What automatic failover would do if the primary failed now. Works in every mode, and changes nothing. */
+  async assess(cluster: string): Promise<Assessment> {
+    const view = await this.#reconcilerOf(cluster).inspect();
+    const addr = currentPrimary(this.#options.replica.state, cluster)?.node.addr;
+    return assess(view, addr);
+  }
+
+  /** Why a cluster needs the operator. Known only to the leader. */
+  problemsOf(cluster: string): readonly Problem[] {
+    return this.#reconcilers.get(cluster)?.problems ?? [];
+  }
+
+  async close(): Promise<void> {
+    this.#drained.close();
+    for (const unsubscribe of this.#unsubscribe) unsubscribe();
+    this.#follow(false);
+    this.#leases.close();
+    await Promise.all(this.#stopping);
+  }
+
+  #follow(isLeader: boolean): void {
+    const configured = Object.values(this.#options.replica.state.config.value.clusters);
+    const wanted = new Set(
+      configured.filter(({ type }) => isLeader && type === "redis").map(({ name }) => name),
+    );
+    for (const [cluster, reconciler] of this.#reconcilers) {
+      if (wanted.delete(cluster)) reconciler.wake();
+      else {
+        this.#reconcilers.delete(cluster);
+        const stopped: Promise<void> = reconciler.stop().finally(() => this.#stopping.delete(stopped));
+        this.#stopping.add(stopped);
+      }
+    }
+    for (const cluster of wanted)
+      this.#reconcilers.set(cluster, new Reconciler({ ...this.#options, cluster, leases: this.#leases }));
+  }
+
+  async #dryRun(
+    cluster: string,
+    request: Request,
+  ): Promise<{ readonly view: ClusterView; readonly action: Action }> {
+    for (;;) {
+      const view = await this.#managed(cluster).inspect();
+      const action = planRequest(view, request);
+      if (action.kind === "refuse") throw refusal(action.problem);
+      if (action.kind !== "probeAgain") return { view, action };
+      await this.#options.clock.sleep(PREVIEW_RETRY_MS);
+    }
+  }
+
+  #managed(cluster: string): Reconciler {
+    const reconciler = this.#reconcilerOf(cluster);
+    if (clusterConfig(this.#options.replica.state, cluster)?.failover !== "off") return reconciler;
+    throw new ClusterduckError("CONFLICT", `Roles in cluster "${cluster}" are managed by another program`, {
+      hint: "Remove `failover: off` from its configuration",
+    });
+  }
+
+  #reconcilerOf(cluster: string): Reconciler {
+    if (clusterConfig(this.#options.replica.state, cluster)?.type !== "redis")
+      throw new ClusterduckError(
+        "CONFLICT",
+        `Cluster "${cluster}" has no primary: only Redis nodes have roles`,
+      );
+    const reconciler = this.#reconcilers.get(cluster);
+    if (reconciler === undefined)
+      throw new ClusterduckError("NOT_LEADER", "This coordinator is not the leader");
+    return reconciler;
+  }
+
+  async #responds(node: NodeRef): Promise<boolean> {
+    const { replica, clock, connect } = this.#options;
+    const checks = clusterConfig(replica.state, node.cluster)?.checks ?? [];
+    const driver = new RedisDriver({
+      addr: node.addr,
+      checks,
+      clock,
+      connect,
+      timeoutMs: COMMAND_TIMEOUT_MS,
+    });
+    return driver
+      .status()
+      .then(
+        () => true,
+        () => false,
+      )
+      .finally(() => driver.close());
+  }
+}
+
+/** The clusters whose plan a command may change. Polling catches everything else. */
+function clustersOf(command: Command): readonly string[] {
+  if (command.type === "cut") return command.transitions.map(({ node }) => node.cluster);
+  if (command.type === "setOverlay") return [command.node.cluster];
+  return command.type === "beginFailover" ? [command.cluster] : [];
+}
+
+function cannotPromote(addr: string): (thrown: unknown) => never {
+  return (thrown) => {
+    if (!(thrown instanceof ClusterduckError) || thrown.code !== "CONFLICT") throw thrown;
+    const hint = thrown.hint === undefined ? {} : { hint: thrown.hint };
+    throw new ClusterduckError("CONFLICT", `Cannot promote ${addr}: ${thrown.message}`, hint);
+  };
+}

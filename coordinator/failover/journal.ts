@@ -1,0 +1,106 @@
+/** Writes the failover records of one cluster: the intent before any promotion, the outcome, and the steps for people. */
+import type { Clock } from "../../common/clock.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import type { Logger } from "../../common/logger.js";
+import type { Replica } from "../log/replica/replica.js";
+import type { Command } from "../state/commands.js";
+import { assertAccepted } from "../state/context.js";
+import { allows } from "../state/features.js";
+import type { FailoverEnd, FailoverRecord, FailoverStep, ReplicationEvidence } from "../state/model.js";
+import type { Asker } from "../state/requests.js";
+
+export type JournalOptions = {
+  readonly cluster: string;
+  readonly replica: Pick<Replica, "state" | "propose">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+};
+
+type Note = Omit<Extract<Command, { type: "noteFailover" }>, "type" | "id" | "steps">;
+
+export class Journal {
+  readonly #options: JournalOptions;
+  /** Committed by `flush` once no client waits. A leader that dies before that loses only this text. */
+  #steps: FailoverStep[] = [];
+  #lostBytes: number | undefined;
+  /** The record that `#steps` belong to. Null: none has been begun yet. */
+  #recordId: string | null = null;
+
+  constructor(options: JournalOptions) {
+    this.#options = options;
+  }
+
+  step(text: string): void {
+    if (this.#steps.at(-1)?.text !== text) this.#steps.push({ atMs: this.#options.clock.wallMs(), text });
+  }
+
+  lost(bytes: number): void {
+    this.#lostBytes = bytes;
+  }
+
+  /** Later steps belong to this record. */
+  attachTo(recordId: string): void {
+    this.#recordId = recordId;
+  }
+
+  /** @throws ClusterduckError as `Replica.propose`, or CONFLICT. */
+  async begin(
+    change: Pick<FailoverRecord, "from" | "to"> & { readonly reason: string },
+    { by, requestId }: Asker,
+  ): Promise<FailoverRecord> {
+    const { cluster, replica } = this.#options;
+    if (this.#recordId !== null) await this.flush();
+    const { result, position } = await replica.propose(
+      { type: "beginFailover", cluster, ...change },
+      by,
+      requestId,
+    );
+    assertAccepted(result);
+    const record = replica.state.failovers.get(String(position.index));
+    if (record === undefined)
+      throw new ClusterduckError("CONFLICT", "An earlier attempt of this request has done that already");
+    this.#recordId = record.id;
+    return record;
+  }
+
+  /** @throws as `begin`. */
+  async end(
+    record: FailoverRecord,
+    end: Omit<FailoverEnd, "atMs">,
+    replication?: ReplicationEvidence,
+  ): Promise<void> {
+    const { replica, logger } = this.#options;
+    const { id, cluster, from, to } = record;
+    const evidence = replication !== undefined && this.#allowsEvidence() ? { replication } : {};
+    const { result } = await replica.propose({ type: "endFailover", id, ...end, ...evidence }, "leader");
+    assertAccepted(result);
+    this.#recordId = id;
+    const fields = { cluster, from: from ?? record.replaced ?? null, to, ...end };
+    if (end.isDone) logger.info("failover.done", fields);
+    else logger.warn("failover.undone", fields);
+  }
+
+  /** Commits the collected steps. Steps towards a change that was never begun are dropped. Never throws. */
+  async flush(): Promise<void> {
+    const [id, steps, lostBytes] = [this.#recordId, this.#steps, this.#lostBytes];
+    [this.#recordId, this.#steps, this.#lostBytes] = [null, [], undefined];
+    if (id === null || (steps.length === 0 && lostBytes === undefined)) return;
+    await this.note(id, steps, lostBytes === undefined ? {} : { lostBytes }).catch((thrown: unknown) =>
+      this.#options.logger.warn("failover.not_noted", { id, message: messageOf(thrown) }),
+    );
+  }
+
+  /** Leaves out what older coordinators in the tier could not apply. @throws as `Replica.propose`. */
+  async note(id: string, steps: readonly FailoverStep[], note: Note): Promise<void> {
+    const { replica } = this.#options;
+    const { backup: _backup, replication: _replication, ...older } = note;
+    const known = this.#allowsEvidence() ? note : older;
+    if (!allows(replica.state, "failoverSteps") || (steps.length === 0 && Object.keys(known).length === 0))
+      return;
+    await replica.propose({ type: "noteFailover", id, steps, ...known }, "leader");
+  }
+
+  #allowsEvidence(): boolean {
+    return allows(this.#options.replica.state, "replicationEvidence");
+  }
+}

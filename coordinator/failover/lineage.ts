@@ -1,0 +1,63 @@
+/**
+ * Compares datasets by replication ID and offset. Two servers with the same ID hold the same writes up to the smaller
+ * offset. Source: https://redis.io/docs/latest/operate/oss_and_stack/management/replication/
+ */
+import type { ServerStatus } from "../../redis/status.js";
+import type { ReplicationEpoch } from "../state/model.js";
+
+type History = readonly ReplicationEpoch[];
+
+const EPOCHS_MAX = 4;
+/** Stands for the ID of a primary without a backlog, whose offset does not count its writes. */
+export const UNCOUNTED = "";
+
+/**
+ * The replication IDs of a primary's dataset, newest first.
+ * @param earlier The history of the previous primary, or of this one.
+ * @param isSameProcess `earlier` is this process's own history, so it holds even where Redis has forgotten it.
+ */
+export function historyOf(primary: ServerStatus, earlier: History, isSameProcess: boolean): History {
+  const id = primary.hasBacklog ? primary.replicationId : UNCOUNTED;
+  if (isSameProcess && earlier[0]?.id === id) return earlier;
+  const { previous } = primary;
+  const at = earlier.findIndex((epoch) => epoch.id === previous?.id);
+  const inherited =
+    previous === null || at === -1
+      ? [...(previous === null ? [] : [previous]), ...(isSameProcess ? earlier.slice(1) : [])]
+      : earlier.slice(at).map((epoch) => ({
+          id: epoch.id,
+          endOffset: Math.min(epoch.endOffset ?? Infinity, previous.endOffset),
+        }));
+  return [{ id, endOffset: null }, ...inherited].slice(0, EPOCHS_MAX);
+}
+
+/** The offset up to which a server holds the writes of `history`. Null: that cannot be known. */
+export function positionIn(history: History, server: ServerStatus): number | null {
+  for (const own of [{ id: server.replicationId, endOffset: server.offset }, server.previous]) {
+    const shared = history.find(({ id }) => id === own?.id);
+    if (own !== null && shared !== undefined) return Math.min(own.endOffset, shared.endOffset ?? Infinity);
+  }
+  return null;
+}
+
+/** Bytes of the replication stream that a server holds beyond `history`. Null: that cannot be known. */
+export function divergedBytes(history: History, server: ServerStatus): number | null {
+  const position = positionIn(history, server);
+  const isCounted = server.hasBacklog || history.some(({ id }) => id === server.replicationId);
+  return position === null || !isCounted ? null : server.offset - position;
+}
+
+/** Positive when `left` holds newer data than `right`. The key count decides only where offsets are gone. */
+export function compareData(history: History, left: ServerStatus, right: ServerStatus): number {
+  const [leftPosition, rightPosition] = [positionIn(history, left), positionIn(history, right)];
+  if (leftPosition !== null && rightPosition !== null && leftPosition !== rightPosition)
+    return leftPosition - rightPosition;
+  // Offsets continue across promotions, so they still order replicas whose IDs are too old or too new for `history`.
+  const haveOffsets = left.replicationId === right.replicationId || (left.offset > 0 && right.offset > 0);
+  return haveOffsets ? left.offset - right.offset : left.keys - right.keys;
+}
+
+/** Identifies the dataset of a fenced server: it changes with a restart, a promotion or a sync. */
+export function datasetId({ runId, replicationId, offset }: ServerStatus): string {
+  return `${runId}/${replicationId}/${offset}`;
+}

@@ -1,0 +1,217 @@
+/** Builds the `ClusterView` of one cluster from the committed state, the agents' reports and the leader's probes. */
+import { isDeepStrictEqual } from "node:util";
+import type { Clock } from "../../common/clock.js";
+import type { CheckConfig } from "../../common/config/model.js";
+import { LEASE_MS } from "../../common/model/lease.js";
+import { nodeKey } from "../../common/model/node.js";
+import { RedisDriver } from "../../redis/driver.js";
+import type { Connect } from "../../redis/driver.js";
+import type { ServerStatus } from "../../redis/status.js";
+import type { Replica } from "../log/replica/replica.js";
+import { failoverUnderWay, isStranger } from "../state/failovers.js";
+import { allows } from "../state/features.js";
+import type { FailoverRecord, NodeRecord, ReplicationEvidence } from "../state/model.js";
+import { failoverPolicyOf, primaryRecord } from "../state/primary.js";
+import { clusterConfig, clusterNodes } from "../state/state.js";
+import { isLeaving } from "./drained-primaries.js";
+import { EvidenceTracker } from "./evidence.js";
+import type { Leases } from "./leases.js";
+import { isServing } from "./primary-health.js";
+import { Probe } from "./probe.js";
+import { cooldownUntilMs, formerPrimary, mayPredateRestore, recordsOf } from "./records.js";
+import type { Attempts, ClusterView, Request, ServerView } from "./view.js";
+
+export type ObserverOptions = {
+  readonly cluster: string;
+  readonly replica: Pick<Replica, "state">;
+  readonly leases: Leases;
+  readonly clock: Clock;
+  readonly connect?: Connect | undefined;
+  readonly onChange: () => void;
+};
+
+export const COMMAND_TIMEOUT_MS = 2_000;
+
+/** Redis counts its uptime in whole seconds. */
+const FRESH_START_MS = 2_000;
+
+const NO_ATTEMPTS: Attempts = {
+  failures: 0,
+  retryAtMs: 0,
+  problem: null,
+  releasedDataset: "",
+  isBackingUp: false,
+  authenticatedMs: Number.NEGATIVE_INFINITY,
+};
+
+type Server = {
+  readonly probe: Probe;
+  attempts: Attempts;
+  writableMs: number | null;
+  agentMissedMs: number | null;
+  runId: string;
+  wasFoundWritable: boolean;
+};
+
+export class ClusterObserver {
+  readonly #options: ObserverOptions;
+  readonly #servers = new Map<string, Server>();
+  #checks: readonly CheckConfig[] = [];
+  #tracker: EvidenceTracker | null = null;
+
+  constructor(options: ObserverOptions) {
+    this.#options = options;
+  }
+
+  /** Probes all servers concurrently. */
+  async refresh(): Promise<void> {
+    this.#followConfiguration();
+    const probeAll = (): Promise<boolean[]> =>
+      Promise.all([...this.#servers.values()].map(({ probe }) => probe.refresh()));
+    if ((await probeAll()).includes(true)) await probeAll();
+  }
+
+  view(request: Request | null): ClusterView {
+    const { cluster, replica, leases, clock } = this.#options;
+    const { state } = replica;
+    const record = primaryRecord(state, cluster);
+    const records = recordsOf(state, cluster);
+    const later = records.filter(({ id, end }) => Number(id) > Number(record?.id ?? 0) && end !== null);
+    const servers = clusterNodes(state, cluster).flatMap((node) => this.#serverView(node, later) ?? []);
+    if (record?.id !== this.#tracker?.recordId)
+      this.#tracker = record === undefined ? null : new EvidenceTracker(record.id, record.replication);
+    const mode = clusterConfig(state, cluster)?.failover ?? "manual";
+    const wallMs = clock.wallMs();
+    const view: ClusterView = {
+      name: cluster,
+      mode: mode === "auto" && !allows(state, "formation") ? "manual" : mode,
+      policy: failoverPolicyOf(state, cluster),
+      nowMs: clock.monotonicMs(),
+      wallMs,
+      servers,
+      primary: servers.find(({ addr }) => addr === record?.to),
+      record,
+      mayBeRestored: record !== undefined && mayPredateRestore(state, record),
+      formerPrimary: formerPrimary(records),
+      underWay: failoverUnderWay(state, cluster),
+      evidence: this.#tracker?.evidence,
+      cooldownUntilMs: cooldownUntilMs(records, wallMs),
+      withheldSinceMs: leases.withheldSinceMs(cluster),
+      request,
+    };
+    return this.#withEvidence(view);
+  }
+
+  /** The evidence that should be committed now. Null: the committed evidence is good enough. */
+  evidenceToCommit({ record, nowMs, mayBeRestored }: ClusterView): ReplicationEvidence | null {
+    const evidence = this.#tracker?.evidence;
+    if (record === undefined || evidence === undefined) return null;
+    const isNewlyConfirmed = mayBeRestored && evidence.term !== record.replication?.term;
+    return isNewlyConfirmed || this.#tracker?.isWorthCommitting(record.replication, nowMs) === true
+      ? evidence
+      : null;
+  }
+
+  driverOf(addr: string): RedisDriver {
+    return (this.#servers.get(addr) as Server).probe.driver;
+  }
+
+  noteAttempt(addr: string, change: Partial<Attempts>): void {
+    const server = this.#servers.get(addr);
+    if (server !== undefined) server.attempts = { ...server.attempts, ...change };
+  }
+
+  noteAttached(addr: string, status: ServerStatus): void {
+    this.#tracker?.attached(addr, status);
+  }
+
+  /** Closes all connections. The next `refresh` opens them again. */
+  disconnect(): void {
+    for (const { probe } of this.#servers.values()) probe.driver.close();
+    this.#servers.clear();
+  }
+
+  #withEvidence(view: ClusterView): ClusterView {
+    const { primary, servers, policy, nowMs, wallMs } = view;
+    const tracker = this.#tracker;
+    if (primary === undefined || tracker === null) return view;
+    if (isServing(view, primary)) {
+      const replicas = servers.filter((server) => server !== primary);
+      tracker.observe({
+        primary: primary.status,
+        replicas,
+        policy,
+        nowMs,
+        wallMs,
+        term: this.#options.replica.state.term,
+      });
+      (this.#servers.get(primary.addr) as Server).writableMs = primary.probedMs;
+    } else tracker.primaryLost();
+    return { ...view, evidence: tracker.evidence };
+  }
+
+  #serverView(node: NodeRecord, abandoned: readonly FailoverRecord[]): ServerView | undefined {
+    const { replica, leases, clock } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const server = this.#servers.get(node.addr);
+    // The node was added while the others were being probed.
+    if (server === undefined) return undefined;
+    const { result } = server.probe;
+    if (result.status !== null && result.status.runId !== server.runId) {
+      server.runId = result.status.runId;
+      const { role, isLoading, uptimeMs } = result.status;
+      server.wasFoundWritable = role === "primary" && !isLoading && uptimeMs > FRESH_START_MS;
+      // A restart may have fixed whatever made the last action fail.
+      server.attempts = { ...server.attempts, failures: 0, retryAtMs: 0, problem: null };
+    }
+    const agent = leases.agentOf(node);
+    const isHeard =
+      agent === null ||
+      agent.state === "unable" ||
+      !Number.isFinite(agent.heardMs) ||
+      nowMs - agent.heardMs < LEASE_MS;
+    server.agentMissedMs = isHeard ? null : (server.agentMissedMs ?? nowMs);
+    const writable = [server.writableMs, agent?.writableMs ?? null].filter((atMs) => atMs !== null);
+    return {
+      ...result,
+      addr: node.addr,
+      node,
+      respondedMs:
+        server.runId === ""
+          ? (agent?.respondedMs ?? result.probedMs)
+          : Math.max(result.probedMs, agent?.respondedMs ?? 0),
+      writableMs: writable.length === 0 ? null : Math.max(...writable),
+      agent,
+      wasFoundWritable: server.wasFoundWritable,
+      agentMissedMs: server.agentMissedMs,
+      isStranger: isStranger(replica.state, node),
+      wasCandidate: abandoned.some(({ to, end }) => to === node.addr && end?.isUntouched !== true),
+      isLeaving: isLeaving(replica.state, nodeKey(node)),
+      attempts: server.attempts,
+    };
+  }
+
+  #followConfiguration(): void {
+    const { cluster, replica, clock, connect, onChange } = this.#options;
+    const checks = clusterConfig(replica.state, cluster)?.checks ?? [];
+    if (checks !== this.#checks && !isDeepStrictEqual(checks, this.#checks)) this.disconnect();
+    this.#checks = checks;
+    const addrs = clusterNodes(replica.state, cluster).map(({ addr }) => addr);
+    for (const [addr, { probe }] of this.#servers) {
+      if (addrs.includes(addr)) continue;
+      probe.driver.close();
+      this.#servers.delete(addr);
+    }
+    for (const addr of addrs.filter((each) => !this.#servers.has(each))) {
+      const driver = new RedisDriver({ addr, checks, clock, connect, timeoutMs: COMMAND_TIMEOUT_MS });
+      this.#servers.set(addr, {
+        probe: new Probe(driver, clock, onChange),
+        attempts: NO_ATTEMPTS,
+        writableMs: null,
+        agentMissedMs: null,
+        runId: "",
+        wasFoundWritable: false,
+      });
+    }
+  }
+}

@@ -1,0 +1,79 @@
+/** Records a primary that the coordinators find, rather than promote: at the start, and after changes made without them. */
+import { ADOPTED, FIRST_CHOICE } from "../../common/model/failover.js";
+import { firstPrimary } from "./bootstrap.js";
+import { compareData } from "./lineage.js";
+import { planRecord } from "./plan-promotion.js";
+import { isServing, maybeSlow } from "./primary-health.js";
+import { operatorDecision } from "./problems.js";
+import { isLive, serverAt, wait } from "./view.js";
+import type { Action, ClusterView, ServerView } from "./view.js";
+
+export function planBootstrap(view: ClusterView): Action {
+  if (view.servers.length === 0) return wait();
+  if (view.servers.some((server) => maybeSlow(view, server))) return { kind: "probeAgain" };
+  const inServiceFirst = view.servers.toSorted(
+    (left, right) => Number(left.isLeaving) - Number(right.isLeaving),
+  );
+  const choice = firstPrimary(inServiceFirst);
+  if (choice.kind === "undecided") return wait(choice.problem);
+  const { problem, retryAtMs = 0 } = serverAt(view, choice.addr)?.attempts ?? {};
+  if (view.nowMs < retryAtMs) return problem == null ? wait() : wait(problem);
+  return planRecord(view, { addr: choice.addr, by: FIRST_CHOICE, reason: choice.reason });
+}
+
+/** Null: the record is still right. */
+export function planAdoption(view: ClusterView, primary: ServerView): Action | null {
+  // An operator has made it a replica of another node, and that node works.
+  const source = serverAt(view, primary.status?.source ?? "");
+  if (
+    primary.status?.isLinkUp === true &&
+    source?.status?.role === "primary" &&
+    view.underWay?.to !== primary.addr &&
+    source.addr !== view.formerPrimary
+  )
+    return adopt(view, source, `${primary.addr} replicates from it`);
+  if (view.mayBeRestored) {
+    const action = planAfterRestore(view, primary);
+    if (action !== null) return action;
+  }
+  // Agents declare their nodes one after the other, so an empty server may have been chosen before the one with the data.
+  if (view.record?.by !== FIRST_CHOICE || !isServing(view, primary) || primary.status.keys > 0) return null;
+  const [owner, second] = view.servers.filter(
+    ({ isStranger, status }) => isStranger && status?.role === "primary" && status.keys > 0,
+  );
+  if (owner === undefined || second !== undefined) return null;
+  return planRecord(view, {
+    addr: owner.addr,
+    by: FIRST_CHOICE,
+    reason: `the only one with data, ${primary.addr} was empty`,
+  });
+}
+
+/** A backup knows nothing of later failovers. The replicas show which node the lost coordinators chose last. */
+function planAfterRestore(view: ClusterView, primary: ServerView): Action | null {
+  if (view.servers.some((server) => maybeSlow(view, server))) return { kind: "probeAgain" };
+  const live = view.servers.filter(isLive);
+  const roots = view.servers.filter(({ status }) => status?.role !== "replica");
+  const followed = roots.filter((root) => live.some(({ status }) => status.source === root.addr));
+  const primaries = live.filter(({ status, isStranger }) => status.role === "primary" && !isStranger);
+  const [root, second] = followed.length > 0 ? followed : primaries;
+  // A root that has restarted since may hold less than the servers that are not connected to it.
+  const candidate = root !== undefined && second === undefined ? root : primary;
+  const newer = isLive(candidate)
+    ? live.find(({ status }) => !status.isLinkUp && compareData([], status, candidate.status) > 0)
+    : undefined;
+  if (newer !== undefined && !live.some(({ status }) => status.isLinkUp && status.source === candidate.addr))
+    return wait(
+      operatorDecision(
+        view,
+        `The coordinators were restored from a backup, and ${newer.addr} may hold newer data than ${candidate.addr}`,
+      ),
+    );
+  return candidate === primary
+    ? null
+    : adopt(view, candidate, "it became the primary after the backup of the coordinators was taken");
+}
+
+function adopt(view: ClusterView, { addr }: ServerView, reason: string): Action {
+  return planRecord(view, { addr, by: ADOPTED, reason });
+}

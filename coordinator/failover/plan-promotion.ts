@@ -1,0 +1,110 @@
+/** The steps from a choice to a promotion. No node is promoted while another one may accept writes. */
+import { FAILSAFE_MS } from "../../common/model/lease.js";
+import { knownLossBytes } from "./candidates.js";
+import { hasExited, hasRestarted, isHeard } from "./primary-health.js";
+import { unfencedWriter } from "./problems.js";
+import { isLive, serverAt, wait } from "./view.js";
+import type { Action, Choice, ClusterView, ServerView } from "./view.js";
+
+/** An agent needs this long to notice that its lease has expired and to fence its server. */
+const FENCING_MS = 300;
+
+/** @param isForced The operator guarantees that servers without a working agent accept no writes. */
+export function planPromotion(view: ClusterView, choice: Choice, isForced = false): Action {
+  const { nowMs, withheldSinceMs } = view;
+  const target = serverAt(view, choice.addr);
+  const others = view.servers.filter(
+    (server) => server !== target && !(server.isStranger && server.status?.role === "primary"),
+  );
+  // 1. Fence servers that respond as primaries. One that is loading rejects the command, and is fenced afterwards.
+  const writer = others.find(({ status }) => status?.role === "primary" && !status.isLoading);
+  if (writer !== undefined) {
+    const { problem, retryAtMs } = writer.attempts;
+    if (nowMs >= retryAtMs) return { kind: "fence", addr: writer.addr };
+    if (!isForced) return wait(problem ?? unfencedWriter(view, writer, choice.addr));
+  }
+  // 2. Wait until the agents of unreachable servers have fenced them.
+  const suspects = others.filter((server) => mayAcceptWrites(view, server));
+  const unguarded = suspects.find((server) => !isGuarded(server));
+  if (unguarded !== undefined && !isForced) return wait(unfencedWriter(view, unguarded, choice.addr));
+  const unconfirmed = suspects.filter((server) => isGuarded(server) && !isConfirmedFenced(view, server));
+  const untilMs = Math.max(...unconfirmed.map((server) => fencedAtMs(view, server)));
+  if (unconfirmed.length > 0 && (withheldSinceMs === null || nowMs < untilMs)) {
+    return {
+      kind: "expireLeases",
+      next: choice.addr,
+      // An agent that is silent may only be stalled. If it returns with a working primary, the failover is called off.
+      revoke: unconfirmed.filter((server) => isHeard(view, server)).map(({ addr }) => addr),
+      detach: untilMs === Infinity ? replicaToDetach(view, choice.addr, suspects) : null,
+      untilMs,
+    };
+  }
+  // 3. A replica that points at the target would copy its dataset immediately, before any backup.
+  const isResumed = target === view.primary && isLive(target) && !hasRestarted(view, target.status.runId);
+  const exposed = others.find(
+    ({ status, attempts }) =>
+      status?.source === choice.addr &&
+      !status.isLinkUp &&
+      !status.isLoading &&
+      status.keys > 0 &&
+      attempts.retryAtMs <= nowMs,
+  );
+  if (exposed !== undefined && !isResumed && view.underWay?.from !== exposed.addr)
+    return { kind: "detach", addr: exposed.addr };
+  return planRecord(view, choice);
+}
+
+/** Commits the intent first. The servers are probed again before the promotion, because a commit can take long. */
+export function planRecord(view: ClusterView, choice: Choice): Action {
+  if (view.underWay === undefined) return { kind: "begin", choice };
+  const status = serverAt(view, choice.addr)?.status ?? null;
+  return {
+    kind: "promote",
+    addr: choice.addr,
+    lostBytes: status === null ? 0 : knownLossBytes(view, status),
+  };
+}
+
+/** Whether a server that the leader cannot fence itself may accept writes, now or by its agent's failsafe. */
+export function mayAcceptWrites(view: ClusterView, server: ServerView): boolean {
+  const { status, node } = server;
+  if (status === null)
+    return (
+      (server === view.primary || server.wasCandidate || (node.role === "primary" && !server.isStranger)) &&
+      !hasExited(view, server)
+    );
+  return (
+    server === view.primary &&
+    status.role === "fenced" &&
+    isGuarded(server) &&
+    !hasRestarted(view, status.runId)
+  );
+}
+
+export function isGuarded({ agent }: ServerView): boolean {
+  return agent !== null && agent.state !== "unable";
+}
+
+function isConfirmedFenced({ withheldSinceMs }: ClusterView, { agent }: ServerView): boolean {
+  if (agent === null || withheldSinceMs === null || agent.heardMs <= withheldSinceMs) return false;
+  return agent.state !== "leading" && !agent.isResumable;
+}
+
+/** When both the lease and the failsafe of a server have expired. Infinity: the failsafe may still be in effect. */
+function fencedAtMs({ servers }: ClusterView, server: ServerView): number {
+  const others = servers.filter((other) => other !== server);
+  const detachedSinceMs = Math.min(...others.map((other) => other.detachedSinceMs ?? Infinity));
+  return Math.max(server.agent?.leaseUntilMs ?? 0, detachedSinceMs + FAILSAFE_MS) + FENCING_MS;
+}
+
+/** The target comes last: while it stays attached, it receives the writes that the old primary still accepts. */
+function replicaToDetach(view: ClusterView, target: string, suspects: readonly ServerView[]): string {
+  const isUsable = (server: ServerView): boolean =>
+    server.addr !== target &&
+    !suspects.includes(server) &&
+    server.status?.role === "replica" &&
+    !server.status.isLoading &&
+    !server.isStranger &&
+    server.attempts.retryAtMs <= view.nowMs;
+  return view.servers.find(isUsable)?.addr ?? target;
+}

@@ -1,0 +1,187 @@
+/** Which server becomes the primary when the committed one is lost, restarted or fenced. */
+import { AUTOMATIC } from "../../common/model/failover.js";
+import { timeWords } from "../../common/time-words.js";
+import {
+  canHoldLease,
+  eligibleReplicas,
+  hasFewerKeys,
+  ineligibility,
+  isUpToDate,
+  rank,
+  staleness,
+  wasPromotedByUs,
+} from "./candidates.js";
+import { positionIn } from "./lineage.js";
+import { planPromotion } from "./plan-promotion.js";
+import { diagnose, hasRestarted, maybeSlow } from "./primary-health.js";
+import { operatorDecision } from "./problems.js";
+import { isLive, wait } from "./view.js";
+import type { Action, ClusterView, LiveServer, ServerView } from "./view.js";
+
+export function planRecovery(view: ClusterView, primary: ServerView): Action {
+  // An operator has taken the primary out of service, for example to restart it.
+  if (primary.node.overlay !== null && (!isLive(primary) || primary.status.isLoading)) return wait();
+  if (!isLive(primary)) {
+    const diagnosis = diagnose(view, primary);
+    if (diagnosis.kind === "failed") return planFailover(view, diagnosis.reason);
+    if (view.underWay !== undefined && view.underWay.to !== primary.addr) return planFailover(view, "");
+    return {
+      kind: "wait",
+      problems: [],
+      ...(diagnosis.untilMs === undefined ? {} : { untilMs: diagnosis.untilMs }),
+    };
+  }
+  const { addr, status } = primary;
+  if (status.isLoading) return planFailover(view, `${addr} restarted and is loading its data`);
+  const action = planForResponsivePrimary(view, primary);
+  // Until the decision is made, replicas must not copy what a restarted primary has loaded.
+  const isUndecided = action.kind === "wait" || action.kind === "probeAgain";
+  return isUndecided && status.role === "primary" && primary.attempts.retryAtMs <= view.nowMs
+    ? { kind: "fence", addr }
+    : action;
+}
+
+function planForResponsivePrimary(view: ClusterView, primary: LiveServer): Action {
+  const { addr, status } = primary;
+  const promoted = view.servers.find((server) => server !== primary && wasPromotedByUs(view, server));
+  if (promoted !== undefined) return promote(view, promoted, "");
+  if (maybeSlow(view, primary)) return { kind: "probeAgain" };
+  if (!canHoldLease(primary))
+    return planFailover(view, `${addr} is fenced, and its agent cannot reach the leader`);
+  if (hasRestarted(view, status.runId) || status.role === "replica") return planAfterRestart(view, primary);
+  return promote(view, primary, `${addr} was fenced, and no other node has accepted writes`);
+}
+
+/** The primary is unavailable: promote the best eligible replica, or leave the decision to the operator. */
+function planFailover(view: ClusterView, reason: string): Action {
+  const { primary, policy, nowMs } = view;
+  if (view.servers.some((server) => server !== primary && mayYetQualify(view, server)))
+    return { kind: "probeAgain" };
+  const eligible = eligibleReplicas(view);
+  const best = eligible.find(({ attempts }) => attempts.retryAtMs <= nowMs) ?? eligible[0];
+  if (best === undefined)
+    return wait(operatorDecision(view, `${reason}, and no replica is eligible for automatic failover`));
+  // A primary that returns loses nothing, which is better than promoting a replica that lacks writes.
+  const untilMs = (primary?.respondedMs ?? 0) + policy.busyTimeoutMs;
+  if (!isUpToDate(view, best) && (nowMs < untilMs || primary?.status?.isLoading === true)) {
+    const until =
+      primary?.status?.isLoading === true
+        ? ""
+        : ` until ${timeWords(view.wallMs + untilMs - nowMs, view.wallMs)}`;
+    return wait(
+      operatorDecision(
+        view,
+        `${reason}. ${best.addr} may lack writes, so failover waits for the primary${until}`,
+      ),
+    );
+  }
+  return promote(view, best, reason);
+}
+
+/** The primary responds, but may have lost data. The server with the newest data wins; in doubt the primary stays. */
+function planAfterRestart(view: ClusterView, primary: LiveServer): Action {
+  const { addr, status } = primary;
+  const what = hasRestarted(view, status.runId)
+    ? `${addr} restarted`
+    : `${addr} was reconfigured as a replica`;
+  const others = view.servers.filter(
+    (server) => server !== primary && !(server.isStranger && server.status?.role !== "replica"),
+  );
+  if (others.some((server) => maybeSlow(view, server))) return { kind: "probeAgain" };
+  const newer = rank(
+    view,
+    others.filter(isLive).filter((server) => hasNewerData(view, server, primary)),
+  );
+  const witness = eligibleReplicas(view).find((server) => isUpToDate(view, server));
+  if (witness !== undefined && newer.includes(witness))
+    return promote(view, witness, `${what}, and may hold less data than ${witness.addr}`);
+  // Writes since the restart hide how many keys the primary came back with.
+  if (
+    witness !== undefined &&
+    primary.wasFoundWritable &&
+    !witness.status.isLinkUp &&
+    status.keys > witness.status.keys &&
+    !areComparable(view, witness, primary)
+  )
+    return wait(
+      operatorDecision(
+        view,
+        `${what} and accepted writes unfenced, so it and ${witness.addr} may each hold data that the other lacks`,
+      ),
+    );
+  // Unless a replica can vouch for the newest writes, any absent server may hold them.
+  const isSmaller = hasFewerKeys(view, status);
+  const absent = others.filter(
+    (server) =>
+      (server.status === null || server.status.isLoading) &&
+      (isSmaller || view.evidence?.replicas[server.addr]?.exclusion === null),
+  );
+  if (witness === undefined && absent.length > 0 && !isIntact(view, primary)) {
+    const names = absent.map((server) => server.addr).join(" or ");
+    return wait(operatorDecision(view, `${what} and may have lost data that ${names} still holds`));
+  }
+  const [best] = newer;
+  if (best === undefined) return promote(view, primary, `${what}, and no replica holds newer data`);
+  const reason = `${what} with less data than ${best.addr}`;
+  const isProvenNewer = areComparable(view, best, primary) && best.status.priority > 0 && canHoldLease(best);
+  return isProvenNewer || ineligibility(view, best) === null
+    ? promote(view, best, reason)
+    : wait(operatorDecision(view, `${reason}, which is not eligible for automatic failover`));
+}
+
+function hasNewerData(view: ClusterView, server: LiveServer, primary: LiveServer): boolean {
+  if (server.status.isLoading) return false;
+  const history = view.evidence?.history ?? [];
+  if (areComparable(view, server, primary))
+    return (positionIn(history, server.status) ?? 0) > (positionIn(history, primary.status) ?? 0);
+  const isRecent = staleness(view, server.addr, server.status) === null;
+  // Without an AOF the primary has loaded a snapshot of unknown age, or nothing.
+  if (isRecent && !primary.status.hasAof && server.status.keys > 0) return true;
+  // A stale replica has more keys than a primary on which keys were deleted.
+  const isPlausible =
+    isRecent || view.evidence === undefined || hasFewerKeys(view, primary.status) || !primary.status.hasAof;
+  return isPlausible && server.status.keys > primary.status.keys;
+}
+
+function areComparable({ evidence }: ClusterView, ...servers: readonly LiveServer[]): boolean {
+  return servers.every(({ status }) => positionIn(evidence?.history ?? [], status) !== null);
+}
+
+/** Whether a restarted primary has everything that it was last seen with. */
+function isIntact(view: ClusterView, { status }: LiveServer): boolean {
+  const position = positionIn(view.evidence?.history ?? [], status);
+  if (!hasRestarted(view, status.runId) && position !== null) return true;
+  if (position === null) return status.hasAof && !hasFewerKeys(view, status);
+  return position >= (view.evidence?.lastSeen?.offset ?? Infinity);
+}
+
+/** A primary that cannot persist rejects writes, but can still hand over all its data. Null: that does not apply. */
+export function planRejectingPrimary(view: ClusterView, primary: LiveServer): Action | null {
+  if (view.mode !== "auto" || !primary.isRejectingWrites || primary.node.overlay !== null) return null;
+  const best = eligibleReplicas(view).find(
+    ({ status, attempts }) => status.isLinkUp && attempts.retryAtMs <= view.nowMs,
+  );
+  if (best === undefined || view.wallMs < view.cooldownUntilMs) return null;
+  const reason = `${primary.addr} rejected writes because it cannot save its data`;
+  return { kind: "switchover", from: primary.addr, choice: { addr: best.addr, by: AUTOMATIC, reason } };
+}
+
+function promote(view: ClusterView, server: ServerView, reason: string): Action {
+  const { cooldownUntilMs, wallMs, nowMs } = view;
+  if (server !== view.primary && view.underWay === undefined && wallMs < cooldownUntilMs) {
+    const until = timeWords(cooldownUntilMs, wallMs);
+    return wait(
+      operatorDecision(view, `${reason}. The last failover was recent, so the next one waits until ${until}`),
+    );
+  }
+  const { problem, retryAtMs } = server.attempts;
+  if (nowMs < retryAtMs)
+    return { kind: "wait", problems: problem === null ? [] : [problem], untilMs: retryAtMs };
+  return planPromotion(view, { addr: server.addr, by: AUTOMATIC, reason });
+}
+
+/** A replica that is only slow may turn out to be the best one. */
+function mayYetQualify(view: ClusterView, server: ServerView): boolean {
+  const exclusion = view.evidence?.replicas[server.addr]?.exclusion ?? null;
+  return (exclusion === null || exclusion === "syncing") && maybeSlow(view, server);
+}

@@ -1,0 +1,81 @@
+/** Makes every server replicate from a working primary, without overwriting writes that only that server holds. */
+import { FIRST_CHOICE } from "../../common/model/failover.js";
+import { datasetId, divergedBytes } from "./lineage.js";
+import { divergedDataset, foreignDataset } from "./problems.js";
+import { isLive, serverAt, wait } from "./view.js";
+import type { Action, ClusterView, LiveServer } from "./view.js";
+
+/** A changed password shows only when a replica reconnects, so `masterauth` is also checked while the link is up. */
+const AUTHENTICATE_EVERY_MS = { linkDown: 2_000, linkUp: 10_000 };
+
+export function planRepairs(view: ClusterView, primary: LiveServer): Action {
+  const actions = view.servers
+    .filter(isLive)
+    .filter((server) => server !== primary)
+    .map((server) => planServer(view, server, primary));
+  const action = actions.find(({ kind }) => kind === "fence") ?? actions.find(({ kind }) => kind !== "wait");
+  return action ?? wait(...actions.flatMap((each) => (each.kind === "wait" ? each.problems : [])));
+}
+
+function planServer(view: ClusterView, server: LiveServer, primary: LiveServer): Action {
+  const { addr, status, attempts } = server;
+  if (status.isLoading || status.role === "other" || attempts.isBackingUp) return wait();
+  if (server.isStranger && status.role === "primary" && status.keys > 0)
+    return wait(foreignDataset(view, server, primary));
+  const isAttached = status.role === "replica" && !isMisconfigured(view, server, primary);
+  if (isAttached && (status.isLinkUp || !needsBackup(view, server) || wasFoundSyncing(view))) {
+    const everyMs = status.isLinkUp ? AUTHENTICATE_EVERY_MS.linkUp : AUTHENTICATE_EVERY_MS.linkDown;
+    return view.nowMs - attempts.authenticatedMs >= everyMs ? { kind: "authenticate", addr } : wait();
+  }
+  if (view.nowMs < attempts.retryAtMs) return attempts.problem === null ? wait() : wait(attempts.problem);
+  // The dataset has to stop changing before it can be compared or saved.
+  if (status.role === "primary") return { kind: "fence", addr };
+  if (!needsBackup(view, server)) return { kind: "attach", addr, isConfirmed: false };
+  if (status.role !== "fenced") return { kind: "detach", addr };
+  // Backups are pruned oldest first, and must not displace those of the same failover.
+  const { backups } = view.policy;
+  if ((view.record?.backups?.length ?? 0) < backups) return { kind: "backUp", addr };
+  return wait(
+    divergedDataset(
+      view,
+      server,
+      `failover_policy.backups allows ${backups === 0 ? "none" : `only ${backups}`}`,
+    ),
+  );
+}
+
+/** Whether a resync could destroy more writes than the policy allows. */
+function needsBackup(
+  { evidence, policy }: ClusterView,
+  { addr, status, attempts, wasCandidate }: LiveServer,
+): boolean {
+  if (status.keys === 0 || attempts.releasedDataset === datasetId(status)) return false;
+  const entry = evidence?.replicas[addr];
+  if (entry?.releasedId === status.replicationId) return false;
+  const bytes = divergedBytes(evidence?.history ?? [], status);
+  // A replica of this primary process holds nothing else, even if a restart has erased its offset.
+  return bytes === null ? entry === undefined || wasCandidate : bytes > policy.maxDiscardBytes;
+}
+
+/** The operator, not a failover, pointed the replica at this primary. */
+function wasFoundSyncing({ mode, record }: ClusterView): boolean {
+  return mode !== "auto" || record?.by === FIRST_CHOICE;
+}
+
+/** A working chain of replicas is the operator's choice, unless it runs through the former primary. */
+function isMisconfigured(view: ClusterView, { addr, status }: LiveServer, primary: LiveServer): boolean {
+  if (status.source === primary.addr) return false;
+  // Redis takes a minute to notice that its primary's host is gone.
+  const isSourceLost = serverAt(view, status.source)?.status === null;
+  return !status.isLinkUp || isSourceLost || status.source === view.formerPrimary || leadsNowhere(view, addr);
+}
+
+/** The chain of sources is a cycle or ends at a fenced server, so its links are up but carry no writes. */
+function leadsNowhere(view: ClusterView, addr: string): boolean {
+  let status = serverAt(view, addr)?.status;
+  for (const _ of view.servers) {
+    if (status?.role !== "replica") return status?.role === "fenced";
+    status = serverAt(view, status.source)?.status;
+  }
+  return status?.role === "replica";
+}

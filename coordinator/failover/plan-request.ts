@@ -1,0 +1,134 @@
+/** What to do about an operator's request. The operator may choose a replica that automatic failover would not. */
+import { canHoldLease, rank, wasPromotedByUs } from "./candidates.js";
+import { compareData } from "./lineage.js";
+import { planPromotion } from "./plan-promotion.js";
+import { isServing, maybeSlow } from "./primary-health.js";
+import { counted } from "./problems.js";
+import { isLive, serverAt, wait } from "./view.js";
+import type { Action, ClusterView, LiveServer, Request } from "./view.js";
+
+/** `wait` means that the request needs no action. */
+export function planRequest(view: ClusterView, request: Request): Action {
+  const server = serverAt(view, request.addr);
+  if (server === undefined)
+    return refuse(`${request.addr} is not a node of ${view.name}`, `duckctl nodes list ${view.name}`);
+  if (maybeSlow(view, server)) return { kind: "probeAgain" };
+  if (!isLive(server))
+    return refuse(`${server.addr} does not respond: ${server.failure?.message}`, unreachableHint(view));
+  switch (request.kind) {
+    case "promote":
+      return planPromote(view, server, request.isForced);
+    case "switchOverFrom":
+      return planSwitchOverFrom(view, server);
+    case "resync":
+      return planResync(view, server);
+  }
+}
+
+function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): Action {
+  const { addr, status } = target;
+  const choice = { addr, by: null, reason: reasonFor(view) };
+  if (status.role === "other") return refuse(`${addr} is not a standalone Redis server`, "Promote a replica");
+  if (status.isLoading) return refuse(`${addr} is loading its data`, "Wait until it has finished");
+  if (target.isStranger && status.role === "primary")
+    return refuse(`${addr} has never replicated from the primary of ${view.name}`, "Promote a replica");
+  if (!canHoldLease(target))
+    return refuse(
+      `the agent of ${addr} cannot reach the leader, and would fence it`,
+      "Promote another replica",
+    );
+  const primaries = workingPrimaries(view);
+  const from = primaries.find((server) => server !== target);
+  if (from === undefined && primaries.length === 1 && view.underWay === undefined) return wait();
+  if (from !== undefined && primaries.length === 1) {
+    return status.isLinkUp
+      ? { kind: "switchover", from: from.addr, choice }
+      : refuse(`${addr} is not in sync with its primary`, "Wait until it is, or promote another replica");
+  }
+  if (from !== undefined && !isForced && !wasPromotedByUs(view, target)) {
+    return refuse(
+      `${primaries.map((server) => server.addr).join(" and ")} are all primaries, and each may hold writes that the others lack`,
+      `To keep the data of ${addr}, repeat the command with --force. The other datasets are backed up first`,
+    );
+  }
+  const others = view.servers.filter(
+    (server) => server !== target && !(server.isStranger && server.status?.role === "primary"),
+  );
+  if (others.some((server) => maybeSlow(view, server) && server.node.state !== "down"))
+    return { kind: "probeAgain" };
+  const history = view.evidence?.history ?? [];
+  const isNewer = (server: LiveServer): boolean => compareData(history, server.status, status) > 0;
+  const [ahead] = rank(view, others.filter(isLive).filter(isNewer));
+  if (ahead !== undefined && !isForced && !wasPromotedByUs(view, target)) {
+    const bytes = ahead.status.offset - status.offset;
+    return refuse(
+      bytes > 0 && (status.offset > 0 || status.hasBacklog)
+        ? `${ahead.addr} has ${counted(bytes, "byte")} that ${addr} lacks`
+        : `${ahead.addr} has ${counted(ahead.status.keys, "key")}, and ${addr} has ${status.keys}`,
+      `Promote ${ahead.addr}, or repeat the command with --force`,
+    );
+  }
+  const action = planPromotion(view, choice, isForced);
+  const [problem] = action.kind === "wait" ? action.problems : [];
+  return problem === undefined ? action : { kind: "refuse", problem };
+}
+
+function planSwitchOverFrom(view: ClusterView, from: LiveServer): Action {
+  if (!workingPrimaries(view).includes(from)) return wait();
+  const isSuitable = (server: LiveServer): boolean =>
+    server.status.isLinkUp &&
+    server.status.replicationId === from.status.replicationId &&
+    server.status.priority > 0 &&
+    !server.isLeaving &&
+    canHoldLease(server);
+  // A switchover waits for the replica to catch up, so small differences in offset do not matter.
+  const suitable = rank(view, view.servers.filter(isLive).filter(isSuitable));
+  const [to] = suitable.toSorted((left, right) => left.status.priority - right.status.priority);
+  if (to === undefined)
+    return refuse(
+      `No replica on another host is in sync with ${from.addr} and can be promoted`,
+      `duckctl failovers check ${view.name}`,
+    );
+  return {
+    kind: "switchover",
+    from: from.addr,
+    choice: { addr: to.addr, by: null, reason: `${from.addr} is being taken out of service` },
+  };
+}
+
+function planResync(view: ClusterView, { addr, status }: LiveServer): Action {
+  const { primary } = view;
+  if (primary === undefined || !isServing(view, primary))
+    return refuse(
+      `${view.name} has no working primary to replicate from`,
+      `Choose one first: duckctl nodes promote ${view.name} ADDR`,
+    );
+  if (primary.addr === addr)
+    return refuse(`${addr} is the primary of ${view.name}`, "Name the node whose data is to be discarded");
+  const isAttached = status.source === primary.addr;
+  return isAttached ? wait() : { kind: "attach", addr, isConfirmed: true };
+}
+
+/** A committed primary that has restarted is not one of them: it may have lost data. */
+function workingPrimaries(view: ClusterView): readonly LiveServer[] {
+  return view.servers
+    .filter(isLive)
+    .filter((server) => server.status.role === "primary" && !server.status.isLoading && !server.isStranger)
+    .filter((server) => server !== view.primary || isServing(view, server));
+}
+
+function reasonFor({ primary, servers }: ClusterView): string {
+  const node = (primary ?? servers.find((server) => server.node.role === "primary"))?.node;
+  const isTroubled = node?.state === "down" || node?.state === "degraded";
+  return isTroubled ? `${node.addr} is ${node.state}: ${node.cause}` : "requested by an operator";
+}
+
+function unreachableHint({ name, servers }: ClusterView): string {
+  return servers.length > 1 && !servers.some(isLive)
+    ? "No node responds to this coordinator. If they are running, use another leader: duckctl coordinators transfer-leader"
+    : `duckctl nodes list ${name}`;
+}
+
+function refuse(message: string, hint: string): Action {
+  return { kind: "refuse", problem: { message, hint } };
+}

@@ -1,0 +1,310 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
+import { NOW_MS, aServer, aView, anAgent, someEvidence } from "../../test/support/failover-views.js";
+import { nodeRecord } from "../../test/support/fake-replica.js";
+import type { Activity } from "../../common/model/lease.js";
+import type { ServerStatus } from "../../redis/status.js";
+import type { ReplicaEvidence } from "../state/model.js";
+import { plan } from "./plan.js";
+import type { ClusterView, ServerView } from "./view.js";
+
+/** The action in one line. */
+function planned(servers: readonly ServerView[], changes: Partial<ClusterView> = {}): string {
+  const action = plan(aView(servers, changes));
+  switch (action.kind) {
+    case "wait":
+      return ["wait", ...action.problems.map(({ message, hint }) => `${message} | ${hint}`)].join(": ");
+    case "refuse":
+      return `refuse: ${action.problem.message} | ${action.problem.hint}`;
+    case "begin":
+    case "switchover":
+      return `${action.kind} ${action.choice.addr}`;
+    case "expireLeases":
+      return `expireLeases detach=${action.detach} revoke=${action.revoke.join()}`;
+    case "abort":
+    case "probeAgain":
+      return action.kind;
+    default:
+      return `${action.kind} ${action.addr}`;
+  }
+}
+
+function exited(agoMs = 100, more = {}): ServerView {
+  const node = nodeRecord("cache", "a:1", { role: "primary", state: "down", isConclusive: true, ...more });
+  const failure = { kind: "refused", message: "refused" } as const;
+  return aServer("a:1", null, { node, failure, respondedMs: NOW_MS - agoMs, writableMs: NOW_MS - agoMs });
+}
+
+function recorded(entry: Partial<ReplicaEvidence>): Partial<ClusterView> {
+  const replicas = { "b:1": { runId: "run", behindSinceMs: null, exclusion: null, ...entry } };
+  return { evidence: someEvidence({ replicas }) };
+}
+
+const healthy = aServer("a:1", { role: "primary" });
+const FROM_AOF = {
+  runId: "new",
+  replicationId: "other",
+  offset: 0,
+  hasBacklog: false,
+  linkDownMs: null,
+  hasAof: true,
+};
+const EMPTY = { ...FROM_AOF, hasAof: false, keys: 0 };
+const fromRdb = (offset: number) => ({ runId: "new", offset, hasBacklog: false, linkDownMs: null });
+const fenced = (addr: string, status: Partial<ServerStatus>) => aServer(addr, { role: "fenced", ...status });
+
+test("the replica with the most data is promoted, then by replica-priority, then by zone", () => {
+  const near = { agent: anAgent({ state: "following", zone: "z" }) };
+  const primary = { ...exited(), agent: anAgent({ zone: "z" }) };
+
+  assert.equal(
+    planned([primary, aServer("b:1", { priority: 1 }), aServer("c:1", { offset: 1_001 })]),
+    "begin c:1",
+  );
+  assert.equal(planned([primary, aServer("b:1", {}, near), aServer("c:1", { priority: 1 })]), "begin c:1");
+  assert.equal(planned([primary, aServer("b:1", {}), aServer("c:1", {}, near)]), "begin c:1");
+  assert.equal(
+    planned([primary, aServer("b:1", { priority: 0, offset: 1_001 }), aServer("c:1", {})]),
+    "begin c:1",
+  );
+});
+
+const INELIGIBLE: readonly (readonly [string, Partial<ServerStatus>, Partial<ClusterView>, RegExp])[] = [
+  ["lags", { offset: 400 }, recorded({ exclusion: "lagging" }), /max_lag.*loses at least 600 bytes/],
+  ["was disconnected", { linkDownMs: 15_000 }, recorded({ exclusion: "disconnected" }), /max_disconnect/],
+  ["was disconnected while no leader watched", { linkDownMs: 15_000 }, {}, /max_disconnect/],
+  [
+    "is in its first sync",
+    { ...EMPTY, runId: "run" },
+    recorded({ exclusion: "syncing" }),
+    /not completed a sync.*0 keys \(the primary had 100\)/,
+  ],
+  ["restarted empty", EMPTY, {}, /restarted, and may have lost data/],
+  ["restarted from an old RDB file", fromRdb(500), {}, /restarted, and may have lost data/],
+  ["restarted with a truncated AOF", { ...FROM_AOF, keys: 60 }, {}, /restarted, and may have lost data/],
+  [
+    "was down while the primary accepted writes",
+    FROM_AOF,
+    recorded({ behindSinceMs: 1 }),
+    /did not catch up/,
+  ],
+  ["replicates from elsewhere", { source: "x:1", replicationId: "x" }, {}, /replicates from x:1/],
+];
+
+for (const [why, status, changes, message] of INELIGIBLE)
+  test(`a replica that ${why} is not promoted, and the operator learns what it would lose`, () => {
+    const action = planned([exited(), aServer("b:1", status)], changes);
+
+    assert.match(action, /^wait: .*no replica is eligible.*duckctl nodes promote cache ADDR$/);
+    assert.match(action, message);
+  });
+
+test("an eligible replica that may lack writes is promoted only after the primary had time to return", () => {
+  for (const status of [{ offset: 800 }, FROM_AOF, fromRdb(1_000)]) {
+    assert.match(planned([exited(29_000), aServer("b:1", status)]), /^wait: .*waits for the primary until/);
+    assert.equal(planned([exited(30_000), aServer("b:1", status)]), "begin b:1");
+  }
+});
+
+const RESTARTS: readonly (readonly [string, Partial<ServerStatus>, Partial<ServerStatus> | null, RegExp])[] =
+  [
+    ["an AOF with as many keys as a running replica", FROM_AOF, {}, /^begin a:1/],
+    ["an AOF with fewer keys than a running replica", { ...FROM_AOF, keys: 99 }, {}, /^begin b:1/],
+    ["no persistence, even after it has accepted many new writes", { ...EMPTY, keys: 500 }, {}, /^begin b:1/],
+    ["an AOF and more keys than the restarted replica", FROM_AOF, { ...FROM_AOF, keys: 10 }, /^begin a:1/],
+    ["a wiped disk, and a replica with its AOF", { ...EMPTY, hasAof: true }, FROM_AOF, /^begin b:1/],
+    [
+      "an RDB file that is newer than the replica's",
+      fromRdb(1_000),
+      { ...fromRdb(500), keys: 200 },
+      /^begin a:1/,
+    ],
+    [
+      "an RDB file that is older than the replica's",
+      fromRdb(400),
+      { ...fromRdb(500), keys: 10 },
+      /^begin b:1/,
+    ],
+    ["nothing, like the replica", EMPTY, EMPTY, /^begin a:1/],
+    ["its AOF, while the replica is down", FROM_AOF, null, /^begin a:1/],
+    ["a current RDB file, while the replica is down", fromRdb(1_000), null, /^begin a:1/],
+    ["an old RDB file, while the replica is down", fromRdb(400), null, /^wait: .*b:1 still holds/],
+    ["nothing, while the replica is down", EMPTY, null, /^wait: .*b:1 still holds/],
+    ["nothing, and the replica has old data", EMPTY, { ...FROM_AOF, keys: 10 }, /^wait: .*not eligible/],
+  ];
+
+for (const [what, primary, replica, expected] of RESTARTS)
+  test(`the newest data wins when the primary restarts with ${what}`, () => {
+    const other = replica === null ? aServer("b:1", null) : fenced("b:1", replica);
+
+    assert.match(planned([fenced("a:1", primary), other]), expected);
+  });
+
+test("a restarted primary is fenced while the decision is open, and its replicas are detached before it resumes", () => {
+  assert.equal(planned([aServer("a:1", { ...EMPTY, role: "primary" }), aServer("b:1", null)]), "fence a:1");
+  assert.equal(planned([fenced("a:1", FROM_AOF), aServer("b:1", {})]), "detach b:1");
+});
+
+test("a busy primary gets busy_timeout, and a stopped, stuck or vanished one gets down_after", () => {
+  const after = (activity: Activity, silentMs: number): string => {
+    const agent = anAgent({ liveness: { activity, silentMs, isProcessVisible: true } });
+    return planned([aServer("a:1", null, { agent, respondedMs: NOW_MS - silentMs }), aServer("b:1", {})]);
+  };
+  const patience = { busy: 30_000, unknown: 30_000, stopped: 1_000, stuck: 1_000, gone: 1_000 } as const;
+
+  for (const [activity, patienceMs] of Object.entries(patience)) {
+    assert.equal(after(activity as Activity, patienceMs - 1), "wait", activity);
+    assert.equal(after(activity as Activity, patienceMs), "expireLeases detach=b:1 revoke=a:1", activity);
+  }
+  assert.equal(after("responsive", 60_000), "wait", "only the leader cannot reach it");
+});
+
+test("a lost host is replaced when its lease and its failsafe have both expired", () => {
+  const after = (leaseAgoMs: number, detachedAgoMs: number): string => {
+    const agent = anAgent({ heardMs: NOW_MS - 10_000, leaseUntilMs: NOW_MS - leaseAgoMs });
+    const detached = aServer("c:1", { role: "fenced" }, { detachedSinceMs: NOW_MS - detachedAgoMs });
+    return planned([aServer("a:1", null, { agent }), aServer("b:1", {}), detached], { withheldSinceMs: 0 });
+  };
+
+  assert.equal(after(299, 5_000), "expireLeases detach=null revoke=");
+  assert.equal(after(5_000, 1_299), "expireLeases detach=null revoke=");
+  assert.equal(after(300, 1_300), "begin b:1");
+});
+
+test("an agent's report that it has fenced the primary saves the wait, unless it may resume it", () => {
+  const liveness = { activity: "stopped", silentMs: 5_000, isProcessVisible: true } as const;
+  const withAgent = (isResumable: boolean): string => {
+    const agent = anAgent({ state: "fenced", isResumable, liveness });
+    return planned([aServer("a:1", null, { agent }), aServer("b:1", {})], { withheldSinceMs: NOW_MS - 5 });
+  };
+
+  assert.equal(withAgent(false), "begin b:1");
+  assert.match(withAgent(true), /^expireLeases/);
+});
+
+test("a silent primary without a working agent is replaced only by force", () => {
+  for (const agent of [null, anAgent({ state: "unable", heardMs: 0 })]) {
+    const servers = [aServer("a:1", null, { agent }), aServer("b:1", {})];
+    const request = (isForced: boolean) => ({ request: { kind: "promote", addr: "b:1", isForced } as const });
+
+    assert.match(
+      planned(servers),
+      /^wait: a:1 may still accept writes.*\| Stop Redis on a:1 .*Only then .*--force$/,
+    );
+    assert.match(planned(servers, request(false)), /^refuse: a:1 may still accept writes/);
+    assert.equal(planned(servers, request(true)), "begin b:1");
+  }
+});
+
+test("automatic failover respects the mode, an operator's override, the cooldown and a rejected promotion", () => {
+  const replica = aServer("b:1", {});
+  const problem = { message: "b:1 rejected REPLICAOF", hint: "Grant it" };
+  const rejected = { ...replica, attempts: { ...replica.attempts, retryAtMs: NOW_MS + 1, problem } };
+  const overlay = { kind: "maintenance", reason: "", untilMs: null };
+
+  assert.equal(planned([exited(), replica], { mode: "manual" }), "wait");
+  assert.equal(planned([exited(), replica], { mode: "off" }), "wait");
+  assert.equal(planned([exited(100, { overlay }), replica]), "wait");
+  assert.match(planned([exited(), replica], { cooldownUntilMs: NOW_MS + 1 }), /next one waits until/);
+  assert.equal(planned([exited(), rejected]), "wait: b:1 rejected REPLICAOF | Grant it");
+  assert.equal(planned([exited(), rejected, aServer("c:1", {})]), "begin c:1");
+  assert.equal(planned([fenced("a:1", {}), replica], { cooldownUntilMs: NOW_MS + 1 }), "begin a:1");
+});
+
+test("a failover waits for a slow replica, which may have the most data", () => {
+  const slow = aServer("c:1", null, { probedMs: NOW_MS - 1_999 });
+  const reconnecting = aServer("c:1", {}, { agentMissedMs: NOW_MS - 100 });
+
+  assert.equal(planned([exited(), aServer("b:1", {}), slow]), "probeAgain");
+  assert.equal(planned([exited(), aServer("b:1", {}), reconnecting]), "probeAgain");
+  assert.equal(planned([exited(), aServer("b:1", {}), aServer("c:1", null)]), "begin b:1");
+});
+
+test("the operator needs --force to promote a replica that has less than another", () => {
+  const promote = (behind: Partial<ServerStatus>, isForced: boolean): string =>
+    planned([exited(), aServer("b:1", behind), aServer("c:1", {})], {
+      request: { kind: "promote", addr: "b:1", isForced },
+    });
+
+  assert.match(promote({ offset: 990 }, false), /^refuse: c:1 has 10 bytes that b:1 lacks/);
+  assert.match(promote(EMPTY, false), /^refuse: c:1 has 100 keys, and b:1 has 0/);
+  assert.equal(promote(EMPTY, true), "begin b:1");
+});
+
+test("a switchover needs one primary and a replica that is in sync", () => {
+  const request = { kind: "promote", addr: "b:1", isForced: false } as const;
+  const promote = (status: Partial<ServerStatus>, ...more: readonly ServerView[]): string =>
+    planned([healthy, aServer("b:1", status), ...more], { request });
+
+  assert.equal(promote({ isLinkUp: true }), "switchover b:1");
+  assert.match(promote({}), /^refuse: b:1 is not in sync/);
+  assert.match(promote({ role: "other" }), /^refuse: b:1 is not a standalone/);
+  assert.match(
+    promote({ isLinkUp: true }, aServer("c:1", { role: "primary" })),
+    /^refuse: a:1 and c:1 are all primaries/,
+  );
+  assert.equal(planned([healthy], { request: { ...request, addr: "a:1" } }), "wait");
+  assert.match(planned([healthy, aServer("b:1", null)], { request }), /^refuse: b:1 does not respond/);
+});
+
+test("a server is resynchronised only when it holds nothing else, is within max_discard, or has been backed up", () => {
+  const history = [
+    { id: "id", endOffset: null },
+    { id: "old", endOffset: 500 },
+  ];
+  const repair = (status: Partial<ServerStatus>, policy = {}): string =>
+    planned([healthy, fenced("x:1", status)], {
+      evidence: someEvidence({ history }),
+      policy: { ...CONFIG_DEFAULTS.failover, ...policy },
+    });
+  const diverged = { replicationId: "old", offset: 600 };
+
+  assert.equal(repair({ replicationId: "old", offset: 500 }), "attach x:1");
+  assert.equal(repair(EMPTY), "attach x:1");
+  assert.equal(repair(diverged, { maxDiscardBytes: 100 }), "attach x:1");
+  assert.equal(repair(diverged, { maxDiscardBytes: 99 }), "backUp x:1");
+  assert.equal(repair(FROM_AOF, { maxDiscardBytes: 1e9 }), "backUp x:1");
+  assert.equal(repair({ ...diverged, role: "primary" }), "fence x:1");
+  assert.equal(repair({ ...diverged, role: "replica", source: "a:1" }), "detach x:1");
+  assert.match(
+    repair(diverged, { backups: 0 }),
+    /^wait: x:1 stays fenced because it holds 100 bytes.*duckctl nodes resync cache x:1$/,
+  );
+  assert.equal(
+    planned([healthy, fenced("b:1", FROM_AOF)]),
+    "attach b:1",
+    "a replica of this primary that restarted",
+  );
+});
+
+test("the operator is not advised to discard the only data, when an empty server was chosen first", () => {
+  const stranger = aServer("x:1", { role: "primary" }, { isStranger: true });
+
+  assert.match(planned([healthy, stranger]), /To discard the keys: duckctl nodes resync cache x:1/);
+  assert.match(
+    planned([aServer("a:1", { role: "primary", keys: 0 }), stranger]),
+    /a:1 has no keys.*nodes remove cache a:1/,
+  );
+});
+
+test("after a restore the node that the replicas follow is adopted, whatever the backup says", () => {
+  const live = { replicationId: "later", offset: 5_000 };
+  const restored = (old: ServerView, root: Partial<ServerStatus> | null): string =>
+    planned([old, aServer("b:1", root), aServer("c:1", { ...live, source: "b:1", isLinkUp: true })], {
+      mayBeRestored: true,
+    });
+
+  assert.equal(
+    restored(aServer("a:1", { ...live, source: "b:1" }), { ...live, role: "primary" }),
+    "begin b:1",
+  );
+  assert.equal(restored(fenced("a:1", FROM_AOF), { ...live, role: "fenced" }), "begin b:1");
+  assert.equal(restored(fenced("a:1", {}), null), "begin b:1");
+  assert.match(
+    planned([fenced("a:1", {}), fenced("b:1", live)], { mayBeRestored: true }),
+    /^wait: .*restored from a backup/,
+  );
+  assert.equal(planned([healthy, aServer("b:1", { isLinkUp: true })], { mayBeRestored: true }), "wait");
+});

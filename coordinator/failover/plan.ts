@@ -1,0 +1,65 @@
+/** Decides the next step for one Redis cluster. Pure. Start here: the rules are in order of priority. */
+import { ADOPTED, AUTOMATIC, FIRST_CHOICE } from "../../common/model/failover.js";
+import { planAdoption, planBootstrap } from "./plan-adoption.js";
+import { planRecovery, planRejectingPrimary } from "./plan-recovery.js";
+import { planRepairs } from "./plan-repairs.js";
+import { planRequest } from "./plan-request.js";
+import { isServing } from "./primary-health.js";
+import { serverAt, wait } from "./view.js";
+import type { Action, ClusterView } from "./view.js";
+
+export function plan(view: ClusterView): Action {
+  const action = desiredAction(view);
+  const { underWay } = view;
+  if (underWay === undefined || continues(action, underWay.to)) return action;
+  const problem =
+    action.kind === "refuse" ? action.problem : action.kind === "wait" ? action.problems[0] : undefined;
+  return { kind: "abort", note: problem?.message ?? "the servers changed before it could be completed" };
+}
+
+function desiredAction(view: ClusterView): Action {
+  const { mode, primary, request, underWay } = view;
+  if (mode === "off") return wait();
+  // 1. Finish or abandon a switchover that was interrupted.
+  if (underWay !== undefined && underWay.from !== null)
+    return planInterruptedSwitchover(view, underWay.from, underWay.to);
+  // 2. Do what the operator asked this leader, or an earlier one.
+  if (underWay !== undefined && request?.addr !== underWay.to && isOperator(underWay.by))
+    return planRequest(view, { kind: "promote", addr: underWay.to, isForced: false });
+  if (request !== null && (underWay === undefined || underWay.to === request.addr))
+    return planRequest(view, request);
+  // 3. Choose the first primary.
+  if (primary === undefined) return mode === "auto" ? planBootstrap(view) : wait();
+  // 4. Where the servers have moved on without the coordinators, record the live topology.
+  const adoption = planAdoption(view, primary);
+  if (adoption !== null) return adoption;
+  // 5. Keep a working primary, and make all other servers replicate from it.
+  if (isServing(view, primary)) return planRejectingPrimary(view, primary) ?? planRepairs(view, primary);
+  // 6. Replace or resume a primary that does not work.
+  return mode === "auto" ? planRecovery(view, primary) : wait();
+}
+
+/** A switchover demotes the old primary before it promotes the new one, so the roles show how far it got. */
+function planInterruptedSwitchover(view: ClusterView, from: string, to: string): Action {
+  const [old, next] = [serverAt(view, from), serverAt(view, to)];
+  if (
+    old?.status?.role === "primary" &&
+    !old.status.isLoading &&
+    old.status.runId === (view.evidence?.runId ?? old.status.runId)
+  )
+    return { kind: "abort", note: "the coordinator that led the switchover stopped" };
+  if (old?.status === null && next?.status?.role === "replica")
+    return { kind: "abort", note: `${from} does not respond` };
+  return planRequest(view, { kind: "promote", addr: to, isForced: false });
+}
+
+function isOperator(by: string): boolean {
+  return ![AUTOMATIC, ADOPTED, FIRST_CHOICE].includes(by);
+}
+
+/** Whether an action is a step of the change to `target`. */
+function continues(action: Action, target: string): boolean {
+  if (action.kind === "expireLeases") return action.next === target;
+  if (action.kind === "promote") return action.addr === target;
+  return ["probeAgain", "fence", "detach", "abort"].includes(action.kind);
+}

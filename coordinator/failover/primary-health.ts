@@ -1,0 +1,75 @@
+/** Whether the committed primary works, is only slow, or has to be replaced. */
+import { formatDuration } from "../../common/duration.js";
+import { LEASE_MS } from "../../common/model/lease.js";
+import type { ClusterView, LiveServer, ServerView } from "./view.js";
+
+/** An agent reports every 300 ms. An older report says nothing about the present. */
+const REPORT_FRESH_MS = 1_000;
+/** A slow server may hold the newest data, so decisions wait this long for it. */
+const SLOW_SERVER_MS = 2_000;
+
+export function isServing(view: ClusterView, primary: ServerView): primary is LiveServer {
+  const { status } = primary;
+  if (status === null || status.role !== "primary" || status.isLoading) return false;
+  return view.mode !== "auto" || !hasRestarted(view, status.runId);
+}
+
+/** Also true where the committed process is not known. */
+export function hasRestarted({ evidence, record }: ClusterView, runId: string): boolean {
+  return runId !== (evidence?.runId ?? record?.end.run);
+}
+
+export type Diagnosis =
+  | { readonly kind: "failed"; readonly reason: string }
+  | { readonly kind: "uncertain"; readonly untilMs?: number };
+
+/** For a primary that does not respond to the leader. */
+export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
+  const { policy, nowMs } = view;
+  const { addr, agent, failure, node, respondedMs } = primary;
+  if (hasExited(view, primary)) return { kind: "failed", reason: `${addr} is down: ${node.cause}` };
+  const after = (patienceMs: number, sinceMs: number, what: string): Diagnosis =>
+    nowMs - sinceMs >= patienceMs
+      ? { kind: "failed", reason: `${addr} ${what} for ${formatDuration(patienceMs)}` }
+      : { kind: "uncertain", untilMs: sinceMs + patienceMs };
+  if (failure?.kind === "busy") return after(policy.busyTimeoutMs, respondedMs, "was busy");
+  if (failure?.kind === "rejected") return { kind: "uncertain" };
+  if (agent === null || !isHeard(view, primary))
+    return after(policy.downAfterMs, respondedMs, "was unreachable");
+  switch (agent.liveness?.activity ?? "unknown") {
+    case "responsive":
+      // Only the leader cannot reach it. That is no reason for a failover while it accepts writes.
+      return agent.state === "leading" || agent.state === "unable"
+        ? { kind: "uncertain" }
+        : after(policy.downAfterMs, primary.writableMs ?? 0, "was unreachable and rejected writes");
+    case "busy":
+      return after(policy.busyTimeoutMs, respondedMs, "was busy");
+    case "unknown":
+      return after(policy.busyTimeoutMs, respondedMs, "did not respond");
+    case "stopped":
+      return after(policy.downAfterMs, respondedMs, "was stopped");
+    case "stuck":
+      return after(policy.downAfterMs, respondedMs, "was stuck");
+    case "gone":
+      return after(policy.downAfterMs, respondedMs, "refused connections");
+  }
+}
+
+/** The health checks have proof that the process is gone. A verdict from before the last promotion needs confirming. */
+export function hasExited({ record }: ClusterView, { node, status, failure }: ServerView): boolean {
+  if (status !== null || node.state !== "down" || !node.isConclusive) return false;
+  return failure?.kind === "refused" || node.cutIndex > (record?.end.index ?? 0);
+}
+
+export function isHeard({ nowMs }: ClusterView, { agent }: ServerView): boolean {
+  return agent !== null && nowMs - agent.heardMs < REPORT_FRESH_MS;
+}
+
+/** The server or its agent has not responded, but only for a moment. */
+export function maybeSlow(
+  { nowMs }: ClusterView,
+  { status, failure, probedMs, agentMissedMs }: ServerView,
+): boolean {
+  if (status !== null) return agentMissedMs !== null && nowMs - agentMissedMs < LEASE_MS;
+  return failure?.kind === "silent" && nowMs - probedMs < SLOW_SERVER_MS;
+}

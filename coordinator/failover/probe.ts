@@ -1,0 +1,90 @@
+import type { Clock } from "../../common/clock.js";
+import { messageOf } from "../../common/errors.js";
+import { causeOf, replyErrorOf } from "../../redis/driver.js";
+import type { RedisDriver } from "../../redis/driver.js";
+import { isHangUp, isRefused } from "../../redis/resp/connection-error.js";
+import type { ServerStatus } from "../../redis/status.js";
+import type { ProbeFailure, ServerView } from "./view.js";
+
+export type ProbeResult = Pick<
+  ServerView,
+  "status" | "failure" | "isRejectingWrites" | "probedMs" | "detachedSinceMs"
+>;
+
+/** A cycle waits this long for a server. After that the server counts as silent, and delays no further cycle. */
+const OVERDUE_MS = 500;
+
+/** The leader's continuous observation of one Redis server. */
+export class Probe {
+  readonly driver: RedisDriver;
+  readonly #clock: Clock;
+  readonly #onLateResult: () => void;
+  #result: ProbeResult;
+  #pending: Promise<void> | null = null;
+
+  /** @param onLateResult A server that was silent has responded. */
+  constructor(driver: RedisDriver, clock: Clock, onLateResult: () => void) {
+    this.driver = driver;
+    this.#clock = clock;
+    this.#onLateResult = onLateResult;
+    const probedMs = clock.monotonicMs();
+    this.#result = { status: null, failure: null, isRejectingWrites: false, probedMs, detachedSinceMs: null };
+  }
+
+  get result(): ProbeResult {
+    return this.#result;
+  }
+
+  /** Resolves to whether the server used up the waiting time, which makes the results of other servers stale. */
+  async refresh(): Promise<boolean> {
+    const wasSilent = this.#result.failure?.kind === "silent";
+    this.#pending ??= this.#probe();
+    if (wasSilent) return false;
+    const timer = new AbortController();
+    const isOverdue = await Promise.race([
+      this.#pending.then(() => false),
+      this.#clock.sleep(OVERDUE_MS, timer.signal).then(() => true),
+    ]);
+    timer.abort();
+    if (isOverdue) this.#fail({ kind: "silent", message: "no reply" });
+    return isOverdue;
+  }
+
+  async #probe(): Promise<void> {
+    try {
+      const status = await this.driver.status();
+      const isRejectingWrites =
+        status.role === "primary" && status.hasFailedToPersist && (await this.driver.isRejectingWrites());
+      this.#succeed(status, isRejectingWrites);
+    } catch (thrown) {
+      this.#fail({ kind: kindOf(thrown), message: messageOf(causeOf(thrown)) });
+    } finally {
+      this.#pending = null;
+    }
+  }
+
+  #succeed(status: ServerStatus, isRejectingWrites: boolean): void {
+    const before = this.#result;
+    const probedMs = this.#clock.monotonicMs();
+    const sinceMs = before.status?.runId === status.runId ? before.detachedSinceMs : null;
+    const detachedSinceMs = status.role === "replica" ? null : (sinceMs ?? probedMs);
+    this.#result = { status, failure: null, isRejectingWrites, probedMs, detachedSinceMs };
+    if (before.failure?.kind === "silent") this.#onLateResult();
+  }
+
+  #fail(failure: ProbeFailure): void {
+    this.#result = {
+      ...this.#result,
+      status: null,
+      failure,
+      isRejectingWrites: false,
+      detachedSinceMs: null,
+    };
+  }
+}
+
+function kindOf(thrown: unknown): ProbeFailure["kind"] {
+  const reply = replyErrorOf(thrown);
+  if (reply !== "") return reply.startsWith("BUSY") ? "busy" : "rejected";
+  return isRefused(causeOf(thrown)) || isHangUp(causeOf(thrown)) ? "refused" : "silent";
+}

@@ -1,0 +1,69 @@
+/** What `duckctl status` says when failover needs the operator. No hint here may lead to two primaries. */
+import { ineligibility, rank } from "./candidates.js";
+import { divergedBytes, positionIn } from "./lineage.js";
+import { isLive } from "./view.js";
+import type { ClusterView, LiveServer, Problem, ServerView } from "./view.js";
+
+/** Lists every node that could be promoted, with what that would lose. */
+export function operatorDecision(view: ClusterView, situation: string): Problem {
+  const { name, primary } = view;
+  const options = rank(view, view.servers.filter(isLive)).filter(({ status }) => !status.isLoading);
+  const described = options.map((server) => {
+    const why = server === primary ? null : ineligibility(view, server);
+    return `${server.addr} ${why === null ? "" : `${why}, and `}${lossOf(view, server)}`;
+  });
+  const hint =
+    options.length === 0
+      ? `Start the Redis servers of ${name}`
+      : `Bring back the missing server and lose nothing, or choose a node and accept its loss: duckctl nodes promote ${name} ADDR`;
+  return { message: [situation, ...described].join(". "), hint };
+}
+
+function lossOf({ evidence }: ClusterView, { status }: LiveServer): string {
+  const has = `has ${counted(status.keys, "key")}`;
+  if (evidence === undefined) return has;
+  const { lastSeen } = evidence;
+  const keys = `${has} (the primary had ${lastSeen === undefined ? "about " : ""}${evidence.keys})`;
+  const position = positionIn(evidence.history, status);
+  if (position === null || lastSeen === undefined || position >= lastSeen.offset) return keys;
+  return `${keys}; promoting it loses at least ${counted(lastSeen.offset - position, "byte")} of writes`;
+}
+
+export function unfencedWriter({ name }: ClusterView, { addr }: ServerView, next: string): Problem {
+  return {
+    message: `${addr} may still accept writes, and no agent can fence it. Promoting another node now could create two primaries`,
+    hint: `Stop Redis on ${addr} or power off its host. Only then run: duckctl nodes promote ${name} ${next} --force`,
+  };
+}
+
+/** @param why Why there is no backup. */
+export function divergedDataset(
+  { name, evidence, primary }: ClusterView,
+  { addr, status }: LiveServer,
+  why: string,
+): Problem {
+  const bytes = divergedBytes(evidence?.history ?? [], status);
+  const holds = bytes === null ? "may hold writes" : `holds ${counted(bytes, "byte")} of writes`;
+  return {
+    message: `${addr} stays fenced because it ${holds} that ${primary?.addr} lacks, and its dataset was not backed up: ${why}`,
+    hint: `Save its data with BGSAVE and copy the file if you need it. Then discard it: duckctl nodes resync ${name} ${addr}`,
+  };
+}
+
+export function foreignDataset(
+  { name }: ClusterView,
+  { addr, status }: LiveServer,
+  primary: LiveServer,
+): Problem {
+  return {
+    message: `${addr} joined with ${counted(status.keys, "key")} of its own, which a sync from ${primary.addr} would erase. It is left alone and gets no traffic`,
+    hint:
+      primary.status.keys === 0
+        ? `${primary.addr} has no keys. To make ${addr} the primary: duckctl nodes remove ${name} ${primary.addr}, and add it again later`
+        : `To discard the keys: duckctl nodes resync ${name} ${addr}. To keep them: duckctl nodes remove ${name} ${addr}`,
+  };
+}
+
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}

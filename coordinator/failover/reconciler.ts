@@ -1,0 +1,230 @@
+/** The control loop of one Redis cluster on the leader: observe, plan, execute. Events only wake it. */
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { Wakeup } from "../../common/wakeup.js";
+import { failoverUnderWay } from "../state/failovers.js";
+import type { FailoverRecord } from "../state/model.js";
+import { primaryRecord } from "../state/primary.js";
+import type { Asker } from "../state/requests.js";
+import { clusterConfig } from "../state/state.js";
+import { Executor } from "./executor.js";
+import type { Executable, ExecutorOptions } from "./executor.js";
+import { Journal } from "./journal.js";
+import { ClusterObserver } from "./observer.js";
+import type { ObserverOptions } from "./observer.js";
+import { plan } from "./plan.js";
+import type { Action, ClusterView, Problem, Request } from "./view.js";
+
+export type ReconcilerOptions = Omit<ExecutorOptions, "observer" | "journal" | "onChange" | "signal"> &
+  Pick<ObserverOptions, "cluster" | "connect">;
+
+const POLL_MS = { auto: 500, manual: 2_000, off: 2_000 };
+/** The pause after a failed action, and between probes while a decision waits for a slow server. */
+const RETRY_MS = 50;
+/** An action is planned again if confirming the leadership took longer than this. */
+const VIEW_AGE_MAX_MS = 1_000;
+
+type Settle<Result> = {
+  readonly resolve: (result: Result) => void;
+  readonly reject: (error: unknown) => void;
+};
+
+type Pending = Settle<ClusterView> & {
+  readonly request: Request;
+  readonly asker: Asker;
+  /** The record that was begun for it. */
+  record?: FailoverRecord | undefined;
+};
+
+export class Reconciler {
+  readonly #options: ReconcilerOptions;
+  readonly #observer: ClusterObserver;
+  readonly #journal: Journal;
+  readonly #executor: Executor;
+  readonly #wakeup = new Wakeup();
+  readonly #stopping = new AbortController();
+  readonly #requests: Pending[] = [];
+  readonly #inspections: Settle<ClusterView>[] = [];
+  readonly #running: Promise<void>;
+  #problems: readonly Problem[] = [];
+  #lastError = "";
+
+  constructor(options: ReconcilerOptions) {
+    const onChange = (): void => this.wake();
+    this.#options = options;
+    this.#observer = new ClusterObserver({ ...options, onChange });
+    this.#journal = new Journal(options);
+    const { signal } = this.#stopping;
+    this.#executor = new Executor({
+      ...options,
+      observer: this.#observer,
+      journal: this.#journal,
+      onChange,
+      signal,
+    });
+    this.#running = this.#run(signal);
+  }
+
+  /** What only the operator can resolve. */
+  get problems(): readonly Problem[] {
+    return this.#problems;
+  }
+
+  wake(): void {
+    this.#wakeup.wake();
+  }
+
+  /** Resolves with fresh observations. */
+  inspect(): Promise<ClusterView> {
+    this.wake();
+    return new Promise((resolve, reject) => this.#inspections.push({ resolve, reject }));
+  }
+
+  /** Resolves with the cluster as it is afterwards. @throws ClusterduckError when the request is refused or fails. */
+  submit(request: Request, asker: Asker): Promise<ClusterView> {
+    this.wake();
+    return new Promise((resolve, reject) => this.#requests.push({ request, asker, resolve, reject }));
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#running;
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    const { cluster, clock, leases } = this.#options;
+    while (!signal.aborted) {
+      const sleepMs = await this.#cycle().catch(async (thrown: unknown) => {
+        if (!signal.aborted) this.#logOnce(thrown);
+        await clock.sleep(RETRY_MS, signal);
+        return 0;
+      });
+      if (sleepMs <= 0) continue;
+      const cancel = sleepMs === Infinity ? undefined : clock.after(sleepMs, () => this.wake());
+      await this.#wakeup.wait(signal);
+      cancel?.();
+    }
+    this.#observer.disconnect();
+    leases.settle(cluster);
+    const error = new ClusterduckError(
+      "NOT_LEADER",
+      `This coordinator stopped managing failovers of "${cluster}"`,
+    );
+    for (const { reject } of [...this.#requests.splice(0), ...this.#inspections.splice(0)]) reject(error);
+  }
+
+  /** Resolves to how long the loop may sleep, in milliseconds. */
+  async #cycle(): Promise<number> {
+    if (this.#isDormant()) {
+      this.#observer.disconnect();
+      this.#problems = [];
+      return Infinity;
+    }
+    const inspections = this.#inspections.splice(0);
+    const pending = this.#requests[0];
+    await this.#observer.refresh();
+    const view = this.#observer.view(
+      pending === undefined || this.#isCarriedOut(pending) ? null : pending.request,
+    );
+    for (const { resolve } of inspections) resolve(view);
+    const action = plan(view);
+    if (action.kind === "probeAgain") return RETRY_MS;
+    if (action.kind === "wait") return this.#rest(view, action, pending);
+    if (action.kind === "refuse") return this.#reject(refusal(action.problem));
+    if (!(await this.#isStillCurrent(view, action))) return 0;
+    try {
+      await this.#executor.execute(action, view, pending?.asker ?? null);
+    } catch (thrown) {
+      if (view.request === null || (action.kind === "promote" && !this.#hasEnded(pending?.record)))
+        throw thrown;
+      return this.#reject(thrown);
+    }
+    this.#lastError = "";
+    if (
+      pending !== undefined &&
+      view.request !== null &&
+      (action.kind === "begin" || action.kind === "switchover")
+    ) {
+      const { state } = this.#options.replica;
+      if (action.choice.by === null)
+        pending.record = failoverUnderWay(state, view.name) ?? primaryRecord(state, view.name);
+    }
+    if (action.kind !== "expireLeases" || action.detach !== null) return 0;
+    return Math.max(1, Math.min(POLL_MS.auto, action.untilMs - this.#options.clock.monotonicMs()));
+  }
+
+  /** Nothing is to be done now: commits what no client was waiting for, and answers the operator. */
+  async #rest(
+    view: ClusterView,
+    action: Extract<Action, { kind: "wait" }>,
+    pending: Pending | undefined,
+  ): Promise<number> {
+    const { leases, logger, clock } = this.#options;
+    leases.settle(view.name);
+    await this.#journal.flush();
+    const replication = this.#observer.evidenceToCommit(view);
+    if (replication !== null) await this.#journal.note(view.record?.id ?? "", [], { replication });
+    if (view.request === null) {
+      if (action.problems.length > 0 && this.#problems.length === 0)
+        logger.error("failover.impossible", { cluster: view.name, message: action.problems[0]?.message });
+      this.#problems = action.problems;
+    }
+    if (pending === undefined)
+      return Math.max(1, Math.min(POLL_MS[view.mode], (action.untilMs ?? Infinity) - clock.monotonicMs()));
+    const end = this.#options.replica.state.failovers.get(pending.record?.id ?? "")?.end;
+    if (end?.isDone === false) return this.#reject(new ClusterduckError("CONFLICT", end.note));
+    this.#requests.shift()?.resolve(view);
+    return 0;
+  }
+
+  /** A leader that was deposed while it was stalled must not act on what it knew before. */
+  async #isStillCurrent(view: ClusterView, action: Executable): Promise<boolean> {
+    const { replica, log, clock } = this.#options;
+    if (action.kind === "authenticate") return true;
+    await replica.readBarrier();
+    const { state } = replica;
+    return (
+      log.leadership().isLeader &&
+      !this.#stopping.signal.aborted &&
+      primaryRecord(state, view.name)?.id === view.record?.id &&
+      failoverUnderWay(state, view.name)?.id === view.underWay?.id &&
+      clock.monotonicMs() - view.nowMs <= VIEW_AGE_MAX_MS
+    );
+  }
+
+  #reject(error: unknown): number {
+    this.#requests.shift()?.reject(error);
+    return 0;
+  }
+
+  #isCarriedOut({ record }: Pending): boolean {
+    return record !== undefined && this.#hasEnded(record);
+  }
+
+  #hasEnded(record: FailoverRecord | undefined): boolean {
+    return this.#options.replica.state.failovers.get(record?.id ?? "")?.end !== null;
+  }
+
+  /** Servers whose roles clusterduck has never managed are not polled. */
+  #isDormant(): boolean {
+    const { cluster, replica } = this.#options;
+    const { state } = replica;
+    if (
+      this.#requests.length + this.#inspections.length > 0 ||
+      failoverUnderWay(state, cluster) !== undefined
+    )
+      return false;
+    const mode = clusterConfig(state, cluster)?.failover;
+    return mode === "off" || (mode !== "auto" && primaryRecord(state, cluster) === undefined);
+  }
+
+  #logOnce(thrown: unknown): void {
+    const { cluster, logger } = this.#options;
+    const message = messageOf(thrown);
+    if (message !== this.#lastError) logger.error("failover.failed", { cluster, message });
+    this.#lastError = message;
+  }
+}
+
+export function refusal({ message, hint }: Problem): ClusterduckError {
+  return new ClusterduckError("CONFLICT", message, { hint });
+}

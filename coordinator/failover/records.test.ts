@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { AUTOMATIC } from "../../common/model/failover.js";
+import { someEvidence } from "../../test/support/failover-views.js";
+import { termBeyond } from "../log/storage/restore-snapshot.js";
+import type { EventRecord } from "../state/model.js";
+import type { PrimaryRecord } from "../state/primary.js";
+import { cooldownUntilMs, mayPredateRestore } from "./records.js";
+
+const NOW_MS = 10_000_000;
+
+function record(to: string, agoMs: number, isDone = true): PrimaryRecord {
+  const end = { atMs: NOW_MS - agoMs, isDone, note: "", pauseMs: null };
+  return { id: "7", cluster: "cache", from: null, to, by: AUTOMATIC, beganAtMs: 0, end };
+}
+
+test("the cooldown doubles with each automatic failover, until an hour has passed", () => {
+  assert.equal(cooldownUntilMs([record("a", 30_000)], NOW_MS), NOW_MS + 30_000);
+  assert.equal(cooldownUntilMs([record("b", 100_000), record("a", 30_000)], NOW_MS), NOW_MS + 90_000);
+  assert.equal(cooldownUntilMs([record("a", 3_600_000)], NOW_MS), 0);
+});
+
+test("an abandoned failover or a resumed primary does not delay the next failover", () => {
+  assert.equal(cooldownUntilMs([record("a", 30_000, false)], NOW_MS), 0);
+  assert.ok(cooldownUntilMs([record("a", 100_000), record("a", 30_000)], NOW_MS) < NOW_MS);
+});
+
+test("a restore is noticed until a leader has confirmed the primary, also for a record without evidence", () => {
+  const events = [{ index: 7, term: 3 }] as EventRecord[];
+  const confirmed = (term: number): PrimaryRecord => ({
+    ...record("a", 0),
+    replication: someEvidence({ term }),
+  });
+  const restored = { term: termBeyond(5) + 1, events };
+
+  assert.equal(mayPredateRestore({ term: 900, events }, confirmed(3)), false);
+  assert.equal(mayPredateRestore(restored, confirmed(3)), true);
+  assert.equal(mayPredateRestore(restored, record("a", 0)), true);
+  assert.equal(mayPredateRestore(restored, confirmed(restored.term)), false);
+});

@@ -1,0 +1,49 @@
+/** What the committed failover records say about a cluster, beyond who its primary is. Pure. */
+import { AUTOMATIC } from "../../common/model/failover.js";
+import { TERM_JUMP } from "../log/storage/restore-snapshot.js";
+import type { FailoverRecord, StateView } from "../state/model.js";
+import type { PrimaryRecord } from "../state/primary.js";
+
+/** The pause after an automatic failover. It doubles with each further one within an hour. */
+const COOLDOWN_MS = 60_000;
+const HOUR_MS = 3_600_000;
+
+/** Oldest first. */
+export function recordsOf(
+  { failovers }: Pick<StateView, "failovers">,
+  cluster: string,
+): readonly FailoverRecord[] {
+  return [...failovers.values()].filter((record) => record.cluster === cluster);
+}
+
+/** The earliest time for the next automatic failover, Unix milliseconds. */
+export function cooldownUntilMs(records: readonly FailoverRecord[], nowMs: number): number {
+  const done = records.filter(({ end }) => end?.isDone === true);
+  // Resuming a fenced primary replaces nothing.
+  const times = done
+    .filter(({ by, to }, at) => by === AUTOMATIC && to !== done[at - 1]?.to)
+    .map(({ end }) => end?.atMs ?? 0)
+    .filter((atMs) => nowMs - atMs < HOUR_MS);
+  const last = times.at(-1);
+  return last === undefined ? 0 : last + COOLDOWN_MS * 2 ** (times.length - 1);
+}
+
+/** The last primary other than the current one. */
+export function formerPrimary(records: readonly FailoverRecord[]): string | null {
+  const primaries = records.flatMap(({ from, to, end }) => (end?.isDone === true ? [from, to] : []));
+  return primaries.findLast((addr) => addr !== null && addr !== primaries.at(-1)) ?? null;
+}
+
+/**
+ * A restore raises the Raft term by `TERM_JUMP`. Terms in a busy etcd can grow that much too, so this only means that
+ * the record has to be checked against the servers.
+ */
+export function mayPredateRestore(
+  { term, events }: Pick<StateView, "term" | "events">,
+  record: PrimaryRecord,
+): boolean {
+  if (term < TERM_JUMP) return false;
+  const confirmedIn =
+    record.replication?.term ?? events.find(({ index }) => index >= Number(record.id))?.term ?? term;
+  return term - confirmedIn >= TERM_JUMP;
+}

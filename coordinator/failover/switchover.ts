@@ -1,0 +1,103 @@
+import type { Clock } from "../../common/clock.js";
+import { ClusterduckError } from "../../common/errors.js";
+import { isForbidden } from "../../redis/driver.js";
+import type { RedisDriver } from "../../redis/driver.js";
+
+/** The pause ends by itself if the leader dies. */
+const PAUSE_MAX_MS = 3_000;
+/** After this the pause may end before the demotion arrives, and the writes in between would be lost. */
+const DEMOTE_WITHIN_MS = 2_000;
+/** How long writers wait for a lagging replica before the switchover is abandoned. */
+const CATCH_UP_MS = 1_000;
+const POLL_MS = 1;
+/** A majority that has just confirmed its leader elects no other one this soon. */
+const CONFIRMATION_VALID_MS = 20;
+
+export type SwitchoverOptions = {
+  readonly clock: Clock;
+  /** Rejects when this coordinator is no longer the leader. */
+  readonly confirm: () => Promise<void>;
+  readonly onDemoted: () => void;
+};
+
+/**
+ * Moves the primary role without losing an acknowledged write: stops writes, lets the replica catch up, demotes the old
+ * primary, and only then promotes the replica. The caller must then close the old primary's clients and lift the pause.
+ * Resolves to how long writes were stopped, in milliseconds.
+ * @throws ClusterduckError CONFLICT or UNREACHABLE. The old primary accepts writes again unless it was demoted.
+ */
+export async function switchOver(
+  from: RedisDriver,
+  to: RedisDriver,
+  { clock, confirm, onDemoted }: SwitchoverOptions,
+): Promise<number> {
+  await from.setMasterAuth(to);
+  const startedMs = clock.monotonicMs();
+  const undo = await stopWrites(from);
+  try {
+    await Promise.all([catchUp(from, to, clock), confirm()]);
+    if (clock.monotonicMs() - startedMs > CONFIRMATION_VALID_MS) await confirm();
+    if (clock.monotonicMs() - startedMs > DEMOTE_WITHIN_MS)
+      throw new ClusterduckError(
+        "CONFLICT",
+        `${from.addr} could not be demoted before its write pause ended`,
+      );
+    await from.replicateFrom(to.addr);
+    onDemoted();
+    await to.promote().catch(async (thrown: unknown) => {
+      // Without a reply the promotion may have happened, and undoing the demotion would create two primaries.
+      if (thrown instanceof ClusterduckError && thrown.code === "CONFLICT") await from.promote();
+      throw thrown;
+    });
+  } catch (thrown) {
+    await undo().catch(() => undefined);
+    throw thrown;
+  }
+  return clock.monotonicMs() - startedMs;
+}
+
+/** Resolves to the function that undoes it. */
+async function stopWrites(primary: RedisDriver): Promise<() => Promise<void>> {
+  try {
+    await primary.pauseWrites(PAUSE_MAX_MS);
+    return () => primary.resumeWrites();
+  } catch (thrown) {
+    if (!isForbidden(thrown)) throw thrown;
+    // Its replicas stay connected and receive the rest of the stream. Clients get READONLY instead of waiting.
+    await primary.detach();
+    return async () => {
+      if ((await primary.status()).role === "fenced") await primary.promote();
+    };
+  }
+}
+
+async function catchUp(from: RedisDriver, to: RedisDriver, clock: Clock): Promise<void> {
+  const deadlineMs = clock.monotonicMs() + CATCH_UP_MS;
+  const wanted = await from.status();
+  if (wanted.role === "replica")
+    throw new ClusterduckError("CONFLICT", `${from.addr} is not the primary any more`);
+  if (wanted.isWritableReplica)
+    throw new ClusterduckError(
+      "CONFLICT",
+      `Cannot stop writes to ${from.addr}: it has replica-read-only no, and rejects CLIENT PAUSE`,
+    );
+  for (;;) {
+    // Read before the request: if this process stalls, an old reply must not count as the last chance.
+    const isLastChance = clock.monotonicMs() >= deadlineMs;
+    const replica = await to.status();
+    // A replica of another server may be ahead by offset and still lack these writes.
+    if (replica.role !== "replica" || replica.replicationId !== wanted.replicationId) {
+      const hint = "Wait until it is, or promote another replica";
+      throw new ClusterduckError("CONFLICT", `${to.addr} is not in sync with ${from.addr}`, { hint });
+    }
+    const missing = wanted.offset - replica.offset;
+    if (missing <= 0) return;
+    if (isLastChance) {
+      const message = `${to.addr} still lacked ${missing} bytes after ${CATCH_UP_MS} ms`;
+      throw new ClusterduckError("CONFLICT", message, {
+        hint: "Try again when its replication lag is lower",
+      });
+    }
+    await clock.sleep(POLL_MS);
+  }
+}

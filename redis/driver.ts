@@ -1,0 +1,259 @@
+/** The commands that read and change the replication role of one Redis server. */
+import type { Clock } from "../common/clock.js";
+import type { CheckConfig } from "../common/config/model.js";
+import { ClusterduckError, messageOf } from "../common/errors.js";
+import { parseAddress } from "../common/model/address.js";
+import { endpointAs } from "./endpoint.js";
+import { parseInfo } from "./info-text.js";
+import type { InfoFields } from "./info-text.js";
+import { ConnectionError, isHangUp } from "./resp/connection-error.js";
+import { RedisConnection } from "./resp/connection.js";
+import type { RedisLine } from "./resp/connection.js";
+import { ReplyError } from "./resp/reply-reader.js";
+import type { Reply } from "./resp/reply-reader.js";
+import { FENCE_TARGET, parseStatus } from "./status.js";
+import type { ServerStatus } from "./status.js";
+
+/** @param onLoss Called when the server closes an idle connection. */
+export type Connect = (addr: string, onLoss: () => void) => RedisLine;
+
+export type DriverOptions = {
+  readonly addr: string;
+  /** The cluster's health checks, whose credentials and TLS settings the driver uses. */
+  readonly checks: readonly CheckConfig[];
+  readonly clock: Clock;
+  /** Null: wait indefinitely, so that commands stay queued for a server that is stopped. */
+  readonly timeoutMs: number | null;
+  readonly onLoss?: () => void;
+  /** Replaces the network in tests. */
+  readonly connect?: Connect | undefined;
+};
+
+export const RIGHTS_HINT =
+  "Grant the user of the cluster's health checks these rights: ACL SETUSER NAME +info +replicaof +client|pause +client|unpause +client|kill +config|get +config|set +config|rewrite";
+
+/** Fencing closes all client connections: once by the agent, and once more by the leader. */
+const RECONNECTS_MAX = 2;
+/** Bounds the write pause of a restarted server if its fencer dies before lifting it. */
+const RESTART_PAUSE_MS = 1_000;
+
+/**
+ * Only `info()` and `status()` open a connection. Commands use the connection of the last status and are never resent,
+ * so a command cannot reach a process that restarted, perhaps without its data, after the caller examined it.
+ *
+ * Methods throw ClusterduckError: UNREACHABLE, or CONFLICT when the server rejects the command. `cause` has the original.
+ */
+export class RedisDriver {
+  readonly addr: string;
+  readonly #options: DriverOptions;
+  #connection: RedisLine | null = null;
+  /** ACLs written for Sentinel allow only the older name. */
+  #roleCommand: "REPLICAOF" | "SLAVEOF" = "REPLICAOF";
+  #isClosed = false;
+
+  constructor(options: DriverOptions) {
+    this.addr = options.addr;
+    this.#options = options;
+  }
+
+  /** The configured password that the server accepted. Undefined: it needs none. */
+  get password(): string | undefined {
+    return this.#connection?.password;
+  }
+
+  async status(): Promise<ServerStatus> {
+    return parseStatus(await this.info());
+  }
+
+  async info(reconnects = RECONNECTS_MAX): Promise<InfoFields> {
+    if (!this.#isClosed && (this.#connection === null || this.#connection.isEnded))
+      this.#connection = this.#connect();
+    try {
+      const reply = await this.#request("INFO", async (connection) => {
+        if (!connection.isOpen) await connection.open();
+        return connection.send("INFO", []);
+      });
+      return parseInfo(String(reply));
+    } catch (thrown) {
+      if (reconnects === 0 || this.#isClosed || !isHangUp(causeOf(thrown))) throw thrown;
+      return this.info(reconnects - 1);
+    }
+  }
+
+  /** Whether the server rejects writes because it cannot persist them. */
+  isRejectingWrites(): Promise<boolean> {
+    return this.#send("PING").then(
+      () => false,
+      (thrown: unknown) => replyErrorOf(thrown).startsWith("MISCONF"),
+    );
+  }
+
+  async promote(): Promise<void> {
+    await this.#changeRole("NO", "ONE");
+  }
+
+  async replicateFrom(addr: string): Promise<void> {
+    const primary = parseAddress(addr);
+    if (primary.kind === "unix")
+      throw new ClusterduckError("CONFLICT", `Redis cannot replicate from the Unix socket ${addr}`);
+    await this.#changeRole(primary.host, String(primary.port));
+  }
+
+  /**
+   * Makes the server a replica without a primary. It keeps its data and offset, rejects writes, and refuses to start a
+   * sync to other replicas.
+   */
+  async detach(): Promise<void> {
+    await this.#changeRole(...FENCE_TARGET);
+  }
+
+  /**
+   * Detaches a primary and closes its client connections. The commands that stop writes are sent together, so a
+   * stopped server runs them as soon as it continues.
+   * @param hasRestarted The server may hold less than its replicas, which must not finish a sync from it.
+   */
+  async fence({ hasRestarted }: { readonly hasRestarted: boolean }): Promise<void> {
+    // A server that is loading rejects REPLICAOF, and would accept writes before the next attempt.
+    if (hasRestarted) void this.pauseWrites(RESTART_PAUSE_MS).catch(ignore);
+    const detached = this.detach();
+    if (hasRestarted) void this.#send("CLIENT", "KILL", "TYPE", "replica").catch(ignore);
+    await detached;
+    await this.dropClients();
+    if (hasRestarted) await this.resumeWrites().catch(ignore);
+  }
+
+  /** Checks the right to change roles. Redis applies ACLs before it rejects the invalid port, so nothing changes. */
+  canChangeRole(): Promise<boolean> {
+    return this.#changeRole("127.0.0.1", "none").then(
+      () => true,
+      (thrown: unknown) => !isForbidden(thrown),
+    );
+  }
+
+  async pauseWrites(durationMs: number): Promise<void> {
+    await this.#send("CLIENT", "PAUSE", String(durationMs), "WRITE");
+  }
+
+  async resumeWrites(): Promise<void> {
+    await this.#send("CLIENT", "UNPAUSE");
+  }
+
+  /** Many clients look for the new primary only when their connection closes. Best effort. */
+  async dropClients(): Promise<void> {
+    await Promise.all(
+      ["normal", "pubsub"].map((type) => this.#send("CLIENT", "KILL", "TYPE", type).catch(ignore)),
+    );
+  }
+
+  /** Writes the role to the configuration file. Best effort: a server may have no file. */
+  async persistConfig(): Promise<void> {
+    await this.#send("CONFIG", "REWRITE").catch(ignore);
+  }
+
+  async getConfig(name: string): Promise<string> {
+    const reply = await this.#send("CONFIG", "GET", name);
+    return Array.isArray(reply) ? String(reply[1] ?? "") : "";
+  }
+
+  async setConfig(name: string, value: string): Promise<void> {
+    await this.#request(`CONFIG SET ${name}`, (connection) =>
+      connection.send("CONFIG", ["SET", name, value]),
+    );
+  }
+
+  /**
+   * Sets `masterauth` to the password that the primary accepts, unless the operator has set other credentials.
+   * Best effort. Resolves to whether it changed.
+   */
+  async setMasterAuth({ password }: Pick<RedisDriver, "password">): Promise<boolean> {
+    if (password === undefined) return false;
+    try {
+      const { username = "", passwords } = await endpointAs(this.#options.checks, this.addr)();
+      const current = await this.getConfig("masterauth");
+      if (current === password || (current !== "" && !passwords.includes(current))) return false;
+      await this.setConfig("masteruser", username);
+      await this.setConfig("masterauth", password);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#connection?.destroy();
+  }
+
+  async #changeRole(host: string, port: string): Promise<void> {
+    try {
+      await this.#send(this.#roleCommand, host, port);
+    } catch (thrown) {
+      if (!isForbidden(thrown)) throw thrown;
+      const other = this.#roleCommand === "REPLICAOF" ? "SLAVEOF" : "REPLICAOF";
+      await this.#send(other, host, port).then(
+        () => (this.#roleCommand = other),
+        (again: unknown) => {
+          if (isForbidden(again)) throw thrown;
+          this.#roleCommand = other;
+          throw again;
+        },
+      );
+    }
+  }
+
+  #send(name: string, ...args: readonly string[]): Promise<Reply> {
+    return this.#request([name, ...args].join(" "), (connection) => connection.send(name, args));
+  }
+
+  async #request(command: string, send: (connection: RedisLine) => Promise<Reply>): Promise<Reply> {
+    const { clock, timeoutMs } = this.#options;
+    const connection = this.#connection;
+    if (connection === null) throw new ClusterduckError("UNREACHABLE", `Not connected to ${this.addr}`);
+    const cancel =
+      timeoutMs === null
+        ? ignore
+        : clock.after(timeoutMs, () =>
+            connection.destroy(new ConnectionError("socket", `no reply within ${timeoutMs} ms`)),
+          );
+    try {
+      return await send(connection);
+    } catch (thrown) {
+      throw this.#explain(thrown, command);
+    } finally {
+      cancel();
+    }
+  }
+
+  #connect(): RedisLine {
+    const { addr, checks, connect, onLoss = ignore } = this.#options;
+    return connect?.(addr, onLoss) ?? new RedisConnection(endpointAs(checks, addr), onLoss);
+  }
+
+  #explain(cause: unknown, command: string): ClusterduckError {
+    if (!(cause instanceof ReplyError))
+      return new ClusterduckError("UNREACHABLE", `Cannot reach ${this.addr}: ${messageOf(cause)}`, { cause });
+    const hint = /^(NOPERM|NOAUTH|WRONGPASS)/.test(cause.message) ? { hint: RIGHTS_HINT } : {};
+    return new ClusterduckError("CONFLICT", `${this.addr} rejected ${command}: ${cause.message}`, {
+      cause,
+      ...hint,
+    });
+  }
+}
+
+/** The connection error or error reply behind an error of the driver. */
+export function causeOf(thrown: unknown): unknown {
+  return thrown instanceof ClusterduckError ? thrown.cause : thrown;
+}
+
+/** The server's error reply. Empty: the server did not reply. */
+export function replyErrorOf(thrown: unknown): string {
+  const cause = causeOf(thrown);
+  return cause instanceof ReplyError ? cause.message : "";
+}
+
+/** The command is denied by an ACL, renamed, or too new for the server. */
+export function isForbidden(thrown: unknown): boolean {
+  return /^(NOPERM|ERR unknown (sub)?command|ERR syntax error)/i.test(replyErrorOf(thrown));
+}
+
+function ignore(): void {}

@@ -1,0 +1,84 @@
+/** What failover and fencing need to know about a server, read from one INFO reply. */
+import { keysOf, numberOf } from "./info-text.js";
+import type { InfoFields } from "./info-text.js";
+import { joinAddress } from "./role.js";
+
+/** A fenced server replicates from this host and port, where no server can listen. */
+export const FENCE_TARGET = ["127.0.0.1", "0"] as const;
+export const FENCE_ADDR = FENCE_TARGET.join(":");
+
+export type ServerStatus = {
+  /** Changes with every start of the process. */
+  readonly runId: string;
+  readonly uptimeMs: number;
+  /** `fenced`: a replica without a primary. `other`: Redis Cluster, Sentinel or KeyDB's active replication. */
+  readonly role: "primary" | "replica" | "fenced" | "other";
+  /** The address that a replica replicates from, as the replica spells it. Empty for other roles. */
+  readonly source: string;
+  readonly isLinkUp: boolean;
+  /** Zero while the link is up. Null: the server has not been connected to a primary since it started. */
+  readonly linkDownMs: number | null;
+  readonly replicationId: string;
+  /** Bytes of the replication stream. */
+  readonly offset: number;
+  /** The replication ID before the last promotion, and the offset at which it ended. */
+  readonly previous: { readonly id: string; readonly endOffset: number } | null;
+  /** Without a backlog Redis does not count writes, so the ID and offset do not describe the dataset. */
+  readonly hasBacklog: boolean;
+  readonly connectedReplicas: number;
+  readonly keys: number;
+  readonly isLoading: boolean;
+  readonly hasAof: boolean;
+  /** The last RDB save or AOF write failed. Depending on its configuration, the server then rejects writes. */
+  readonly hasFailedToPersist: boolean;
+  /** `replica-priority`: the lowest number is promoted first, and 0 is never promoted automatically. */
+  readonly priority: number;
+  /** True for a replica with `replica-read-only no`. */
+  readonly isWritableReplica: boolean;
+};
+
+const PRIORITY_DEFAULT = 100;
+const NO_REPLICATION_ID = "0".repeat(40);
+/** Redis before 6.2.2 reports a link that was never up as down since 1970. */
+const NEVER_UP_SECONDS = 1_000_000_000;
+
+export function parseStatus(fields: InfoFields): ServerStatus {
+  const source =
+    fields.get("role") === "slave" ? joinAddress(fields.get("master_host"), fields.get("master_port")) : "";
+  const role = roleOf(fields, source);
+  const isLinkUp = fields.get("master_link_status") === "up";
+  const downSeconds = numberOf(fields, "master_link_down_since_seconds") ?? -1;
+  const wasNeverUp = downSeconds < 0 || downSeconds > NEVER_UP_SECONDS;
+  const previousId = fields.get("master_replid2") ?? NO_REPLICATION_ID;
+  return {
+    runId: fields.get("run_id") ?? "",
+    uptimeMs: (numberOf(fields, "uptime_in_seconds") ?? 0) * 1_000,
+    role,
+    source: role === "replica" ? source : "",
+    isLinkUp,
+    linkDownMs: isLinkUp ? 0 : wasNeverUp ? null : downSeconds * 1_000,
+    replicationId: fields.get("master_replid") ?? "",
+    offset: numberOf(fields, "master_repl_offset") ?? 0,
+    previous:
+      previousId === NO_REPLICATION_ID
+        ? null
+        : { id: previousId, endOffset: (numberOf(fields, "second_repl_offset") ?? 1) - 1 },
+    hasBacklog: fields.get("repl_backlog_active") === "1",
+    connectedReplicas: numberOf(fields, "connected_slaves") ?? 0,
+    keys: keysOf(fields),
+    isLoading: fields.get("loading") === "1",
+    hasAof: fields.get("aof_enabled") === "1",
+    hasFailedToPersist: [fields.get("rdb_last_bgsave_status"), fields.get("aof_last_write_status")].includes(
+      "err",
+    ),
+    priority: numberOf(fields, "slave_priority") ?? PRIORITY_DEFAULT,
+    isWritableReplica: fields.get("slave_read_only") === "0",
+  };
+}
+
+function roleOf(fields: InfoFields, source: string): ServerStatus["role"] {
+  const mode = fields.get("redis_mode") ?? fields.get("server_mode") ?? "standalone";
+  if (mode !== "standalone") return "other";
+  if (source !== "") return source === FENCE_ADDR ? "fenced" : "replica";
+  return fields.get("role") === "master" ? "primary" : "other";
+}

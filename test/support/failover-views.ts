@@ -1,0 +1,115 @@
+/** Builds the input of the failover planner. The defaults describe a healthy primary "a:1" with replicas in sync. */
+import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
+import { AUTOMATIC } from "../../common/model/failover.js";
+import type { AgentView, ClusterView, ServerView } from "../../coordinator/failover/view.js";
+import type { ReplicationEvidence } from "../../coordinator/state/model.js";
+import type { ServerStatus } from "../../redis/status.js";
+import { nodeRecord } from "./fake-replica.js";
+
+export const NOW_MS = 1_000_000;
+
+export function aStatus(changes: Partial<ServerStatus> = {}): ServerStatus {
+  return {
+    runId: "run",
+    uptimeMs: 60_000,
+    role: "replica",
+    source: changes.role === undefined ? "a:1" : "",
+    isLinkUp: false,
+    linkDownMs: changes.role === "primary" ? null : 0,
+    replicationId: "id",
+    offset: 1_000,
+    previous: null,
+    hasBacklog: true,
+    connectedReplicas: 0,
+    keys: 100,
+    isLoading: false,
+    hasAof: false,
+    hasFailedToPersist: false,
+    priority: 100,
+    isWritableReplica: false,
+    ...changes,
+  };
+}
+
+export function anAgent(changes: Partial<AgentView> = {}): AgentView {
+  const liveness = { activity: "responsive", silentMs: 0, isProcessVisible: true } as const;
+  return {
+    state: "leading",
+    isResumable: false,
+    liveness,
+    zone: "",
+    heardMs: NOW_MS,
+    leaseUntilMs: 0,
+    ...changes,
+  };
+}
+
+/** @param status Null: the server has not responded for ten seconds. */
+export function aServer(
+  addr: string,
+  status: Partial<ServerStatus> | null,
+  changes: Partial<ServerView> = {},
+): ServerView {
+  const respondedMs = status === null ? NOW_MS - 10_000 : NOW_MS;
+  return {
+    addr,
+    node: nodeRecord("cache", addr),
+    status: status === null ? null : aStatus(status),
+    failure: status === null ? { kind: "silent", message: "no reply" } : null,
+    isRejectingWrites: false,
+    respondedMs,
+    probedMs: respondedMs,
+    writableMs: null,
+    detachedSinceMs: null,
+    agent: null,
+    agentMissedMs: null,
+    isStranger: false,
+    wasCandidate: false,
+    wasFoundWritable: false,
+    isLeaving: false,
+    attempts: {
+      failures: 0,
+      retryAtMs: 0,
+      problem: null,
+      releasedDataset: "",
+      isBackingUp: false,
+      authenticatedMs: NOW_MS,
+    },
+    ...changes,
+  };
+}
+
+export function someEvidence(changes: Partial<ReplicationEvidence> = {}): ReplicationEvidence {
+  const inSync = { runId: "run", behindSinceMs: null, exclusion: null };
+  return {
+    runId: "run",
+    term: 1,
+    history: [{ id: "id", endOffset: null }],
+    keys: 100,
+    replicas: { "b:1": inSync, "c:1": inSync },
+    lastSeen: { atMs: 0, offset: 1_000, settledOffset: 900 },
+    ...changes,
+  };
+}
+
+export function aView(servers: readonly ServerView[], changes: Partial<ClusterView> = {}): ClusterView {
+  const end = { atMs: 0, index: 2, isDone: true, note: "", pauseMs: null, run: "run" };
+  return {
+    name: "cache",
+    mode: "auto",
+    policy: CONFIG_DEFAULTS.failover,
+    nowMs: NOW_MS,
+    wallMs: NOW_MS,
+    servers,
+    primary: servers.find(({ addr }) => addr === "a:1"),
+    record: { id: "1", cluster: "cache", from: null, to: "a:1", by: AUTOMATIC, beganAtMs: 0, end },
+    mayBeRestored: false,
+    formerPrimary: null,
+    underWay: undefined,
+    evidence: someEvidence(),
+    cooldownUntilMs: 0,
+    withheldSinceMs: null,
+    request: null,
+    ...changes,
+  };
+}
