@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 
+import { removeWithConfirmation } from "../confirm-removal.js";
 import { forShell, makeAgentToken, validOption } from "../join-tokens.js";
 import { AGENTS } from "../listings.js";
 import { countOption } from "../options.js";
@@ -55,12 +56,18 @@ export function addAgentCommands(agents: Command, context: CommandContext): void
       "--connected",
       "also one that is there, if it has joined with a token: nobody gets in as it any more",
     )
+    .option("-y, --yes", "do not ask before switching over from a Redis primary on its host")
+    .option("--force", "remove it even if no replica can take over from such a primary")
     .description("forget a lost agent that will not come back, and the nodes that it declared")
-    .action((id: string, options: { connected?: true }, command: Command) =>
+    .action((id: string, options: { connected?: true; yes?: true; force?: true }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
-        const index = Number(
-          (await control.removeAgent({ id, isConnectedToo: options.connected === true }, call)).index,
+        const request = { id, isConnectedToo: options.connected === true, isForced: options.force === true };
+        const response = await removeWithConfirmation(
+          io,
+          { subject: `agent ${id}`, isAgreed: options.yes === true },
+          (needsConfirmation) => control.removeAgent({ ...request, needsConfirmation }, call),
         );
+        const index = Number(response.index);
         if (format === "json" || format === "yaml") printData(io, format, { removed: id, index });
         else io.out(format === "name" ? `${id}\n` : `agent ${id} removed (index ${index})\n`);
       }),

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { ClusterduckError } from "../../common/errors.js";
 import { NodeSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import { removeWithConfirmation } from "../confirm-removal.js";
 import { confirmCapacity } from "../confirm.js";
 import { describeNode } from "../describe-node.js";
 import { NODES, stateWord } from "../listings.js";
@@ -77,9 +78,10 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
     .argument("[addr]")
     .description("remove a node from its cluster")
     .option("-y, --yes", "do not ask")
+    .option("--force", "remove a Redis primary even if no replica can take over")
     .addHelpText("after", `\n${NODE_HELP}`)
-    .action((first: string, second: string | undefined, options: { yes?: true }, command: Command) =>
-      inSession(context, command, (session) => removeNode(session, first, second, options.yes === true)),
+    .action((first: string, second: string | undefined, options: RemoveOptions, command: Command) =>
+      inSession(context, command, (session) => removeNode(session, first, second, options)),
     );
 
   addPrimaryCommands(nodes, context);
@@ -162,17 +164,25 @@ export async function showNode(session: Session, first: string, second: string |
   });
 }
 
+type RemoveOptions = { readonly yes?: true; readonly force?: true };
+
 export async function removeNode(
   session: Session,
   first: string,
   second: string | undefined,
-  isAgreed: boolean,
+  options: RemoveOptions,
 ): Promise<void> {
+  const isAgreed = options.yes === true;
   const node = await resolveNode(session, first, second);
   await confirmCapacity(session, node, { verb: "remove", isAgreed });
-  const { index } = await session.control.removeNode({ node }, session.call);
-  const { io, format } = session;
+  const { io, format, control, call } = session;
   const name = `${node.cluster}/${node.addr}`;
+  const { index } = await removeWithConfirmation(
+    io,
+    { subject: `node ${name}`, isAgreed },
+    (needsConfirmation) =>
+      control.removeNode({ node, isForced: options.force === true, needsConfirmation }, call),
+  );
   if (format === "json" || format === "yaml") printData(io, format, { removed: name, index: Number(index) });
   else if (format === "name") io.out(`${name}\n`);
   else io.out(`node ${name} removed (index ${index})\n`);

@@ -35,8 +35,9 @@ export function defineInsertNode(insertNode: Command, context: CommandContext): 
 export function defineDeleteNode(deleteNode: Command, context: CommandContext): void {
   deleteNode
     .option("-y, --yes", "do not ask")
-    .action((cluster: string, addr: string, options: { yes?: true }, command: Command) =>
-      inSession(context, command, (session) => removeNode(session, cluster, addr, options.yes === true)),
+    .option("--force", "remove a Redis primary even if no replica can take over")
+    .action((cluster: string, addr: string, options: { yes?: true; force?: true }, command: Command) =>
+      inSession(context, command, (session) => removeNode(session, cluster, addr, options)),
     );
 }
 

@@ -10,12 +10,13 @@ export function checkFailoverMethod(
     const { replica, readiness } = context;
     await replica.readBarrier();
     const cluster = requireCluster(replica.state, request.cluster);
-    const { primary, items } = await readiness.check(cluster);
+    const { primary, wouldPromote, items } = await readiness.check(cluster);
     return {
       cluster: cluster.name,
       mode: cluster.failover ?? "manual",
       isReady: items.every(({ result }) => result !== "failed"),
       primary: primary ?? "",
+      wouldPromote: wouldPromote ?? "",
       items: items.map(({ check, result, message, hint, nodes }) => ({
         check,
         result,

@@ -37,8 +37,8 @@ export type ControlContext = {
   readonly declarations: Pick<Declarations, "waitingOf">;
   readonly schedule: Pick<Schedule, "runOnce" | "selfDoubt">;
   readonly knowledge: NodeKnowledge;
-  readonly failovers: Pick<Failovers, "promote" | "preview" | "resync" | "problemsOf">;
-  readonly readiness: Pick<Readiness, "check">;
+  readonly failovers: Pick<Failovers, "promote" | "preview" | "resync" | "assess" | "problemsOf">;
+  readonly readiness: Pick<Readiness, "check" | "problemsOf">;
   readonly balancers: BalancerLedger;
   /** Null or left out: without TLS. */
   readonly tls?: TlsSource | null;

@@ -8,6 +8,7 @@ import { bindService } from "../../common/grpc/service.js";
 import type { BoundService, ServiceHandlers } from "../../common/grpc/service.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { WatchEventsRequest } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import { isRemovable } from "../state/agents.js";
 import { accessMethods } from "./access/methods.js";
 import { checkFailoverMethod } from "./check-failover-method.js";
 import { configHistoryMethods } from "./config-history-methods.js";
@@ -21,6 +22,7 @@ import { explainMethod } from "./explain-method.js";
 import { nodesOf, requireBalancer, requireCluster, requireTrigger } from "./lookup.js";
 import { nodeMethods } from "./node-methods.js";
 import { coordinatorMethods } from "./coordinator-methods.js";
+import { agentRemoval, removeAfterSwitchovers } from "./primary-removal.js";
 import { askerOf, once, proposeFor } from "./propose.js";
 import { upToDate } from "./up-to-date.js";
 import { failoverMethods } from "./failover-methods.js";
@@ -106,7 +108,14 @@ export function controlService(context: ControlContext): BoundService {
       return once(
         replica,
         { ...asker, type: command.type },
-        async () => ({ index: BigInt(await proposeFor(context, asker, command)) }),
+        async () => {
+          const remove = () => proposeFor(context, asker, command);
+          await replica.readBarrier();
+          // A removal that the state machine will refuse must not cause a switchover.
+          if (!isRemovable(replica.state, command)) return { index: BigInt(await remove()) };
+          const removal = agentRemoval(context, request.id);
+          return removeAfterSwitchovers(context, removal, { ...request, by: asker.by }, remove);
+        },
         ({ index }) => ({ index: BigInt(index) }),
       );
     },

@@ -116,7 +116,12 @@ function named() {
 }
 
 function removal() {
-  return { $typeName: "clusterduck.v1.RemoveNodeRequest" as const, ...named() };
+  return {
+    $typeName: "clusterduck.v1.RemoveNodeRequest" as const,
+    ...named(),
+    isForced: false,
+    needsConfirmation: false,
+  };
 }
 
 function intent(word: string) {

@@ -9,6 +9,7 @@ import type { NodeRecord, RequestRecord } from "../state/model.js";
 import type { Asker } from "../state/requests.js";
 import type { ControlContext } from "./context.js";
 import { nodesOf, readNodeRef, requireCluster, requireNode } from "./lookup.js";
+import { nodeRemoval, removeAfterSwitchovers } from "./primary-removal.js";
 import { askerOf, once, proposeFor } from "./propose.js";
 import { readEnd, readReason } from "./read-reason.js";
 import { nodeView } from "./views/node.js";
@@ -80,7 +81,12 @@ export function nodeMethods(context: ControlContext): NodeMethods {
         { ...asker, type: command.type },
         async () => {
           await foundInNewest(replica, () => requireNode(replica.state, node));
-          return { index: BigInt(await proposeFor(context, asker, command)) };
+          return removeAfterSwitchovers(
+            context,
+            nodeRemoval(context, node),
+            { ...request, by: asker.by },
+            () => proposeFor(context, asker, command),
+          );
         },
         ({ index }) => ({ index: BigInt(index) }),
       );

@@ -6,7 +6,7 @@ import { isHeld } from "../state/rotation.js";
 import { heldStateOf, isActive, isJudged, nodeCounts } from "../state/state.js";
 import { consequenceOfState } from "./consequences.js";
 import type { ControlContext, Problem } from "./context.js";
-import { failoverProblems, guardProblems, replicaProblems } from "./role-problems.js";
+import { failoverProblems, replicaProblems } from "./role-problems.js";
 import { rotationWords } from "./rotation-words.js";
 import { routedRole } from "./routed-role.js";
 import { causeOf as seenCause } from "./views/node.js";
@@ -38,7 +38,7 @@ export function nodeProblems(context: ControlContext): Problem[] {
       ...outageProblems(cluster, nodes, context),
       ...(cluster.type === "redis" ? failoverProblems(cluster, context) : []),
       ...(cluster.failover === "auto" ? [] : primaryProblems(cluster, inUse)),
-      ...guardProblems(cluster, inUse, context),
+      ...readinessProblems(cluster, context),
       ...replicaProblems(inUse, context),
       ...heldProblems(nodes, context),
       ...stateProblems(inUse, context),
@@ -46,6 +46,18 @@ export function nodeProblems(context: ControlContext): Problem[] {
       ...warnings(nodes, context),
     ];
   });
+}
+
+/** What would keep an automatic failover from working. */
+function readinessProblems({ name, failover }: ClusterConfig, { readiness }: ControlContext): Problem[] {
+  if (failover !== "auto") return [];
+  return readiness.problemsOf(name).map(({ message, hint }) => ({
+    severity: "warning",
+    subject: `cluster ${name}`,
+    message,
+    hint,
+    consequence: `For the full checklist, run duckctl failovers check ${name}`,
+  }));
 }
 
 function emptyProblem({ name }: ClusterConfig): Problem {

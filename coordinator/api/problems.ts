@@ -223,7 +223,7 @@ function agentProblems({ replica }: ControlContext): Problem[] {
       .map((agent) => ({
         severity: "warning",
         subject: `agent ${agent.id}`,
-        message: `Lost: nothing is heard from host ${agent.host}`,
+        message: `Lost: the agent on host ${agent.host} has stopped reporting`,
         hint: "duckctl agents list",
         consequence: "Its nodes keep their state unless probes say otherwise",
         ...sinceOf(agent.sinceMs),

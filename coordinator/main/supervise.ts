@@ -123,7 +123,14 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
     saveDataset: backupsIn(config.dataDir, config.id, options.clock),
   });
   closers.add(() => failovers.close());
-  const readiness = new Readiness({ replica, clock: options.clock });
+  const readiness = new Readiness({
+    replica,
+    log,
+    fleet,
+    failovers,
+    clock: options.clock,
+    logger: logger.child("readiness"),
+  });
   closers.add(() => readiness.close());
   const triggers = startTriggers(parts, closers);
   const agentRuns = new AgentRuns({

@@ -22,7 +22,6 @@ const SETTINGS = [
   "replica-serve-stale-data",
   "replica-announce-ip",
   "replica-announce-port",
-  "min-replicas-to-write",
   "save",
   "masteruser",
   "masterauth",

@@ -1,54 +1,109 @@
 import { setMaxListeners } from "node:events";
 
-import type { Clock } from "../../common/clock.js";
 import type { ClusterConfig } from "../../common/config/model.js";
 import type { Replica } from "../log/replica/replica.js";
-import { currentPrimary, failoverPolicyOf } from "../state/primary.js";
-import { clusterNodes } from "../state/state.js";
-import { inspect } from "./inspect.js";
+import type { ReplicatedLog } from "../log/replicated-log.js";
+import type { Command } from "../state/commands.js";
+import { clusterConfig } from "../state/state.js";
+import type { Checklist } from "./checklist.js";
+import { ClusterMonitor } from "./cluster-monitor.js";
+import type { MonitorOptions } from "./cluster-monitor.js";
 import { failure } from "./item.js";
 import type { ReadinessItem } from "./item.js";
-import { serverChecks } from "./server-checks.js";
 
-export type ReadinessOptions = {
-  readonly replica: Pick<Replica, "state">;
-  readonly clock: Clock;
+export type ReadinessOptions = Omit<MonitorOptions, "replica" | "signal"> & {
+  readonly replica: Pick<Replica, "state" | "onApplied">;
+  readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
 };
 
-export type ReadinessReport = {
-  readonly primary: string | null;
-  readonly items: readonly ReadinessItem[];
-};
-
-/** Checks whether an automatic failover of a Redis cluster would work. Writes nothing to the log. */
+/**
+ * Checks whether automatic failover would work: on request for any cluster, and continuously for the clusters with
+ * `failover: auto` while this coordinator is the leader. Results stay in memory; nothing is written to the log.
+ */
 export class Readiness {
-  readonly #options: ReadinessOptions;
+  readonly #options: MonitorOptions & ReadinessOptions;
+  readonly #monitors = new Map<string, ClusterMonitor>();
   readonly #closing = new AbortController();
+  readonly #unsubscribe: readonly (() => void)[];
 
   constructor(options: ReadinessOptions) {
-    this.#options = options;
-    // Every open connection listens.
-    setMaxListeners(0, this.#closing.signal);
+    const { signal } = this.#closing;
+    // Every open connection listens to it.
+    setMaxListeners(0, signal);
+    this.#options = { ...options, signal };
+    this.#unsubscribe = [
+      options.log.onLeadership(() => this.#syncMonitors()),
+      options.replica.onApplied(({ command, result }) => {
+        if (command !== null && result.isAccepted) this.#onCommand(command);
+      }),
+    ];
+    this.#syncMonitors();
   }
 
-  /** Evaluates a Redis cluster now, as if it had `failover: auto`. */
-  async check(cluster: ClusterConfig): Promise<ReadinessReport> {
-    const { replica, clock } = this.#options;
-    const { name, type, checks } = cluster;
-    if (type !== "redis") {
-      const finding = failure(
-        `The cluster has type ${type}: only Redis clusters fail over`,
-        "duckctl clusters list",
-      );
-      return { primary: null, items: [{ ...finding, check: "mode", nodes: [] }] };
-    }
-    const addrs = clusterNodes(replica.state, name).map(({ addr }) => addr);
-    const inspection = await inspect(addrs, { checks, clock, signal: this.#closing.signal });
-    const items = serverChecks(cluster, failoverPolicyOf(replica.state, name), inspection);
-    return { primary: currentPrimary(replica.state, name)?.node.addr ?? null, items };
+  /** Evaluates a cluster now, with every probe. Status shows the result too. */
+  async check({ name, type }: ClusterConfig): Promise<Checklist> {
+    if (type === "redis")
+      return (this.#monitors.get(name) ?? new ClusterMonitor(name, this.#options)).checkNow();
+    const finding = failure(
+      `The cluster has type ${type}: only Redis clusters fail over`,
+      "duckctl clusters list",
+    );
+    return { primary: null, wouldPromote: null, items: [{ ...finding, check: "mode", nodes: [] }] };
+  }
+
+  /** What status reports about a cluster. */
+  problemsOf(cluster: string): readonly ReadinessItem[] {
+    return this.#monitors.get(cluster)?.problems ?? [];
   }
 
   close(): void {
+    for (const unsubscribe of this.#unsubscribe) unsubscribe();
     this.#closing.abort();
+    for (const monitor of this.#monitors.values()) monitor.stop();
+  }
+
+  #onCommand(command: Command): void {
+    const { state } = this.#options.replica;
+    const notify = (clusters: Iterable<string>, change: Parameters<ClusterMonitor["notify"]>[0]): void => {
+      for (const cluster of clusters) this.#monitors.get(cluster)?.notify(change);
+    };
+    if (command.type === "applyConfig") this.#syncMonitors();
+    if (this.#monitors.size === 0) return;
+    const all = this.#monitors.keys();
+    if (command.type === "applyConfig") notify(all, "config");
+    else if (command.type === "cut")
+      notify(new Set(command.transitions.map(({ node }) => node.cluster)), "nodes");
+    else if (command.type === "endFailover")
+      notify([state.failovers.get(command.id)?.cluster ?? ""], "nodes");
+    else if (command.type === "addNode" || command.type === "removeNode" || command.type === "setOverlay")
+      notify([command.node.cluster], "nodes");
+    else if (AGENT_COMMANDS.has(command.type)) notify(all, "agents");
+  }
+
+  /** Keeps one monitor per cluster with `failover: auto` on the leader, and none elsewhere. */
+  #syncMonitors(): void {
+    const { replica, log } = this.#options;
+    const isWanted = (name: string): boolean =>
+      log.leadership().isLeader && clusterConfig(replica.state, name)?.failover === "auto";
+    for (const [name, monitor] of this.#monitors) {
+      if (isWanted(name)) continue;
+      monitor.stop();
+      this.#monitors.delete(name);
+    }
+    for (const name of Object.keys(replica.state.config.value.clusters)) {
+      if (!isWanted(name) || this.#monitors.has(name)) continue;
+      const monitor = new ClusterMonitor(name, this.#options);
+      this.#monitors.set(name, monitor);
+      monitor.start();
+    }
   }
 }
+
+const AGENT_COMMANDS: ReadonlySet<Command["type"]> = new Set([
+  "agentFound",
+  "agentLost",
+  "removeAgent",
+  "declareNodes",
+  "drainAgent",
+  "undrainAgent",
+]);

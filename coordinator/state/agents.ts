@@ -63,15 +63,23 @@ export function agentLost(context: Context, command: Extract<Command, { type: "a
   return ACCEPTED;
 }
 
-/** A connected agent cannot be removed, unless that also ends its certificate: it would be found again at once. */
+/** A connected agent cannot be removed, unless that also revokes its certificate: it would reconnect immediately. */
+export function isRemovable(
+  state: Pick<StateView, "agents" | "joinedAgents">,
+  { agentId, isForGood, isConnectedToo }: Extract<Command, { type: "removeAgent" }>,
+): boolean {
+  if (state.agents.get(agentId)?.state !== "connected") return true;
+  return isForGood === true && isConnectedToo === true && state.joinedAgents.has(agentId);
+}
+
 export function removeAgent(
   context: Context,
-  { agentId, isForGood, isConnectedToo }: Extract<Command, { type: "removeAgent" }>,
+  command: Extract<Command, { type: "removeAgent" }>,
 ): CommandResult {
+  const { agentId, isForGood } = command;
   const known = context.state.agents.get(agentId);
   const hasJoined = isForGood === true && context.state.joinedAgents.has(agentId);
-  const mayBeConnected = hasJoined && isConnectedToo === true;
-  if (known?.state === "connected" && !mayBeConnected) {
+  if (known !== undefined && !isRemovable(context.state, command)) {
     const message = `Cannot remove agent "${agentId}": it is connected; stop it on ${known.host} first, it counts as lost a few seconds later`;
     return refused("CONFLICT", message);
   }

@@ -668,6 +668,20 @@ export declare type RemoveNodeRequest = Message<"clusterduck.v1.RemoveNodeReques
    * @generated from field: string request_id = 2;
    */
   requestId: string;
+
+  /**
+   * Remove a Redis primary even if none of its replicas can take over first.
+   *
+   * @generated from field: bool is_forced = 3;
+   */
+  isForced: boolean;
+
+  /**
+   * As in RemoveAgentRequest.
+   *
+   * @generated from field: bool needs_confirmation = 4;
+   */
+  needsConfirmation: boolean;
 };
 
 /**
@@ -684,6 +698,20 @@ export declare type RemoveNodeResponse = Message<"clusterduck.v1.RemoveNodeRespo
    * @generated from field: uint64 index = 1;
    */
   index: bigint;
+
+  /**
+   * As in RemoveAgentResponse.
+   *
+   * @generated from field: repeated clusterduck.v1.Switchover switchovers = 2;
+   */
+  switchovers: Switchover[];
+
+  /**
+   * As in RemoveAgentResponse.
+   *
+   * @generated from field: bool is_confirmation_needed = 3;
+   */
+  isConfirmationNeeded: boolean;
 };
 
 /**
@@ -2279,6 +2307,20 @@ export declare type RemoveAgentRequest = Message<"clusterduck.v1.RemoveAgentRequ
    * @generated from field: bool is_connected_too = 3;
    */
   isConnectedToo: boolean;
+
+  /**
+   * Remove it even if a Redis primary on its host cannot be replaced first.
+   *
+   * @generated from field: bool is_forced = 4;
+   */
+  isForced: boolean;
+
+  /**
+   * If a Redis primary is affected, change nothing and return the planned switchovers.
+   *
+   * @generated from field: bool needs_confirmation = 5;
+   */
+  needsConfirmation: boolean;
 };
 
 /**
@@ -2295,6 +2337,20 @@ export declare type RemoveAgentResponse = Message<"clusterduck.v1.RemoveAgentRes
    * @generated from field: uint64 index = 1;
    */
   index: bigint;
+
+  /**
+   * Done before the removal, or planned if `is_confirmation_needed`.
+   *
+   * @generated from field: repeated clusterduck.v1.Switchover switchovers = 2;
+   */
+  switchovers: Switchover[];
+
+  /**
+   * Nothing was changed. Send the request again without `needs_confirmation` to proceed.
+   *
+   * @generated from field: bool is_confirmation_needed = 3;
+   */
+  isConfirmationNeeded: boolean;
 };
 
 /**
@@ -2302,6 +2358,43 @@ export declare type RemoveAgentResponse = Message<"clusterduck.v1.RemoveAgentRes
  * Use `create(RemoveAgentResponseSchema)` to create a new message.
  */
 export declare const RemoveAgentResponseSchema: GenMessage<RemoveAgentResponse>;
+
+/**
+ * Replaces a Redis primary before it, or its agent, is removed.
+ *
+ * @generated from message clusterduck.v1.Switchover
+ */
+export declare type Switchover = Message<"clusterduck.v1.Switchover"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * @generated from field: string from = 2;
+   */
+  from: string;
+
+  /**
+   * Empty: no replica can take over, and the removal is forced.
+   *
+   * @generated from field: string to = 3;
+   */
+  to: string;
+
+  /**
+   * Why no replica can take over.
+   *
+   * @generated from field: string problem = 4;
+   */
+  problem: string;
+};
+
+/**
+ * Describes the message clusterduck.v1.Switchover.
+ * Use `create(SwitchoverSchema)` to create a new message.
+ */
+export declare const SwitchoverSchema: GenMessage<Switchover>;
 
 /**
  * @generated from message clusterduck.v1.ListBalancersRequest

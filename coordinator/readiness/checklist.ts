@@ -1,0 +1,44 @@
+/** Builds the failover checklist of one cluster, as if it had `failover: auto`. Changes nothing. */
+import type { ClusterConfig } from "../../common/config/model.js";
+import { nodeKey } from "../../common/model/node.js";
+import type { Failovers } from "../failover/failovers.js";
+import type { Replica } from "../log/replica/replica.js";
+import type { Fleet } from "../observe/fleet.js";
+import { failoverPolicyOf } from "../state/primary.js";
+import type { Inspection } from "./inspect.js";
+import type { ReadinessItem } from "./item.js";
+import { serverChecks } from "./server-checks.js";
+import { topologyChecks } from "./topology-checks.js";
+
+export type ChecklistSources = {
+  readonly replica: Pick<Replica, "state">;
+  readonly fleet: Pick<Fleet, "agentBeside">;
+  readonly failovers: Pick<Failovers, "assess">;
+};
+
+export type Checklist = {
+  readonly primary: string | null;
+  readonly wouldPromote: string | null;
+  readonly items: readonly ReadinessItem[];
+};
+
+export async function buildChecklist(
+  cluster: ClusterConfig,
+  inspection: Inspection,
+  { replica, fleet, failovers }: ChecklistSources,
+): Promise<Checklist> {
+  const { primary, wouldPromote, nodes: assessed } = await failovers.assess(cluster.name);
+  const { state } = replica;
+  const nodes = assessed.map((node) => {
+    const ref = { cluster: cluster.name, addr: node.addr };
+    const record = state.nodes.get(nodeKey(ref));
+    const agent = state.agents.get(fleet.agentBeside(ref) ?? record?.declaredBy ?? "");
+    return { ...node, agent, isOut: record?.overlay !== null || record.state === "down" };
+  });
+  const policy = failoverPolicyOf(state, cluster.name);
+  const items = [
+    ...topologyChecks(cluster, policy, { primary, wouldPromote, nodes }, inspection),
+    ...serverChecks(cluster, policy, inspection),
+  ];
+  return { primary, wouldPromote, items };
+}

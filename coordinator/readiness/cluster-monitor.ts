@@ -1,0 +1,149 @@
+import type { Clock } from "../../common/clock.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import type { Logger } from "../../common/logger.js";
+import { clusterConfig, clusterNodes } from "../state/state.js";
+import { buildChecklist } from "./checklist.js";
+import type { Checklist, ChecklistSources } from "./checklist.js";
+import { inspect } from "./inspect.js";
+import type { Inspection } from "./inspect.js";
+import type { CheckName, ReadinessItem } from "./item.js";
+
+export type MonitorOptions = ChecklistSources & {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Closes the connections to Redis. */
+  readonly signal: AbortSignal;
+  /** Default: over the network. */
+  readonly inspect?: typeof inspect;
+};
+
+/** Lets related changes arrive together, and keeps probes out of the way of a failover. */
+const AFTER_CHANGE_MS = 1_000;
+/** Between evaluations. Each one assesses replication and agents; only some inspect the servers. */
+const EVALUATE_MS = { healthy: 5_000, withProblem: 1_000 };
+/** Between inspections of the servers. */
+const INSPECT_MS = { healthy: 30_000, withProblem: 10_000 };
+/** Between probes of denied commands that status does not report. Each such probe adds to the server's ACL LOG. */
+const RETRY_DENIED_MS = 600_000;
+/** A problem that also occurs in normal operation, such as during a first sync, must last this long to be reported. */
+const GRACE_MS = 3_000;
+const WITH_GRACE: ReadonlySet<CheckName> = new Set(["replicas", "fencing"]);
+
+/** Keeps the checklist of one cluster up to date. Times are on the monotonic clock. */
+export class ClusterMonitor {
+  readonly #cluster: string;
+  readonly #options: MonitorOptions;
+  #isRunning = false;
+  #timer: { readonly dueMs: number; readonly cancel: () => void } | null = null;
+  /** Evaluations run one at a time. */
+  #queue: Promise<unknown> = Promise.resolve();
+  #inspection: Inspection | undefined;
+  #inspectAtMs = 0;
+  #retryDeniedAtMs = 0;
+  /** When each check with a grace period began to find its problem. */
+  readonly #foundAtMs = new Map<CheckName, number>();
+  #problems: readonly ReadinessItem[] = [];
+
+  constructor(cluster: string, options: MonitorOptions) {
+    this.#cluster = cluster;
+    this.#options = options;
+  }
+
+  get problems(): readonly ReadinessItem[] {
+    return this.#problems;
+  }
+
+  start(): void {
+    this.#isRunning = true;
+    this.#schedule(AFTER_CHANGE_MS);
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+    this.#timer?.cancel();
+  }
+
+  /** Evaluates again soon. */
+  notify(change: "config" | "nodes" | "agents"): void {
+    if (change === "config") this.#retryDeniedAtMs = 0;
+    if (change !== "agents") this.#inspectAtMs = 0;
+    if (change === "nodes") {
+      // The change may be the end of a first sync or of a failover: the old finding must not outlive it.
+      this.#foundAtMs.delete("replicas");
+      this.#problems = this.#problems.filter(({ check }) => check !== "replicas");
+    }
+    this.#schedule(AFTER_CHANGE_MS);
+  }
+
+  /** @throws ClusterduckError NOT_FOUND if the cluster has been removed. */
+  checkNow(): Promise<Checklist> {
+    return this.#enqueue(true);
+  }
+
+  #schedule(delayMs: number): void {
+    const { clock, logger } = this.#options;
+    const dueMs = clock.monotonicMs() + delayMs;
+    if (!this.#isRunning || (this.#timer !== null && this.#timer.dueMs <= dueMs)) return;
+    this.#timer?.cancel();
+    const cancel = clock.after(delayMs, () => {
+      this.#timer = null;
+      this.#enqueue(false).catch((thrown: unknown) => {
+        if (this.#isRunning)
+          logger.warn("readiness.check_failed", { cluster: this.#cluster, message: messageOf(thrown) });
+        this.#schedule(INSPECT_MS.healthy);
+      });
+    });
+    this.#timer = { dueMs, cancel };
+  }
+
+  #enqueue(isForced: boolean): Promise<Checklist> {
+    const done = this.#queue.then(() => this.#evaluate(isForced));
+    this.#queue = done.catch(() => undefined);
+    return done;
+  }
+
+  async #evaluate(isForced: boolean): Promise<Checklist> {
+    const { replica, clock, signal, inspect: inspectServers = inspect } = this.#options;
+    const cluster = clusterConfig(replica.state, this.#cluster);
+    if (cluster === undefined)
+      throw new ClusterduckError("NOT_FOUND", `Cluster "${this.#cluster}" was removed`);
+    const addrs = clusterNodes(replica.state, cluster.name).map(({ addr }) => addr);
+    const startMs = clock.monotonicMs();
+    let inspection = this.#inspection;
+    if (inspection === undefined || isForced || startMs >= this.#inspectAtMs || !covers(inspection, addrs)) {
+      const retriesDenied = isForced || startMs >= this.#retryDeniedAtMs || this.#hasServerProblem();
+      if (retriesDenied) this.#retryDeniedAtMs = startMs + RETRY_DENIED_MS;
+      this.#inspectAtMs = startMs + INSPECT_MS.healthy;
+      const earlier = retriesDenied ? undefined : inspection;
+      inspection = await inspectServers(addrs, { checks: cluster.checks, clock, signal, earlier });
+      this.#inspection = inspection;
+    }
+    const checklist = await buildChecklist(cluster, inspection, this.#options);
+    this.#record(checklist.items.filter(({ isInStatus }) => isInStatus));
+    if (this.#hasServerProblem() || inspection.uninspected.length > 0)
+      this.#inspectAtMs = Math.min(this.#inspectAtMs, startMs + INSPECT_MS.withProblem);
+    this.#schedule(this.#foundAtMs.size > 0 ? EVALUATE_MS.withProblem : EVALUATE_MS.healthy);
+    return checklist;
+  }
+
+  #record(found: readonly ReadinessItem[]): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    for (const name of WITH_GRACE) {
+      if (!found.some(({ check }) => check === name)) this.#foundAtMs.delete(name);
+      else if (!this.#foundAtMs.has(name)) this.#foundAtMs.set(name, nowMs);
+    }
+    this.#problems = found.filter(
+      ({ check }) => nowMs - (this.#foundAtMs.get(check) ?? -Infinity) >= GRACE_MS,
+    );
+  }
+
+  #hasServerProblem(): boolean {
+    return this.#problems.some(({ check }) => !WITH_GRACE.has(check));
+  }
+}
+
+/** Agents add and remove nodes too. */
+function covers({ servers, uninspected }: Inspection, addrs: readonly string[]): boolean {
+  const inspected = new Set([...servers, ...uninspected].map(({ addr }) => addr));
+  return inspected.size === addrs.length && addrs.every((addr) => inspected.has(addr));
+}

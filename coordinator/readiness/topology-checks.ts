@@ -1,0 +1,104 @@
+/** The readiness checks that follow from replication and from the agents. Pure. */
+import type { ClusterConfig, FailoverPolicy } from "../../common/config/model.js";
+import type { Assessment } from "../failover/assessment.js";
+import type { AgentRecord } from "../state/model.js";
+import type { Inspection } from "./inspect.js";
+import { NODES, advice, checkEach, failure, passed, warning } from "./item.js";
+import type { Finding, ReadinessItem } from "./item.js";
+
+export type Topology = Omit<Assessment, "nodes"> & { readonly nodes: readonly TopologyNode[] };
+
+type TopologyNode = Assessment["nodes"][number] & {
+  /** The agent on its host. */
+  readonly agent: Pick<AgentRecord, "id" | "state"> | undefined;
+  /** It is down, or an operator has taken it out of rotation. Status reports that already. */
+  readonly isOut: boolean;
+};
+
+export function topologyChecks(
+  cluster: ClusterConfig,
+  policy: FailoverPolicy,
+  topology: Topology,
+  inspection: Inspection,
+): ReadinessItem[] {
+  const inUse = topology.nodes.filter(({ addr, isOut }) => !isOut || addr === topology.primary);
+  const withAgent = inUse.filter(({ fencing, isOut }) => fencing === "agent" && !isOut);
+  const items = [
+    ...checkReplicas(cluster, topology),
+    ...checkEach("fencing", inUse, "An agent can fence every node", (node) => checkFencing(node, topology)),
+    ...checkMinReplicas(topology, inspection),
+    ...checkEach("busy-detection", withAgent, "Agents can tell a busy Redis from a stuck one", (node) =>
+      checkProcess(node, policy),
+    ),
+  ];
+  // Without a working primary, status reports the outage and what the failover is waiting for.
+  const isServing = topology.nodes.some(({ addr, isOut }) => addr === topology.primary && !isOut);
+  return isServing ? items : items.map((item) => ({ ...item, isInStatus: false }));
+}
+
+function checkReplicas({ name }: ClusterConfig, { primary, wouldPromote, nodes }: Topology): ReadinessItem[] {
+  const replicas = nodes.filter(({ addr }) => addr !== primary);
+  const ineligible = replicas.filter(({ isEligible }) => !isEligible);
+  const hint = `duckctl explain ${name}`;
+  if (wouldPromote !== null) {
+    const count = `${replicas.length - ineligible.length} of ${replicas.length}`;
+    return checkEach("replicas", replicas, `Replicas eligible for promotion: ${count}`, (node) =>
+      node.isEligible ? [] : advice(`Not eligible for promotion: ${NODES} (${node.ineligibleBecause})`, hint),
+    );
+  }
+  const reasons = ineligible.map(({ addr, ineligibleBecause }) => `${addr} ${ineligibleBecause}`).join("; ");
+  const finding =
+    primary === null
+      ? failure("The cluster has no primary", hint)
+      : replicas.length === 0
+        ? failure(`No eligible replica: ${primary} is the only node`, `duckctl nodes add ${name} ADDR`)
+        : failure(
+            `No eligible replica, so ${primary} would not be replaced automatically (${reasons})`,
+            hint,
+          );
+  return [{ ...finding, check: "replicas", nodes: ineligible.map(({ addr }) => addr) }];
+}
+
+function checkFencing({ addr, fencing, agent }: TopologyNode, { primary }: Topology): Finding | [] {
+  if (fencing === "agent") return [];
+  const [cause, hint] =
+    agent === undefined
+      ? ["no agent runs on the same host", "Start duck-agent on the host of every Redis node"]
+      : agent.state === "lost"
+        ? [`agent ${agent.id} is lost or hung`, `Restart duck-agent ${agent.id}`]
+        : [
+            `agent ${agent.id} cannot fence it`,
+            `Check the log of agent ${agent.id}, and the ACL of its Redis user`,
+          ];
+  return warning(
+    addr === primary
+      ? `The primary ${NODES} is unguarded (no fencing): ${cause}. If its host became unreachable, it would not be replaced unattended`
+      : `No fencing for ${NODES}: ${cause}. After a promotion, the new primary would be unguarded`,
+    hint,
+  );
+}
+
+function checkMinReplicas({ nodes }: Topology, { servers }: Inspection): ReadinessItem[] {
+  // INFO has this field only if the setting is on.
+  const unset = servers.filter(({ info }) => !info.has("min_slaves_good_slaves"));
+  if (nodes.length < 2 || servers.length === 0) return [];
+  if (unset.length === 0) return [passed("min-replicas", "min-replicas-to-write is set on every node")];
+  const cost =
+    nodes.length === 2
+      ? "with two nodes, writes stop whenever one of them is down, also after a failover"
+      : "writes stop while no replica is connected";
+  return checkEach("min-replicas", unset, "", () =>
+    advice(
+      `min-replicas-to-write is not set on ${NODES}. It stops a partitioned primary whose agent hangs. The cost: ${cost}`,
+      "On every node: CONFIG SET min-replicas-to-write 1, CONFIG SET min-replicas-max-lag 2, CONFIG REWRITE",
+    ),
+  );
+}
+
+function checkProcess({ isProcessVisible }: TopologyNode, { downAfterMs }: FailoverPolicy): Finding | [] {
+  if (isProcessVisible) return [];
+  return advice(
+    `The agent cannot see the Redis process of ${NODES}, so a command that runs longer than down_after (${downAfterMs} ms) can cause a failover`,
+    "Run the agent in the PID namespace of Redis, with access to its /proc entry, or raise failover_policy.down_after",
+  );
+}
