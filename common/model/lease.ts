@@ -2,7 +2,7 @@
 import type { NodeRef } from "./node.js";
 
 /** How long a lease lasts, counted from the agent's request. */
-export const LEASE_MS = 1_500;
+export const LEASE_MS = 1_200;
 /** Short enough that several requests may get lost. */
 export const RENEW_EVERY_MS = 300;
 /**

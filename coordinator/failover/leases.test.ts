@@ -6,6 +6,7 @@ import type { NodeRef } from "../../common/model/node.js";
 import { VirtualClock } from "../../common/virtual-clock.js";
 import type { FleetListener } from "../observe/fleet.js";
 import type { Replica } from "../log/replica/replica.js";
+import { FEATURE_LEVEL } from "../state/features.js";
 import { Leases } from "./leases.js";
 
 const nodeAt = (addr: string): NodeRef => ({ cluster: "cache", addr });
@@ -14,6 +15,7 @@ const nodeAt = (addr: string): NodeRef => ({ cluster: "cache", addr });
 function leasesOf(nodes: readonly NodeRef[], agents: Readonly<Record<string, NodeRef>> = {}) {
   const listeners: FleetListener[] = [];
   const state = {
+    featureLevel: { level: FEATURE_LEVEL, version: "" },
     nodes: new Map(nodes.map((node) => [nodeKey(node), {}])),
     agents: new Map(Object.entries(agents).map(([id, node]) => [id, { id, guards: [nodeKey(node)] }])),
   } as unknown as Replica["state"];

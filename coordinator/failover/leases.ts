@@ -16,6 +16,7 @@ import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../observe/fleet.js";
 import { recordedGuard } from "../state/agents.js";
 import { failoverUnderWay } from "../state/failovers.js";
+import { allows } from "../state/features.js";
 import { primaryRecord } from "../state/primary.js";
 import { mayPredateRestore } from "./records.js";
 import type { AgentView } from "./view.js";
@@ -33,6 +34,8 @@ export type LeaseOptions = {
 
 /** A connected agent acknowledges within milliseconds. */
 const RECEIPT_MS = 1_000;
+/** Coordinators below feature level 15 grant leases of this length. */
+const OLDER_LEASE_MS = 1_500;
 /** Removed nodes are forgotten once this many reports are stored. */
 const SWEEP_FROM = 100;
 
@@ -87,9 +90,12 @@ export class Leases {
   agentOf(node: NodeRef): (AgentView & Pick<Report, "respondedMs" | "writableMs">) | null {
     const report = this.#reportOf(node);
     if (report === undefined) return null;
+    const inheritedMs = allows(this.#options.replica.state, "replicationEvidence")
+      ? LEASE_MS
+      : OLDER_LEASE_MS;
     const leaseUntilMs = Math.max(
       this.#grantedUntilMs.get(nodeKey(node)) ?? 0,
-      this.#leaderSinceMs + LEASE_MS,
+      this.#leaderSinceMs + inheritedMs,
     );
     return {
       ...report,

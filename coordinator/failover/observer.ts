@@ -32,6 +32,7 @@ export type ObserverOptions = {
 
 export const COMMAND_TIMEOUT_MS = 2_000;
 
+const SUSPECT_MS = 800;
 /** Redis counts its uptime in whole seconds. */
 const FRESH_START_MS = 2_000;
 
@@ -66,8 +67,13 @@ export class ClusterObserver {
   /** Probes all servers concurrently. */
   async refresh(): Promise<void> {
     this.#followConfiguration();
+    const { cluster, leases, clock } = this.#options;
+    // A new leader starts here after the loss of a host, and already knows that the host's agent is silent.
+    const isSuspect = (addr: string, { runId }: Server): boolean =>
+      runId === "" &&
+      clock.monotonicMs() - (leases.agentOf({ cluster, addr })?.respondedMs ?? Infinity) > SUSPECT_MS;
     const probeAll = (): Promise<boolean[]> =>
-      Promise.all([...this.#servers.values()].map(({ probe }) => probe.refresh()));
+      Promise.all([...this.#servers].map(([addr, server]) => server.probe.refresh(isSuspect(addr, server))));
     if ((await probeAll()).includes(true)) await probeAll();
   }
 

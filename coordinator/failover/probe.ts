@@ -12,7 +12,7 @@ export type ProbeResult = Pick<
 >;
 
 /** A cycle waits this long for a server. After that the server counts as silent, and delays no further cycle. */
-const OVERDUE_MS = 500;
+const OVERDUE_MS = { usual: 500, suspect: 100 };
 
 /** The leader's continuous observation of one Redis server. */
 export class Probe {
@@ -35,15 +35,18 @@ export class Probe {
     return this.#result;
   }
 
-  /** Resolves to whether the server used up the waiting time, which makes the results of other servers stale. */
-  async refresh(): Promise<boolean> {
+  /**
+   * Resolves to whether the server used up the waiting time, which makes the results of other servers stale.
+   * @param isSuspect Its agent has gone silent, so its host is probably lost.
+   */
+  async refresh(isSuspect: boolean): Promise<boolean> {
     const wasSilent = this.#result.failure?.kind === "silent";
     this.#pending ??= this.#probe();
     if (wasSilent) return false;
     const timer = new AbortController();
     const isOverdue = await Promise.race([
       this.#pending.then(() => false),
-      this.#clock.sleep(OVERDUE_MS, timer.signal).then(() => true),
+      this.#clock.sleep(isSuspect ? OVERDUE_MS.suspect : OVERDUE_MS.usual, timer.signal).then(() => true),
     ]);
     timer.abort();
     if (isOverdue) this.#fail({ kind: "silent", message: "no reply" });
