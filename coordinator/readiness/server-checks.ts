@@ -114,16 +114,17 @@ function checkReadOnly({ settings, info, rights, user }: Server): Finding | [] {
   // INFO has this field on replicas only.
   const reported = info.get("slave_read_only");
   const hint = "Set `replica-read-only yes` in the Redis configuration";
-  if (setting === undefined && reported === undefined)
+  const canOverride = !isDenied(rights["CONFIG SET"]);
+  if (setting === undefined && reported === undefined && !canOverride)
     return advice(
-      `Cannot read replica-read-only on ${NODES}. If it is "no", fencing does not stop writes`,
+      `Cannot read or set replica-read-only on ${NODES}. If it is "no", fencing does not stop writes`,
       `ACL SETUSER ${user} +config|get +config|set`,
     );
   if (setting !== "no" && reported !== "0") return [];
-  if (isDenied(rights["CONFIG GET"]) || isDenied(rights["CONFIG SET"]))
+  if (!canOverride)
     return failure(
-      `replica-read-only is "no" on ${NODES} and CONFIG is denied: fencing cannot stop writes, so two nodes could accept them`,
-      `${hint}, or allow the change: ACL SETUSER ${user} +config|get +config|set`,
+      `replica-read-only is "no" on ${NODES} and CONFIG SET is denied: fencing cannot stop writes, so two nodes could accept them`,
+      `${hint}, or allow the change: ACL SETUSER ${user} +config|set`,
     );
   return advice(
     `replica-read-only is "no" on ${NODES}. It is set to "yes" while a node is fenced, but writes sent to a replica are lost`,
@@ -149,7 +150,7 @@ function checkAnnouncedAddress({ addr, settings, announcesOtherHost }: Server): 
   if (!announcesOtherHost && port === address.port) return [];
   const host = settings["replica-announce-ip"] || address.host;
   return warning(
-    `${NODES} announces itself as ${host}:${port}. The primary's agent may not recognize it as a replica, and then fences the primary while the coordinators are unreachable`,
+    `${NODES} announces itself as ${host}:${port}. After a failover, replicas and clients are sent to the configured address, so they must be able to reach it`,
     `Set replica-announce-ip ${address.host} and replica-announce-port ${address.port}, or configure the node with the announced address`,
   );
 }

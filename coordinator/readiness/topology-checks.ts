@@ -25,7 +25,12 @@ export function topologyChecks(
   const withAgent = inUse.filter(({ fencing, isOut }) => fencing === "agent" && !isOut);
   const items = [
     ...checkReplicas(cluster, topology),
-    ...checkEach("fencing", inUse, "An agent can fence every node", (node) => checkFencing(node, topology)),
+    ...checkEach(
+      "fencing",
+      topology.nodes.length > 1 ? inUse : [],
+      "An agent runs on the host of every node",
+      (node) => checkFencing(node, cluster, topology),
+    ),
     ...checkMinReplicas(topology, inspection),
     ...checkEach("busy-detection", withAgent, "Agents can tell a busy Redis from a stuck one", (node) =>
       checkProcess(node, policy),
@@ -59,8 +64,15 @@ function checkReplicas({ name }: ClusterConfig, { primary, wouldPromote, nodes }
   return [{ ...finding, check: "replicas", nodes: ineligible.map(({ addr }) => addr) }];
 }
 
-function checkFencing({ addr, fencing, agent }: TopologyNode, { primary }: Topology): Finding | [] {
+function checkFencing(
+  { addr, fencing, agent }: TopologyNode,
+  { failover }: ClusterConfig,
+  { primary }: Topology,
+): Finding | [] {
   if (fencing === "agent") return [];
+  // An agent starts to fence once the cluster has `failover: auto` and the node has completed its first sync.
+  const isDue = failover === "auto" && addr === primary;
+  if (fencing === "noAgent" && agent?.state === "connected" && !isDue) return [];
   const [cause, hint] =
     agent === undefined
       ? ["no agent runs on the same host", "Start duck-agent on the host of every Redis node"]

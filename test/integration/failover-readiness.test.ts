@@ -24,7 +24,10 @@ test("status is clean while failover would work, and warns of revoked rights and
 
   const report = JSON.parse(await succeed(tier, "failovers", "check", "cache", "-o", "json")) as Report;
   assert.deepEqual([report.isReady, report.primary, report.wouldPromote], [true, primary.addr, replica.addr]);
-  await tier.eventually(["failovers", "check", "cache"], ({ out }) => /^ok +fencing/m.test(out));
+  await tier.eventually(
+    ["failovers", "check", "cache"],
+    ({ out }) => /^ok +fencing/m.test(out) && /^ok +busy-detection/m.test(out),
+  );
   assert.deepEqual(await problems(), []);
 
   await replica.client.call("ACL", "SETUSER", "default", "-replicaof", "-slaveof");
@@ -78,6 +81,8 @@ test("removing the primary's agent asks, switches over without losing a write, a
 
 test("removing the primary node through the REST API switches over first, if a replica is eligible", async (t) => {
   const { tier, primary, replica } = await startCluster(t, "manual");
+  // Agents fence only with failover: auto, and the checklist evaluates that mode.
+  assert.match(await succeed(tier, "failovers", "check", "cache"), /^ok +fencing/m);
   await succeed(tier, "nodes", "disable", "cache", replica.addr);
   const token = (await succeed(tier, "access", "create", "test", "--role", "operator")).trim();
   const remove = () =>
