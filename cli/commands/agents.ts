@@ -67,6 +67,10 @@ export function addAgentCommands(agents: Command, context: CommandContext): void
           { subject: `agent ${id}`, isAgreed: options.yes === true },
           (needsConfirmation) => control.removeAgent({ ...request, needsConfirmation }, call),
         );
+        if (request.isConnectedToo && response.switchovers.length > 0)
+          io.err(
+            `Stop agent ${id} on its host: while it runs, it fences its Redis whenever that is a primary\n`,
+          );
         const index = Number(response.index);
         if (format === "json" || format === "yaml") printData(io, format, { removed: id, index });
         else io.out(format === "name" ? `${id}\n` : `agent ${id} removed (index ${index})\n`);
