@@ -68,12 +68,12 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
       ],
       lateProxies: [LATE],
     },
-    "2 of 3 nodes of sessions are healthy. No primary accepts writes. 10.0.3.11:6379 has been down since 03:07:00 UTC. Both proxies leave it out.",
+    "2 of 3 nodes of sessions are healthy. No primary is available. 10.0.3.11:6379 has been down since 03:07:00 UTC. Both proxies leave it out.",
   ],
   [
     "two Redis clusters, one without a primary",
     { clusters: [SESSIONS, { ...SESSIONS, name: "carts", healthy: 1, lost: 2, lacksPrimary: true }] },
-    "1 of 3 nodes of carts is healthy. No primary accepts writes.",
+    "1 of 3 nodes of carts is healthy. No primary is available.",
   ],
   [
     "a cluster that is down",

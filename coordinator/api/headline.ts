@@ -116,7 +116,7 @@ function outageWords(clusters: readonly ClusterStanding[], { nowMs }: Situation)
 function primaryWords(known: readonly ClusterStanding[], situation: Situation): string | null {
   const found = known.find(({ lacksPrimary }) => lacksPrimary);
   if (found === undefined) return null;
-  return `${describeCounts(found, found.name)}. No primary accepts writes.${lostWords(found, situation)}`;
+  return `${describeCounts(found, found.name)}. No primary is available.${lostWords(found, situation)}`;
 }
 
 function lateWords({ lateProxies, nowMs }: Situation): string | null {

@@ -87,7 +87,7 @@ function outageProblems(
       ? `No healthy primary: clients that ask for the primary are still routed to ${primary.addr}, and writes may fail`
       : successor === undefined
         ? "No nodes in rotation"
-        : "No primary accepts writes";
+        : "No primary is available";
   // With `failover: auto` the reconciler gives the advice. A silent primary may still accept writes.
   const isSafe = nodes.every(({ role, isConclusive }) => role !== "primary" || isConclusive);
   const hint =

@@ -44,9 +44,9 @@ test("a replica that is not in sync tells what it lacks", () => {
   const lagging = { ...PRIMARY, replica_lag_bytes: "10.0.0.2:1=2100000 10.0.0.3:1=0" };
   assert.equal(wordsOf(REPLICA, lagging), "2.1 MB behind");
   const lost = { ...REPLICA, link: "connect" };
-  assert.equal(wordsOf({ ...lost, lag_seconds: "75" }), "without 10.0.0.1:1 for 1 min 15 s");
+  assert.equal(wordsOf({ ...lost, lag_seconds: "75" }), "disconnected from 10.0.0.1:1 for 1 min 15 s");
   assert.equal(wordsOf(lost), "never in sync with 10.0.0.1:1");
-  assert.equal(wordsOf({ ...lost, link: "sync" }), "copying the data of 10.0.0.1:1");
+  assert.equal(wordsOf({ ...lost, link: "sync" }), "in a full sync from 10.0.0.1:1");
 });
 
 test("a replica of a stranger or of another replica is named, with the command that mends it", () => {
@@ -62,8 +62,8 @@ test("a replica of a stranger or of another replica is named, with the command t
 });
 
 test("a second primary is told with what mends it, and a silent one as what it was", () => {
-  assert.equal(wordsOf(PRIMARY), "beside a:1, which leads: redis-cli -h b -p 1 REPLICAOF a 1");
-  assert.equal(wordsOf(PRIMARY, PRIMARY, { state: "down" }), "until it fell silent; a:1 leads");
+  assert.equal(wordsOf(PRIMARY), "in addition to a:1: redis-cli -h b -p 1 REPLICAOF a 1");
+  assert.equal(wordsOf(PRIMARY, PRIMARY, { state: "down" }), "replaced by a:1");
   const dead = { state: "down", isConclusive: true, role: "primary" } as const;
-  assert.equal(wordsOf(PRIMARY, PRIMARY, dead), "until it died; a:1 leads");
+  assert.equal(wordsOf(PRIMARY, PRIMARY, dead), "replaced by a:1");
 });

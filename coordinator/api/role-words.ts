@@ -42,13 +42,8 @@ function besideAnother(node: NodeRecord, { replica: { state } }: Around): Oddity
   const chosen = primaryRecord(state, cluster)?.to;
   const leader = chosen === undefined ? undefined : state.nodes.get(nodeKey({ cluster, addr: chosen }));
   if (leader === undefined || leader.addr === addr || leader.role !== "primary") return null;
-  // Nobody knows what a silent one is by now: it follows as soon as it is heard of.
-  if (heldStateOf(node) === "down")
-    return {
-      words: `until it ${node.isConclusive ? "died" : "fell silent"}; ${leader.addr} leads`,
-      remedy: "",
-    };
-  return { words: `beside ${leader.addr}, which leads`, remedy: follow(addr, leader.addr) };
+  if (heldStateOf(node) === "down") return { words: `replaced by ${leader.addr}`, remedy: "" };
+  return { words: `in addition to ${leader.addr}`, remedy: follow(addr, leader.addr) };
 }
 
 function ofReplica(
@@ -85,10 +80,10 @@ function ofReplica(
 
 function withoutLink(facts: Facts, from: string): string {
   if (facts["master_sync_in_progress"] === "1" || facts["link"] === "sync")
-    return `copying the data of ${from}`;
+    return `in a full sync from ${from}`;
   const seconds = Number(facts["lag_seconds"]);
   return Number.isFinite(seconds)
-    ? `without ${from} for ${spanWords(seconds * 1_000)}`
+    ? `disconnected from ${from} for ${spanWords(seconds * 1_000)}`
     : `never in sync with ${from}`;
 }
 

@@ -12,6 +12,7 @@ import { Journal } from "./journal.js";
 import { ClusterObserver } from "./observer.js";
 import type { ObserverOptions } from "./observer.js";
 import { plan } from "./plan.js";
+import { isServing } from "./primary-health.js";
 import type { Action, ClusterView, Problem, Request } from "./view.js";
 
 export type ReconcilerOptions = Omit<ExecutorOptions, "observer" | "journal" | "onChange" | "signal"> &
@@ -126,6 +127,10 @@ export class Reconciler {
       pending === undefined || this.#isCarriedOut(pending) ? null : pending.request,
     );
     for (const { resolve } of inspections) resolve(view);
+    // The failover was a false alarm. Repairs must not keep the primary waiting for its lease.
+    const isCalledOff = view.underWay === undefined && view.request === null;
+    if (isCalledOff && view.primary !== undefined && isServing(view, view.primary))
+      this.#options.leases.settle(view.name);
     const action = plan(view);
     if (action.kind === "probeAgain") return RETRY_MS;
     if (action.kind === "wait") return this.#rest(view, action, pending);

@@ -58,7 +58,7 @@ test("a hung Redis primary is down though its replica refuses writes, and the re
   await tier.become("down/out/state", 1);
   const status = await tier.say("status", "--check");
   assert.equal(status.code, 5);
-  assert.match(status.out, /error: cluster cache: No primary accepts writes/);
+  assert.match(status.out, /error: cluster cache: No primary is available/);
   await tier.become("healthy/out/standby", 1);
 });
 

@@ -1,55 +1,48 @@
 /**
- * Shows that the simulation can see: puts bugs into a copy of the tree, one at a time, and runs the scenarios and seeds until
- * one notices. A line for each: node --import tsx test/simulation/failover/mutants-program.ts
- * Exit 1 when one survives. MUTANT_SEEDS: seeds to try, default 300.
+ * Shows that the simulation detects bugs: puts one at a time into a copy of the tree, and runs the scenarios and seeds until
+ * one fails. Prints a line for each: node --import tsx test/simulation/failover/mutants-program.ts
+ * Exits with 1 if a bug survives. MUTANT_SEEDS: seeds to try, default 300.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { inCopy, output, ROOT } from "../in-copy.js";
 
-const CHANGES = "coordinator/failover/primary-changes.ts";
-const GUARD = "agent/guard/redis-guard.ts";
+const FAILOVER = "coordinator/failover";
+const FENCER = "agent/fencing/fencer.ts";
 
 const MUTANTS: readonly (readonly [name: string, file: string, from: string, to: string])[] = [
-  ["an agent ignores when a lease ends", GUARD, "if (nowMs < this.#leaseUntilMs) return", "return"],
-  ["a fence that was refused is forgotten", GUARD, "if (this.#owed !== null) return", "if (false) return"],
+  ["an agent ignores the end of a lease", FENCER, `await this.#fence("expired");`, "return;"],
+  ["a restarted server is not fenced", FENCER, `if (hasRestarted) return this.#fence("restarted");`, ""],
   [
-    "a server that has started gives its data away",
-    "agent/guard/guarded-redis.ts",
-    `tell("KILL", "TYPE", "replica")`,
-    "null",
+    "a restarted server finishes a full sync",
+    "redis/driver.ts",
+    `"KILL", "TYPE", "replica"`,
+    `"SETNAME", "x"`,
   ],
   [
-    "nobody waits for the end of a lease",
-    "coordinator/failover/leases.ts",
-    "await this.#until(node, overMs - nowMs,",
-    "await this.#until(node, 0 * overMs,",
+    "the leader does not wait for a lease to expire",
+    `${FAILOVER}/plan-promotion.ts`,
+    "if (unconfirmed.length > 0 &&",
+    "if (false &&",
   ],
   [
-    "a primary that takes no writes is granted them",
-    "coordinator/failover/leases.ts",
-    `if (holder === node.addr && state !== "unable") continue;`,
-    "",
+    "a diverged dataset is overwritten",
+    `${FAILOVER}/plan-repairs.ts`,
+    "if (status.keys === 0 ||",
+    "if (true ||",
+  ],
+  ["every replica is eligible", `${FAILOVER}/candidates.ts`, "return recorded === null ||", "return true ||"],
+  [
+    "the replica with the least data is promoted",
+    `${FAILOVER}/candidates.ts`,
+    "(theirs[at] ?? 0) - value",
+    "value - (theirs[at] ?? 0)",
   ],
   [
-    "whoever has the least takes over",
-    "coordinator/failover/choose.ts",
-    `candidates.find(({ addr }) => judgeCandidate(addr, counted).kind === "possible")`,
-    "candidates.at(-1)",
-  ],
-  [
-    "a failover is taken up without a look at the candidate",
-    CHANGES,
-    `if (choice.kind === "refused") return choice.problem;`,
-    "",
-  ],
-  ["who hangs up is taken for gone", "checks/redis/redis-server.ts", "HANG_UPS_MAX = 2", "HANG_UPS_MAX = 0"],
-  ["nobody is fenced before another one leads", CHANGES, "if (guarded.length > 0) {", "if (false) {"],
-  [
-    "a failover that was broken off is left at that",
-    "coordinator/failover/conductor.ts",
-    "if (await this.#changes.finish(open, servers))",
-    "if (open === undefined)",
+    "a busy primary counts as stuck",
+    "agent/fencing/local-redis.ts",
+    `< BUSY_MEMORY_MS ? "busy"`,
+    `< BUSY_MEMORY_MS ? "stuck"`,
   ],
 ];
 const SEEDS = process.env["MUTANT_SEEDS"] ?? "300";
