@@ -9,7 +9,7 @@ import type { ServerView } from "./view.js";
 const primary = (addr: string, keys = 0, replicationId = addr) =>
   aServer(addr, { role: "primary", keys, replicationId });
 const replica = (addr: string, source: string, replicationId = source) =>
-  aServer(addr, { source, keys: 1, replicationId });
+  aServer(addr, { source, keys: 1, replicationId, isLinkUp: true });
 const waiting = (addr: string, keys = 0) => aServer(addr, { role: "fenced", keys, replicationId: addr });
 const silent = (addr: string, wasPrimary = false) =>
   aServer(addr, null, {

@@ -19,6 +19,21 @@ export function firstPrimary(servers: readonly ServerView[]): FirstPrimary {
   if (owners.length > 1) return disputed(owners);
   const isFollowed = (primary: LiveServer): boolean => ready.some((server) => follows(server, primary));
   const found = owners[0] ?? primaries.find(isFollowed);
+  // The first sync would replace a replica's data with less.
+  const richer = ready.find(
+    ({ status }) =>
+      status.role === "replica" && !status.isLinkUp && status.keys > (found?.status.keys ?? Infinity),
+  );
+  if (
+    found !== undefined &&
+    richer !== undefined &&
+    (found.status.role === "fenced" || found.status.keys === 0)
+  ) {
+    return undecided(
+      `No primary is chosen yet, because ${found.addr} has ${counted(found.status.keys, "key")} and the disconnected replica ${richer.addr} has ${richer.status.keys}`,
+      "Choose the node whose data you need with duckctl nodes promote",
+    );
+  }
   if (found !== undefined)
     return { kind: "chosen", addr: found.addr, reason: isFollowed(found) ? FOUND : "the only one with data" };
   const [first] = primaries;

@@ -58,12 +58,18 @@ function isProvenByLink(view: ClusterView, addr: string, status: ServerStatus): 
   const { evidence, policy } = view;
   const exclusion = evidence?.replicas[addr]?.exclusion ?? "syncing";
   if (exclusion !== "syncing" && evidence?.lastSeen === undefined) return false;
-  const id = evidence?.history[0]?.id ?? UNCOUNTED;
+  const id = evidence?.history[0]?.id;
+  const releasedId = evidence?.replicas[addr]?.releasedId ?? status.replicationId;
+  // A primary takes a new ID when its first replica connects, which the leader may not have seen yet.
+  const hasSynced =
+    id === undefined ||
+    id === status.replicationId ||
+    (id === UNCOUNTED && releasedId !== status.replicationId);
   const sinceLossMs = view.nowMs - (view.primary?.respondedMs ?? view.nowMs);
   return (
     status.role !== "primary" &&
     status.hasBacklog &&
-    (id === UNCOUNTED || id === status.replicationId) &&
+    hasSynced &&
     status.linkDownMs !== null &&
     (disconnectedMs(view, status) ?? status.linkDownMs - sinceLossMs) <=
       policy.maxDisconnectMs + ROUNDING_MS &&

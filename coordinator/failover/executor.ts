@@ -63,7 +63,7 @@ export class Executor {
         return this.#attempt(view, action.addr, async ({ addr, status }) => {
           await observer
             .driverOf(addr)
-            .fence({ hasRestarted: addr !== view.primary?.addr || hasRestarted(view, status.runId) });
+            .fence({ hasRestarted: addr !== view.primary?.addr || hasRestarted(view, status) });
           journal.step(`${addr} was fenced`);
         });
       case "detach":
@@ -77,9 +77,8 @@ export class Executor {
       case "abort":
         return this.#abort(view, view.underWay as FailoverRecord, action.note);
       case "switchover":
-        return this.#attempt(view, action.choice.addr, () =>
-          this.#switchOver(view, action.from, action.choice, asker),
-        );
+        observer.noteAttempt(action.choice.addr, { switchoverAtMs: view.nowMs + BACKOFF_MS.most });
+        return this.#switchOver(view, action.from, action.choice, asker);
       case "backUp":
         return void this.#backUp(view, serverAt(view, action.addr) as LiveServer);
       case "attach":

@@ -39,6 +39,7 @@ const FRESH_START_MS = 2_000;
 const NO_ATTEMPTS: Attempts = {
   failures: 0,
   retryAtMs: 0,
+  switchoverAtMs: 0,
   problem: null,
   releasedDataset: "",
   isBackingUp: false,

@@ -15,6 +15,10 @@ export function planBootstrap(view: ClusterView): Action {
     (left, right) => Number(left.isLeaving) - Number(right.isLeaving),
   );
   const choice = firstPrimary(inServiceFirst);
+  // Without its primary a cluster has fenced replicas of any age, which the rules for a new cluster cannot compare.
+  const isFoundRunning = choice.kind === "chosen" && serverAt(view, choice.addr)?.status?.role === "primary";
+  if (view.record !== undefined && !isFoundRunning && view.servers.some(({ status }) => status?.keys !== 0))
+    return wait(operatorDecision(view, `The primary ${view.record.to} was removed from the cluster`));
   if (choice.kind === "undecided") return wait(choice.problem);
   const { problem, retryAtMs = 0 } = serverAt(view, choice.addr)?.attempts ?? {};
   if (view.nowMs < retryAtMs) return problem == null ? wait() : wait(problem);

@@ -30,17 +30,21 @@ export function planPromotion(view: ClusterView, choice: Choice, isForced = fals
   const unconfirmed = suspects.filter((server) => isGuarded(server) && !isConfirmedFenced(view, server));
   const untilMs = Math.max(...unconfirmed.map((server) => fencedAtMs(view, server)));
   if (unconfirmed.length > 0 && (withheldSinceMs === null || nowMs < untilMs)) {
+    const detach = untilMs === Infinity ? replicaToDetach(view, choice.addr, suspects) : null;
+    const { problem = null, retryAtMs = 0 } = serverAt(view, detach ?? "")?.attempts ?? {};
+    if (problem !== null && nowMs < retryAtMs)
+      return { kind: "wait", problems: [problem], untilMs: retryAtMs };
     return {
       kind: "expireLeases",
       next: choice.addr,
       // An agent that is silent may only be stalled. If it returns with a working primary, the failover is called off.
       revoke: unconfirmed.filter((server) => isHeard(view, server)).map(({ addr }) => addr),
-      detach: untilMs === Infinity ? replicaToDetach(view, choice.addr, suspects) : null,
+      detach,
       untilMs,
     };
   }
   // 3. A replica that points at the target would copy its dataset immediately, before any backup.
-  const isResumed = target === view.primary && isLive(target) && !hasRestarted(view, target.status.runId);
+  const isResumed = target === view.primary && isLive(target) && !hasRestarted(view, target.status);
   const exposed = others.find(
     ({ status, attempts }) =>
       status?.source === choice.addr &&
@@ -74,10 +78,7 @@ export function mayAcceptWrites(view: ClusterView, server: ServerView): boolean 
       !hasExited(view, server)
     );
   return (
-    server === view.primary &&
-    status.role === "fenced" &&
-    isGuarded(server) &&
-    !hasRestarted(view, status.runId)
+    server === view.primary && status.role === "fenced" && isGuarded(server) && !hasRestarted(view, status)
   );
 }
 

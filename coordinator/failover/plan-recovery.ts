@@ -7,6 +7,7 @@ import {
   hasFewerKeys,
   ineligibility,
   isUpToDate,
+  knownLossBytes,
   rank,
   staleness,
   wasPromotedByUs,
@@ -17,6 +18,9 @@ import { diagnose, hasRestarted, maybeSlow } from "./primary-health.js";
 import { operatorDecision } from "./problems.js";
 import { isLive, wait } from "./view.js";
 import type { Action, ClusterView, LiveServer, ServerView } from "./view.js";
+
+/** After a power loss, the primary's host gets this long to boot before a restarted replica that was in sync takes over. */
+const REBOOT_MS = 10_000;
 
 export function planRecovery(view: ClusterView, primary: ServerView): Action {
   // An operator has taken the primary out of service, for example to restart it.
@@ -48,7 +52,7 @@ function planForResponsivePrimary(view: ClusterView, primary: LiveServer): Actio
   if (maybeSlow(view, primary)) return { kind: "probeAgain" };
   if (!canHoldLease(primary))
     return planFailover(view, `${addr} is fenced, and its agent cannot reach the leader`);
-  if (hasRestarted(view, status.runId) || status.role === "replica") return planAfterRestart(view, primary);
+  if (hasRestarted(view, status) || status.role === "replica") return planAfterRestart(view, primary);
   return promote(view, primary, `${addr} was fenced, and no other node has accepted writes`);
 }
 
@@ -58,11 +62,19 @@ function planFailover(view: ClusterView, reason: string): Action {
   if (view.servers.some((server) => server !== primary && mayYetQualify(view, server)))
     return { kind: "probeAgain" };
   const eligible = eligibleReplicas(view);
-  const best = eligible.find(({ attempts }) => attempts.retryAtMs <= nowMs) ?? eligible[0];
+  const usable = eligible.filter(({ attempts }) => attempts.retryAtMs <= nowMs);
+  // A replica that is out of service would get no traffic as the primary.
+  const inService =
+    usable[0]?.isLeaving === true
+      ? usable.find((server) => !server.isLeaving && isUpToDate(view, server))
+      : undefined;
+  const best = inService ?? usable[0] ?? eligible[0];
   if (best === undefined)
     return wait(operatorDecision(view, `${reason}, and no replica is eligible for automatic failover`));
   // A primary that returns loses nothing, which is better than promoting a replica that lacks writes.
-  const untilMs = (primary?.respondedMs ?? 0) + policy.busyTimeoutMs;
+  const isHostLost = primary?.failure?.kind === "silent" && knownLossBytes(view, best.status) === 0;
+  const untilMs =
+    (primary?.respondedMs ?? 0) + Math.min(policy.busyTimeoutMs, isHostLost ? REBOOT_MS : Infinity);
   if (!isUpToDate(view, best) && (nowMs < untilMs || primary?.status?.isLoading === true)) {
     const until =
       primary?.status?.isLoading === true
@@ -81,9 +93,7 @@ function planFailover(view: ClusterView, reason: string): Action {
 /** The primary responds, but may have lost data. The server with the newest data wins; in doubt the primary stays. */
 function planAfterRestart(view: ClusterView, primary: LiveServer): Action {
   const { addr, status } = primary;
-  const what = hasRestarted(view, status.runId)
-    ? `${addr} restarted`
-    : `${addr} was reconfigured as a replica`;
+  const what = hasRestarted(view, status) ? `${addr} restarted` : `${addr} was reconfigured as a replica`;
   const others = view.servers.filter(
     (server) => server !== primary && !(server.isStranger && server.status?.role !== "replica"),
   );
@@ -114,7 +124,7 @@ function planAfterRestart(view: ClusterView, primary: LiveServer): Action {
   const absent = others.filter(
     (server) =>
       (server.status === null || server.status.isLoading) &&
-      (isSmaller || view.evidence?.replicas[server.addr]?.exclusion === null),
+      (isSmaller || view.evidence === undefined || view.evidence.replicas[server.addr]?.exclusion === null),
   );
   if (witness === undefined && absent.length > 0 && !isIntact(view, primary)) {
     const names = absent.map((server) => server.addr).join(" or ");
@@ -130,7 +140,8 @@ function planAfterRestart(view: ClusterView, primary: LiveServer): Action {
 }
 
 function hasNewerData(view: ClusterView, server: LiveServer, primary: LiveServer): boolean {
-  if (server.status.isLoading) return false;
+  const isCopy = server.status.isLinkUp && server.status.replicationId === primary.status.replicationId;
+  if (server.status.isLoading || isCopy) return false;
   const history = view.evidence?.history ?? [];
   if (areComparable(view, server, primary))
     return (positionIn(history, server.status) ?? 0) > (positionIn(history, primary.status) ?? 0);
@@ -150,8 +161,9 @@ function areComparable({ evidence }: ClusterView, ...servers: readonly LiveServe
 /** Whether a restarted primary has everything that it was last seen with. */
 function isIntact(view: ClusterView, { status }: LiveServer): boolean {
   const position = positionIn(view.evidence?.history ?? [], status);
-  if (!hasRestarted(view, status.runId) && position !== null) return true;
-  if (position === null) return status.hasAof && !hasFewerKeys(view, status);
+  if (!hasRestarted(view, status) && position !== null) return true;
+  if (position === null)
+    return status.hasAof && (view.evidence === undefined ? status.keys > 0 : !hasFewerKeys(view, status));
   return position >= (view.evidence?.lastSeen?.offset ?? Infinity);
 }
 
@@ -159,7 +171,7 @@ function isIntact(view: ClusterView, { status }: LiveServer): boolean {
 export function planRejectingPrimary(view: ClusterView, primary: LiveServer): Action | null {
   if (view.mode !== "auto" || !primary.isRejectingWrites || primary.node.overlay !== null) return null;
   const best = eligibleReplicas(view).find(
-    ({ status, attempts }) => status.isLinkUp && attempts.retryAtMs <= view.nowMs,
+    ({ status, attempts }) => status.isLinkUp && attempts.switchoverAtMs <= view.nowMs,
   );
   if (best === undefined || view.wallMs < view.cooldownUntilMs) return null;
   const reason = `${primary.addr} rejected writes because it cannot save its data`;

@@ -23,7 +23,11 @@ function planServer(view: ClusterView, server: LiveServer, primary: LiveServer):
   if (server.isStranger && status.role === "primary" && status.keys > 0)
     return wait(foreignDataset(view, server, primary));
   const isAttached = status.role === "replica" && !isMisconfigured(view, server, primary);
-  if (isAttached && (status.isLinkUp || !needsBackup(view, server) || wasFoundSyncing(view))) {
+  // A link to the primary's previous process can look up for a minute.
+  const isInSync =
+    status.isLinkUp &&
+    (status.source !== primary.addr || status.replicationId === primary.status.replicationId);
+  if (isAttached && (isInSync || !needsBackup(view, server) || wasFoundSyncing(view))) {
     const everyMs = status.isLinkUp ? AUTHENTICATE_EVERY_MS.linkUp : AUTHENTICATE_EVERY_MS.linkDown;
     return view.nowMs - attempts.authenticatedMs >= everyMs ? { kind: "authenticate", addr } : wait();
   }

@@ -12,6 +12,8 @@ export function planRequest(view: ClusterView, request: Request): Action {
   const server = serverAt(view, request.addr);
   if (server === undefined)
     return refuse(`${request.addr} is not a node of ${view.name}`, `duckctl nodes list ${view.name}`);
+  const isCommitted = view.mode === "auto" && view.primary !== undefined;
+  if (request.kind === "switchOverFrom" && isCommitted && server !== view.primary) return wait();
   if (maybeSlow(view, server)) return { kind: "probeAgain" };
   if (!isLive(server))
     return refuse(`${server.addr} does not respond: ${server.failure?.message}`, unreachableHint(view));
@@ -39,7 +41,8 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
     );
   const primaries = workingPrimaries(view);
   const from = primaries.find((server) => server !== target);
-  if (from === undefined && primaries.length === 1 && view.underWay === undefined) return wait();
+  const isRecorded = (view.primary ?? target) === target && view.underWay === undefined;
+  if (from === undefined && primaries.length === 1 && isRecorded) return wait();
   if (from !== undefined && primaries.length === 1) {
     return status.isLinkUp
       ? { kind: "switchover", from: from.addr, choice }
@@ -74,7 +77,11 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
 }
 
 function planSwitchOverFrom(view: ClusterView, from: LiveServer): Action {
-  if (!workingPrimaries(view).includes(from)) return wait();
+  if (!workingPrimaries(view).includes(from)) {
+    return view.mode === "auto" && from === view.primary
+      ? refuse(`${from.addr} is the primary, but accepts no writes at the moment`, "duckctl status")
+      : wait();
+  }
   const isSuitable = (server: LiveServer): boolean =>
     server.status.isLinkUp &&
     server.status.replicationId === from.status.replicationId &&

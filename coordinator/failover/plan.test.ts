@@ -152,7 +152,7 @@ test("a busy primary gets busy_timeout, and a stopped, stuck or vanished one get
     const agent = anAgent({ liveness: { activity, silentMs, isProcessVisible: true } });
     return planned([aServer("a:1", null, { agent, respondedMs: NOW_MS - silentMs }), aServer("b:1", {})]);
   };
-  const patience = { busy: 30_000, unknown: 30_000, stopped: 1_000, stuck: 1_000, gone: 1_000 } as const;
+  const patience = { busy: 30_500, unknown: 30_000, stopped: 1_000, stuck: 1_000, gone: 1_000 } as const;
 
   for (const [activity, patienceMs] of Object.entries(patience)) {
     assert.equal(after(activity as Activity, patienceMs - 1), "wait", activity);
@@ -307,4 +307,74 @@ test("after a restore the node that the replicas follow is adopted, whatever the
     /^wait: .*restored from a backup/,
   );
   assert.equal(planned([healthy, aServer("b:1", { isLinkUp: true })], { mayBeRestored: true }), "wait");
+});
+
+test("an empty first primary is not chosen over a disconnected replica with data", () => {
+  const fresh = { primary: undefined, record: undefined, evidence: undefined };
+
+  assert.match(
+    planned([fenced("a:1", EMPTY), aServer("b:1", {})], fresh),
+    /^wait: .*a:1 has 0 keys .* b:1 has 100/,
+  );
+});
+
+test("after the primary is removed from the cluster, the operator chooses among its replicas", () => {
+  const action = planned([aServer("b:1", {}), fenced("c:1", { offset: 10, keys: 10 })]);
+
+  assert.match(action, /^wait: The primary a:1 was removed.*nodes promote cache ADDR$/);
+});
+
+test("a record without evidence neither deposes a working primary nor resumes an empty one", () => {
+  const older = { evidence: undefined };
+  const restartedLongAgo = aServer("a:1", { role: "primary", runId: "new" });
+
+  assert.equal(planned([restartedLongAgo, aServer("b:1", { isLinkUp: true })], older), "wait");
+  assert.match(
+    planned([fenced("a:1", { ...EMPTY, hasAof: true }), aServer("b:1", null)], older),
+    /^wait: .*b:1 still holds/,
+  );
+});
+
+test("a failed switchover does not delay a failover, and a replica in service is preferred", () => {
+  const replica = aServer("b:1", {});
+  const tried = { ...replica, attempts: { ...replica.attempts, switchoverAtMs: NOW_MS + 60_000 } };
+
+  assert.equal(planned([exited(), tried]), "begin b:1");
+  assert.equal(planned([exited(), { ...replica, isLeaving: true }, aServer("c:1", {})]), "begin c:1");
+});
+
+test("forcing the promotion of a replica that was promoted by hand records it", () => {
+  const request = { kind: "promote", addr: "b:1", isForced: true } as const;
+
+  assert.equal(
+    planned([aServer("a:1", null), aServer("b:1", { role: "primary" })], { request }),
+    "begin b:1",
+  );
+});
+
+test("a drain waits for a primary that is fenced, but not for a dead node that was replaced", () => {
+  const leaving = (addr: string) => ({ request: { kind: "switchOverFrom", addr } as const });
+
+  assert.match(
+    planned([fenced("a:1", {}), aServer("b:1", {})], leaving("a:1")),
+    /^refuse: a:1 is the primary/,
+  );
+  assert.equal(planned([healthy, aServer("b:1", null)], leaving("b:1")), "wait");
+});
+
+test("a coordinator that has just started lets the primary's agent reconnect before it fails over", () => {
+  const agent = anAgent({ heardMs: Number.NEGATIVE_INFINITY });
+  const after = (silentMs: number): string =>
+    planned([aServer("a:1", null, { agent, respondedMs: NOW_MS - silentMs }), aServer("b:1", {})]);
+
+  assert.equal(after(4_999), "wait");
+  assert.match(after(5_000), /^expireLeases/);
+});
+
+test("a link to the primary's previous process neither makes a replica eligible nor exempts it from a backup", () => {
+  const evidence = someEvidence({ history: [{ id: "", endOffset: null }], replicas: {} });
+  const stale = aServer("b:1", { isLinkUp: true, replicationId: "old" });
+
+  assert.match(planned([exited(), stale], { evidence }), /no replica is eligible/);
+  assert.equal(planned([healthy, stale], { evidence }), "detach b:1");
 });

@@ -1,22 +1,35 @@
 /** Whether the committed primary works, is only slow, or has to be replaced. */
 import { formatDuration } from "../../common/duration.js";
 import { LEASE_MS } from "../../common/model/lease.js";
+import type { ServerStatus } from "../../redis/status.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
 
 /** An agent reports every 300 ms. An older report says nothing about the present. */
 const REPORT_FRESH_MS = 1_000;
+/** Agents need this long to reconnect to a coordinator that has just started. */
+const RECONNECT_MS = 5_000;
+/** A server may have become busy this long after its last response, at its next check. */
+const CHECK_INTERVAL_MS = 500;
 /** A slow server may hold the newest data, so decisions wait this long for it. */
 const SLOW_SERVER_MS = 2_000;
 
 export function isServing(view: ClusterView, primary: ServerView): primary is LiveServer {
   const { status } = primary;
   if (status === null || status.role !== "primary" || status.isLoading) return false;
-  return view.mode !== "auto" || !hasRestarted(view, status.runId);
+  return view.mode !== "auto" || !hasRestarted(view, status);
 }
 
-/** Also true where the committed process is not known. */
-export function hasRestarted({ evidence, record }: ClusterView, runId: string): boolean {
-  return runId !== (evidence?.runId ?? record?.end.run);
+/** Whether the committed primary is another process than the one that was confirmed, or that one is not known. */
+export function hasRestarted(
+  { evidence, record, servers, mayBeRestored }: ClusterView,
+  primary: ServerStatus,
+): boolean {
+  if (primary.runId === (evidence?.runId ?? record?.end.run)) return false;
+  // Records from older versions or from a backup may predate a restart that is long over.
+  const isFollowed = servers.some(
+    ({ status }) => status?.isLinkUp === true && status.replicationId === primary.replicationId,
+  );
+  return !(isFollowed && (evidence === undefined || mayBeRestored));
 }
 
 export type Diagnosis =
@@ -32,8 +45,11 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
     nowMs - sinceMs >= patienceMs
       ? { kind: "failed", reason: `${addr} ${what} for ${formatDuration(patienceMs)}` }
       : { kind: "uncertain", untilMs: sinceMs + patienceMs };
-  if (failure?.kind === "busy") return after(policy.busyTimeoutMs, respondedMs, "was busy");
+  if (failure?.kind === "busy")
+    return after(policy.busyTimeoutMs, respondedMs + CHECK_INTERVAL_MS, "was busy");
   if (failure?.kind === "rejected") return { kind: "uncertain" };
+  if (agent?.heardMs === Number.NEGATIVE_INFINITY)
+    return after(Math.max(policy.downAfterMs, RECONNECT_MS), respondedMs, "was unreachable");
   if (agent === null || !isHeard(view, primary))
     return after(policy.downAfterMs, respondedMs, "was unreachable");
   switch (agent.liveness?.activity ?? "unknown") {
@@ -43,7 +59,7 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
         ? { kind: "uncertain" }
         : after(policy.downAfterMs, primary.writableMs ?? 0, "was unreachable and rejected writes");
     case "busy":
-      return after(policy.busyTimeoutMs, respondedMs, "was busy");
+      return after(policy.busyTimeoutMs, respondedMs + CHECK_INTERVAL_MS, "was busy");
     case "unknown":
       return after(policy.busyTimeoutMs, respondedMs, "did not respond");
     case "stopped":

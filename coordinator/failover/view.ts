@@ -79,6 +79,8 @@ export type Attempts = {
   /** Consecutive failed actions. */
   readonly failures: number;
   readonly retryAtMs: number;
+  /** The earliest time for an automatic switchover to it. A failed switchover must not delay a failover. */
+  readonly switchoverAtMs: number;
   /** Why the last action failed. Null: it did not. */
   readonly problem: Problem | null;
   /** The `datasetId` that was backed up, or that the operator agreed to discard. */

@@ -70,6 +70,7 @@ export function aServer(
     attempts: {
       failures: 0,
       retryAtMs: 0,
+      switchoverAtMs: 0,
       problem: null,
       releasedDataset: "",
       isBackingUp: false,
