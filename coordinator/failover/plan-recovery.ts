@@ -140,7 +140,9 @@ function planAfterRestart(view: ClusterView, primary: LiveServer): Action {
 }
 
 function hasNewerData(view: ClusterView, server: LiveServer, primary: LiveServer): boolean {
-  const isCopy = server.status.isLinkUp && server.status.replicationId === primary.status.replicationId;
+  // A server that starts as a primary takes a new ID, so a replica with that ID has synced since the restart.
+  const isCopy =
+    primary.status.role === "primary" && server.status.replicationId === primary.status.replicationId;
   if (server.status.isLoading || isCopy) return false;
   const history = view.evidence?.history ?? [];
   if (areComparable(view, server, primary))

@@ -1,5 +1,4 @@
 /** Makes every server replicate from a working primary, without overwriting writes that only that server holds. */
-import { FIRST_CHOICE } from "../../common/model/failover.js";
 import { datasetId, divergedBytes } from "./lineage.js";
 import { divergedDataset, foreignDataset } from "./problems.js";
 import { isLive, serverAt, wait } from "./view.js";
@@ -27,7 +26,7 @@ function planServer(view: ClusterView, server: LiveServer, primary: LiveServer):
   const isInSync =
     status.isLinkUp &&
     (status.source !== primary.addr || status.replicationId === primary.status.replicationId);
-  if (isAttached && (isInSync || !needsBackup(view, server) || wasFoundSyncing(view))) {
+  if (isAttached && (isInSync || !needsBackup(view, server) || wasFoundSyncing(view, server))) {
     const everyMs = status.isLinkUp ? AUTHENTICATE_EVERY_MS.linkUp : AUTHENTICATE_EVERY_MS.linkDown;
     return view.nowMs - attempts.authenticatedMs >= everyMs ? { kind: "authenticate", addr } : wait();
   }
@@ -62,8 +61,8 @@ function needsBackup(
 }
 
 /** The operator, not a failover, pointed the replica at this primary. */
-function wasFoundSyncing({ mode, record }: ClusterView): boolean {
-  return mode !== "auto" || record?.by === FIRST_CHOICE;
+function wasFoundSyncing({ mode }: ClusterView, { node }: LiveServer): boolean {
+  return mode !== "auto" || node.hasJoined !== true;
 }
 
 /** A working chain of replicas is the operator's choice, unless it runs through the former primary. */

@@ -142,6 +142,10 @@ for (const [what, primary, replica, expected] of RESTARTS)
     assert.match(planned([fenced("a:1", primary), other]), expected);
   });
 
+test("a replica whose link still looks up wins against a primary that restarted fenced from an old RDB file", () => {
+  assert.equal(planned([fenced("a:1", fromRdb(400)), aServer("b:1", { isLinkUp: true })]), "begin b:1");
+});
+
 test("a restarted primary is fenced while the decision is open, and its replicas are detached before it resumes", () => {
   assert.equal(planned([aServer("a:1", { ...EMPTY, role: "primary" }), aServer("b:1", null)]), "fence a:1");
   assert.equal(planned([fenced("a:1", FROM_AOF), aServer("b:1", {})]), "detach b:1");
@@ -367,8 +371,8 @@ test("a coordinator that has just started lets the primary's agent reconnect bef
   const after = (silentMs: number): string =>
     planned([aServer("a:1", null, { agent, respondedMs: NOW_MS - silentMs }), aServer("b:1", {})]);
 
-  assert.equal(after(4_999), "wait");
-  assert.match(after(5_000), /^expireLeases/);
+  assert.equal(after(9_999), "wait");
+  assert.match(after(10_000), /^expireLeases/);
 });
 
 test("a link to the primary's previous process neither makes a replica eligible nor exempts it from a backup", () => {

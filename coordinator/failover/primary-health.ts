@@ -7,7 +7,7 @@ import type { ClusterView, LiveServer, ServerView } from "./view.js";
 /** An agent reports every 300 ms. An older report says nothing about the present. */
 const REPORT_FRESH_MS = 1_000;
 /** Agents need this long to reconnect to a coordinator that has just started. */
-const RECONNECT_MS = 5_000;
+const RECONNECT_MS = 10_000;
 /** A server may have become busy this long after its last response, at its next check. */
 const CHECK_INTERVAL_MS = 500;
 /** A slow server may hold the newest data, so decisions wait this long for it. */
@@ -29,7 +29,7 @@ export function hasRestarted(
   const isFollowed = servers.some(
     ({ status }) => status?.isLinkUp === true && status.replicationId === primary.replicationId,
   );
-  return !(isFollowed && (evidence === undefined || mayBeRestored));
+  return !(primary.role === "primary" && isFollowed && (evidence === undefined || mayBeRestored));
 }
 
 export type Diagnosis =

@@ -53,7 +53,7 @@ export function aServer(
   const respondedMs = status === null ? NOW_MS - 10_000 : NOW_MS;
   return {
     addr,
-    node: nodeRecord("cache", addr),
+    node: nodeRecord("cache", addr, { hasJoined: true }),
     status: status === null ? null : aStatus(status),
     failure: status === null ? { kind: "silent", message: "no reply" } : null,
     isRejectingWrites: false,
