@@ -118,7 +118,12 @@ export class ClusterMonitor {
       inspection = await inspectServers(addrs, { checks: cluster.checks, clock, signal, earlier });
       this.#inspection = inspection;
     }
-    const checklist = await buildChecklist(cluster, inspection, this.#options);
+    let checklist = await buildChecklist(cluster, inspection, this.#options);
+    if (isForced && checklist.wouldPromote === null && inspection.servers.length > 1) {
+      // The assessment counts a server as silent if a new connection is slow. A request has no grace period to hide that.
+      await clock.sleep(EVALUATE_MS.withProblem, signal);
+      checklist = await buildChecklist(cluster, inspection, this.#options);
+    }
     this.#record(checklist.items.filter(({ isInStatus }) => isInStatus));
     if (this.#hasServerProblem() || inspection.uninspected.length > 0)
       this.#inspectAtMs = Math.min(this.#inspectAtMs, startMs + INSPECT_MS.withProblem);

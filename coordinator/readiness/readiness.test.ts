@@ -91,9 +91,23 @@ test("only the leader monitors, and only clusters with failover: auto", async ()
   await clock.advance(5_000);
   assert.equal(problems().length, 1);
 
-  const { items } = await readiness.check(await configure("off"));
+  const checked = readiness.check(await configure("off"));
+  await clock.advance(1_000);
+  const { items } = await checked;
   assert.equal(items.find(({ check }) => check === "replicas")?.result, "failed");
   assert.deepEqual([problems(), clock.pendingTimers], [[], 0]);
+});
+
+test("a request does not fail because a replica was slow to respond once", async () => {
+  const { clock, world, configure, readiness } = await setUp();
+  world.isEligible = false;
+
+  const checked = readiness.check(await configure("off"));
+  await clock.advance(500);
+  world.isEligible = true;
+  await clock.advance(500);
+
+  assert.equal((await checked).wouldPromote, REPLICA);
 });
 
 async function setUp() {
