@@ -29,7 +29,7 @@ test("a failover shows its reason and backups, and says when the loss is unknown
   assert.match(text, /Reason: b:1 exited\n.*Data loss: unknown/s);
   assert.match(
     text,
-    /Backup: the dataset of b:1 \(1000 keys, 24\.5 kB\) is in \/data\/b\.rdb on coordinator c1/,
+    /Backup: the dataset of b:1 \(1000 keys, 24\.5 kB\) was saved to \/data\/b\.rdb on coordinator c1/,
   );
 });
 

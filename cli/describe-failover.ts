@@ -6,10 +6,14 @@ import type { Failover } from "../proto/gen/clusterduck/v1/control_pb.js";
 /** The summary of a change of the primary, its details, and each step with its time. */
 export function describeFailover(failover: Failover): string {
   const { by, reason, note, began, steps, backups } = failover;
-  const beganMs = began === undefined ? 0 : timestampMs(began);
+  // Fencing starts before the change is recorded.
+  const beganMs = Math.min(
+    ...[began, steps[0]?.at].flatMap((at) => (at === undefined ? [] : timestampMs(at))),
+    Date.now(),
+  );
   const details = [
     ["Reason", reason],
-    ["Note", note],
+    ["Note", note === reason ? "" : note],
     ["Requested by", by.replace(/^api:/, "")],
     ["Started", new Date(beganMs).toISOString()],
     ["Data loss", describeLoss(failover)],
@@ -19,8 +23,8 @@ export function describeFailover(failover: Failover): string {
     ]),
   ].flatMap(([label, value]) => (value === "" ? [] : [`  ${label}: ${value}`]));
   const timeline = steps.map(({ at, text }) => {
-    const sinceMs = at === undefined ? 0 : Math.round(timestampMs(at) - beganMs);
-    return `  ${`${sinceMs < 0 ? "" : "+"}${sinceMs} ms`.padStart(10)}  ${text}`;
+    const sinceMs = at === undefined ? 0 : Math.max(0, Math.round(timestampMs(at) - beganMs));
+    return `  ${`+${sinceMs} ms`.padStart(10)}  ${text}`;
   });
   return [summaryOf(failover), ...details, ...timeline, ""].join("\n");
 }
@@ -33,5 +37,7 @@ export function summaryOf({ summary, cluster, to, outcome }: Failover): string {
 function describeLoss({ kind, outcome, lostBytes }: Failover): string {
   if (lostBytes !== undefined) return formatLoss(Number(lostBytes));
   const isMeasurable = kind === "failover" && outcome === "done";
-  return isMeasurable ? "unknown; it can be measured only if the old primary returns with its data" : "";
+  return isMeasurable
+    ? "unknown; it can be measured only if the old primary returns with its replication offset, which an AOF does not keep"
+    : "";
 }

@@ -74,7 +74,7 @@ export function formatLoss(lostBytes: number): string {
 export function formatBackup(backup: FailoverReport["backups"][number]): string {
   const { addr, keys, bytes, path, coordinator } = backup;
   const size = `${keys} ${keys === 1 ? "key" : "keys"}, ${formatBytes(bytes)}`;
-  return `the dataset of ${addr} (${size}) is in ${path} on coordinator ${coordinator}`;
+  return `the dataset of ${addr} (${size}) was saved to ${path} on coordinator ${coordinator}`;
 }
 
 export function formatBytes(bytes: number): string {

@@ -195,5 +195,5 @@ test("one that was told to follow nobody is not said to have a primary", () => {
     infoOptions.parse({}),
   );
 
-  assert.match(found.outcome === "passed" ? "" : found.detail, /^waits to be told whether it leads/);
+  assert.match(found.outcome === "passed" ? "" : found.detail, /^is fenced until the coordinators/);
 });

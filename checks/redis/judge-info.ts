@@ -89,7 +89,7 @@ function lostPrimary({ role, fields }: InfoAnswers, rules: Rules): Problem | nul
   const since = seconds === undefined ? "" : ` for ${seconds} s`;
   // No server has port 0: it was told to follow nobody.
   const trouble = role.primary.endsWith(":0")
-    ? "waits to be told whether it leads or follows"
+    ? "is fenced until the coordinators assign a role"
     : `has no link to its primary ${role.primary}${since} (${role.link})`;
   return {
     outcome: rules.stale_replica,

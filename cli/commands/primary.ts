@@ -22,7 +22,9 @@ export function addPrimaryCommands(nodes: Command, context: CommandContext): voi
       .addHelpText("after", `\n${NODE_HELP}`);
 
   nodeCommand("promote")
-    .description("make a Redis replica the primary of its cluster, without losing a write")
+    .description(
+      "make a Redis replica the primary of its cluster; no write is lost if the old primary is running",
+    )
     .option("--dry-run", "only show what would be done, or what prevents it")
     .option("--force", "even if the old primary may still accept writes, or another node has newer data")
     .action((first: string, second: string | undefined, flags: PromoteFlags, command: Command) =>
@@ -50,11 +52,15 @@ async function promote(
   const isDryRun = flags.dryRun === true;
   const { failover } = await control.promoteNode({ node, isDryRun, isForced: flags.force === true }, call);
   if (failover === undefined) return io.out(`${node.addr} is the primary of ${node.cluster} already\n`);
-  const { from, to, cluster, note, pauseMs, kind } = failover;
+  const { from, to, cluster, note, pauseMs, kind, lostBytes } = failover;
   if (isDryRun) {
+    const loss =
+      lostBytes === undefined
+        ? "Writes that it has not received are lost"
+        : `At least ${lostBytes} bytes of writes are lost`;
     io.out(
       from === ""
-        ? `${to} would be the primary of ${cluster}, as soon as the old primary is fenced\n`
+        ? `${to} would be the primary of ${cluster}, as soon as the old primary is fenced. ${loss}\n`
         : `${to} would be the primary of ${cluster} in place of ${from}. Writes wait until it has caught up, for a second at most\n`,
     );
     return io.err("Nothing was done (--dry-run)\n");

@@ -26,7 +26,15 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
       if (request.isDryRun) {
         requireNode(replica.state, node);
         const change = await failovers.preview(node, request.isForced);
-        return change === null ? {} : { failover: { ...change, from: change.from ?? "" } };
+        if (change === null) return {};
+        const { lostBytes, from, ...rest } = change;
+        return {
+          failover: {
+            ...rest,
+            from: from ?? "",
+            ...(lostBytes === undefined ? {} : { lostBytes: BigInt(lostBytes) }),
+          },
+        };
       }
       let refusal: Error | null = null;
       return once(

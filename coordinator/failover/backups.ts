@@ -3,6 +3,7 @@ import { mkdir, open, readdir, rename, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../common/clock.js";
 import type { CheckConfig, FailoverPolicy } from "../../common/config/model.js";
+import type { Logger } from "../../common/logger.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { endpointAs } from "../../redis/endpoint.js";
 import { exportDataset } from "../../redis/export-dataset.js";
@@ -14,6 +15,8 @@ export type BackupRequest = {
   readonly node: NodeRef;
   readonly checks: readonly CheckConfig[];
   readonly policy: Pick<FailoverPolicy, "backups" | "maxBackupBytes">;
+  /** Each kind is pruned separately, so that routine restarts do not displace a backup of lost writes. */
+  readonly kind: "diverged" | "precaution";
   readonly signal: AbortSignal;
 };
 
@@ -29,12 +32,15 @@ const REPLY_BYTES_MAX = 256 * 2 ** 20;
 const STALL_MS = 30_000;
 const PARTIAL = ".partial";
 
-export function backupsIn(dataDir: string, coordinator: string, clock: Clock): SaveDataset {
+export function backupsIn(dataDir: string, coordinator: string, clock: Clock, logger: Logger): SaveDataset {
   return async (request) => {
-    const { node, policy } = request;
+    const { node, policy, kind } = request;
     const folder = join(dataDir, "redis-backups", node.cluster);
     const server = node.addr.replaceAll(/[^\w.-]/g, "_");
-    const path = join(folder, `${new Date(clock.wallMs()).toISOString().replaceAll(":", "")}-${server}.rdb`);
+    const path = join(
+      folder,
+      `${new Date(clock.wallMs()).toISOString().replaceAll(":", "")}-${server}-${kind}.rdb`,
+    );
     // One name per server, so that the next attempt replaces what a crash left behind.
     const partial = join(folder, server + PARTIAL);
     await mkdir(folder, { recursive: true, mode: 0o700 });
@@ -43,10 +49,12 @@ export function backupsIn(dataDir: string, coordinator: string, clock: Clock): S
       await rename(partial, path);
       await syncFolder(folder);
       const older = (await readdir(folder))
-        .filter((name) => name.endsWith(".rdb") && join(folder, name) !== path)
+        .filter((name) => name.endsWith(`-${kind}.rdb`) && join(folder, name) !== path)
         .sort();
-      for (const name of older.slice(0, Math.max(0, older.length + 1 - policy.backups)))
+      for (const name of older.slice(0, Math.max(0, older.length + 1 - policy.backups))) {
         await rm(join(folder, name), { force: true });
+        logger.warn("failover.backup_deleted", { cluster: node.cluster, path: join(folder, name) });
+      }
       return { coordinator, path, bytes };
     } finally {
       await rm(partial, { force: true });

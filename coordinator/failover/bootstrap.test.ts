@@ -19,10 +19,20 @@ const silent = (addr: string, wasPrimary = false) =>
 
 const CHOSEN: readonly (readonly [what: string, nodes: readonly ServerView[], addr: string, why: RegExp])[] =
   [
-    ["one with replicas", [primary("a"), primary("b"), replica("c", "b")], "b", /found as it was/],
-    ["known by another name", [replica("c", "cache-b:1", "x"), primary("b", 5, "x")], "b", /found as it was/],
+    [
+      "one with replicas",
+      [primary("a"), primary("b"), replica("c", "b")],
+      "b",
+      /already the primary when discovered/,
+    ],
+    [
+      "known by another name",
+      [replica("c", "cache-b:1", "x"), primary("b", 5, "x")],
+      "b",
+      /already the primary when discovered/,
+    ],
     ["a server alone", [primary("a", 5)], "a", /only one with data/],
-    ["an empty server alone", [primary("a")], "a", /found as it was/],
+    ["an empty server alone", [primary("a")], "a", /already the primary when discovered/],
     ["several empty servers", [primary("a"), primary("b"), primary("c")], "a", /first of 3 empty servers/],
     [
       "one of several that were started fenced",

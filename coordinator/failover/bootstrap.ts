@@ -7,7 +7,7 @@ export type FirstPrimary =
   | { readonly kind: "chosen"; readonly addr: string; readonly reason: string }
   | { readonly kind: "undecided"; readonly problem: Problem };
 
-const FOUND = "found as it was";
+const FOUND = "already the primary when discovered";
 
 /** @param servers In order of preference. */
 export function firstPrimary(servers: readonly ServerView[]): FirstPrimary {

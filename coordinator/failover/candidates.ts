@@ -131,13 +131,21 @@ export function knownLossBytes({ evidence }: ClusterView, status: ServerStatus):
   return position < lastSeen.settledOffset ? lastSeen.offset - position : 0;
 }
 
+/** The replica lacks writes that the leader saw, or was disconnected when the primary accepted its last ones. */
+export function isKnownBehind(view: ClusterView, { addr, status }: LiveServer): boolean {
+  const wasSeenBehind = (view.evidence?.replicas[addr]?.behindSinceMs ?? null) !== null;
+  if (view.evidence?.lastSeen === undefined) return wasSeenBehind;
+  return (
+    knownLossBytes(view, status) > 0 || (wasSeenBehind && (disconnectedMs(view, status) ?? 0) > ROUNDING_MS)
+  );
+}
+
 /** Whether an eligible replica lacks at most the writes that were in flight when the primary was lost. */
-export function isUpToDate(view: ClusterView, { addr, status }: LiveServer): boolean {
-  const entry = view.evidence?.replicas[addr];
+export function isUpToDate(view: ClusterView, server: LiveServer): boolean {
+  const { addr, status } = server;
   if (view.underWay?.to === addr) return true;
-  if (status.linkDownMs === null && entry?.runId !== status.runId) return false;
-  if (view.evidence?.lastSeen === undefined) return (entry?.behindSinceMs ?? null) === null;
-  return knownLossBytes(view, status) === 0;
+  const hasRestarted = status.linkDownMs === null && view.evidence?.replicas[addr]?.runId !== status.runId;
+  return !hasRestarted && !isKnownBehind(view, server);
 }
 
 /** Whether a restarted server holds clearly fewer keys than the primary did. */

@@ -107,7 +107,7 @@ export class Executor {
     for (const addr of revoke) leases.revoke({ cluster: view.name, addr });
     if (detach === null) return;
     await this.#attempt(view, detach, () => observer.driverOf(detach).detach());
-    journal.step(`${detach} was detached, which ends the failsafe of the old primary`);
+    journal.step(`${detach} was detached, so that the agent of the old primary fences it`);
   }
 
   async #begin(
@@ -265,7 +265,12 @@ export class Executor {
     this.#reportLoss(view, server);
     try {
       const checks = clusterConfig(replica.state, view.name)?.checks ?? [];
-      const file = await saveDataset({ node, checks, policy: view.policy, signal });
+      const isReplaced = addr !== view.record?.to && addr === view.record?.replaced;
+      const kind =
+        isReplaced || divergedBytes(view.evidence?.history ?? [], status) !== null
+          ? "diverged"
+          : "precaution";
+      const file = await saveDataset({ node, checks, policy: view.policy, kind, signal });
       const atMs = Math.round(clock.wallMs());
       const text = `The dataset of ${addr} was saved to ${file.path} on coordinator ${file.coordinator}`;
       await journal.note(view.record?.id ?? "", [{ atMs, text }], {

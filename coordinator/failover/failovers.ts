@@ -11,6 +11,7 @@ import type { Asker } from "../state/requests.js";
 import { clusterConfig } from "../state/state.js";
 import { assess } from "./assessment.js";
 import type { Assessment } from "./assessment.js";
+import { knownLossBytes } from "./candidates.js";
 import { DrainedPrimaries } from "./drained-primaries.js";
 import { Leases } from "./leases.js";
 import { COMMAND_TIMEOUT_MS } from "./observer.js";
@@ -85,13 +86,15 @@ export class Failovers {
   async preview(
     { cluster, addr }: NodeRef,
     isForced = false,
-  ): Promise<Pick<FailoverRecord, "cluster" | "from" | "to"> | null> {
-    const { action } = await this.#dryRun(cluster, { kind: "promote", addr, isForced }).catch(
+  ): Promise<Pick<FailoverRecord, "cluster" | "from" | "to" | "lostBytes"> | null> {
+    const { view, action } = await this.#dryRun(cluster, { kind: "promote", addr, isForced }).catch(
       cannotPromote(addr),
     );
-    return action.kind === "wait"
-      ? null
-      : { cluster, from: action.kind === "switchover" ? action.from : null, to: addr };
+    if (action.kind === "wait") return null;
+    if (action.kind === "switchover") return { cluster, from: action.from, to: addr };
+    const status = serverAt(view, addr)?.status ?? null;
+    const lostBytes = status === null ? 0 : knownLossBytes(view, status);
+    return { cluster, from: null, to: addr, ...(lostBytes > 0 ? { lostBytes } : {}) };
   }
 
   /** Switches over to the best replica on another host if the node is still the primary. @throws as `promote`. */

@@ -35,7 +35,7 @@ export class Journal {
   }
 
   lost(bytes: number): void {
-    this.#lostBytes = bytes;
+    this.#lostBytes = Math.max(bytes, this.#lostBytes ?? 0);
   }
 
   /** Later steps belong to this record. */

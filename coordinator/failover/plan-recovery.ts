@@ -6,8 +6,8 @@ import {
   eligibleReplicas,
   hasFewerKeys,
   ineligibility,
+  isKnownBehind,
   isUpToDate,
-  knownLossBytes,
   rank,
   staleness,
   wasPromotedByUs,
@@ -72,7 +72,7 @@ function planFailover(view: ClusterView, reason: string): Action {
   if (best === undefined)
     return wait(operatorDecision(view, `${reason}, and no replica is eligible for automatic failover`));
   // A primary that returns loses nothing, which is better than promoting a replica that lacks writes.
-  const isHostLost = primary?.failure?.kind === "silent" && knownLossBytes(view, best.status) === 0;
+  const isHostLost = primary?.failure?.kind === "silent" && !isKnownBehind(view, best);
   const untilMs =
     (primary?.respondedMs ?? 0) + Math.min(policy.busyTimeoutMs, isHostLost ? REBOOT_MS : Infinity);
   if (!isUpToDate(view, best) && (nowMs < untilMs || primary?.status?.isLoading === true)) {
@@ -151,8 +151,9 @@ function hasNewerData(view: ClusterView, server: LiveServer, primary: LiveServer
   // Without an AOF the primary has loaded a snapshot of unknown age, or nothing.
   if (isRecent && !primary.status.hasAof && server.status.keys > 0) return true;
   // A stale replica has more keys than a primary on which keys were deleted.
-  const isPlausible =
-    isRecent || view.evidence === undefined || hasFewerKeys(view, primary.status) || !primary.status.hasAof;
+  const isIntactAof =
+    primary.status.hasAof && view.evidence !== undefined && !hasFewerKeys(view, primary.status);
+  const isPlausible = !isIntactAof || (isRecent && !isKnownBehind(view, server));
   return isPlausible && server.status.keys > primary.status.keys;
 }
 

@@ -382,3 +382,20 @@ test("a link to the primary's previous process neither makes a replica eligible 
   assert.match(planned([exited(), stale], { evidence }), /no replica is eligible/);
   assert.equal(planned([healthy, stale], { evidence }), "detach b:1");
 });
+
+test("a primary that returns with its AOF stays, although a replica that missed its deletions has more keys", () => {
+  const primary = { ...fenced("a:1", FROM_AOF), writableMs: NOW_MS - 1_000 };
+
+  assert.equal(planned([primary, fenced("b:1", { offset: 800, keys: 120 })]), "begin a:1");
+  assert.equal(
+    planned([primary, fenced("b:1", { linkDownMs: 4_000, keys: 120 })], recorded({ behindSinceMs: 1 })),
+    "begin a:1",
+  );
+});
+
+test("a replica that was disconnected from an idle primary is not promoted before that had time to return", () => {
+  assert.match(
+    planned([exited(), aServer("b:1", { linkDownMs: 4_000 })], recorded({ behindSinceMs: 1 })),
+    /waits for the primary/,
+  );
+});

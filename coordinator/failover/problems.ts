@@ -15,7 +15,7 @@ export function operatorDecision(view: ClusterView, situation: string): Problem 
   const hint =
     options.length === 0
       ? `Start the Redis servers of ${name}`
-      : `Bring back the missing server and lose nothing, or choose a node and accept its loss: duckctl nodes promote ${name} ADDR`;
+      : `Restart the missing server, which recovers what it had saved to disk. Or choose a node and accept its loss: duckctl nodes promote ${name} ADDR`;
   return { message: [situation, ...described].join(". "), hint };
 }
 
@@ -25,7 +25,8 @@ function lossOf({ evidence }: ClusterView, { status }: LiveServer): string {
   const { lastSeen } = evidence;
   const keys = `${has} (the primary had ${lastSeen === undefined ? "about " : ""}${evidence.keys})`;
   const position = positionIn(evidence.history, status);
-  if (position === null || lastSeen === undefined || position >= lastSeen.offset) return keys;
+  if (position === null || lastSeen === undefined) return `${keys}; what promoting it loses is unknown`;
+  if (position >= lastSeen.offset) return keys;
   return `${keys}; promoting it loses at least ${counted(lastSeen.offset - position, "byte")} of writes`;
 }
 

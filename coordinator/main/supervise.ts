@@ -120,7 +120,7 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
     clock: options.clock,
     logger: logger.child("failover"),
     look: (nodes) => loop.look(nodes),
-    saveDataset: backupsIn(config.dataDir, config.id, options.clock),
+    saveDataset: backupsIn(config.dataDir, config.id, options.clock, logger.child("failover")),
   });
   closers.add(() => failovers.close());
   const readiness = new Readiness({

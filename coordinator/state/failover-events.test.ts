@@ -71,7 +71,7 @@ test("lost writes and backups are reported once each, and routine notes are not"
   assert.equal(
     event?.message,
     "cache: failed over from a:1 to b:1 at 03:12:41 UTC. Data loss: 53 bytes of writes never reached the new primary. " +
-      "Backup: the dataset of a:1 (1 key, 2.5 MB) is in /b/a.rdb on coordinator c1.",
+      "Backup: the dataset of a:1 (1 key, 2.5 MB) was saved to /b/a.rdb on coordinator c1.",
   );
   const pending = runs().filter(({ trigger, outcome }) => trigger === "people" && outcome === "pending");
   assert.deepEqual(

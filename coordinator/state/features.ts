@@ -79,6 +79,8 @@ export const SINCE = {
   forgottenEvidence: 14,
   /** The record of a Redis primary holds replication evidence, the reason for the change, and dataset backups. */
   replicationEvidence: 15,
+  /** The primary of a cluster with automatic failover returns to rotation without flap damping. */
+  undampedPrimary: 15,
   /** Failover events carry the standard summary, and `notify` triggers report failovers. */
   failoverReports: 15,
   /** Incidents count healthy nodes as the status does. */

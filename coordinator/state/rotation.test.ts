@@ -196,6 +196,25 @@ test("a node that keeps failing returns later, but not where damping is off or m
   assert.deepEqual(panicking.settle(), ["in/state"]);
 });
 
+test("the committed Redis primary returns without damping, because no other node can take its traffic", () => {
+  const [primary] = nodes(1, {
+    state: "healthy",
+    role: "primary",
+    damping: { penalty: 3_000, atMs: NOW_MS },
+    rotation: { place: "out", rule: "state", sinceMs: NOW_MS },
+  }) as [NodeRecord];
+  const end = { atMs: 0, isDone: true, note: "", pauseMs: null };
+  const record = { id: "1", cluster: "web", from: null, to: primary.addr, by: "", beganAtMs: 0, end };
+  const state = {
+    ...aState([aCluster({ type: "redis", failover: "auto" })], [primary]),
+    failovers: new Map([["1", record]]),
+  };
+  const placeAt = (level: number) =>
+    dueRotations({ ...state, featureLevel: { level, version: "" } }, "web", NOW_MS)[0]?.rotation.place;
+
+  assert.deepEqual([placeAt(14), placeAt(15)], ["out", "in"]);
+});
+
 test("a node begins where its state puts it", () => {
   const places = (["healthy", "down", "unknown"] as const).map((state) =>
     firstRotation({ state, heldState: state }, 5),

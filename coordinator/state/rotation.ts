@@ -42,6 +42,7 @@ export function dueRotations(state: RotationState, name: string, atMs: number): 
     cluster,
     isInPanic: state.panics.has(name),
     leader: cluster.failover === "auto" && allows(state, "formation") ? leaderOf(state, name) : undefined,
+    undamped: cluster.failover === "auto" && allows(state, "undampedPrimary") ? leaderOf(state, name) : null,
     hasReplicas: nodes.some(({ role }) => role === "replica"),
     takeBudget: (node) => {
       budget ??= new RemovalBudget(state, protectedNodes(nodes), cluster.policy.removalBudget, atMs);
@@ -83,6 +84,8 @@ type Around = {
   readonly isInPanic: boolean;
   /** The node that was chosen to be the primary, null: nobody yet; undefined: here nobody is chosen. */
   readonly leader: NodeRecord | null | undefined;
+  /** The committed primary. No other node can take its traffic, so damping it would only prolong an outage. */
+  readonly undamped: NodeRecord | null;
   readonly hasReplicas: boolean;
   /** Null: it may leave. */
   readonly takeBudget: (node: NodeRecord) => "budget" | "pace" | null;
@@ -120,7 +123,8 @@ function heldPlace({ rotation, heldState }: NodeRecord): Place {
   return { place: heldState === "healthy" ? "in" : "out", rule: "state" };
 }
 
-function placeOfHealthy(node: NodeRecord, { cluster, isInPanic, atMs }: Around): Place {
+function placeOfHealthy(node: NodeRecord, { cluster, isInPanic, undamped, atMs }: Around): Place {
+  if (node.addr === undamped?.addr) return { place: "in", rule: "state" };
   const { place, rule } = node.rotation;
   const isReturn = place === "out" && (rule === "state" || rule === "certain" || rule === "damping");
   const isHeld = isReturn && cluster.policy.isDampingEnabled && !isInPanic && isDamped(node.damping, atMs);

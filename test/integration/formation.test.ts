@@ -45,7 +45,7 @@ longTest(
     await Promise.all([ours.set("ours", "1"), theirs.set("theirs", "1")]);
     const tier = await startTier(t, [primary, replica]);
     const { out } = await tier.eventually(["failovers", "list"], (seen) => / done /.test(seen.out));
-    assert.match(out, new RegExp(`- +${primary.addr} +done .*found as it was`));
+    assert.match(out, new RegExp(`- +${primary.addr} +done .*already the primary when discovered`));
 
     await succeed(tier, "nodes", "add", "cache", stranger.addr);
     const isOut = new RegExp(`${stranger.addr} +healthy +out \\(standby\\) +a primary with its own data`);

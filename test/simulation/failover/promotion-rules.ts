@@ -93,7 +93,9 @@ export class PromotionRules {
       Math.max(steadySinceMs(other), other.busy.untilMs) <= steadyMs;
     // After a restart from an AOF the offset is 0 and does not show how much the server has.
     if (!isReachable || other.replication.offset === 0) return;
-    const { length } = ledger.missing(other.entries, candidate.entries, steadyMs);
+    const { length } = ledger
+      .missing(other.entries, candidate.entries, steadyMs)
+      .filter((entry) => !ledger.isDiverged(entry));
     const present = new Set(other.entries.map(({ write }) => write));
     must(
       length === 0 || candidate.entries.some(({ write }) => !present.has(write)),

@@ -18,6 +18,7 @@ export class WriteLedger {
   /** When each write was acknowledged. The writes of an unattended server are exempt and not listed. */
   readonly #acknowledgedMs = new Map<number, number>();
   readonly #backedUp = new Set<number>();
+  readonly #fromStrangers = new Set<number>();
   acknowledged = 0;
   /** Full syncs that destroyed writes under an exemption. */
   exemptLosses = 0;
@@ -28,7 +29,13 @@ export class WriteLedger {
 
   onWrite(redis: SimulatedRedis, { write }: Entry): void {
     this.acknowledged++;
+    if (this.#options.exemptions.isSetByStranger(redis)) this.#fromStrangers.add(write);
     if (!this.#options.exemptions.isUnattended(redis)) this.#acknowledgedMs.set(write, redis.nowMs);
+  }
+
+  /** Accepted by a replica that a stranger had promoted. It must be kept, but does not make that server the freshest. */
+  isDiverged({ write }: Entry): boolean {
+    return this.#fromStrangers.has(write);
   }
 
   onBackup(entries: readonly Entry[]): void {
