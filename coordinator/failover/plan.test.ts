@@ -399,3 +399,13 @@ test("a replica that was disconnected from an idle primary is not promoted befor
     /waits for the primary/,
   );
 });
+
+test("when the primary is silent, the plan is renewed as soon as its agent's last report is out of date", () => {
+  const agent = anAgent({ heardMs: NOW_MS - 600 });
+
+  const action = plan(
+    aView([aServer("a:1", null, { agent, respondedMs: NOW_MS - 800 }), aServer("b:1", {})]),
+  );
+
+  assert.deepEqual(action, { kind: "wait", problems: [], untilMs: NOW_MS + 100 });
+});

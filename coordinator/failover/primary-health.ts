@@ -5,7 +5,7 @@ import type { ServerStatus } from "../../redis/status.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
 
 /** An agent reports every 300 ms. An older report says nothing about the present. */
-const REPORT_FRESH_MS = 1_000;
+const REPORT_FRESH_MS = 700;
 /** Agents need this long to reconnect to a coordinator that has just started. */
 const RECONNECT_MS = 10_000;
 /** A server may have become busy this long after its last response, at its next check. */
@@ -56,7 +56,7 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
     case "responsive":
       // Only the leader cannot reach it. That is no reason for a failover while it accepts writes.
       return agent.state === "leading" || agent.state === "unable"
-        ? { kind: "uncertain" }
+        ? { kind: "uncertain", untilMs: agent.heardMs + REPORT_FRESH_MS }
         : after(policy.downAfterMs, primary.writableMs ?? 0, "was unreachable and rejected writes");
     case "busy":
       return after(policy.busyTimeoutMs, respondedMs + CHECK_INTERVAL_MS, "was busy");
