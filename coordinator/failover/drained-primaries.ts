@@ -12,17 +12,14 @@ export type DrainedPrimariesOptions = {
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Has another one lead. Rejects with what keeps it from that. */
+  /** Switches over to another node. Rejects with what prevents that. */
   readonly leave: (node: NodeRef, by: string) => Promise<void>;
 };
 
-/** Each attempt may hold writers up for a second, where a replica lags. Milliseconds. */
+/** Each attempt can pause writes for a second if the replica lags. */
 const RETRY_MS = 10_000;
 
-/**
- * Has the primaries on hosts that are drained hand over, while this coordinator leads. Which have yet to stands in the state,
- * so the next leader goes on.
- */
+/** Switches over the primaries of drained hosts. The state lists those that remain, so a new leader continues. */
 export class DrainedPrimaries {
   readonly #options: DrainedPrimariesOptions;
   readonly #unsubscribe: readonly (() => void)[];
@@ -52,8 +49,8 @@ export class DrainedPrimaries {
       for (const key of Object.keys(drain?.waiting ?? {})) {
         if (this.#busy.has(key)) continue;
         this.#busy.add(key);
-        this.#handOver(id, key)
-          // Whoever leads next goes on.
+        this.#switchOver(id, key)
+          // The next leader continues.
           .catch((thrown: unknown) =>
             logger.warn("drain.not_noted", { agent: id, node: key, message: messageOf(thrown) }),
           )
@@ -61,8 +58,8 @@ export class DrainedPrimaries {
       }
   }
 
-  /** Again and again, until it has or nobody wants it any more. */
-  async #handOver(agentId: string, key: NodeKey): Promise<void> {
+  /** Retries until it succeeds or the drain is cancelled. */
+  async #switchOver(agentId: string, key: NodeKey): Promise<void> {
     const { replica, log, clock, logger, leave } = this.#options;
     const { signal } = this.#closed;
     for (;;) {
@@ -88,7 +85,7 @@ function refOf(key: NodeKey): NodeRef {
   return { cluster: key.slice(0, at), addr: key.slice(at + 1) };
 }
 
-/** Whether a node is set aside, or about to be. */
+/** Whether an operator has taken a node out of service, or is draining its host. */
 export function isLeaving(state: Pick<StateView, "nodes" | "agents">, key: NodeKey): boolean {
   return state.nodes.get(key)?.overlay !== null || waitingKeys(state).includes(key);
 }
