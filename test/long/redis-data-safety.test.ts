@@ -29,8 +29,8 @@ describe("failover", { concurrency: 2 }, () => {
     assert.equal(await replica.isWritable(), false);
     await primary.start();
 
-    await until(() => primary.isWritable(), "the primary accepts writes again");
-    assert.equal(await primary.keys(), 1_000);
+    await cluster.sees(["failovers", "list"], new RegExp(`${primary.addr} +done +resumed`));
+    assert.deepEqual([await primary.isWritable(), await primary.keys()], [true, 1_000]);
   });
 
   test("a replica in its first sync is not promoted", async (t) => {

@@ -13,7 +13,7 @@ import { startRedis } from "../support/redis-server.js";
 import { createTlsTier } from "../support/tls.js";
 import { until } from "../support/until.js";
 
-const GUIDE = "docs/how-to/redis.md";
+const GUIDE = "docs/how-to/failover-readiness.md";
 /** Where the agent beside the first choice stood still, another one has replaced it, and the next failover waits a minute. */
 const PATIENCE_MS = 120_000;
 
@@ -21,7 +21,9 @@ test("over IPv6 and TLS, with a user of few rights, a primary is chosen, guarded
   const authority = await createTlsTier();
   atEnd(t, () => authority.remove());
   const files = await authority.issue("member", "redis", { hosts: ["::1", "127.0.0.1"] });
-  const rights = /ACL SETUSER NAME (\+[^`]+)`/.exec(await readFile(GUIDE, "utf8"))?.[1] ?? "";
+  const guide = await readFile(GUIDE, "utf8");
+  const rights =
+    /^ACL SETUSER duck on >PASSWORD (.+)$/m.exec(guide)?.[1] ?? assert.fail(`${GUIDE} lists no rights`);
   const start = async () => {
     const port = await freePort();
     const server = await startRedis({
@@ -33,11 +35,7 @@ test("over IPv6 and TLS, with a user of few rights, a primary is chosen, guarded
         "tls-ca-cert-file": files.ca,
         "tls-cert-file": files.cert,
         "tls-key-file": files.key,
-        user: [
-          `ops on >secret ${rights} +ping +psync +replconf`,
-          "app on >word ~* +set +get +info",
-          "default on nopass ~* +@all",
-        ],
+        user: [`ops on >secret ${rights}`, "app on >word ~* +set +get +info", "default on nopass ~* +@all"],
         replicaof: "127.0.0.1 0",
       },
     });
