@@ -13,6 +13,7 @@ import type { SaveDataset } from "./backups.js";
 import { evidenceAfterPromotion } from "./evidence.js";
 import type { Journal } from "./journal.js";
 import type { Leases } from "./leases.js";
+import { isReleased, overwriteId } from "./plan-repairs.js";
 import { datasetId, divergedBytes } from "./lineage.js";
 import type { ClusterObserver } from "./observer.js";
 import { hasRestarted } from "./primary-health.js";
@@ -239,7 +240,7 @@ export class Executor {
     const driver = observer.driverOf(addr);
     await driver.setMasterAuth(observer.driverOf(primary));
     await driver.replicateFrom(primary);
-    observer.noteAttempt(addr, { releasedDataset: datasetId(status) });
+    observer.noteAttempt(addr, { allowedOverwrite: overwriteId(view, status) });
     observer.noteAttached(addr, status);
     await driver.persistConfig();
     if (status.role === "primary") await driver.dropClients();
@@ -277,7 +278,7 @@ export class Executor {
         backup: { ...file, addr, keys: status.keys, atMs },
       });
       logger.warn("failover.backed_up", { cluster: view.name, addr, path: file.path, keys: status.keys });
-      observer.noteAttempt(addr, { releasedDataset: datasetId(status), failures: 0, problem: null });
+      observer.noteAttempt(addr, { savedDataset: datasetId(status), failures: 0, problem: null });
     } catch (thrown) {
       if (!signal.aborted)
         logger.error("failover.backup_failed", { cluster: view.name, addr, message: messageOf(thrown) });
@@ -288,10 +289,9 @@ export class Executor {
   }
 
   /** What the old primary accepted alone is known only when it returns with its offset. */
-  #reportLoss(
-    { record, formerPrimary, evidence }: ClusterView,
-    { addr, status, attempts }: LiveServer,
-  ): void {
+  #reportLoss(view: ClusterView, server: LiveServer): void {
+    const { record, formerPrimary, evidence } = view;
+    const { addr, status } = server;
     const { journal } = this.#options;
     const bytes = divergedBytes(evidence?.history ?? [], status);
     if (
@@ -301,12 +301,7 @@ export class Executor {
       bytes === null
     )
       return;
-    if (
-      bytes <= (record.lostBytes ?? -1) ||
-      attempts.releasedDataset === datasetId(status) ||
-      !status.hasBacklog
-    )
-      return;
+    if (bytes <= (record.lostBytes ?? -1) || isReleased(view, server) || !status.hasBacklog) return;
     journal.attachTo(record.id);
     journal.step(
       `${addr} is back, with ${bytes === 0 ? "nothing" : counted(bytes, "byte")} that ${record.to} lacks`,

@@ -41,7 +41,8 @@ const NO_ATTEMPTS: Attempts = {
   retryAtMs: 0,
   switchoverAtMs: 0,
   problem: null,
-  releasedDataset: "",
+  savedDataset: "",
+  allowedOverwrite: "",
   isBackingUp: false,
   authenticatedMs: Number.NEGATIVE_INFINITY,
 };

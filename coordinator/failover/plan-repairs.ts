@@ -48,16 +48,27 @@ function planServer(view: ClusterView, server: LiveServer, primary: LiveServer):
 }
 
 /** Whether a resync could destroy more writes than the policy allows. */
-function needsBackup(
-  { evidence, policy }: ClusterView,
-  { addr, status, attempts, wasCandidate }: LiveServer,
-): boolean {
-  if (status.keys === 0 || attempts.releasedDataset === datasetId(status)) return false;
+function needsBackup(view: ClusterView, server: LiveServer): boolean {
+  const { evidence, policy } = view;
+  const { addr, status, wasCandidate } = server;
+  if (status.keys === 0 || isReleased(view, server)) return false;
   const entry = evidence?.replicas[addr];
   if (entry?.releasedId === status.replicationId) return false;
   const bytes = divergedBytes(evidence?.history ?? [], status);
   // A replica of this primary process holds nothing else, even if a restart has erased its offset.
   return bytes === null ? entry === undefined || wasCandidate : bytes > policy.maxDiscardBytes;
+}
+
+/** Whether this leader has saved the server's dataset, or has already allowed the current primary to overwrite it. */
+export function isReleased(view: ClusterView, { status, attempts }: LiveServer): boolean {
+  return (
+    attempts.savedDataset === datasetId(status) || attempts.allowedOverwrite === overwriteId(view, status)
+  );
+}
+
+/** Names a dataset together with the primary that may overwrite it. The next primary may lack writes that this one has. */
+export function overwriteId({ evidence }: ClusterView, status: LiveServer["status"]): string {
+  return `${datasetId(status)} by ${evidence?.runId}/${evidence?.history[0]?.id}`;
 }
 
 /** The operator, not a failover, pointed the replica at this primary. */

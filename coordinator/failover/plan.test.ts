@@ -7,6 +7,7 @@ import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { Activity } from "../../common/model/lease.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ReplicaEvidence } from "../state/model.js";
+import { overwriteId } from "./plan-repairs.js";
 import { plan } from "./plan.js";
 import type { ClusterView, ServerView } from "./view.js";
 
@@ -281,6 +282,17 @@ test("a server is resynchronised only when it holds nothing else, is within max_
     "attach b:1",
     "a replica of this primary that restarted",
   );
+});
+
+test("permission to overwrite a dataset does not pass to the next primary", () => {
+  const server = fenced("x:1", { replicationId: "old", offset: 600 });
+  const first = { evidence: someEvidence({ history: [{ id: "id", endOffset: null }] }) };
+  const next = { evidence: someEvidence({ history: [{ id: "next", endOffset: null }] }) };
+  const allowedOverwrite = overwriteId(aView([healthy, server], first), server.status as ServerStatus);
+  const servers = [healthy, { ...server, attempts: { ...server.attempts, allowedOverwrite } }];
+
+  assert.equal(planned(servers, first), "attach x:1");
+  assert.equal(planned(servers, next), "backUp x:1");
 });
 
 test("the operator is not advised to discard the only data, when an empty server was chosen first", () => {

@@ -83,8 +83,10 @@ export type Attempts = {
   readonly switchoverAtMs: number;
   /** Why the last action failed. Null: it did not. */
   readonly problem: Problem | null;
-  /** The `datasetId` that was backed up, or that the operator agreed to discard. */
-  readonly releasedDataset: string;
+  /** The `datasetId` that was backed up. */
+  readonly savedDataset: string;
+  /** The `overwriteId` of the last attach. */
+  readonly allowedOverwrite: string;
   readonly isBackingUp: boolean;
   readonly authenticatedMs: number;
 };

@@ -27,3 +27,8 @@ test("under random faults, one primary accepts writes and no acknowledged write 
   }
   context.diagnostic(JSON.stringify(totals));
 });
+
+test("a replica that was attached to one primary is backed up before the next primary overwrites it", async () => {
+  // The primary restarts with old data, and the operator promotes the primary before it, which lacks the replica's writes.
+  await run(814);
+});
