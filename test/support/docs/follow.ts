@@ -18,6 +18,8 @@ const STEP_TIMEOUT_MS = 60_000;
 const OVERLOADED_PERCENT = 50;
 const LONGEST_STEP_MS = 300_000;
 const ASK_AGAIN_MS = 300;
+/** The exit code of duckctl when no coordinator responds. */
+const UNREACHABLE = 4;
 
 /** The example of `npm start` is ready when it says how to end it. */
 const EXAMPLE: Run = {
@@ -65,7 +67,7 @@ export async function followPage(t: TestContext, blocks: readonly Block[], page:
       foreground = null;
     } else if (!SKIPPED.test(step.command)) {
       if (step.isInFirstTerminal) foreground = await start(bench, step, page);
-      else await run(bench, step, page);
+      else await run(bench, step, page, foreground);
     }
   }
 }
@@ -91,7 +93,12 @@ async function start(bench: Workbench, step: Run, page: string): Promise<Running
   return running;
 }
 
-async function run(bench: Workbench, step: Run, page: string): Promise<void> {
+async function run(
+  bench: Workbench,
+  step: Run,
+  page: string,
+  foreground: RunningCommand | null,
+): Promise<void> {
   const startedAtMs = performance.now();
   let patienceMs = STEP_TIMEOUT_MS;
   for (;;) {
@@ -109,6 +116,9 @@ async function run(bench: Workbench, step: Run, page: string): Promise<void> {
           ? null
           : mismatch(step.output, bench.generalise(output));
     if (problem === null) return;
+    const ended = exitCode === UNREACHABLE ? foreground?.finished() : null;
+    if (ended)
+      assert.fail(failure(step, page, `${problem}\nThe first terminal has exited:\n${ended.output}`));
     const isLook = LOOKS.test(step.command) && !CHANGES.test(step.command);
     const isOver = patienceMs <= 0 || turnAtMs - startedAtMs > LONGEST_STEP_MS;
     if (!isLook || isOver) assert.fail(failure(step, page, problem));

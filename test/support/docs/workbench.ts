@@ -26,8 +26,8 @@ const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
  * runs here, and what is sorted by address stays so.
  */
 const PORTS = [
-  6379, 6380, 7400, 7401, 7402, 7403, 8080, 8081, 8082, 8083, 8100, 8101, 8102, 8103, 8104, 8105, 8109, 8484,
-  8601, 9910, 9911, 9912, 9913,
+  6379, 6380, 6401, 6402, 6411, 6412, 6421, 6422, 7400, 7401, 7402, 7403, 8080, 8081, 8082, 8083, 8100, 8101,
+  8102, 8103, 8104, 8105, 8109, 8484, 8601, 9910, 9911, 9912, 9913,
 ];
 const DNS_PORT = 8600;
 const PROGRAMS = ["duckctl", "duck-coordinator", "duck-agent"];
