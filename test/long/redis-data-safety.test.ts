@@ -14,6 +14,11 @@ const AOF = { appendonly: "yes", appendfsync: "always" };
 /** Longer than a lease and the failsafe together. There is no event for what must not happen. */
 const LEASES_OVER_MS = 4_000;
 
+async function listFailovers(cluster: { succeed(...args: string[]): Promise<string> }) {
+  const json = await cluster.succeed("failovers", "list", "-o", "json");
+  return JSON.parse(json) as { backups: { addr: string; path: string }[] }[];
+}
+
 describe("failover", { concurrency: 2 }, () => {
   test("a replica that was disconnected is not promoted, also after the coordinator restarts", async (t) => {
     const cluster = await startManagedRedis(t, { config: AOF, policy: "{max_lag: 2s}" });
@@ -89,12 +94,13 @@ describe("failover", { concurrency: 2 }, () => {
     await primary.start();
     await until(() => primary.isInSync(), "the old primary is a replica");
 
-    const [{ backups }] = JSON.parse(await cluster.succeed("failovers", "list", "-o", "json"));
-    assert.deepEqual([backups.length, backups[0].addr], [1, primary.addr]);
-    assert.equal((await readdir(dirname(backups[0].path))).length, 1);
+    const [backup, ...others] = (await listFailovers(cluster))[0]?.backups ?? [];
+    assert.ok(backup);
+    assert.deepEqual([backup.addr, others], [primary.addr, []]);
+    assert.equal((await readdir(dirname(backup.path))).length, 1);
     const dir = await mkdtemp(join(DATA_PARENT, "duck-restored-"));
     atEnd(t, () => rm(dir, { recursive: true, force: true }));
-    await copyFile(backups[0].path, join(dir, "dump.rdb"));
+    await copyFile(backup.path, join(dir, "dump.rdb"));
     const restored = await cluster.startOther(dir);
     assert.equal(await primary.call("GET", "late"), null);
     assert.deepEqual(await restored.call("DEBUG", "DIGEST-VALUE", binary, "late"), digest);
@@ -135,7 +141,7 @@ describe("failover", { concurrency: 2 }, () => {
     await cluster.primary.call("EVAL", script, "0");
 
     await until(async () => (await cluster.replica.call("GET", "job")) === "done", "the write is replicated");
-    assert.equal(JSON.parse(await cluster.succeed("failovers", "list", "-o", "json")).length, 1);
+    assert.equal((await listFailovers(cluster)).length, 1);
   });
 
   test("a restored coordinator adopts the primary that was promoted after its backup", async (t) => {
