@@ -12,7 +12,7 @@ import type { ApplyOutcome } from "../common/model/delivery.js";
 import type { ObservationReport } from "../common/model/observation.js";
 import type { Random } from "../common/random.js";
 import { nodeKey } from "../common/model/node.js";
-import { VERSION } from "../common/version.js";
+import { COMMIT, VERSION } from "../common/version.js";
 import type { Tier } from "../sentinel/records.js";
 import type { SentinelServer } from "../sentinel/server.js";
 import { serveAgentCheck } from "./agent-check.js";
@@ -244,6 +244,7 @@ class Agent {
         agent: id,
         boot: bootId,
         version,
+        commit: COMMIT,
         nodes: this.#nodes.length,
         coordinators: config.coordinators,
       });

@@ -55,7 +55,7 @@ test("duckctl starts under V8's own flags: under others Node's built-in modules 
     { encoding: "utf8", env: {} },
   );
 
-  assert.equal(stdout, `${VERSION}\n${cachedDataVersionTag()}\n`);
+  assert.equal(stdout.replace(/ \(commit \S+\)/, ""), `${VERSION}\n${cachedDataVersionTag()}\n`);
 });
 
 /** What a file of the bundle brings with it at once; what it imports later does not count. */

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { buildPage } from "./build-page.mjs";
+import { defineCommit } from "./commit.mjs";
 import { licencesOf } from "./licences.mjs";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -76,6 +77,7 @@ async function bundle(programs, outdir, plugins) {
     format: "esm",
     target: "node20.19",
     banner: { js: COMMONJS_NAMES },
+    define: defineCommit(root),
     minifySyntax: true,
     legalComments: "none",
     logLevel: "warning",

@@ -170,7 +170,7 @@ const COMMANDS: readonly Outline[] = [
   },
   {
     usage: "version",
-    description: "print the version",
+    description: "print the version and the commit it was built from",
     load: async () => (await import("./version.js")).defineVersion,
   },
   {

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { VERSION } from "../../common/version.js";
+import { COMMIT, VERSION, VERSION_LINE } from "../../common/version.js";
 import type { GlobalOptions } from "../session.js";
 import type { CommandContext } from "./command.js";
 
@@ -9,7 +9,7 @@ export function defineVersion(version: Command, { io }: CommandContext): void {
     const { output } = command.optsWithGlobals<GlobalOptions>();
     if (output === "json" || output === "yaml") {
       const { printData } = await import("../output/print.js");
-      printData(io, output, { version: VERSION });
-    } else io.out(`${VERSION}\n`);
+      printData(io, output, { version: VERSION, commit: COMMIT });
+    } else io.out(VERSION_LINE);
   });
 }

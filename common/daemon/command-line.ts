@@ -10,7 +10,7 @@ import { ClusterduckError } from "../errors.js";
 import { EXIT, exitCodeOf } from "../exit-code.js";
 import { createLogger } from "../logger.js";
 import type { Logger } from "../logger.js";
-import { VERSION } from "../version.js";
+import { VERSION, VERSION_LINE } from "../version.js";
 import { launchDaemon, LaunchFailed } from "./daemonize.js";
 import { followFile } from "./follow-file.js";
 import { logFilePath } from "./log-files.js";
@@ -220,6 +220,11 @@ export function daemonCommands(
     .action((stream: string, flags: CommonFlags & { follow?: true; lines: number }) =>
       log(logFilePath(places(flags).logDir, daemon.name, asStream(stream)), flags, io),
     );
+
+  program
+    .command("version")
+    .description("print the version and the commit it was built from")
+    .action(() => io.out(VERSION_LINE));
 
   const launch = async (config: string): Promise<void> => {
     try {

@@ -4,7 +4,7 @@ import type { Clock } from "../../common/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { VERSION } from "../../common/version.js";
+import { COMMIT, VERSION } from "../../common/version.js";
 import { ensureInitialised, raiseFeatureLevel } from "../log/replica/replica-over-log.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
@@ -114,6 +114,8 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
   const clusterId = replica.state.clusterId || (membership?.file.clusterId ?? "");
   logger.info("coordinator.started", {
     id: config.id,
+    version: VERSION,
+    commit: COMMIT,
     ...(clusterId === "" ? {} : { cluster_id: clusterId }),
     ...(membership === null ? {} : { incarnation: membership.file.incarnation }),
     grpc: served.grpcAddress,

@@ -45,6 +45,21 @@ test("whoever knows less than the tier's level does not become a member, nor com
   }
 });
 
+test("the version rises with the feature level", () => {
+  assert.equal(VERSION, `1.0.0-alpha.${FEATURE_LEVEL}`, "set it with: npm version --no-git-tag-version");
+});
+
+test("a refusal never recommends 1.0.0-alpha.1, the version of all builds up to level 14", () => {
+  const version = "1.0.0-alpha.1";
+  const { propose } = tier();
+  propose(member("c1", 14, version));
+  propose({ type: "raiseFeatureLevel", level: 14, version });
+
+  const { result } = propose(member("c2", 13, version));
+
+  assert.match(result.isAccepted ? "" : result.message, /start version 1\.0\.0-alpha\.15 or a newer one/);
+});
+
 test("a program stops at a level that it does not know, and names both versions", () => {
   const words = (thrown: unknown): boolean =>
     thrown instanceof Error &&

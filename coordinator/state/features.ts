@@ -7,7 +7,7 @@ import type { CommandResult, FeatureLevel, MemberRecord, StateView } from "./mod
 /**
  * What this program can apply. Raise it by one when the log may hold something that older programs cannot apply, and
  * say below from which level on that is put there. Programs of two levels then form one tier: nobody proposes what is
- * new before all of them know it.
+ * new before all of them know it. Raise the version in package.json with it: level N is version 1.0.0-alpha.N.
  */
 export const FEATURE_LEVEL: number = 15;
 
@@ -111,20 +111,33 @@ export function levelRefusal(
   { state }: Context,
   member: Pick<MemberRecord, "id" | "version" | "featureLevel">,
 ): CommandResult | null {
-  const { level, version } = state.featureLevel;
+  const { level } = state.featureLevel;
   if (levelOf(member) >= level) return null;
-  const message = `Coordinator "${member.id}" is of version ${member.version} (feature level ${levelOf(member)}), and this tier went on to feature level ${level} with version ${version}, which older ones cannot follow: start version ${version} or a newer one there`;
+  const version = requiredVersion(state.featureLevel);
+  const message = `Coordinator "${member.id}" is of version ${member.version} (feature level ${levelOf(member)}), but the other coordinators require feature level ${level} with version ${version}: start version ${version} or a newer one there`;
   return refused("VERSION_UNSUPPORTED", message);
 }
 
 /** @throws ClusterduckError VERSION_UNSUPPORTED for a state that this program could not go on with. */
-export function assertKnown({ level, version }: FeatureLevel): void {
+export function assertKnown(required: FeatureLevel): void {
+  const { level } = required;
   if (level <= FEATURE_LEVEL) return;
+  const version = requiredVersion(required);
   throw new ClusterduckError(
     "VERSION_UNSUPPORTED",
     `Cannot take part with version ${VERSION} (feature level ${FEATURE_LEVEL}): this data directory's tier went on to feature level ${level} with version ${version}, which older ones cannot follow`,
     { hint: `Start version ${version} or a newer one here` },
   );
+}
+
+/** Every build of levels 1 to 14 has this version, so it does not tell an operator which one to install. */
+const AMBIGUOUS_VERSION = "1.0.0-alpha.1";
+const FIRST_LEVEL_WITH_OWN_VERSION = 15;
+
+/** A version that supports the level: normally the version of the coordinator that raised it. */
+function requiredVersion({ level, version }: FeatureLevel): string {
+  if (version !== AMBIGUOUS_VERSION) return version;
+  return `1.0.0-alpha.${Math.max(level, FIRST_LEVEL_WITH_OWN_VERSION)}`;
 }
 
 export function levelOf({ featureLevel = 0 }: Pick<MemberRecord, "featureLevel">): number {

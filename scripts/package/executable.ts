@@ -6,6 +6,7 @@ import { build, transform } from "esbuild";
 import type { Plugin } from "esbuild";
 
 import { DAEMONS, TOOL } from "../build.mjs";
+import { defineCommit } from "../commit.mjs";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const PROGRAMS = { ...DAEMONS, ...TOOL };
@@ -66,7 +67,7 @@ async function bundlePrograms(outdir: string): Promise<void> {
     ...COMMONJS,
     entryPoints: PROGRAMS,
     outdir,
-    define: { "import.meta.url": "__place" },
+    define: { ...defineCommit(ROOT), "import.meta.url": "__place" },
     banner: { js: `(function (require) {\n${PLACES}` },
     footer: { js: "})" },
     minifySyntax: true,

@@ -56,7 +56,7 @@ test("the package works without Node, keeps its configuration when upgraded, and
 
   assert.match(
     run("duckctl version; clusterduck=/usr/lib/clusterduck/clusterduck; $clusterduck duckctl version"),
-    /^(\S+)\n\1\n$/,
+    /^(\S+ \(commit \S+\))\n\1\n$/,
   );
   assert.equal(run("systemctl is-active duck-agent duck-coordinator || true"), "inactive\ninactive\n");
   writeFileSync(join(root, "etc/clusterduck/clusterduck.yaml"), CONFIG);

@@ -1,0 +1,1 @@
+export function defineCommit(root: string): Record<string, string>;
