@@ -21,7 +21,11 @@ test("version, help and completion load no protobuf, and what asks a coordinator
       build.onEnd(({ metafile }) => void (metafile !== undefined && metafiles.push(metafile)));
     },
   };
-  await buildPrograms({ outdir: join(await temporaryFolder(t), "dist"), plugins: [keepMetafile] });
+  await buildPrograms({
+    outdir: join(await temporaryFolder(t), "dist"),
+    plugins: [keepMetafile],
+    hasCodeCache: false,
+  });
 
   const packagesOf = (source: string): readonly string[] => packagesLoadedBy(source, metafiles);
 
@@ -44,7 +48,7 @@ test("version, help and completion load no protobuf, and what asks a coordinator
 test("duckctl starts under V8's own flags: under others Node's built-in modules are compiled anew, for 30 ms", async (t) => {
   const root = fileURLToPath(new URL("..", import.meta.url));
   const folder = await temporaryFolder(t);
-  await buildPrograms({ outdir: join(folder, "dist") });
+  await buildPrograms({ outdir: join(folder, "dist"), hasCodeCache: false });
   for (const each of ["bin", "package.json"])
     await cp(join(root, each), join(folder, each), { recursive: true });
   const tellFlags = `import v8 from "node:v8"; process.on("exit", () => console.log(v8.cachedDataVersionTag()));`;
@@ -58,21 +62,19 @@ test("duckctl starts under V8's own flags: under others Node's built-in modules 
   assert.equal(stdout.replace(/ \(commit \S+\)/, ""), `${VERSION}\n${cachedDataVersionTag()}\n`);
 });
 
-/** What a file of the bundle brings with it at once; what it imports later does not count. */
+/** The packages that are initialized with a source file. Those behind `import()` are initialized on first use. */
 function packagesLoadedBy(source: string, metafiles: readonly Metafile[]): readonly string[] {
-  const outputs = new Map(metafiles.flatMap(({ outputs }) => Object.entries(outputs)));
-  const first = [...outputs].find(([, { entryPoint }]) => entryPoint === source);
-  assert.ok(first !== undefined, `${source} is no file of its own`);
-  const loaded = new Set([first[0]]);
-  for (const path of loaded) {
-    for (const { path: next, kind } of outputs.get(path)?.imports ?? [])
-      if (kind === "import-statement" && outputs.has(next)) loaded.add(next);
-  }
-  const inputs = [...loaded].flatMap((path) =>
-    Object.entries(outputs.get(path)?.inputs ?? {}).flatMap(([input, { bytesInOutput }]) =>
-      bytesInOutput > 0 ? [input] : [],
-    ),
+  const metafile = metafiles.find(({ inputs }) => source in inputs);
+  const bundle = Object.values(metafile?.outputs ?? {}).find(
+    (output) => output.entryPoint === "cli/program.ts",
   );
+  assert.ok(metafile !== undefined && bundle !== undefined, `${source} is not part of duckctl`);
+  const loaded = new Set([source]);
+  for (const path of loaded) {
+    for (const { path: next, kind } of metafile.inputs[path]?.imports ?? [])
+      if (kind !== "dynamic-import") loaded.add(next);
+  }
+  const inputs = [...loaded].filter((input) => (bundle.inputs[input]?.bytesInOutput ?? 0) > 0);
   const packages = inputs.flatMap((input) => /node_modules\/((?:@[^/]+\/)?[^/]+)\//.exec(input)?.[1] ?? []);
   return [...new Set(packages)].sort();
 }

@@ -3,8 +3,8 @@ import type { Plugin } from "esbuild";
 export function buildPrograms(options?: {
   readonly outdir?: string;
   readonly plugins?: readonly Plugin[];
+  readonly hasCodeCache?: boolean;
 }): Promise<void>;
 
-/** Where their sources are, by program. */
-export const DAEMONS: Readonly<Record<string, string>>;
-export const TOOL: Readonly<Record<string, string>>;
+/** Main source file by program name. */
+export const PROGRAMS: Readonly<Record<string, string>>;

@@ -1,20 +1,18 @@
-/**
- * Bundles the programs into dist/, with all that they use: hundreds of small files are what makes a daemon slow
- * to start.
- */
-import { build } from "esbuild";
-import { existsSync } from "node:fs";
+/** Builds dist/: one bundle and one V8 code cache per program, and the web UI. */
+import { execFileSync } from "node:child_process";
 import { copyFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { buildPage } from "./build-page.mjs";
-import { defineCommit } from "./commit.mjs";
+import { bundlePrograms } from "./bundle.mjs";
 import { licencesOf } from "./licences.mjs";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
-export const DAEMONS = {
+/** Main source file by program name. */
+export const PROGRAMS = {
+  duckctl: "cli/program.ts",
   "duck-agent": "agent/program.ts",
   "duck-coordinator": "coordinator/program.ts",
   // Started by duck-coordinator, not by people.
@@ -25,34 +23,28 @@ export const DAEMONS = {
 };
 
 /**
- * By itself, for people wait for it: what programs share is cut into ever smaller files, and each of them takes a
- * millisecond or two to open.
- */
-export const TOOL = { duckctl: "cli/program.ts" };
-
-/** What CommonJS modules inside the bundles expect to find. */
-const COMMONJS_NAMES = [
-  'import { createRequire as __createRequire } from "node:module";',
-  'import { fileURLToPath as __fileURLToPath } from "node:url";',
-  "const require = __createRequire(import.meta.url);",
-  "const __filename = __fileURLToPath(import.meta.url);",
-  'const __dirname = __fileURLToPath(new URL(".", import.meta.url));',
-].join("\n");
-
-/**
  * Builds into a fresh folder and swaps it in, so that a failed build leaves the last good one.
- * @param {{ outdir?: string, plugins?: readonly import("esbuild").Plugin[] }} [options] Default: dist/, as the sources are.
+ * @param {object} [options]
+ * @param {string} [options.outdir] Default: dist/.
+ * @param {readonly import("esbuild").Plugin[]} [options.plugins]
+ * @param {boolean} [options.hasCodeCache] Default: true. Writing the caches costs as much as about five uncached starts.
  */
-export async function buildPrograms({ outdir = join(root, "dist"), plugins = [] } = {}) {
+export async function buildPrograms({ outdir = join(root, "dist"), plugins = [], hasCodeCache = true } = {}) {
   const fresh = `${outdir}.${process.pid}`;
   try {
-    const made = [];
-    for (const programs of [DAEMONS, TOOL]) made.push(await bundle(programs, fresh, plugins));
-    made.push(await buildPage(join(fresh, "web")));
+    const made = [
+      await bundlePrograms({ root, programs: PROGRAMS, outdir: join(fresh, "bundles"), plugins }),
+      await buildPage(join(fresh, "web")),
+    ];
+    await writeEntryFiles(fresh);
     const inputs = made.flatMap(({ metafile }) => Object.keys(metafile.inputs));
     await writeFile(join(fresh, "licences.txt"), await licencesOf(root, inputs));
     // Types alone, so it is a declaration as it stands.
     await copyFile(join(root, "common/extension/api.ts"), join(fresh, "extension.d.ts"));
+    if (hasCodeCache)
+      execFileSync(process.execPath, [join(root, "bin/write-code-cache.js"), fresh], {
+        stdio: ["ignore", 2, 2],
+      });
     await rm(outdir, { recursive: true, force: true });
     await rename(fresh, outdir);
   } finally {
@@ -61,29 +53,14 @@ export async function buildPrograms({ outdir = join(root, "dist"), plugins = [] 
 }
 
 /**
- * @param {Readonly<Record<string, string>>} programs
- * @param {string} outdir
- * @param {readonly import("esbuild").Plugin[]} plugins
+ * dist/NAME.js runs a bundle. Programs start each other through these files.
+ * @param {string} dist
  */
-async function bundle(programs, outdir, plugins) {
-  const found = Object.entries(programs).filter(([, source]) => existsSync(join(root, source)));
-  return build({
-    absWorkingDir: root,
-    entryPoints: Object.fromEntries(found),
-    outdir,
-    bundle: true,
-    splitting: true,
-    platform: "node",
-    format: "esm",
-    target: "node20.19",
-    banner: { js: COMMONJS_NAMES },
-    define: defineCommit(root),
-    minifySyntax: true,
-    legalComments: "none",
-    logLevel: "warning",
-    metafile: true,
-    plugins: [...plugins],
-  });
+async function writeEntryFiles(dist) {
+  for (const program of Object.keys(PROGRAMS)) {
+    const code = `import { createRequire } from "node:module";\n\ncreateRequire(import.meta.url)("../bin/start.js").start("${program}");\n`;
+    await writeFile(join(dist, `${program}.js`), code);
+  }
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) await buildPrograms();

@@ -14,7 +14,7 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 export async function changedPrograms(context: Pick<TestContext, "after">, plugin: Plugin): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), "duck-changed-"));
   atEnd(context, () => rm(folder, { recursive: true, force: true, maxRetries: 10 }));
-  await buildPrograms({ outdir: join(folder, "dist"), plugins: [plugin] });
+  await buildPrograms({ outdir: join(folder, "dist"), plugins: [plugin], hasCodeCache: false });
   await cp(join(ROOT, "bin"), join(folder, "bin"), { recursive: true });
   await cp(join(ROOT, "package.json"), join(folder, "package.json"));
   await symlink(join(ROOT, "node_modules"), join(folder, "node_modules"));

@@ -54,7 +54,7 @@ export async function startExample(root: string, env: Environment): Promise<Exam
     haproxy: findProgram("haproxy", env["PATH"]),
   };
   const services: ExampleService[] = [];
-  const { ports, guard } = await choosePorts();
+  const { ports, guard } = await choosePorts(source);
   const sockets = socketFolder(env);
   const stop = async (): Promise<void> => {
     await stopServices(services);
@@ -128,20 +128,27 @@ export function socketFolder(env: Environment): string {
   });
 }
 
-/** What the example would like to have, and far below any port that the kernel gives away. */
-const PORTS = [8100, 8101, 8102, 8103, 8104, 8105, 7400, 8484];
-/** Held as long as an example runs: another one, of another user perhaps, then leaves all of its ports alone. */
-const GUARD_PORT = 8109;
+/** The content of the example's ports.json. */
+type PreferredPorts = {
+  /** Far below the kernel's range of ephemeral ports. */
+  readonly services: readonly number[];
+  /** Held while an example runs, so that a second example, perhaps of another user, moves to other ports. */
+  readonly guard: number;
+};
+
 const EXAMPLES_MAX = 20;
 
-async function choosePorts(): Promise<{ readonly ports: ExamplePorts; readonly guard: Server }> {
+async function choosePorts(
+  source: string,
+): Promise<{ readonly ports: ExamplePorts; readonly guard: Server }> {
+  const preferred = JSON.parse(readFileSync(join(source, "ports.json"), "utf8")) as PreferredPorts;
   for (let shift = 0; shift < EXAMPLES_MAX * 10; shift += 10) {
-    const guard = await occupyPort(GUARD_PORT + shift);
+    const guard = await occupyPort(preferred.guard + shift);
     if (guard === null) continue;
     guard.unref();
     const chosen: number[] = [];
     // One after the other: two that are asked for at once may be given the same free port.
-    for (const wanted of PORTS) {
+    for (const wanted of preferred.services) {
       let port = await freePortNear(wanted + shift);
       while (chosen.includes(port)) port = await freePortNear(0);
       chosen.push(port);

@@ -1,14 +1,4 @@
-import {
-  chmodSync,
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -131,17 +121,8 @@ function prepareClone(clone: string, localise: (text: string) => string): void {
   for (const part of ["bin", "dist", "examples", "package.json"])
     cpSync(join(ROOT, part), join(clone, part), { recursive: true });
   symlinkSync(join(ROOT, "node_modules"), join(clone, "node_modules"));
-  // The example wants certain ports.
-  replaceIn(join(clone, "dist"), /\[8100,[\d, ]+\]/, localise);
-  replaceIn(join(clone, "dist"), /\b8109\b/, localise);
-}
-
-/** In a file, or in whichever file of a folder holds it. */
-function replaceIn(path: string, pattern: RegExp, replace: (found: string) => string): void {
-  const files = statSync(path).isFile() ? [path] : readdirSync(path).map((name) => join(path, name));
-  const file = files.find((each) => pattern.test(readFileSync(each, "utf8")));
-  if (file === undefined) throw new Error(`${path} holds nothing like ${pattern.source}`);
-  writeFileSync(file, readFileSync(file, "utf8").replace(pattern, replace));
+  const ports = join(clone, "examples", "first-run", "ports.json");
+  writeFileSync(ports, localise(readFileSync(ports, "utf8")));
 }
 
 /** `npx PROGRAM`, `npm start` and the installed names, without npm. */

@@ -1,0 +1,158 @@
+/**
+ * Writes the V8 code caches that are missing or were made by another Node build.
+ * Usage: node bin/write-code-cache.js [DIST_FOLDER]
+ *
+ * V8 compiles a function on its first call, so each program runs once and its cache is written when it exits. The
+ * daemons use a temporary folder and free loopback ports. A failure is only a warning: the programs work without a cache.
+ */
+"use strict";
+const { spawn } = require("node:child_process");
+const fs = require("node:fs");
+const { tmpdir } = require("node:os");
+const { basename, join, resolve } = require("node:path");
+const { createInterface } = require("node:readline");
+const v8 = require("node:v8");
+
+const { compile, run } = require("./start.js");
+
+const RECORD = "--record";
+const TIMEOUT_MS = 120_000;
+
+const [, , first = join(__dirname, "..", "dist"), ...rest] = process.argv;
+if (first === RECORD) record(rest);
+else
+  writeCaches(resolve(first)).catch((error) => {
+    process.stderr.write(
+      `warning: Cannot write the code cache, so the programs may start slowly: ${error.message}\n`,
+    );
+  });
+
+/** @param {string} dist */
+async function writeCaches(dist) {
+  const bundles = join(dist, "bundles");
+  // npm also runs this in a clone that is not built yet.
+  if (!fs.existsSync(bundles)) return;
+  const programs = fs
+    .readdirSync(bundles)
+    .flatMap((name) => (name.endsWith(".js") ? [basename(name, ".js")] : []));
+  const uncached = () => programs.filter((program) => !compile(program, dist).isCached);
+  if (programs.every((program) => compile(program, dist).isCached)) return;
+  fs.accessSync(bundles, fs.constants.W_OK);
+  const folder = fs.mkdtempSync(join(tmpdir(), "duck-"));
+  try {
+    await runPrograms(programs, dist, folder);
+  } finally {
+    fs.rmSync(folder, { recursive: true, force: true });
+  }
+  const failed = uncached();
+  if (failed.length > 0) throw new Error(`no usable cache for ${failed.join(", ")}`);
+}
+
+/**
+ * @param {readonly string[]} programs
+ * @param {string} dist
+ * @param {string} folder
+ */
+async function runPrograms(programs, dist, folder) {
+  const started = [];
+  const start = (program, ...args) => {
+    started.push(startRecording([dist, program, ...args], folder));
+    return started.at(-1);
+  };
+  const startDaemon = (program, config) => {
+    fs.writeFileSync(join(folder, `${program}.yaml`), config);
+    return start(program, "-c", `${program}.yaml`);
+  };
+  const coordinator = startDaemon("duck-coordinator", coordinatorConfig(folder));
+  try {
+    // Without a parent to serve, these exit after their initialization.
+    const helpers = programs.filter((name) => !["duck-coordinator", "duck-agent", "duckctl"].includes(name));
+    for (const helper of helpers) await start(helper).exited;
+    const { grpc } = await coordinator.logged("coordinator.started");
+    await startDaemon("duck-agent", agentConfig(folder, grpc)).logged("stream.connected");
+    await start("duckctl", "status", "--server", grpc).exited;
+  } finally {
+    for (const { stop } of started.toReversed()) await stop();
+  }
+}
+
+/** @param {string} folder */
+function coordinatorConfig(folder) {
+  return `
+clusters:
+  web:
+    type: http
+    health_checks:
+      - type: http
+        url: /health
+coordinator:
+  id: c1
+  listen: 127.0.0.1:0
+  http: 127.0.0.1:0
+  data_dir: ${JSON.stringify(join(folder, "coordinator"))}
+`;
+}
+
+/**
+ * @param {string} folder
+ * @param {string} coordinator
+ */
+function agentConfig(folder, coordinator) {
+  return `
+agent:
+  id: a1
+  coordinators: ["${coordinator}"]
+  dns: 127.0.0.1:0
+  http: 127.0.0.1:0
+  state_dir: ${JSON.stringify(join(folder, "agent"))}
+`;
+}
+
+/**
+ * @param {readonly string[]} args The arguments of `record`.
+ * @param {string} folder
+ */
+function startRecording(args, folder) {
+  const child = spawn(process.execPath, [__filename, RECORD, ...args], {
+    cwd: folder,
+    // The caller's V8 flags, duckctl contexts and service manager must not affect the run.
+    env: { HOME: folder, LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH },
+    stdio: ["ignore", "ignore", "pipe"],
+    timeout: TIMEOUT_MS,
+    killSignal: "SIGKILL",
+  });
+  const exited = new Promise((done) => child.on("close", done).on("error", done));
+  const lines = createInterface({ input: child.stderr })[Symbol.asyncIterator]();
+  const logged = async (event) => {
+    let last = "";
+    for await (last of lines) if (last.includes(`"${event}"`)) return JSON.parse(last);
+    throw new Error(`${args[1]} exited before it logged ${event}: ${last}`);
+  };
+  const stop = () => {
+    child.kill();
+    return exited;
+  };
+  return { exited, logged, stop };
+}
+
+/**
+ * Runs a program in this process and replaces its cache atomically on exit.
+ * @param {readonly string[]} args
+ */
+function record([dist, program, ...args]) {
+  const { script, cacheFile, serialize } = compile(program, dist);
+  // The daemons change V8 flags after they have loaded their cache, so the cache must be made with the default flags.
+  v8.setFlagsFromString = () => undefined;
+  process.argv = [process.execPath, program, ...args];
+  process.on("exit", () => {
+    const incoming = `${cacheFile}.${process.pid}`;
+    try {
+      // Only the owner may write it, whatever the umask is.
+      fs.writeFileSync(incoming, serialize(), { mode: 0o644, flush: true });
+      fs.renameSync(incoming, cacheFile);
+    } finally {
+      fs.rmSync(incoming, { force: true });
+    }
+  });
+  run(script, dist);
+}

@@ -1,0 +1,83 @@
+/**
+ * Bundles each program into one script that V8 can cache. Node 20 cannot cache ES modules.
+ * A bundle evaluates to a function `(require, distFolder, importModule)`, which bin/start.js or the single executable calls.
+ */
+import { build, transform } from "esbuild";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+
+import { defineCommit } from "./commit.mjs";
+
+/** Programs find each other, the web UI and examples/ relative to `import.meta.url`, which points into dist/. */
+const PROLOGUE = `(function (require, __dirname, __import) { "use strict";
+const __filename = __dirname + "/program.js", __url = require("node:url").pathToFileURL(__filename).href;
+const exports = {}, module = { exports };`;
+
+/**
+ * @param {object} options
+ * @param {string} options.root
+ * @param {Readonly<Record<string, string>>} options.programs Main source file by program name.
+ * @param {string} options.outdir
+ * @param {readonly import("esbuild").Plugin[]} options.plugins
+ */
+export async function bundlePrograms({ root, programs, outdir, plugins }) {
+  const mainFiles = Object.values(programs).map((source) => join(root, source));
+  const result = await build({
+    absWorkingDir: root,
+    entryPoints: programs,
+    outdir,
+    bundle: true,
+    platform: "node",
+    format: "cjs",
+    target: "node20.19",
+    define: { ...defineCommit(root), "import.meta.url": "__url" },
+    banner: { js: PROLOGUE },
+    footer: { js: "})" },
+    // The source stays in memory. Names are kept, and lines are short enough for readable stack traces.
+    minifySyntax: true,
+    minifyWhitespace: true,
+    lineLimit: 160,
+    legalComments: "none",
+    logLevel: "warning",
+    metafile: true,
+    write: false,
+    plugins: [...plugins, topLevelAwait(mainFiles)],
+  });
+  for (const { path, text } of result.outputFiles) {
+    await mkdir(dirname(path), { recursive: true });
+    // The only `import()` that bundling leaves loads a user's module. A cached script cannot call it directly.
+    await writeFile(path, toAscii(text).replaceAll(/\bawait import\(/g, "await __import("));
+  }
+  return result;
+}
+
+/**
+ * esbuild escapes non-ASCII characters everywhere except in regular expressions.
+ * @param {string} text
+ */
+function toAscii(text) {
+  return text.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
+
+/**
+ * Wraps the body of each main file in an async function, because a script has no top-level `await`.
+ * @param {readonly string[]} mainFiles
+ * @returns {import("esbuild").Plugin}
+ */
+function topLevelAwait(mainFiles) {
+  return {
+    name: "top-level-await",
+    setup(building) {
+      building.onLoad({ filter: /program\.ts$/ }, async ({ path }) => {
+        if (!mainFiles.includes(path)) return undefined;
+        const { code } = await transform(await readFile(path, "utf8"), { loader: "ts" });
+        const [imports = ""] = /^(import [^;]*;\n)*/.exec(code) ?? [];
+        // Node exits with code 13 when a top-level `await` can never settle.
+        const contents = `${imports}const exitUnsettled = () => process.exit(process.exitCode ?? 13);
+          process.once("beforeExit", exitUnsettled);
+          void (async () => {\n${code.slice(imports.length)}\n})().then(() => process.off("beforeExit", exitUnsettled));`;
+        return { contents, loader: "js" };
+      });
+    },
+  };
+}
