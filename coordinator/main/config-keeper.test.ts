@@ -1,13 +1,18 @@
 import assert from "node:assert/strict";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { test } from "node:test";
 
 import { systemClock } from "../../common/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
 import { silentLogger } from "../../common/logger.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
+import { withoutFields } from "../../test/support/cluster-config.js";
 import { machineReplica } from "../../test/support/machine-replica.js";
 import { FEATURE_LEVEL } from "../state/features.js";
 import { ConfigKeeper } from "./config-keeper.js";
+import { hashOf } from "./file-config.js";
+import type { ConfigFile } from "./file-config.js";
 
 test("a first configuration that says where triggers run waits until the tier heeds that", async (t) => {
   const trigger = "{on: active, run_on: coordinators, do: [{type: shell, commands: [date]}]}";
@@ -28,4 +33,43 @@ test("a first configuration that says where triggers run waits until the tier he
   await keeper.take({ text, config: parseConfigText(text, "test.yaml") }, { isAgreed: false });
 
   assert.deepEqual(committed, ["raiseFeatureLevel", "applyConfig"]);
+});
+
+test("an upgrade is not an edit of the file, although the older program computed another hash", async (t) => {
+  const read = (host: string): ConfigFile => {
+    const text = `clusters: {web: {type: tcp, balancers: [{type: haproxy, path: lb.cfg, reload: none}]}}`;
+    return { text, config: parseConfigText(text, `/${host}/clusterduck.yaml`) };
+  };
+  const [own, other] = [read("own"), read("other")];
+  const directory = await temporaryFolder(t);
+  const hash = hashOf(withoutFields(own.config.replicated, "template", "check", "health"));
+  await writeFile(join(directory, "config-seen.json"), JSON.stringify({ hash, text: own.text }));
+  const replica = machineReplica(systemClock);
+  await replica.propose(
+    {
+      type: "applyConfig",
+      config: other.config.replicated,
+      yaml: other.text,
+      source: "file",
+      fileHash: "",
+      ifRevision: 0,
+    },
+    "file:c2",
+  );
+  const keeper = new ConfigKeeper({
+    coordinatorId: "c1",
+    directory,
+    source: null,
+    isAlone: false,
+    extensions: {},
+    replica,
+    clock: systemClock,
+    logger: silentLogger,
+    signal: t.signal,
+  });
+  t.after(() => keeper.close());
+
+  assert.equal(await keeper.take(own, { isAgreed: false }), false);
+
+  assert.equal(replica.state.config.value.balancers["web-haproxy"]?.target?.path, "/other/lb.cfg");
 });

@@ -9,7 +9,7 @@ import { withoutPassphrase } from "../../common/config/without-passphrase.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import { admitModules } from "../api/admit-modules.js";
-import { hashOf } from "./file-config.js";
+import { hasHash, hashOf } from "./file-config.js";
 import type { ConfigFile, ConfigSource } from "./file-config.js";
 import type { Replica } from "../log/replica/replica.js";
 import { actionsKnownToAll } from "../api/known-to-all.js";
@@ -108,7 +108,7 @@ export class ConfigKeeper {
     let hasChanged = false;
     if (config.revision === 0) {
       hasChanged = await this.#propose(file, file, 0);
-    } else if (seen !== null && seen.hash !== hash) {
+    } else if (seen !== null && !hasHash(file.config.replicated, seen.hash)) {
       hasChanged = await this.#takeEdited(file, seen.text, isAgreed);
     } else if (seen === null && hashOf(config.value) !== hash) {
       const message =

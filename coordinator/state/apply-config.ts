@@ -4,6 +4,7 @@ import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { differenceOf, keepFormer, wordsOf } from "./config-history.js";
+import { asStored, configAtLevel } from "./migrate.js";
 import type { CommandResult, ConfigRecord, NodeRecord, StateView } from "./model.js";
 import {
   changeAttributes,
@@ -34,17 +35,22 @@ export function applyConfig(
     return refused("CONFLICT", message);
   }
   const fileHash = command.source === "file" ? command.fileHash : before.fileHash;
+  // Stored forms are compared so that every version derives the same revisions from one log.
   const isSame =
     before.revision > 0 &&
     command.yaml === before.yaml &&
-    stableJson(command.config) === stableJson(before.value);
+    stableJson(asStored(command.config)) === stableJson(asStored(before.value));
   if (isSame) {
     state.config = { ...before, source: command.source, fileHash };
     return ACCEPTED;
   }
   const { config: value, yaml, source } = command;
   touchAll(context, Object.keys(before.value.clusters), Object.keys(value.clusters));
-  const difference = differenceOf(before.value.clusters, value.clusters);
+  const { level } = state.featureLevel;
+  const difference = differenceOf(
+    configAtLevel(before.value, level).clusters,
+    configAtLevel(value, level).clusters,
+  );
   const origin = keepFormer(context, command);
   state.config = { revision: context.index, source, fileHash, yaml, value, ...origin };
   removeClusters(context, before);

@@ -1,5 +1,6 @@
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Command, StampedCommand } from "./commands.js";
+import { migrateCommand } from "./migrate.js";
 
 /** Of the entry around a command. What a command may be, and from when on, is told by features.ts. */
 const VERSION = 1;
@@ -84,7 +85,8 @@ export function decodeCommand(payload: Uint8Array, index: number): StampedComman
   if (decoded.requestId !== undefined && typeof decoded.requestId !== "string") {
     throw unsupported(index, `has the request id ${JSON.stringify(decoded.requestId)}, which is no text`);
   }
-  return decoded as StampedCommand;
+  const stored = decoded as StampedCommand;
+  return { ...stored, command: migrateCommand(stored.command) };
 }
 
 function unsupported(index: number, problem: string): ClusterduckError {

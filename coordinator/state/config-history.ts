@@ -2,6 +2,7 @@ import { keepLast, MAX_FORMER_CONFIGS, MAX_FORMER_CONFIGS_SIZE } from "./bounds.
 import type { Command } from "./commands.js";
 import type { Context } from "./context.js";
 import { allows } from "./features.js";
+import { configAtLevel } from "./migrate.js";
 import type { ConfigRecord } from "./model.js";
 import { listed, stableJson } from "./state.js";
 
@@ -16,9 +17,11 @@ export function keepFormer(
     state.formerConfigs.push(former);
     keepLast(state.formerConfigs, MAX_FORMER_CONFIGS, MAX_FORMER_CONFIGS_SIZE);
   }
-  const balancers = wordsOf(differenceOf(value.balancers, config.balancers));
+  const before = configAtLevel(value, state.featureLevel.level);
+  const after = configAtLevel(config, state.featureLevel.level);
+  const balancers = wordsOf(differenceOf(before.balancers, after.balancers));
   const what = [
-    ...wordsOf(differenceOf(value.clusters, config.clusters)),
+    ...wordsOf(differenceOf(before.clusters, after.clusters)),
     ...balancers.map((words) => words.replace(" ", " balancer ")),
   ];
   return { origin: { atMs, by, reason, what: what.join("; ") } };

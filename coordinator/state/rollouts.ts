@@ -3,6 +3,7 @@ import type { Command, RolloutStep } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { allows } from "./features.js";
+import { balancerAtLevel } from "./migrate.js";
 import type { CommandResult, RolloutRecord, StateView } from "./model.js";
 import { stableJson } from "./state.js";
 
@@ -42,7 +43,7 @@ export function beginRollouts(context: Context, former: ReplicatedConfig["balanc
     const { name } = next;
     const known = state.rollouts.get(name);
     const last = Object.hasOwn(former, name) ? former[name] : undefined;
-    const isChanged = last !== undefined && settingsText(last) !== settingsText(next);
+    const isChanged = last !== undefined && settingsText(state, last) !== settingsText(state, next);
     // What was never proven is nothing to go back to.
     const before = isChanged && (known === undefined || known.phase === "settled") ? last : known?.before;
     if (before === undefined) continue;
@@ -105,23 +106,24 @@ function wordsOf(rollout: RolloutRecord, step: RolloutStep): string | null {
 }
 
 /** Proxies of another kind or place are others, and of a cluster that went nothing can be rendered. */
-function canReturn(state: Pick<StateView, "config">, next: BalancerConfig, before: BalancerConfig): boolean {
+function canReturn(state: StateView, next: BalancerConfig, before: BalancerConfig): boolean {
   const isSamePlace =
     next.type === before.type && next.mode === before.mode && next.deliver === before.deliver;
   const { clusters } = state.config.value;
   return (
     isSamePlace &&
     before.clusters.every((cluster) => Object.hasOwn(clusters, cluster)) &&
-    settingsText(next) !== settingsText(before)
+    settingsText(state, next) !== settingsText(state, before)
   );
 }
 
 /** Without what says how they get there. */
-function settingsText({
-  target: _target,
-  agents: _agents,
-  canaryMs: _canaryMs,
-  ...settings
-}: BalancerConfig): string {
+function settingsText({ featureLevel }: StateView, balancer: BalancerConfig): string {
+  const {
+    target: _target,
+    agents: _agents,
+    canaryMs: _canaryMs,
+    ...settings
+  } = balancerAtLevel(balancer, featureLevel.level);
   return stableJson(settings);
 }

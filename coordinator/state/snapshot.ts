@@ -1,7 +1,7 @@
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { allows, assertKnown } from "./features.js";
-import type { FeatureLevel, LeaderRecord, NodeRecord, RunRecord, TriggerEventData } from "./model.js";
-import { firstRotation } from "./rotation.js";
+import { asStored, migrateConfig, migrateRecord } from "./migrate.js";
+import type { FeatureLevel, LeaderRecord, RunRecord, TriggerEventData } from "./model.js";
 import { emptyState } from "./state.js";
 import type { State } from "./state.js";
 
@@ -39,7 +39,8 @@ const LISTS = ["formerConfigs", "events", "cuts", "audit", "refusals"] as const;
 /** In pieces, so that the caller can let others run in between. */
 export function* encodeState(state: State): Generator<Uint8Array> {
   const encoder = new TextEncoder();
-  const { clusterId, index, term, atMs, config, joinSecret, featureLevel, leader, eventsLostTo } = state;
+  const { clusterId, index, term, atMs, joinSecret, featureLevel, leader, eventsLostTo } = state;
+  const config = { ...state.config, value: asStored(state.config.value) };
   const own = { clusterId, index, term, atMs, config, joinSecret, featureLevel, leader, eventsLostTo };
   const head = { format: FORMAT, version: VERSION, ...own };
   yield encoder.encode(`${JSON.stringify(head)}\n`);
@@ -133,18 +134,12 @@ function decodeHead(head: Head): State {
     );
   }
   const empty = emptyState();
-  const { clusterId, index, term, atMs, config } = head;
+  const { clusterId, index, term, atMs } = head;
   const { joinSecret = empty.joinSecret, featureLevel = empty.featureLevel, leader = null } = head;
   const { eventsLostTo = 0 } = head;
   assertKnown(featureLevel);
+  const config = { ...head.config, value: migrateConfig(head.config.value) };
   return { ...empty, clusterId, index, term, atMs, config, joinSecret, featureLevel, leader, eventsLostTo };
-}
-
-/** Snapshots of older programs know neither roles nor rotations. */
-function wholeNode(node: NodeRecord): NodeRecord {
-  return "rotation" in node
-    ? node
-    : { ...(node as NodeRecord), role: null, standby: "", zone: "", rotation: firstRotation(node, 0) };
 }
 
 /** A run as it is written: instead of lists of addresses may stand their numbers. */
@@ -189,6 +184,9 @@ function wholeRun(run: WrittenRun, lists: readonly (readonly string[])[]): RunRe
 function* records(state: State): Generator<readonly unknown[]> {
   for (const name of MAPS) {
     if (name === "runs") yield* runRecords(state);
+    else if (name === "rollouts")
+      for (const [key, rollout] of state.rollouts)
+        yield [name, key, { ...rollout, before: asStored(rollout.before) }];
     else for (const [key, value] of state[name]) yield [name, key, value];
   }
   for (const name of LISTS) for (const value of state[name]) yield [name, value];
@@ -202,18 +200,15 @@ function take(state: State, record: readonly [string, ...unknown[]], lists: (rea
     return;
   }
   if (name === "runs") {
-    state.runs.set(String(first), wholeRun(second as WrittenRun, lists));
+    state.runs.set(String(first), migrateRecord(name, wholeRun(second as WrittenRun, lists)) as RunRecord);
     return;
   }
   const map = MAPS.find((each) => each === name);
   const list = LISTS.find((each) => each === name);
   if (map !== undefined && typeof first === "string") {
-    (state[map] as Map<string, unknown>).set(
-      first,
-      map === "nodes" ? wholeNode(second as NodeRecord) : second,
-    );
+    (state[map] as Map<string, unknown>).set(first, migrateRecord(map, second));
   } else if (list !== undefined) {
-    (state[list] as unknown[]).push(first);
+    (state[list] as unknown[]).push(migrateRecord(list, first));
   } else {
     throw new ClusterduckError(
       "VERSION_UNSUPPORTED",

@@ -36,3 +36,10 @@ export function shellOf(action: ActionConfig | undefined): ShellAction {
 export function triggerOf(id: string, on: TriggerConfig["on"], throttleMs = 0): TriggerConfig {
   return { id, on, throttleMs, env: {}, actions: [] };
 }
+
+/** A value as a program stored it that did not know these fields, at any depth. */
+export function withoutFields<Value>(value: Value, ...fields: readonly string[]): Value {
+  return JSON.parse(JSON.stringify(value), (key, each: unknown) =>
+    fields.includes(key) ? undefined : each,
+  ) as Value;
+}
