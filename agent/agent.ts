@@ -209,7 +209,7 @@ class Agent {
             },
             onAssignment: () => this.#assign(),
             onProbe: (node, durationMs) => this.#schedule.probe(node, durationMs),
-            onBundle: (bundle) => this.#applies.offer(bundle),
+            onBundle: (message) => this.#applies.receive(message),
             latest: () => this.#schedule.latest(),
             leaseRequest: () => this.#fencers.request(),
             onLease: (lease) => this.#fencers.onLease(lease),

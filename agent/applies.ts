@@ -6,6 +6,9 @@ import type { Clock } from "../common/clock.js";
 import { messageOf } from "../common/errors.js";
 import type { LogFields, Logger } from "../common/logger.js";
 import { Trouble } from "../common/trouble.js";
+import { decodeBundle, decodeBundleHeader } from "../common/wire/bundle.js";
+import type { BundleHeader } from "../common/wire/bundle.js";
+import type { Apply } from "../proto/gen/clusterduck/v1/agent_pb.js";
 
 export type DeclaredProxy = { readonly kind: ProxyKind; readonly applier: Applier };
 
@@ -118,6 +121,23 @@ export class Applies {
     );
   }
 
+  /**
+   * A newer coordinator may send a type of load balancer or file that this agent does not know. Only that bundle is
+   * refused, because the stream also carries health checks and Redis leases.
+   * @throws ClusterduckError INVALID_ARGUMENT for a message that does not identify its bundle.
+   */
+  receive(message: Apply): void {
+    const header = decodeBundleHeader(message);
+    let bundle: Bundle;
+    try {
+      bundle = decodeBundle(message);
+    } catch (thrown) {
+      this.#refuse(header, `${messageOf(thrown)}. If the coordinators are newer, upgrade this agent`);
+      return;
+    }
+    this.offer(bundle);
+  }
+
   offer(bundle: Bundle): void {
     const proxy = this.#proxies.get(bundle.balancer);
     if (proxy === undefined) {
@@ -186,7 +206,7 @@ export class Applies {
     if (told !== null) logger.error("proxy.apply_failed", { ...fields, ...told });
   }
 
-  #refuse(bundle: Bundle, why: string): void {
+  #refuse(bundle: BundleHeader, why: string): void {
     const error = `Cannot apply generation ${bundle.generation} to balancer "${bundle.balancer}": ${why}`;
     this.#options.logger.warn("proxy.apply_refused", { balancer: bundle.balancer, why });
     this.#options.onOutcome({ ...refusalOf(bundle, error), ...this.#generations(bundle.balancer) });
@@ -201,7 +221,7 @@ export class Applies {
   }
 }
 
-function refusalOf(bundle: Bundle, error: string): ApplyOutcome {
+function refusalOf(bundle: BundleHeader, error: string): ApplyOutcome {
   return {
     balancer: bundle.balancer,
     wantedGeneration: bundle.generation,

@@ -6,6 +6,7 @@ import type { ScheduledNode } from "../checks/schedule.js";
 import { ClusterduckError } from "../common/errors.js";
 import type { KeptServices } from "./discovery/known-services.js";
 import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
+import type { CheckType, ClusterType } from "../common/config/model.js";
 import type { FencingMemory } from "./fencing/memory.js";
 import { NOTHING_TOLD } from "./told-primaries.js";
 import type { KeptPrimaries } from "./told-primaries.js";
@@ -23,13 +24,18 @@ export type AgentState = {
   readonly primaries: KeptPrimaries;
 };
 
+/** Raise it only for a change that older agents must not ignore: they skip unknown fields. */
+const FORMAT = 1;
 const WORK_FILE = "assignment.json";
 /** Apart from the rest, as it may be large and changes with every node of the tier. */
 const SERVICES_FILE = "services.json";
 
+/** A newer coordinator may assign types that this agent does not know. The agent saves them, so it must load them too. */
+const anyType = <Type extends string>(): z.ZodType<Type> => z.string().transform((name) => name as Type);
+
 const checkSchema = z.object({
   id: z.string(),
-  type: z.enum(["basic", "info", "http", "websocket", "tcp", "grpc", "exec", "module"]),
+  type: anyType<CheckType>(),
   options: z.record(z.string(), z.json()),
   everyMs: z.number().positive(),
   failingEveryMs: z.number().positive().exactOptional(),
@@ -69,8 +75,9 @@ const primariesSchema = z.object({
   ),
   quorum: z.int(),
 });
+/** This schema is the migration step for agent state: a field that is added later needs a default here. */
 const workSchema = z.object({
-  version: z.literal(1),
+  version: z.literal(FORMAT),
   clusterId: z.string(),
   /** Absent in files from before coordinators were remembered. */
   coordinators: z.array(z.string()).default([]),
@@ -80,7 +87,7 @@ const workSchema = z.object({
     z.object({
       node: z.object({ cluster: z.string(), addr: z.string() }),
       epoch: z.int(),
-      clusterType: z.enum(["redis", "http", "tcp", "grpc"]),
+      clusterType: anyType<ClusterType>(),
       checks: z.array(checkSchema),
       guard: z
         .object({ others: z.array(z.string()), peers: z.array(z.string()).exactOptional() })
@@ -101,7 +108,7 @@ const workSchema = z.object({
     .default({}),
 });
 const servicesSchema = z.object({
-  version: z.literal(1),
+  version: z.literal(FORMAT),
   position: z.object({ term: z.int(), index: z.int() }),
   clusters: z.array(
     z.object({
@@ -129,7 +136,7 @@ export class StateStore {
 
   /**
    * @throws ClusterduckError DISK_FAILED when the directory cannot be made or a file not be read, and
-   * LOG_CORRUPT for a file that is not ours.
+   * LOG_CORRUPT for a file that is not ours, VERSION_UNSUPPORTED for a newer format.
    */
   async load(): Promise<AgentState> {
     try {
@@ -155,7 +162,7 @@ export class StateStore {
   /** @throws ClusterduckError DISK_FAILED */
   save(state: AgentState): Promise<void> {
     const runs = Object.fromEntries(Object.entries(state.fencing).map(([key, { runId }]) => [key, runId]));
-    return this.#write(WORK_FILE, { version: 1, ...state, runs });
+    return this.#write(WORK_FILE, { version: FORMAT, ...state, runs });
   }
 
   /** Null: nothing that could be used. All of it is told again, so that it keeps no agent from starting. */
@@ -178,7 +185,7 @@ export class StateStore {
       ...{ name, index: indexes.get(name) ?? 0 },
       nodes: [...nodes.values()],
     }));
-    return this.#write(SERVICES_FILE, { version: 1, position, clusters });
+    return this.#write(SERVICES_FILE, { version: FORMAT, position, clusters });
   }
 
   async #read<T>(name: string, schema: z.ZodType<T>): Promise<T | null> {
@@ -190,9 +197,20 @@ export class StateStore {
       if ((cause as NodeJS.ErrnoException).code === "ENOENT") return null;
       throw new ClusterduckError("DISK_FAILED", `Cannot read "${path}"`, { cause });
     }
+    let stored: { readonly version?: unknown } | null = null;
     try {
-      return schema.parse(JSON.parse(text));
+      stored = JSON.parse(text) as { readonly version?: unknown } | null;
+      return schema.parse(stored);
     } catch (cause) {
+      if (typeof stored?.version === "number" && stored.version > FORMAT) {
+        throw new ClusterduckError(
+          "VERSION_UNSUPPORTED",
+          `Cannot read "${path}": it has format ${stored.version}, and this agent reads format ${FORMAT}`,
+          {
+            hint: "Start the newer agent that wrote it, or remove the file: the coordinators send the assignment again",
+          },
+        );
+      }
       throw new ClusterduckError("LOG_CORRUPT", `Cannot understand "${path}"`, {
         cause,
         hint: "Remove the file: the coordinators tell the agent again what to check",

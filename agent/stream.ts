@@ -1,18 +1,23 @@
 import { AgentService } from "../proto/gen/clusterduck/v1/agent_pb.js";
-import type { Assignment, ConnectResponse, Lease, Welcome } from "../proto/gen/clusterduck/v1/agent_pb.js";
+import type {
+  Apply,
+  Assignment,
+  ConnectResponse,
+  Lease,
+  Welcome,
+} from "../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ScheduledNode } from "../checks/schedule.js";
 import type { Clock } from "../common/clock.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import { createGrpcClient } from "../common/grpc/client.js";
 import type { Logger } from "../common/logger.js";
-import type { ApplyOutcome, Bundle } from "../common/model/delivery.js";
+import type { ApplyOutcome } from "../common/model/delivery.js";
 import type { ObservationReport } from "../common/model/observation.js";
 import type { PoolOrders } from "../common/model/pool.js";
 import type { Random } from "../common/random.js";
 import { STREAM_PROTOCOL } from "../common/tls/client-hello.js";
 import type { TlsSource } from "../common/tls/source.js";
 import { decodeNode } from "../common/wire/assignment.js";
-import { decodeBundle } from "../common/wire/bundle.js";
 import { decodePoolOrders } from "../common/wire/pool.js";
 import { fromDuration, fromUint64, toUint64 } from "../common/wire/values.js";
 import { underEither } from "../common/under-either.js";
@@ -79,7 +84,7 @@ export type StreamHandlers = {
   /** The work, or whether this coordinator is there, has changed. */
   readonly onAssignment: () => void;
   readonly onProbe: (node: ScheduledNode, durationMs: number) => void;
-  readonly onBundle: (bundle: Bundle) => void;
+  readonly onBundle: (message: Apply) => void;
   readonly latest: () => readonly ObservationReport[];
   readonly heartbeat: SessionOptions["heartbeat"];
   readonly leaseRequest: SessionOptions["leaseRequest"];
@@ -318,7 +323,7 @@ export class CoordinatorStream {
         );
         return;
       case "apply":
-        handlers.onBundle(decodeBundle(message.value));
+        handlers.onBundle(message.value);
         return;
       case "lease":
         handlers.onLease(message.value);

@@ -1,6 +1,7 @@
 import { isIP } from "node:net";
 
 import type { CheckType } from "../common/config/model.js";
+import { ClusterduckError } from "../common/errors.js";
 import type { Check, CheckContext, CheckFactory } from "./check.js";
 import { createExecCheck } from "./exec.js";
 import { createGrpcCheck } from "./grpc.js";
@@ -27,11 +28,17 @@ const FACTORIES: Readonly<Record<CheckType, CheckFactory>> = {
 
 /**
  * Makes a check of the type that its configuration names.
- * @throws ClusterduckError CONFIG_INVALID for options that cannot work here.
+ * @throws ClusterduckError CONFIG_INVALID for options that cannot work here, VERSION_UNSUPPORTED for a type from a newer coordinator.
  */
 export function createCheck(context: CheckContext): Check {
-  const create = FACTORIES[context.config.type];
   const { address, config } = context;
+  if (!Object.hasOwn(FACTORIES, config.type)) {
+    throw new ClusterduckError(
+      "VERSION_UNSUPPORTED",
+      `Cannot run check "${config.id}": this version does not know the type ${JSON.stringify(config.type)}. Upgrade clusterduck on this host`,
+    );
+  }
+  const create = FACTORIES[config.type];
   // A command connects by itself, if it does.
   if (address.kind === "unix" || isIP(address.host) !== 0 || config.type === "exec") return create(context);
   return new NamedCheck(context, address.host, create, names);

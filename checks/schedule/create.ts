@@ -1,6 +1,7 @@
 import { systemClock, type Clock } from "../../common/clock.js";
 import type { CheckConfig, ExecCommandConfig } from "../../common/config/model.js";
 import { parseAddress } from "../../common/model/address.js";
+import type { Address } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import type { Random } from "../../common/random.js";
@@ -52,6 +53,15 @@ const SELF_CHECK_MS = 1_000;
 /** Runs checks at a fixed cadence and reports what they see. Owns the checks it makes, and `close` ends them. */
 export function createSchedule(options: ScheduleOptions): Schedule {
   return new WheelSchedule(options);
+}
+
+/** Null for a form of address that only a newer coordinator knows. The checks of that node report the problem. */
+function knownAddress(addr: string): Address | null {
+  try {
+    return parseAddress(addr);
+  } catch {
+    return null;
+  }
 }
 
 class WheelSchedule implements Schedule {
@@ -220,7 +230,9 @@ class WheelSchedule implements Schedule {
     const remote = new Map<string, RemoteTarget>();
     const addresses = new Set<string>();
     for (const { node, zone } of nodes) {
-      const host = hostOf(parseAddress(node.addr));
+      const address = knownAddress(node.addr);
+      if (address === null) continue;
+      const host = hostOf(address);
       addresses.add(node.addr);
       local ??= readLocalHosts();
       if (!isLocalHost(host, local)) remote.set(nodeKey(node), { host, zone: zone ?? null });

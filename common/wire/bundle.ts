@@ -21,12 +21,28 @@ export function encodeBundle(bundle: Bundle): MessageInitShape<typeof ApplySchem
   };
 }
 
+/** Enough of a bundle to refuse it. */
+export type BundleHeader = Pick<Bundle, "balancer" | "generation" | "fencing">;
+
+/** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
+export function decodeBundleHeader(wire: Apply): BundleHeader {
+  const balancer = fromName(wire.balancer, "a bundle's balancer");
+  return {
+    balancer,
+    generation: fromName(wire.generation, `the generation of balancer "${balancer}"`),
+    fencing: {
+      term: fromUint64(wire.fencingTerm, "the fencing term"),
+      index: fromUint64(wire.fencingIndex, "the fencing index"),
+    },
+  };
+}
+
 /**
  * @throws ClusterduckError INVALID_ARGUMENT for a kind of proxy or of file that this program does not know,
  * and for text that is not UTF-8.
  */
 export function decodeBundle(wire: Apply): Bundle {
-  const balancer = fromName(wire.balancer, "a bundle's balancer");
+  const { balancer, generation, fencing } = decodeBundleHeader(wire);
   if (!isProxyKind(wire.kind)) {
     const known = Object.keys(PROXY_RULES).join(", ");
     throw invalid(
@@ -36,7 +52,7 @@ export function decodeBundle(wire: Apply): Bundle {
   return {
     balancer,
     kind: wire.kind,
-    generation: fromName(wire.generation, `the generation of balancer "${balancer}"`),
+    generation,
     files: wire.files.map((file): RenderedFile => {
       const { role } = file;
       if (role !== "config" && role !== "servers") {
@@ -49,10 +65,7 @@ export function decodeBundle(wire: Apply): Bundle {
         ? { role, text }
         : { role, name: fromName(file.name, `a file's name of balancer "${balancer}"`), text };
     }),
-    fencing: {
-      term: fromUint64(wire.fencingTerm, "the fencing term"),
-      index: fromUint64(wire.fencingIndex, "the fencing index"),
-    },
+    fencing,
     isUrgent: wire.isUrgent,
     ...(wire.hasNewPrimary ? { hasNewPrimary: true } : {}),
     ...(wire.mustReload ? { mustReload: true } : {}),
