@@ -4,7 +4,7 @@
  */
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
-import { cp, mkdir, mkdtemp, readFile, rename, rm, symlink, writeFile } from "node:fs/promises";
+import { cp, mkdir, mkdtemp, readdir, readFile, rename, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -12,15 +12,17 @@ import { gzipSync } from "node:zlib";
 
 import { completionScript } from "../../cli/completion-script.js";
 import { VERSION } from "../../common/version.js";
+import { debianArchitecture, debianVersion } from "./debian-names.js";
 import { buildExecutable } from "./executable.js";
 import { manualPages } from "./manual-pages.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const OUT = join(ROOT, "package");
-/** As Debian orders versions: what follows ~ comes before the release. */
-const DEBIAN_VERSION = VERSION.replace("-", "~");
+const DEBIAN_VERSION = debianVersion(VERSION);
+const ARCHITECTURE = debianArchitecture(process);
 
 const COMMANDS = ["duck-agent", "duck-coordinator", "duckctl"];
+const DOCUMENTATION = ["README.md", "CHANGELOG.md", "docs", "examples", "deploy", "bench/README.md", "LICENSE"];
 
 /** What the package takes as it stands, by its place on the host. */
 const COPIED: Readonly<Record<string, string>> = {
@@ -29,6 +31,8 @@ const COPIED: Readonly<Record<string, string>> = {
   "usr/lib/systemd/system/duck-server@.service": "deploy/systemd/duck-server@.service",
   "etc/logrotate.d/clusterduck": "deploy/logrotate/clusterduck",
   "usr/lib/clusterduck/examples/first-run": "examples/first-run",
+  // The same layout as in the repository, so that the links between the pages work.
+  ...Object.fromEntries(DOCUMENTATION.map((path) => [`usr/share/doc/clusterduck/${path}`, path])),
   "usr/share/doc/clusterduck/prometheus": "deploy/prometheus",
   "usr/share/doc/clusterduck/grafana": "deploy/grafana",
   "DEBIAN/postinst": "deploy/debian/postinst",
@@ -36,20 +40,22 @@ const COPIED: Readonly<Record<string, string>> = {
   "DEBIAN/postrm": "deploy/debian/postrm",
 };
 
-if (process.platform !== "linux" || process.arch !== "x64")
-  throw new Error(`Packages are for Linux on amd64, and this is ${process.platform} on ${process.arch}`);
-
 const work = await mkdtemp(join(tmpdir(), "clusterduck-package-"));
 try {
   const executable = join(work, "clusterduck");
   await buildExecutable(executable, work);
+  // Fails here, and not on a server, if this Node binary cannot be turned into a single executable.
+  execFileSync(executable, ["duckctl", "--version"]);
   const tree = join(work, "tree");
   await layOut(tree, executable);
-  const file = join(work, `clusterduck_${DEBIAN_VERSION}_amd64.deb`);
+  const file = join(work, `clusterduck_${DEBIAN_VERSION}_${ARCHITECTURE}.deb`);
   execFileSync("dpkg-deb", ["--root-owner-group", "-Zzstd", "--build", tree, file], {
     stdio: ["ignore", "ignore", "inherit"],
   });
   await mkdir(OUT, { recursive: true });
+  // `dpkg -i package/clusterduck_*.deb` must not find an earlier version as well.
+  for (const name of await readdir(OUT))
+    if (/^clusterduck_.*\.deb$/.test(name) && name !== basename(file)) await rm(join(OUT, name));
   process.stdout.write(`${await publish(executable)}\n${await publish(file)}\n`);
 } finally {
   await rm(work, { recursive: true, force: true });
@@ -87,7 +93,9 @@ async function layOut(tree: string, executable: string): Promise<void> {
   await put("DEBIAN/conffiles", "/etc/logrotate.d/clusterduck\n");
   const control = await readFile(join(ROOT, "deploy/debian/control"), "utf8");
   const kibibytes = execFileSync("du", ["-sk", join(tree, "usr")], { encoding: "utf8" }).split("\t")[0] ?? "";
-  await put("DEBIAN/control", control.replace("@VERSION@", DEBIAN_VERSION).replace("@SIZE@", kibibytes));
+  await put("DEBIAN/control", control.replace("@VERSION@", DEBIAN_VERSION).replace("@ARCHITECTURE@", ARCHITECTURE).replace("@SIZE@", kibibytes));
+  // The builder's umask must not decide who can read the installed files.
+  execFileSync("chmod", ["-R", "u=rwX,go=rX", tree]);
 }
 
 /** Ours, and those of all that the executable holds. */

@@ -59,6 +59,9 @@ test("the package works without Node, keeps its configuration when upgraded, and
     /^(\S+ \(commit \S+\))\n\1\n$/,
   );
   assert.equal(run("systemctl is-active duck-agent duck-coordinator || true"), "inactive\ninactive\n");
+  assert.match(run("cat /usr/share/doc/clusterduck/docs/how-to/install.md"), /^# Install/);
+  run("cp /usr/share/doc/clusterduck/examples/clusterduck.yaml /etc/clusterduck/");
+  assert.match(run("duck-coordinator validate && duck-agent validate"), /is valid: .*\n.*is valid: /);
   writeFileSync(join(root, "etc/clusterduck/clusterduck.yaml"), CONFIG);
   writeFileSync(join(root, "etc/clusterduck/extension.mjs"), EXTENSION);
   run(`systemd-run --quiet --unit=web /usr/lib/clusterduck/clusterduck ${WEB_SERVER} 8081`);
@@ -121,6 +124,6 @@ async function buildPackages(folder: string): Promise<Readonly<Record<string, st
   execFileSync("dpkg-deb", ["--raw-extract", first, tree]);
   const control = join(tree, "DEBIAN/control");
   writeFileSync(control, readFileSync(control, "utf8").replace(/^Version: .*$/m, "Version: 999"));
-  execFileSync("dpkg-deb", ["-Zzstd", "--build", tree, second], { stdio: "ignore" });
+  execFileSync("dpkg-deb", ["-Znone", "--build", tree, second], { stdio: "ignore" });
   return { "first.deb": first, "second.deb": second };
 }

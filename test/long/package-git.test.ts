@@ -1,0 +1,66 @@
+/** `npm install` from a git URL gives three working programs, globally and in a project. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { fileURLToPath } from "node:url";
+
+import { VERSION } from "../../common/version.js";
+import { temporaryFolder } from "../support/at-end.js";
+import { commitAll } from "../support/git.js";
+import { assertProgramsWork, npm } from "../support/npm-install.js";
+
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+
+test("a global install from a git URL builds the programs, which name the commit", async (t) => {
+  const [repository, prefix] = [await temporaryFolder(t), await temporaryFolder(t)];
+  // The working tree, not HEAD: it may have uncommitted changes, or no history.
+  const ignored = ["node_modules", "dist", "package", ".git", ".clusterduck"].map((name) => join(ROOT, name));
+  cpSync(ROOT, repository, { recursive: true, filter: (path) => !ignored.includes(path) });
+  const commit = commitAll(repository);
+
+  npm(prefix, "install", "--global", `--prefix=${prefix}`, `git+file://${repository}`);
+
+  const bin = join(prefix, "bin");
+  assert.deepEqual(versionsIn(bin), new Set([`${VERSION} (commit ${commit.slice(0, 12)})\n`]));
+  await assertProgramsWork(t, bin);
+});
+
+test("a git URL also installs with --install-links, over an earlier install, and into a project", async (t) => {
+  const url = `git+file://${prebuiltRepository(await temporaryFolder(t))}`;
+  const [prefix, project] = [await temporaryFolder(t), await temporaryFolder(t)];
+  const expected = new Set([execFileSync(join(ROOT, "bin/duckctl.js"), ["version"], { encoding: "utf8" })]);
+
+  for (const installLinks of ["--install-links", "--no-install-links"]) {
+    npm(prefix, "install", "--global", `--prefix=${prefix}`, installLinks, url);
+    assert.deepEqual(versionsIn(join(prefix, "bin")), expected, installLinks);
+  }
+
+  writeFileSync(join(project, "package.json"), "{}");
+  npm(project, "install", url);
+  assert.deepEqual(versionsIn(join(project, "node_modules/.bin")), expected);
+});
+
+function versionsIn(bin: string): ReadonlySet<string> {
+  const programs = ["duckctl", "duck-agent", "duck-coordinator"];
+  return new Set(programs.map((name) => execFileSync(join(bin, name), ["version"], { encoding: "utf8" })));
+}
+
+/**
+ * A repository with the real install scripts, but no dependencies and a build that copies this checkout's dist/.
+ * Installing it saves the 20 s of CPU time that the real dependencies and build cost; the first test covers those.
+ */
+function prebuiltRepository(folder: string): string {
+  for (const path of ["bin", "scripts", ".gitignore"]) cpSync(join(ROOT, path), join(folder, path), { recursive: true });
+  const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as object;
+  writeFileSync(join(folder, "package.json"), JSON.stringify({ ...manifest, devDependencies: {} }));
+  writeFileSync(join(folder, "package-lock.json"), JSON.stringify({ lockfileVersion: 3, packages: {} }));
+  writeFileSync(
+    join(folder, "scripts/build.mjs"),
+    `import { cp } from "node:fs/promises";
+export const buildPrograms = () => cp(${JSON.stringify(join(ROOT, "dist"))}, "dist", { recursive: true });`,
+  );
+  commitAll(folder);
+  return folder;
+}

@@ -1,0 +1,48 @@
+/** For tests that install this package with npm. */
+import assert from "node:assert/strict";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { TestContext } from "node:test";
+
+import { atEnd, temporaryFolder } from "./at-end.js";
+import { freePorts } from "./free-port.js";
+import { until } from "./until.js";
+
+/** Runs npm in a folder and returns its output. The registry is contacted only for packages that are not in npm's cache. */
+export function npm(cwd: string, ...args: readonly string[]): string {
+  const options = ["--prefer-offline", "--no-audit", "--no-fund", "--no-update-notifier", "--loglevel=error"];
+  // The options of the `npm test` that runs this test are inherited through the environment.
+  const env = { ...process.env, npm_config_ignore_scripts: "false" };
+  return execFileSync("npm", [...options, ...args], { cwd, env, encoding: "utf8", stdio: "pipe" }).trim();
+}
+
+/** Starts the installed coordinator and agent in another folder, then queries them with duckctl and fetches the web UI. */
+export async function assertProgramsWork(t: TestContext, bin: string): Promise<void> {
+  const folder = await temporaryFolder(t);
+  const [grpc, http] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const file = join(folder, "clusterduck.yaml");
+  writeFileSync(
+    file,
+    `coordinator: {listen: "${grpc}", data_dir: data}
+transports: [{type: http, listen: "${http}"}]
+agent: {id: a1, coordinators: ["${grpc}"], state_dir: agent, dns: false, http: false}`,
+  );
+  for (const name of ["duck-coordinator", "duck-agent"]) {
+    const program = spawn(join(bin, name), ["-c", file], { cwd: folder, stdio: "inherit" });
+    const ended = once(program, "exit");
+    atEnd(t, async () => {
+      program.kill();
+      await ended;
+    });
+  }
+  const page = await until(() => fetch(`http://${http}/`).catch(() => null), "the web UI is served");
+  assert.match(await page.text(), /<script/);
+  const args = [`--server=${grpc}`, "agents", "list", "-o", "name"];
+  const agents = () => spawnSync(join(bin, "duckctl"), args, { encoding: "utf8" });
+  await until(
+    () => agents().stdout === "a1\n",
+    () => `the agent is known: ${agents().stderr}`,
+  );
+}
