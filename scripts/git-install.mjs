@@ -13,7 +13,11 @@ import { join } from "node:path";
  * @param {string} clone
  */
 export function removeLinkToTemporaryClone(clone) {
-  const { _PACOTE_NO_PREPARE_: gitUrls, npm_config_global_prefix: prefix, npm_package_name: name } = process.env;
+  const {
+    _PACOTE_NO_PREPARE_: gitUrls,
+    npm_config_global_prefix: prefix,
+    npm_package_name: name,
+  } = process.env;
   // Only the second npm has this variable. A link made by `npm link` or `npm install --global .` is intended.
   if (gitUrls === undefined || prefix === undefined || name === undefined) return;
   const destination = join(prefix, "lib", "node_modules", name);

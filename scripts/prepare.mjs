@@ -67,7 +67,9 @@ function hasModules() {
   // A running `npm install` may have just filled node_modules, and `npm ci` would delete its work.
   if (purpose === "install") return existsSync(join(root, "node_modules", "esbuild"));
   const installed = join(root, "node_modules", ".package-lock.json");
-  return existsSync(installed) && statSync(installed).mtimeMs >= newest(["package-lock.json", "package.json"]);
+  return (
+    existsSync(installed) && statSync(installed).mtimeMs >= newest(["package-lock.json", "package.json"])
+  );
 }
 
 function installModules() {

@@ -7,7 +7,8 @@ import { loadConfig } from "./load.js";
 const SAMPLE = readFileSync(new URL("../../examples/clusterduck.yaml", import.meta.url), "utf8");
 
 function clusterNames(text: string): readonly string[] {
-  return loadConfig({ text, fileName: "/etc/clusterduck/clusterduck.yaml", env: {} }).replicated.clusters.map(({ name }) => name).sort();
+  const { replicated } = loadConfig({ text, fileName: "/etc/clusterduck/clusterduck.yaml", env: {} });
+  return Object.keys(replicated.clusters).sort();
 }
 
 test("the sample configuration is valid, also with its optional sections enabled", () => {

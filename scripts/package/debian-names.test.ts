@@ -7,7 +7,10 @@ import { debianArchitecture, debianVersion } from "./debian-names.js";
 test("amd64 and arm64 Linux hosts can build the package, and other hosts are refused", () => {
   assert.equal(debianArchitecture({ platform: "linux", arch: "x64" }), "amd64");
   assert.equal(debianArchitecture({ platform: "linux", arch: "arm64" }), "arm64");
-  assert.throws(() => debianArchitecture({ platform: "darwin", arch: "arm64" }), /on darwin arm64: use Linux/);
+  assert.throws(
+    () => debianArchitecture({ platform: "darwin", arch: "arm64" }),
+    /on darwin arm64: use Linux/,
+  );
   assert.throws(() => debianArchitecture({ platform: "linux", arch: "s390x" }), /amd64 or arm64/);
 });
 

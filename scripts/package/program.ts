@@ -22,7 +22,15 @@ const DEBIAN_VERSION = debianVersion(VERSION);
 const ARCHITECTURE = debianArchitecture(process);
 
 const COMMANDS = ["duck-agent", "duck-coordinator", "duckctl"];
-const DOCUMENTATION = ["README.md", "CHANGELOG.md", "docs", "examples", "deploy", "bench/README.md", "LICENSE"];
+const DOCUMENTATION = [
+  "README.md",
+  "CHANGELOG.md",
+  "docs",
+  "examples",
+  "deploy",
+  "bench/README.md",
+  "LICENSE",
+];
 
 /** What the package takes as it stands, by its place on the host. */
 const COPIED: Readonly<Record<string, string>> = {
@@ -93,7 +101,13 @@ async function layOut(tree: string, executable: string): Promise<void> {
   await put("DEBIAN/conffiles", "/etc/logrotate.d/clusterduck\n");
   const control = await readFile(join(ROOT, "deploy/debian/control"), "utf8");
   const kibibytes = execFileSync("du", ["-sk", join(tree, "usr")], { encoding: "utf8" }).split("\t")[0] ?? "";
-  await put("DEBIAN/control", control.replace("@VERSION@", DEBIAN_VERSION).replace("@ARCHITECTURE@", ARCHITECTURE).replace("@SIZE@", kibibytes));
+  await put(
+    "DEBIAN/control",
+    control
+      .replace("@VERSION@", DEBIAN_VERSION)
+      .replace("@ARCHITECTURE@", ARCHITECTURE)
+      .replace("@SIZE@", kibibytes),
+  );
   // The builder's umask must not decide who can read the installed files.
   execFileSync("chmod", ["-R", "u=rwX,go=rX", tree]);
 }

@@ -52,7 +52,8 @@ function versionsIn(bin: string): ReadonlySet<string> {
  * Installing it saves the 20 s of CPU time that the real dependencies and build cost; the first test covers those.
  */
 function prebuiltRepository(folder: string): string {
-  for (const path of ["bin", "scripts", ".gitignore"]) cpSync(join(ROOT, path), join(folder, path), { recursive: true });
+  for (const path of ["bin", "scripts", ".gitignore"])
+    cpSync(join(ROOT, path), join(folder, path), { recursive: true });
   const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as object;
   writeFileSync(join(folder, "package.json"), JSON.stringify({ ...manifest, devDependencies: {} }));
   writeFileSync(join(folder, "package-lock.json"), JSON.stringify({ lockfileVersion: 3, packages: {} }));

@@ -107,7 +107,10 @@ export function debianPackage(): string {
     process.env["DUCK_TEST_RUN"] ?? mkdtempSync(join(tmpdir(), "duck-package-")),
     "built.deb",
   );
-  makeOnce(file, 'built=$(npm run --silent --ignore-scripts package); cp "$(echo "$built" | tail -n 1)" "$1"');
+  makeOnce(
+    file,
+    'built=$(npm run --silent --ignore-scripts package); cp "$(echo "$built" | tail -n 1)" "$1"',
+  );
   return file;
 }
 

@@ -13,7 +13,7 @@ import { until } from "./until.js";
 /** Runs npm in a folder and returns its output. The registry is contacted only for packages that are not in npm's cache. */
 export function npm(cwd: string, ...args: readonly string[]): string {
   const options = ["--prefer-offline", "--no-audit", "--no-fund", "--no-update-notifier", "--loglevel=error"];
-  // The options of the `npm test` that runs this test are inherited through the environment.
+  // The user's own npm configuration may disable scripts.
   const env = { ...process.env, npm_config_ignore_scripts: "false" };
   return execFileSync("npm", [...options, ...args], { cwd, env, encoding: "utf8", stdio: "pipe" }).trim();
 }
