@@ -142,17 +142,27 @@ function mayHoldOwnWrites(
   return wasPromoted || (divergedBytes(history, status) ?? 0) > 0;
 }
 
-/** The evidence with which a newly promoted primary starts. Replicas stay eligible only if the process is the same. */
+/**
+ * The evidence with which a newly promoted primary starts. Replicas stay eligible only if the process is the same.
+ * @param candidate The same server just before its promotion.
+ */
 export function evidenceAfterPromotion(
-  primary: ServerStatus,
+  { candidate, primary }: { readonly candidate: ServerStatus; readonly primary: ServerStatus },
   before: ReplicationEvidence | undefined,
   term: number,
 ): ReplicationEvidence {
   const isSameProcess = before?.runId === primary.runId;
+  const recorded = before?.history ?? [];
+  // Redis keeps only one previous ID. After an unrecorded promotion, only the candidate's status links to the record.
+  const wasPromoted =
+    candidate.role === "fenced" &&
+    !recorded.some(({ id }) => id === candidate.replicationId) &&
+    recorded.some(({ id }) => id === candidate.previous?.id);
+  const earlier = wasPromoted ? historyOf(candidate, recorded, isSameProcess) : recorded;
   return {
     runId: primary.runId,
     term,
-    history: historyOf(primary, before?.history ?? [], isSameProcess),
+    history: historyOf(primary, earlier, isSameProcess),
     keys: primary.keys,
     replicas: isSameProcess ? before.replicas : {},
   };

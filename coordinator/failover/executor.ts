@@ -13,8 +13,7 @@ import type { SaveDataset } from "./backups.js";
 import { evidenceAfterPromotion } from "./evidence.js";
 import type { Journal } from "./journal.js";
 import type { Leases } from "./leases.js";
-import { isReleased, overwriteId } from "./plan-repairs.js";
-import { datasetId, divergedBytes } from "./lineage.js";
+import { datasetId, divergedBytes, isReleased, overwriteId } from "./lineage.js";
 import type { ClusterObserver } from "./observer.js";
 import { hasRestarted } from "./primary-health.js";
 import { counted, divergedDataset } from "./problems.js";
@@ -198,7 +197,9 @@ export class Executor {
     await journal.end(
       record,
       end,
-      status === null ? undefined : evidenceAfterPromotion(status, view.evidence, replica.state.term),
+      before === null || status === null
+        ? undefined
+        : evidenceAfterPromotion({ candidate: before, primary: status }, view.evidence, replica.state.term),
     );
     leases.settle(view.name);
     look(view.servers.map(({ node }) => node));

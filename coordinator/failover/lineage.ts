@@ -4,6 +4,7 @@
  */
 import type { ServerStatus } from "../../redis/status.js";
 import type { ReplicationEpoch } from "../state/model.js";
+import type { ClusterView, LiveServer } from "./view.js";
 
 type History = readonly ReplicationEpoch[];
 
@@ -60,4 +61,16 @@ export function compareData(history: History, left: ServerStatus, right: ServerS
 /** Identifies the dataset of a fenced server: it changes with a restart, a promotion or a sync. */
 export function datasetId({ runId, replicationId, offset }: ServerStatus): string {
   return `${runId}/${replicationId}/${offset}`;
+}
+
+/** Whether this leader has saved the server's dataset, or has already allowed the current primary to overwrite it. */
+export function isReleased(view: ClusterView, { status, attempts }: LiveServer): boolean {
+  return (
+    attempts.savedDataset === datasetId(status) || attempts.allowedOverwrite === overwriteId(view, status)
+  );
+}
+
+/** Names a dataset together with the primary that may overwrite it. The next primary may lack writes that this one has. */
+export function overwriteId({ evidence }: ClusterView, status: ServerStatus): string {
+  return `${datasetId(status)} by ${evidence?.runId}/${evidence?.history[0]?.id}`;
 }

@@ -1,5 +1,5 @@
 /** Makes every server replicate from a working primary, without overwriting writes that only that server holds. */
-import { datasetId, divergedBytes } from "./lineage.js";
+import { divergedBytes, isReleased } from "./lineage.js";
 import { divergedDataset, foreignDataset } from "./problems.js";
 import { isLive, serverAt, wait } from "./view.js";
 import type { Action, ClusterView, LiveServer } from "./view.js";
@@ -57,18 +57,6 @@ function needsBackup(view: ClusterView, server: LiveServer): boolean {
   const bytes = divergedBytes(evidence?.history ?? [], status);
   // A replica of this primary process holds nothing else, even if a restart has erased its offset.
   return bytes === null ? entry === undefined || wasCandidate : bytes > policy.maxDiscardBytes;
-}
-
-/** Whether this leader has saved the server's dataset, or has already allowed the current primary to overwrite it. */
-export function isReleased(view: ClusterView, { status, attempts }: LiveServer): boolean {
-  return (
-    attempts.savedDataset === datasetId(status) || attempts.allowedOverwrite === overwriteId(view, status)
-  );
-}
-
-/** Names a dataset together with the primary that may overwrite it. The next primary may lack writes that this one has. */
-export function overwriteId({ evidence }: ClusterView, status: LiveServer["status"]): string {
-  return `${datasetId(status)} by ${evidence?.runId}/${evidence?.history[0]?.id}`;
 }
 
 /** The operator, not a failover, pointed the replica at this primary. */

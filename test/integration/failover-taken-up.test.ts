@@ -7,12 +7,14 @@ import { Redis } from "ioredis";
 import { systemClock } from "../../common/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
 import { createLogger } from "../../common/logger.js";
+import { AUTOMATIC } from "../../common/model/failover.js";
 import { Failovers } from "../../coordinator/failover/failovers.js";
 import type { FailoverOptions } from "../../coordinator/failover/failovers.js";
 import { encodeCommand } from "../../coordinator/state/codec.js";
 import type { Command } from "../../coordinator/state/commands.js";
 import { FEATURE_LEVEL } from "../../coordinator/state/features.js";
 import { StateMachine } from "../../coordinator/state/machine.js";
+import { primaryRecord } from "../../coordinator/state/primary.js";
 import { atEnd } from "../support/at-end.js";
 import { startRedis } from "../support/redis-server.js";
 import { until } from "../support/until.js";
@@ -100,8 +102,40 @@ longTest("its leader died in the middle of a first choice, and the servers have 
   ]);
 });
 
+test("a replica needs no backup when the promoted node was fenced before the next leader took over", async (t) => {
+  const old = await startRedis({ config: { "repl-diskless-sync-delay": "0" } });
+  const config = { replicaof: `127.0.0.1 ${old.port}`, "repl-diskless-sync-delay": "0" };
+  const [next, other] = [await startRedis({ config }), await startRedis({ config })];
+  atEnd(t, () => Promise.all([old.stop(), next.stop(), other.stop()]));
+  const [one, two, three] = [client(t, old.port), client(t, next.port), client(t, other.port)];
+  const nodes = JSON.stringify([old.addr, next.addr, other.addr]);
+  const { replica, propose } = replicaOf(
+    `clusters: {cache: {type: redis, failover: auto, nodes: ${nodes}, health_checks: [{type: info}]}}`,
+  );
+  propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "" });
+  await one.set("before", "1");
+  const firstLeader = takeOver(t, replica);
+  const inSync = () =>
+    Object.values(primaryRecord(replica.state, "cache")?.replication?.replicas ?? {}).filter(
+      ({ exclusion }) => exclusion === null,
+    );
+  await until(() => inSync().length === 2, "both replicas are recorded as in sync");
+  await firstLeader.close();
+  await one.replicaof("127.0.0.1", 0);
+  propose({ type: "beginFailover", cluster: "cache", from: null, to: next.addr }, AUTOMATIC);
+  await two.replicaof("NO", "ONE");
+  await two.set("between", "1");
+  // Its agent fences it. The second promotion makes Redis forget the old primary's replication ID.
+  await two.replicaof("127.0.0.1", 0);
+
+  takeOver(t, replica);
+
+  await until(async () => (await three.get("between")) === "1", "the other replica has synced");
+  assert.equal(await three.get("before"), "1");
+});
+
 /** Another coordinator leads. */
-function takeOver(t: TestContext, replica: FailoverOptions["replica"]): void {
+function takeOver(t: TestContext, replica: FailoverOptions["replica"]): Failovers {
   const failovers = new Failovers({
     ...{ replica, clock: systemClock, look: () => undefined },
     saveDataset: () => assert.fail("no dataset has diverged"),
@@ -116,6 +150,7 @@ function takeOver(t: TestContext, replica: FailoverOptions["replica"]): void {
     },
   });
   atEnd(t, () => failovers.close());
+  return failovers;
 }
 
 /** A state machine of its own in the place of a replicated one. */
