@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Redis } from "ioredis";
 
 import { systemClock } from "../common/clock.js";
+import { parseConfigText } from "../common/config/load.js";
 import { atEnd } from "../test/support/at-end.js";
 import { startRedis } from "../test/support/redis-server.js";
 import { until } from "../test/support/until.js";
@@ -53,4 +55,33 @@ for (const [why, config, canChangeRole] of [
     if (canChangeRole) await fenced;
     else await assert.rejects(fenced, { code: "CONFLICT", hint: /\+replicaof/ });
     assert.equal((await driver.status()).role, canChangeRole ? "fenced" : "primary");
+  });
+
+for (const [change, before, after, password] of [
+  ["changed", "old", "new", "[new, old]"],
+  ["changed back", "new", "old", "[new, old]"],
+  ["set for the first time", "", "new", "new"],
+])
+  test(`masterauth follows a password that was ${change} while the driver was connected`, async (t) => {
+    const servers = [await startRedis(), await startRedis()];
+    const [primaryAdmin, replicaAdmin] = servers.map(({ port }) => new Redis(port, "127.0.0.1"));
+    const yaml = `clusters: {cache: {type: redis, health_checks: [{type: info, password: ${password}}]}}`;
+    const { checks } = parseConfigText(yaml, "test.yaml", {}).replicated.clusters.cache;
+    const [primary, replica] = servers.map(
+      ({ addr }) => new RedisDriver({ addr, checks, clock: systemClock, timeoutMs: null }),
+    );
+    atEnd(t, async () => {
+      for (const admin of [primaryAdmin, replicaAdmin]) admin.disconnect();
+      for (const driver of [primary, replica]) driver.close();
+      await Promise.all(servers.map((server) => server.stop()));
+    });
+    await primaryAdmin.config("SET", "requirepass", before);
+    await replicaAdmin.config("SET", "masterauth", before);
+    await Promise.all([primary.status(), replica.status()]);
+
+    await primaryAdmin.config("SET", "requirepass", after);
+
+    assert.equal(await replica.setMasterAuth(primary), true);
+    assert.equal(await replica.getConfig("masterauth"), after);
+    assert.equal(await replica.setMasterAuth(primary), false);
   });

@@ -56,11 +56,6 @@ export class RedisDriver {
     this.#options = options;
   }
 
-  /** The configured password that the server accepted. Undefined: it needs none. */
-  get password(): string | undefined {
-    return this.#connection?.password;
-  }
-
   async status(): Promise<ServerStatus> {
     return parseStatus(await this.info());
   }
@@ -165,10 +160,11 @@ export class RedisDriver {
    * Sets `masterauth` to the password that the primary accepts, unless the operator has set other credentials.
    * Best effort. Resolves to whether it changed.
    */
-  async setMasterAuth({ password }: Pick<RedisDriver, "password">): Promise<boolean> {
-    if (password === undefined) return false;
+  async setMasterAuth(primary: RedisDriver): Promise<boolean> {
     try {
       const { username = "", passwords } = await endpointAs(this.#options.checks, this.addr)();
+      const password = await primary.#acceptedPassword(passwords);
+      if (password === undefined) return false;
       const current = await this.getConfig("masterauth");
       if (current === password || (current !== "" && !passwords.includes(current))) return false;
       await this.setConfig("masteruser", username);
@@ -182,6 +178,21 @@ export class RedisDriver {
   close(): void {
     this.#isClosed = true;
     this.#connection?.destroy();
+  }
+
+  /**
+   * Which of the configured passwords the server accepts now. Undefined: it needs none.
+   * An open connection stays logged in when the password changes, so only a new one can tell.
+   */
+  async #acceptedPassword(passwords: readonly string[]): Promise<string | undefined> {
+    if (passwords.every((each) => each === this.#connection?.password)) return passwords[0];
+    const fresh = new RedisDriver({ ...this.#options, onLoss: ignore });
+    try {
+      await fresh.info();
+      return fresh.#connection?.password;
+    } finally {
+      fresh.close();
+    }
   }
 
   async #changeRole(host: string, port: string): Promise<void> {
