@@ -1,0 +1,194 @@
+/**
+ * The situations that Redis Sentinel's own suite tests, with clusterduck in Sentinel's place.
+ * Source of the names: https://github.com/redis/redis/tree/7.0/tests/sentinel/tests
+ */
+import assert from "node:assert/strict";
+import { setTimeout as delay } from "node:timers/promises";
+
+import { until } from "../until.js";
+import { followed, leaderOf, led } from "./stage.js";
+import type { Scenario } from "./stage.js";
+
+export const SCENARIOS: readonly Scenario[] = [
+  {
+    name: "basic failover: a crashed primary is replaced, the others are re-pointed, and it returns as a replica",
+    play: async ({ servers: [old, ...others], client, restart }) => {
+      await old.kill("SIGKILL");
+      await followed(client, others, others);
+      await followed(client, [await restart(old), ...others], others);
+    },
+  },
+  {
+    name: "a primary that stands still is replaced",
+    play: async ({ servers: [old, ...others], client }) => {
+      await old.kill("SIGSTOP");
+      await led(client, others);
+      await old.kill("SIGCONT");
+      await followed(client, [old, ...others], others);
+    },
+  },
+  {
+    name: "a coordinator is dead during the failover",
+    play: async ({ tier, servers: [old, ...others], client }) => {
+      const leader = await tier.leader();
+      const follower = tier.members.find((member) => member !== leader);
+      await follower?.program().kill();
+      await old.kill("SIGKILL");
+      await led(client, others);
+      await follower?.start();
+    },
+  },
+  {
+    name: "a replica that was absent during the failover is re-pointed when it is back",
+    play: async ({ servers: [old, one, two], client, restart }) => {
+      await two.kill("SIGKILL");
+      await old.kill("SIGKILL");
+      await led(client, [one]);
+      await followed(client, [await restart(two, { config: { replicaof: `127.0.0.1 ${old.port}` } })], [one]);
+    },
+  },
+  {
+    name: "settings change at runtime, and the next failover goes by them",
+    play: async ({ tier, cluster, servers: [old, ...others], client }) => {
+      await tier.duckctl("nodes", "disable", cluster, old.addr, "--reason", "test");
+      await old.kill("SIGKILL");
+      const isKept = async (): Promise<boolean> =>
+        /down/.test((await tier.duckctl("nodes", "get", cluster, old.addr)).out);
+      await until(isKept, "it is down, and nobody replaces what an operator has set aside");
+      assert.equal(await leaderOf(client, others), null);
+      await tier.duckctl("nodes", "enable", cluster, old.addr);
+      await led(client, others);
+    },
+  },
+  {
+    name: "a password is changed on one server after the other, and a failover works in between",
+    config: { requirepass: "old", masterauth: "old" },
+    check: ", password: [new, old]",
+    play: async ({ servers: [old, one, two], client }) => {
+      await client(one).config("SET", "requirepass", "new");
+      // A server that is fenced hangs up.
+      client(one).options.password = "new";
+      // The replica with the old password has to log in to the one with the new password.
+      await client(two).config("SET", "replica-priority", "0");
+      await old.kill("SIGKILL");
+      await followed(client, [one, two], [one]);
+    },
+  },
+  {
+    name: "the replica that wishes it most is selected, and never one that refuses",
+    play: async ({ servers: [old, one, two], client }) => {
+      await client(one).config("SET", "replica-priority", "0");
+      await old.kill("SIGKILL");
+      assert.equal(await led(client, [one, two]), two);
+    },
+  },
+  {
+    name: "manual failover: no write is lost",
+    play: async ({ tier, cluster, servers: [old, one, two], client }) => {
+      await client(old).set("last", "1");
+      const promote = () => tier.duckctl("nodes", "promote", cluster, one.addr);
+      const { err } = await promote();
+      // Whoever led the change died before it had begun with it.
+      if (err !== "") assert.match(err, /The primary is who it was/);
+      if (err !== "") assert.equal((await promote()).err, "");
+      assert.equal(await client(one).get("last"), "1");
+      await followed(client, [old, two], [one]);
+    },
+  },
+  {
+    name: "a primary that reports itself as a replica is replaced",
+    play: async ({ servers, client }) => {
+      const [old, one] = servers;
+      await client(old).replicaof("127.0.0.1", one.port);
+      await followed(client, servers, servers);
+    },
+  },
+  {
+    name: "MISCONF: a primary that cannot save its data is replaced",
+    config: { save: "3600 1", "enable-protected-configs": "yes" },
+    play: async ({ servers: [old, ...others], client }) => {
+      const primary = client(old);
+      await primary.config("SET", "dir", "/proc");
+      await primary.set("key", "1");
+      await primary.bgsave();
+      await until(
+        () =>
+          primary.set("key", "2").then(
+            () => false,
+            (thrown: Error) => thrown.message.startsWith("MISCONF"),
+          ),
+        "it refuses writes",
+      );
+      await led(client, others);
+    },
+  },
+  {
+    name: "a primary that starts again with PING renamed, so that nobody can follow it",
+    play: async ({ servers: [old, ...others], client, restart }) => {
+      await old.kill("SIGKILL");
+      const back = await restart(old, { config: { "rename-command": "PING NOBODY-KNOWS" } });
+      await followed(client, [back, ...others], others);
+    },
+  },
+  {
+    name: "host names instead of addresses",
+    host: "localhost",
+    play: async ({ servers: [old, ...others], client }) => {
+      await old.kill("SIGKILL");
+      await followed(client, others, others);
+    },
+  },
+  {
+    name: "a user with no more rights than the documentation asks for",
+    config: {
+      user: "duck on >secret ~* &* -@all +ping +role +info +replicaof +wait +client +config|get +config|set +config|rewrite +psync +replconf",
+    },
+    check: ", username: duck, password: secret",
+    play: async ({ servers: [old, ...others], client }) => {
+      await old.kill("SIGKILL");
+      await followed(client, others, others);
+    },
+  },
+  {
+    name: "a fast reboot into a slow load: the others do not wait for it",
+    config: { appendonly: "yes" },
+    play: async ({ servers: [old, ...others], client, restart }) => {
+      const primary = client(old);
+      await primary.call("DEBUG", "POPULATE", "20000");
+      await primary.set("last", "1");
+      await primary.call("DEBUG", "SET-ACTIVE-EXPIRE", "1");
+      await primary.bgrewriteaof();
+      await until(
+        async () => /aof_rewrite_in_progress:0/.test(await primary.info("persistence")),
+        "it has saved",
+      );
+      await old.kill("SIGKILL");
+      const back = await restart(old, {
+        config: {
+          appendonly: "yes",
+          "key-load-delay": "100",
+          "loading-process-events-interval-bytes": "1024",
+        },
+      });
+      const next = await led(client, others);
+      assert.equal(await client(next).get("last"), "1");
+      await client(back)
+        .config("SET", "key-load-delay", "0")
+        .catch(() => undefined);
+      await followed(client, [back], others);
+    },
+  },
+  {
+    name: "no failover without a majority, and at once when it is back",
+    play: async ({ tier, servers: [old, ...others], client }) => {
+      const [, ...most] = tier.members;
+      await Promise.all(most.map((member) => member.program().kill()));
+      await old.kill("SIGKILL");
+      await delay(5_000);
+      assert.equal(await leaderOf(client, others), null);
+      // The failover, and with it the next death of one of them, may come before it says that it has started.
+      for (const member of most) member.launch();
+      await led(client, others);
+    },
+  },
+];
