@@ -61,20 +61,20 @@ for (const [change, before, after, password] of [
   ["changed", "old", "new", "[new, old]"],
   ["changed back", "new", "old", "[new, old]"],
   ["set for the first time", "", "new", "new"],
-])
+] as const)
   test(`masterauth follows a password that was ${change} while the driver was connected`, async (t) => {
-    const servers = [await startRedis(), await startRedis()];
-    const [primaryAdmin, replicaAdmin] = servers.map(({ port }) => new Redis(port, "127.0.0.1"));
     const yaml = `clusters: {cache: {type: redis, health_checks: [{type: info, password: ${password}}]}}`;
-    const { checks } = parseConfigText(yaml, "test.yaml", {}).replicated.clusters.cache;
-    const [primary, replica] = servers.map(
-      ({ addr }) => new RedisDriver({ addr, checks, clock: systemClock, timeoutMs: null }),
-    );
-    atEnd(t, async () => {
-      for (const admin of [primaryAdmin, replicaAdmin]) admin.disconnect();
-      for (const driver of [primary, replica]) driver.close();
-      await Promise.all(servers.map((server) => server.stop()));
-    });
+    const checks = parseConfigText(yaml, "test.yaml", {}).replicated.clusters.cache?.checks ?? [];
+    const start = async () => {
+      const server = await startRedis();
+      atEnd(t, () => server.stop());
+      const admin = new Redis(server.port, "127.0.0.1");
+      atEnd(t, () => admin.disconnect());
+      const driver = new RedisDriver({ addr: server.addr, checks, clock: systemClock, timeoutMs: null });
+      atEnd(t, () => driver.close());
+      return [driver, admin] as const;
+    };
+    const [[primary, primaryAdmin], [replica, replicaAdmin]] = [await start(), await start()];
     await primaryAdmin.config("SET", "requirepass", before);
     await replicaAdmin.config("SET", "masterauth", before);
     await Promise.all([primary.status(), replica.status()]);

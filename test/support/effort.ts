@@ -5,7 +5,7 @@ const isAll = process.env["DUCK_TESTS_ALL"] !== undefined;
 
 /** A test of `npm test -- --all` alone: it takes long, and quicker ones beside it notice most of what it would. */
 export function longTest(name: string, run: (context: TestContext) => Promise<void>): void {
-  if (isAll) void test(name, run);
+  void test(name, { skip: isAll ? false : "needs --all" }, run);
 }
 
 /**
