@@ -4,12 +4,12 @@ import { ClusterduckError } from "../errors.js";
 import type { Logger } from "../logger.js";
 import { describeIdentity } from "../tls/identity.js";
 import type { TlsView } from "../tls/source.js";
-import { socketHint } from "../net/local-socket.js";
 import { authorise } from "./authorise.js";
 import { tokenOf } from "./caller.js";
 import type { ReadToken, Way } from "./caller.js";
 import { callerCertificate } from "./caller-identity.js";
 import type { HeldMessages } from "./held-messages.js";
+import { daemonRefusal, untriedSocket } from "./plain-port.js";
 import type { BoundService } from "./service.js";
 import { methodPath } from "./service.js";
 import { RefusalLog } from "./refusals.js";
@@ -20,6 +20,8 @@ export type GateOptions = {
   readonly services: readonly BoundService[];
   readonly tls?: TlsView | null;
   readonly hasSocket?: boolean;
+  /** Path of the control socket; null while there is none. */
+  readonly socketPath?: () => string | null;
   readonly readToken?: ReadToken;
   /** Why a connection's certificate lets nobody in; null: it does. */
   readonly refusalOf: (peer: string) => ClusterduckError | null;
@@ -59,7 +61,7 @@ export function gate(way: Way, held: HeldMessages, options: GateOptions): Server
     }
     if (way === "port") {
       if (isForOperators || options.hasSocket !== true) return "";
-      return atSocketOnly(service);
+      return daemonRefusal(service, untriedSocket(metadata, options.socketPath?.() ?? null));
     }
     if (tls === null || way === "socket") return "";
     const stranger = options.refusalOf(call.getPeer());
@@ -124,12 +126,4 @@ function tokenRefusal(read: () => unknown): ClusterduckError | null {
     if (thrown instanceof ClusterduckError) return thrown;
     throw thrown;
   }
-}
-
-function atSocketOnly(service: string): ClusterduckError {
-  return new ClusterduckError(
-    "PERMISSION_DENIED",
-    `${service.split(".").at(-1) ?? service} cannot be called over a port without TLS, where everybody on this host could`,
-    { hint: socketHint() },
-  );
 }

@@ -20,6 +20,7 @@ import type { Caller } from "../access.js";
 import { encodeAnswer, encodeInTurns } from "./answers.js";
 import { USER_KEY, callerWithout, tokenOf } from "./caller.js";
 import type { ReadToken, Way } from "./caller.js";
+import { untriedSocket } from "./plain-port.js";
 import { callerCertificate } from "./caller-identity.js";
 import type { HeldMessages } from "./held-messages.js";
 import type { CallContext } from "./service.js";
@@ -35,6 +36,7 @@ export type ServeOptions = {
   readonly stopping: AbortSignal;
   readonly way: Way;
   readonly readToken: ReadToken | undefined;
+  readonly socketPath?: (() => string | null) | undefined;
   readonly onSent: (who: Caller, bytes: number) => void;
   readonly held: Pick<HeldMessages, "onStream">;
   /** Takes streams in both directions as they are, in place of their handlers. */
@@ -151,7 +153,7 @@ async function* requestsOf(
 
 function contextOf(
   call: ServerUnaryCall<Bytes, Bytes> | Responding,
-  { way, readToken }: ServeOptions,
+  { way, readToken, socketPath }: ServeOptions,
   controller = new AbortController(),
 ): CallContext {
   (call as EventEmitter).once("cancelled", () => controller.abort());
@@ -168,6 +170,8 @@ function contextOf(
       ? callerWithout(way, identity, { from, user })
       : { ...whoseToken(() => readToken(token, from)), from: way === "socket" ? "" : from };
   const context = { signal, caller: describeCaller(who), identity, who };
+  if (way === "port" && token === null)
+    return { ...context, untriedSocket: untriedSocket(call.metadata, socketPath?.() ?? null) };
   if (certificate === null || identity === null) return context;
   // Whoever has made a certificate itself may have written anything into it.
   const certifiedHosts = isOwnMade(certificate) ? [] : [identity.name, ...certificate.hosts];

@@ -79,8 +79,10 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
   // Every stream listens, and Node would take more than ten for a leak and say so.
   setMaxListeners(0, stopping.signal);
   let listener: TlsListener | null = null;
+  let socket: SocketListener | null = null;
   const gates = {
     ...options,
+    socketPath: () => socket?.path ?? null,
     refusalOf: (peer: string) => listener?.refusalOf(peer) ?? null,
     admit: (peer: string) => listener?.admit(peer),
   };
@@ -111,7 +113,7 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
     }
   };
   // Before the port, where others can know that: whoever found only the port would be a guest there.
-  let socket = listen.port === 0 ? null : await openSocket(listen.port);
+  if (listen.port !== 0) socket = await openSocket(listen.port);
   let port: number;
   try {
     port = await (listener === null ? bind(server, listen) : bindTls(listener, listen));
@@ -177,8 +179,8 @@ function makeServer(options: ServerOptions, stopping: AbortSignal, way: Way): Se
     interceptors: [gate(way, held, options)],
   });
   for (const { desc, handlers } of [...services, healthOf(services)]) {
-    const { readToken, onCall, onSent = () => undefined } = options;
-    const serving = { logger, stopping, way, readToken, onSent, onCall, held };
+    const { readToken, socketPath, onCall, onSent = () => undefined } = options;
+    const serving = { logger, stopping, way, readToken, socketPath, onSent, onCall, held };
     const implementation = desc.methods.map((method) => [
       method.localName,
       serve(method, handlers[method.localName], serving),

@@ -17,6 +17,8 @@ export type CallContext = {
   readonly certificate?: Pick<Certificate, "fingerprint" | "notBeforeMs" | "notAfterMs">;
   /** The caller, and what it may. */
   readonly who: Caller;
+  /** Path of the control socket, if the caller is a guest that has not tried it. */
+  readonly untriedSocket?: string | null;
 };
 
 export type CallOptions = {

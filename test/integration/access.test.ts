@@ -12,9 +12,14 @@ import { connect } from "node:tls";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
+import type { DescMethod } from "@bufbuild/protobuf";
+import { Client, credentials } from "@grpc/grpc-js";
+import type { ServiceError } from "@grpc/grpc-js";
 import type { TlsConfig } from "../../common/config/model.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
+import { methodPath } from "../../common/grpc/service.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { coordinatorYaml, startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
 import { longTest } from "../support/effort.js";
 import { runDuckctl } from "../support/duckctl.js";
@@ -137,8 +142,30 @@ test("nobody becomes an agent over a port without TLS", async (t) => {
 
   await assert.rejects(async () => stream[Symbol.asyncIterator]().next(), {
     code: "PERMISSION_DENIED",
-    message: /AgentService cannot be called over a port without TLS/,
+    message: /AgentService cannot be called over a port without TLS.*control_group, or configure TLS/,
   });
+});
+
+test("an older duckctl or agent at the plain port is told why it is refused and which socket works", async (t) => {
+  const { grpc } = await start(t);
+  // Older versions use grpc-js directly: they neither look for the socket nor send a user name.
+  const callAsOlderVersion = (address: string, method: DescMethod) => {
+    const client = new Client(address, credentials.createInsecure());
+    t.after(() => client.close());
+    const same = (bytes: Buffer) => bytes;
+    return new Promise<ServiceError | null>((resolve) => {
+      client.makeUnaryRequest(methodPath(method), same, same, Buffer.alloc(0), resolve);
+    });
+  };
+
+  const duckctl = await callAsOlderVersion(grpc, ControlService.method.getConfig);
+  const agent = await callAsOlderVersion(grpc, AgentService.method.connect);
+
+  assert.match(duckctl?.details ?? "", /port is read-only without TLS.*older version/);
+  const hint = String(duckctl?.metadata.get("duck-hint-bin")[0]);
+  const [, socket = ""] = /^Upgrade duckctl, .* --server (unix:\S+)$/.exec(hint) ?? [];
+  assert.equal(await callAsOlderVersion(socket, ControlService.method.getConfig), null, hint);
+  assert.ok(agent?.details.endsWith(`older version. Upgrade it, or connect it to ${socket}`), agent?.details);
 });
 
 test("a token lets its holder in for what it says, until it is revoked", async (t) => {

@@ -2,6 +2,7 @@ import type { DescMethod, Message } from "@bufbuild/protobuf";
 import { describeCaller } from "../../../common/access.js";
 import type { Caller } from "../../../common/access.js";
 import { ClusterduckError } from "../../../common/errors.js";
+import { withSocketAdvice } from "../../../common/grpc/plain-port.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import { shortened } from "../../../common/shortened.js";
 import type { AuditNotes } from "./audit-notes.js";
@@ -37,7 +38,7 @@ function unary({ handlers }: BoundService, method: DescMethod, options: GuardOpt
   const handler = handlers[name] as (request: Message, context: CallContext) => Promise<Init>;
   return async (request: Message, context: CallContext): Promise<Init> => {
     const { who } = context;
-    assertMay(who, name, request, options);
+    assertMay(context, name, request, options);
     const answer = await handler(request, context);
     if (isNoted(name)) {
       const what = [name, ...subjectOf(request)].join(" ");
@@ -52,7 +53,7 @@ function streaming({ handlers }: BoundService, method: DescMethod, options: Guar
   const handler = handlers[name] as (request: Message, context: CallContext) => AsyncIterable<Init>;
   return async function* (request: Message, context: CallContext): AsyncGenerator<Init> {
     const { who } = context;
-    assertMay(who, name, request, options);
+    assertMay(context, name, request, options);
     if (isNoted(name)) options.notes.add({ by: byOf(who), what: name, why: "", isRefused: false });
     const end = options.allowances.stream(who);
     const over = new AbortController();
@@ -74,13 +75,14 @@ function streaming({ handlers }: BoundService, method: DescMethod, options: Guar
   };
 }
 
-function assertMay(who: Caller, name: ControlMethod, request: Message, options: GuardOptions): void {
+function assertMay(context: CallContext, name: ControlMethod, request: Message, options: GuardOptions): void {
+  const { who, untriedSocket = null } = context;
   options.allowances.request(who);
   const refusal = refusalOf(who, name, clusterOf(name, request));
   if (refusal !== null) {
     const what = [name, ...subjectOf(request)].join(" ");
     options.notes.add({ by: byOf(who), what, why: refusal.message, isRefused: true });
-    throw refusal;
+    throw untriedSocket === null ? refusal : withSocketAdvice(refusal, untriedSocket);
   }
 }
 
