@@ -272,6 +272,7 @@ class Agent {
 
   status(): AgentStatus {
     const { id, bootId, version } = this.#identity;
+    const checks = this.#schedule.stats();
     return {
       id,
       bootId,
@@ -280,7 +281,7 @@ class Agent {
       uptimeMs: this.#options.clock.monotonicMs() - this.#startedMs,
       streams: this.#coordinators.streams().map((stream) => stream.status()),
       nodes: this.#nodes.length,
-      checks: this.#schedule.stats(),
+      checks: { ...checks, tainted: checks.stalls },
       selfDoubt: this.#schedule.selfDoubt(),
       proxies: this.#applies.states(),
       servers: this.#servers.all().map(({ name, cluster, addr, phase }) => ({

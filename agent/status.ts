@@ -20,7 +20,8 @@ export type AgentStatus = {
   readonly uptimeMs: number;
   readonly streams: readonly StreamStatus[];
   readonly nodes: number;
-  readonly checks: ScheduleStats;
+  /** `tainted` is the former name of `stalls`. Scripts still read it. */
+  readonly checks: ScheduleStats & { readonly tainted: number };
   readonly selfDoubt: SelfDoubt;
   readonly proxies: readonly ProxyState[];
   readonly servers: readonly ServerState[];

@@ -9,6 +9,7 @@ import { subjectOf } from "../../common/events/cloud-event.js";
 import { isAfter, placeText, readPlace } from "../../common/events/place.js";
 import type { EventPlace } from "../../common/events/place.js";
 import { toPlain } from "../../common/wire/plain.js";
+import type { PlainObject } from "../../common/wire/plain.js";
 import { EventSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Event } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
@@ -105,17 +106,28 @@ async function showEvents(session: Session, options: EventOptions): Promise<void
   for await (const event of follow(session, options)) {
     // A list that ends is one document; a stream is a line per event, as it comes.
     if (isData && !isFollowing) kept.push(event);
-    else if (isData) printStreamed(io, format, toPlain(EventSchema, event));
+    else if (isData) printStreamed(io, format, eventData(event));
     else if (format === "name") io.out(`${placeText(placeOf(event))}\n`);
     else io.out(formatEvent(event));
   }
-  if (isData && !isFollowing) {
-    printData(
-      io,
-      format,
-      kept.map((event) => toPlain(EventSchema, event)),
-    );
-  }
+  if (isData && !isFollowing) printData(io, format, kept.map(eventData));
+}
+
+/**
+ * The CloudEvent, with the flat fields that older scripts read as extension attributes. CloudEvents 1.0 allows those
+ * if their names are lower-case letters or digits and their values are scalars.
+ */
+function eventData(event: Event): PlainObject {
+  const cloudEvent = toPlain(EventSchema, event);
+  return {
+    ...cloudEvent,
+    ...placeOf(event),
+    term: Number(event.term),
+    at: cloudEvent["time"] ?? null,
+    cluster: event.cluster,
+    addr: event.addr,
+    message: event.message,
+  };
 }
 
 /** Follows over a coordinator's restart: it resumes after the last event that it has shown. */

@@ -6,6 +6,7 @@ import { ConnectRequestSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js
 import {
   ExplainClusterResponseSchema,
   NodeSchema,
+  ProxyDeliverySchema,
   RunSchema,
   SaveSnapshotResponseSchema,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -101,4 +102,14 @@ test("enum words go both ways, and an unknown word is answered with those that w
     code: "INVALID_ARGUMENT",
     message: /"fine": expected passed, degraded, failed, inconclusive/,
   });
+});
+
+test("toPlain() repeats a proxy's generations under their former names", () => {
+  const plain = toPlain(
+    ProxyDeliverySchema,
+    create(ProxyDeliverySchema, { acknowledged: "a1", observed: "b2" }),
+  );
+
+  assert.deepEqual([plain["acknowledged"], plain["appliedGeneration"]], ["a1", "a1"]);
+  assert.deepEqual([plain["observed"], plain["observedGeneration"]], ["b2", "b2"]);
 });

@@ -3,7 +3,7 @@ import { isMessage } from "@bufbuild/protobuf";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { StructSchema, TimestampSchema, timestampDate, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Event } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { EventSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import { EventSchema, ProxyDeliverySchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { cloudEvent } from "../events/cloud-event.js";
 import { enumWord } from "./enums.js";
 
@@ -19,6 +19,11 @@ export function toPlain<Desc extends DescMessage>(desc: Desc, message: MessageSh
   return plainMessage(desc, message);
 }
 
+/** By message: former JSON field names, each with the field whose value it repeats. Scripts still read them. */
+export const FIELD_ALIASES: ReadonlyMap<DescMessage, Readonly<Record<string, string>>> = new Map([
+  [ProxyDeliverySchema, { appliedGeneration: "acknowledged", observedGeneration: "observed" }],
+]);
+
 function plainMessage(desc: DescMessage, message: Message): PlainObject {
   if (desc === EventSchema) return plainEvent(message as Event);
   const values = message as unknown as Readonly<Record<string, unknown>>;
@@ -31,6 +36,8 @@ function plainMessage(desc: DescMessage, message: Message): PlainObject {
     const chosen = values[field.oneof.localName] as { readonly case?: string; readonly value?: unknown };
     if (chosen.case === field.localName) plain[field.localName] = plainField(field, chosen.value);
   }
+  for (const [alias, name] of Object.entries(FIELD_ALIASES.get(desc) ?? {}))
+    plain[alias] = plain[name] ?? null;
   return plain;
 }
 

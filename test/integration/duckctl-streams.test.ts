@@ -86,6 +86,18 @@ test("events --since resumes after the last event that was seen", async () => {
   );
 });
 
+test("events -o json repeats the CloudEvent's values in flat fields", async () => {
+  const events = JSON.parse((await tier.duckctl("events", "-o", "json")).out) as (CloudEvent &
+    Record<string, unknown>)[];
+
+  assert.ok(events.some(({ data }) => data.addr !== undefined));
+  for (const { id, time, data, index, ordinal, term, at, cluster, addr, message } of events) {
+    assert.deepEqual([index, ordinal], id.split(".").map(Number));
+    assert.deepEqual([at, cluster, addr, message], [time, data.cluster ?? "", data.addr ?? "", data.message]);
+    assert.ok(typeof term === "number" && term >= 1, `term of ${id}`);
+  }
+});
+
 test("events keep their columns, whatever an event is about", async () => {
   const { out } = await tier.duckctl("events", "--type", "config,nodes,overlay,active");
 

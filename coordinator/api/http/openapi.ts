@@ -6,6 +6,7 @@ import { ROLES } from "../../../common/access.js";
 import { attributesJsonSchema } from "../../../common/config/json-schema.js";
 import { EVENT_TYPES } from "../../../common/events/catalogue.js";
 import { enumWord } from "../../../common/wire/enums.js";
+import { FIELD_ALIASES } from "../../../common/wire/plain.js";
 import { EventSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { mayBeStale, partsOf } from "./read-request.js";
 import { ROUTES, methodOf, pathNames } from "./routes.js";
@@ -129,9 +130,12 @@ function refTo(message: DescMessage, schemas: Map<string, JsonObject>): JsonObje
   if (!schemas.has(message.name)) {
     // A message may hold itself.
     schemas.set(message.name, {});
-    const fields = message.fields.map((field) => [field.localName, fieldSchema(field, schemas)]);
-    const whole = objectOf(Object.fromEntries(fields) as JsonObject);
-    schemas.set(message.name, message === EventSchema ? CLOUD_EVENT : whole);
+    const fields = Object.fromEntries(
+      message.fields.map((field) => [field.localName, fieldSchema(field, schemas)]),
+    );
+    for (const [alias, name] of Object.entries(FIELD_ALIASES.get(message) ?? {}))
+      fields[alias] = { ...fields[name], description: `Same as ${name}` };
+    schemas.set(message.name, message === EventSchema ? CLOUD_EVENT : objectOf(fields));
   }
   return { $ref: `#/components/schemas/${message.name}` };
 }
