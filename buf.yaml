@@ -6,4 +6,4 @@ lint:
   # Their names are gRPC's, Envoy's and etcd's.
   ignore: [proto/envoy, proto/etcd, proto/grpc]
 breaking:
-  use: [WIRE_JSON]
+  use: [PACKAGE]

@@ -1,0 +1,75 @@
+/**
+ * The duckctl calls whose exit codes and JSON output are recorded, in the order in which they run.
+ * Only top-level keys are recorded by default: nested values depend on timing, and json-messages.txt covers their
+ * fields. "all" marks nested output that duckctl builds itself. $UP and $DOWN are a healthy and a dead node, and $ID
+ * is the last `id` that a call printed.
+ */
+export const DUCKCTL_CALLS: readonly (string | readonly [line: string, depth: "all"])[] = [
+  "version",
+  "status",
+  "ls",
+  "events",
+  "explain web",
+  "explain web $UP",
+  "clusters list",
+  "clusters get web",
+  "nodes list",
+  "nodes get web $UP",
+  "node-info web $UP",
+  "checks list",
+  "checks run web $UP",
+  "triggers list",
+  "triggers runs",
+  "triggers run web note --dry-run",
+  "balancers list",
+  "balancers get edge",
+  "balancers config edge",
+  "balancers reload edge",
+  "agents list",
+  "agents drain a1 --dry-run",
+  "coordinators list",
+  "failovers list",
+  "wait nodes web",
+  "wait balancers",
+
+  ["config show", "all"],
+  "config history",
+  "config validate $DIR/clusterduck.yaml",
+  "config diff $DIR/clusterduck.yaml",
+  "config apply $DIR/clusterduck.yaml",
+  "snapshot save $DIR/backup.snap",
+
+  "nodes add broken $UP",
+  "nodes disable broken $UP --yes",
+  "nodes drain broken $UP --yes",
+  "nodes maintenance broken $UP --for 1h --yes",
+  "nodes spare broken $UP --yes",
+  "nodes enable broken $UP",
+  "nodes remove broken $UP --yes",
+
+  "access create phone --role viewer",
+  "access list",
+  "access revoke $ID",
+  "audit list",
+  "dashboard",
+  "tokens create c2",
+  "tokens list",
+  "tokens revoke $ID",
+  "coordinators add c3",
+
+  ["tls init --dir $DIR/tls --name c1", "all"],
+  ["tls list --dir $DIR/tls", "all"],
+  "contexts set prod --server $SERVER",
+  "contexts list",
+
+  // One for each exit code of a failure.
+  "checks run broken $DOWN",
+  "nodes add web $DOWN weight=heavy",
+  "nodes list --no-such-flag",
+  "config validate $DIR/missing.yaml",
+  "nodes list unknown",
+  "status --server unix:$DIR/missing.sock --timeout 100ms",
+  "status --check",
+  "nodes add web $UP",
+  "status --token invalid",
+];
