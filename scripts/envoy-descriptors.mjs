@@ -73,6 +73,7 @@ try {
   rmSync(folder, { recursive: true, force: true });
 }
 
+/** @param {string} file @param {string} module */
 function copyWithImports(file, module) {
   const target = join(module, file);
   if (existsSync(target) || file.startsWith("google/protobuf/")) return;
@@ -83,11 +84,11 @@ function copyWithImports(file, module) {
   // The validation rules that come with the package are older than this word.
   const text = readFileSync(target, "utf8").replaceAll(/,?\s*ignore_empty: true/g, "");
   writeFileSync(target, text);
-  for (const [, imported] of text.matchAll(/^import (?:public )?"([^"]+)";/gm))
+  for (const [, imported = ""] of text.matchAll(/^import (?:public )?"([^"]+)";/gm))
     copyWithImports(imported, module);
 }
 
-/** Descriptors keep only what tells how bytes are written and read. */
+/** Descriptors keep only what tells how bytes are written and read. @param {import("@bufbuild/protobuf/wkt").FileDescriptorProto} file */
 function withoutRemarks(file) {
   file.dependency = file.dependency.filter((name) => !REMARKS.test(name));
   file.publicDependency = [];
@@ -97,6 +98,7 @@ function withoutRemarks(file) {
   for (const each of file.messageType) messageWithoutRemarks(each);
 }
 
+/** @param {import("@bufbuild/protobuf/wkt").DescriptorProto} message */
 function messageWithoutRemarks(message) {
   if (message.options !== undefined && !message.options.mapEntry) message.options = undefined;
   for (const field of message.field) {
@@ -107,11 +109,13 @@ function messageWithoutRemarks(message) {
   for (const each of message.nestedType) messageWithoutRemarks(each);
 }
 
+/** @param {import("@bufbuild/protobuf/wkt").EnumDescriptorProto} enumeration */
 function withoutOptions(enumeration) {
   enumeration.options = undefined;
   for (const value of enumeration.value) value.options = undefined;
 }
 
+/** @param {string} program @param {readonly string[]} args @param {string} cwd */
 function run(program, args, cwd) {
   const { status, error } = spawnSync(program, args, { cwd, stdio: ["ignore", "ignore", 2] });
   if (error !== undefined || status !== 0) throw new Error(`${program} ${args[0]} failed`, { cause: error });

@@ -126,7 +126,7 @@ test("Sentinels and servers that require mutual TLS are adopted and restored", a
   const [primaryPort = 0, replicaPort = 0] = await freePorts(2);
   const servers = [
     await startRedis({
-      config: { ...tls, "tls-port": String(primaryPort), "repl-diskless-sync-delay": "0" },
+      config: { ...tls, "tls-port": String(primaryPort) },
     }),
     await startRedis({
       config: { ...tls, "tls-port": String(replicaPort), replicaof: `127.0.0.1 ${primaryPort}` },

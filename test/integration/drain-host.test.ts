@@ -29,7 +29,7 @@ longTest(
     const primary = await startRedis();
     atEnd(t, () => primary.stop());
     const replica = await startRedis({
-      config: { replicaof: `127.0.0.1 ${primary.port}`, "repl-diskless-sync-delay": "0" },
+      config: { replicaof: `127.0.0.1 ${primary.port}` },
     });
     atEnd(t, () => replica.stop());
     const port = await freePort();

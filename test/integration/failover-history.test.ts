@@ -17,7 +17,7 @@ import { until } from "../support/until.js";
 
 test("a planned change loses nothing, and one after a death tells what was lost once the old primary is back", async (t) => {
   const old = await startRedis();
-  const config = { replicaof: `127.0.0.1 ${old.port}`, "repl-diskless-sync-delay": "0" };
+  const config = { replicaof: `127.0.0.1 ${old.port}` };
   const next = await startRedis({ config });
   atEnd(t, () => Promise.all([old.stop(), next.stop()]));
   const [one, two] = [client(t, old.port), client(t, next.port)];

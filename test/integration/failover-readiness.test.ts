@@ -109,7 +109,7 @@ async function startCluster(t: TestContext, failover: "auto" | "manual") {
   });
   atEnd(t, () => tier.stop());
   const startNode = async (agent: string, config: Readonly<Record<string, string>>) => {
-    const server = await startRedis({ config: { "repl-diskless-sync-delay": "0", ...config } });
+    const server = await startRedis({ config });
     atEnd(t, () => server.stop());
     const client = new Redis({ host: "127.0.0.1", port: server.port }).on("error", () => undefined);
     atEnd(t, () => client.disconnect());

@@ -57,7 +57,7 @@ for (const { died, done, isDone } of MOMENTS) {
   test(`its leader died ${died}`, async (t) => {
     const old = await startRedis();
     const next = await startRedis({
-      config: { replicaof: `127.0.0.1 ${old.port}`, "repl-diskless-sync-delay": "0" },
+      config: { replicaof: `127.0.0.1 ${old.port}` },
     });
     atEnd(t, () => Promise.all([old.stop(), next.stop()]));
     const [one, two] = [client(t, old.port), client(t, next.port)];
@@ -103,8 +103,8 @@ longTest("its leader died in the middle of a first choice, and the servers have 
 });
 
 test("a replica needs no backup when the promoted node was fenced before the next leader took over", async (t) => {
-  const old = await startRedis({ config: { "repl-diskless-sync-delay": "0" } });
-  const config = { replicaof: `127.0.0.1 ${old.port}`, "repl-diskless-sync-delay": "0" };
+  const old = await startRedis();
+  const config = { replicaof: `127.0.0.1 ${old.port}` };
   const [next, other] = [await startRedis({ config }), await startRedis({ config })];
   atEnd(t, () => Promise.all([old.stop(), next.stop(), other.stop()]));
   const [one, two, three] = [client(t, old.port), client(t, next.port), client(t, other.port)];

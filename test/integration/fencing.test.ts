@@ -88,7 +88,7 @@ for (const isMet of [true, false])
 
       if (!isMet) agents[0].signal("SIGSTOP");
       await old.kill("SIGKILL");
-      const back = await startRedis({ port: old.port, config: { "repl-diskless-sync-delay": "0" } });
+      const back = await startRedis({ port: old.port });
       atEnd(t, () => back.stop());
 
       await newPrimary(t, isMet ? servers : others);
@@ -201,9 +201,8 @@ async function startGuarded(t: TestContext): Promise<{
   readonly servers: readonly [RedisServer, RedisServer, RedisServer];
   readonly agents: readonly [RunningProgram, RunningProgram];
 }> {
-  const atOnce = { "repl-diskless-sync-delay": "0" };
-  const first = await startRedis({ config: atOnce });
-  const config = { ...atOnce, replicaof: `127.0.0.1 ${first.port}` };
+  const first = await startRedis();
+  const config = { replicaof: `127.0.0.1 ${first.port}` };
   const servers = [first, await startRedis({ config }), await startRedis({ config })] as const;
   atEnd(t, () => Promise.all(servers.map((server) => server.stop())));
   const tier = await startCoordinatorTier(t, {

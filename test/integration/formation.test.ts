@@ -199,11 +199,7 @@ async function servers<const All extends readonly RedisServerOptions[]>(
   t: TestContext,
   all: All,
 ): Promise<{ readonly [Index in keyof All]: RedisServer }> {
-  const started = await Promise.all(
-    all.map((options) =>
-      startRedis({ ...options, config: { "repl-diskless-sync-delay": "0", ...options.config } }),
-    ),
-  );
+  const started = await Promise.all(all.map((options) => startRedis(options)));
   atEnd(t, () => Promise.all(started.map((server) => server.stop())));
   return started as unknown as { readonly [Index in keyof All]: RedisServer };
 }

@@ -38,7 +38,7 @@ longTest(
   async (t) => {
     const server = await startWebServer();
     atEnd(t, () => server.stop());
-    const primary = await startRedis({ config: { "repl-diskless-sync-delay": "0" } });
+    const primary = await startRedis();
     const replica = await startRedis({ config: { replicaof: `127.0.0.1 ${primary.port}` } });
     atEnd(t, () => Promise.all([primary.stop(), replica.stop()]));
     const tier = await startTestTier({

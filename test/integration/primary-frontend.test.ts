@@ -159,8 +159,6 @@ async function redis(t: TestContext, options: RedisServerOptions = {}): Promise<
 
 /** Resolves when the first sync is complete. */
 async function replicaOf(t: TestContext, primary: RedisServer): Promise<RedisServer> {
-  const admin = client(t, primary.port);
-  await admin.config("SET", "repl-diskless-sync-delay", "0");
   const replica = await redis(t, { config: { replicaof: `127.0.0.1 ${primary.port}` } });
   const asking = client(t, replica.port);
   await until(

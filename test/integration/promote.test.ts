@@ -128,7 +128,7 @@ type Three = readonly [RedisServer, RedisServer, RedisServer];
 
 async function startReplicated(t: TestContext): Promise<Three> {
   const primary = await startRedis();
-  const config = { replicaof: `127.0.0.1 ${primary.port}`, "repl-diskless-sync-delay": "0" };
+  const config = { replicaof: `127.0.0.1 ${primary.port}` };
   const servers = [primary, await startRedis({ config }), await startRedis({ config })] as const;
   atEnd(t, () => Promise.all(servers.map((server) => server.stop())));
   return servers;

@@ -156,7 +156,7 @@ for (const { hidden, isPossible } of [
     const names = { "rename-command": hidden.map((name) => `${name} hidden-${name}`) };
     const primary = await startRedis({ config: names });
     const replica = await startRedis({
-      config: { ...names, replicaof: `127.0.0.1 ${primary.port}`, "repl-diskless-sync-delay": "0" },
+      config: { ...names, replicaof: `127.0.0.1 ${primary.port}` },
     });
     atEnd(t, () => Promise.all([primary.stop(), replica.stop()]));
     const nodes = JSON.stringify([primary.addr, replica.addr]);

@@ -321,7 +321,7 @@ async function send(port: number, commands: readonly string[]): Promise<string> 
 }
 
 async function startServer(t: TestContext, program: string, config: Record<string, string>) {
-  const server = await startRedis({ program, config: { "repl-diskless-sync-delay": "0", ...config } });
+  const server = await startRedis({ program, config });
   atEnd(t, () => server.stop());
   return server;
 }

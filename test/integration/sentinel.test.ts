@@ -200,7 +200,7 @@ test("an agent answers as the coordinators do, also when they are gone and it is
 
 async function startWatched(t: TestContext, options = "") {
   const old = await startRedis();
-  const config = { replicaof: `127.0.0.1 ${old.port}`, "repl-diskless-sync-delay": "0" };
+  const config = { replicaof: `127.0.0.1 ${old.port}` };
   const next = await startRedis({ config });
   atEnd(t, () => Promise.all([old.stop(), next.stop()]));
   const port = await freePort();

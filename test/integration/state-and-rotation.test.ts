@@ -63,10 +63,10 @@ test("a hung Redis primary is down though its replica refuses writes, and the re
 });
 
 test("a primary at maxmemory is counted as unhealthy everywhere, and said to get traffic", async (t) => {
-  const primary = await startRedis({ config: { "repl-diskless-sync-delay": "0" } });
+  const primary = await startRedis();
   atEnd(t, () => primary.stop());
   const replica = await startRedis({
-    config: { replicaof: `127.0.0.1 ${primary.port}`, "repl-diskless-sync-delay": "0" },
+    config: { replicaof: `127.0.0.1 ${primary.port}` },
   });
   atEnd(t, () => replica.stop());
   const tier = await tierOf(

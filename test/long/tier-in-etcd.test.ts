@@ -7,6 +7,8 @@ import { execFile } from "node:child_process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
+import { compiled } from "../support/test-program.js";
+
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** With a pattern where only some tests of a file are meant. */
 const FILES = [
@@ -21,7 +23,7 @@ for (const [file, pattern] of FILES) {
     const { code, words } = await new Promise<{ code: number; words: string }>((resolve) => {
       execFile(
         process.execPath,
-        ["--import", "tsx", "--test", "--test-name-pattern", pattern, file],
+        ["--test-name-pattern", pattern, ...compiled(file)],
         { cwd: ROOT, env: { ...env, DUCK_TESTS_STORE: "etcd", DUCK_TESTS_ALL: "1" }, maxBuffer: 2 ** 26 },
         (error, out) => resolve({ code: error === null ? 0 : 1, words: out }),
       );

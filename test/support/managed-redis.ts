@@ -30,10 +30,9 @@ export async function startManagedRedis(
 ) {
   const folder = await mkdtemp(join(DATA_PARENT, "duck-managed-"));
   atEnd(t, () => rm(folder, { recursive: true, force: true, maxRetries: 20 }));
-  const settings = { "repl-diskless-sync-delay": "0", ...config };
-  const primary = await restartable(t, await mkdtemp(join(folder, "a-")), settings);
+  const primary = await restartable(t, await mkdtemp(join(folder, "a-")), config);
   const replicaof = primary.addr.replace(":", " ");
-  const replica = await restartable(t, await mkdtemp(join(folder, "b-")), { ...settings, replicaof });
+  const replica = await restartable(t, await mkdtemp(join(folder, "b-")), { ...config, replicaof });
   await primary.fill(100);
   await until(async () => (await replica.keys()) === 100, "the replica is in sync");
 

@@ -75,6 +75,8 @@ function launch(
     save: "",
     daemonize: "no",
     "enable-debug-command": "yes",
+    // By default a primary waits 5 s for more replicas before each full sync.
+    "repl-diskless-sync-delay": "0",
   };
   const lines = Object.entries({ ...defaults, ...config }).flatMap(([name, value]) =>
     (typeof value === "string" ? [value] : value).map((one) => `${name} ${one === "" ? '""' : one}`),

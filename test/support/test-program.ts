@@ -1,12 +1,16 @@
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-/**
- * What `node` is to run for a program of this folder: as `npm test` has built it, or else its source through
- * tsx, which takes half a second of work longer to start.
- */
+/** The arguments with which `node` runs a program of this folder. */
 export function testProgram(name: `${string}-program`): readonly string[] {
+  return compiled(`test/support/${name}.ts`);
+}
+
+/** The arguments with which `node` runs a source file: the runner's bundle if there is one, because tsx is slow to start. */
+export function compiled(file: string): readonly string[] {
   const built = process.env["DUCK_TESTS_BUILT"];
-  if (built !== undefined) return [join(built, "test", "support", `${name}.js`)];
-  return ["--import", "tsx", fileURLToPath(new URL(`${name}.ts`, import.meta.url))];
+  const bundle = join(built ?? "", file.replace(/ts$/, "js"));
+  if (built !== undefined && existsSync(bundle)) return [bundle];
+  return ["--import", "tsx", fileURLToPath(new URL(`../../${file}`, import.meta.url))];
 }

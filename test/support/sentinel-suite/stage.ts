@@ -116,9 +116,8 @@ async function cast(
     atEnd(context, () => server.stop());
     return server;
   };
-  const options = { "repl-diskless-sync-delay": "0", ...config };
-  const first = await start({ config: options });
-  const replica = { config: { ...options, replicaof: `${host} ${first.port}` } };
+  const first = await start({ config });
+  const replica = { config: { ...config, replicaof: `${host} ${first.port}` } };
   const clients = new Map<number, Redis>();
   const password = "requirepass" in config ? "old" : undefined;
   return {
