@@ -6,7 +6,7 @@
 import type { BalancerConfig, ProxyTargetConfig, ReplicatedConfig } from "../../common/config/model.js";
 import type { Command } from "./commands.js";
 import type { NodeRecord, RequestRecord, RolloutRecord } from "./model.js";
-import { firstRotation } from "./rotation.js";
+import { firstRotation, placeOfOverlay } from "./rotation.js";
 import { stableJson } from "./state.js";
 
 type Part = Readonly<Record<string, unknown>>;
@@ -59,9 +59,11 @@ export function migrateRecord(collection: string, stored: unknown): unknown {
   }
 }
 
+/** Level 1 stored no rotation: a node received traffic if it was healthy and had no override. */
 function migrateNode(node: NodeRecord): NodeRecord {
   if (Object.hasOwn(node, "rotation")) return node;
-  return { ...node, role: null, standby: "", zone: "", rotation: firstRotation(node, 0) };
+  const rotation = node.overlay === null ? firstRotation(node, 0) : { ...placeOfOverlay(node.overlay), sinceMs: 0 };
+  return { ...node, role: null, standby: "", zone: "", rotation };
 }
 
 /**

@@ -5,7 +5,7 @@
  */
 import type { ClusterConfig } from "../../common/config/model.js";
 import { nodeKey } from "../../common/model/node.js";
-import type { Rotation } from "../../common/model/node.js";
+import type { Overlay, Rotation } from "../../common/model/node.js";
 import { isDamped } from "./damping.js";
 import { allows } from "./features.js";
 import type { NodeRecord, StateView } from "./model.js";
@@ -92,10 +92,12 @@ type Around = {
   readonly atMs: number;
 };
 
+export function placeOfOverlay({ kind }: Overlay): Place {
+  return { place: kind === "drain" ? "draining" : "out", rule: "overlay" };
+}
+
 function placeOf(node: NodeRecord, around: Around): Place {
-  if (node.overlay !== null) {
-    return { place: node.overlay.kind === "drain" ? "draining" : "out", rule: "overlay" };
-  }
+  if (node.overlay !== null) return placeOfOverlay(node.overlay);
   if (node.standby !== "" || isSecond(node, around)) return { place: "out", rule: "standby" };
   if (node.state === "unknown") return heldPlace(node);
   return node.state === "healthy" ? placeOfHealthy(node, around) : placeOfBad(node, around);

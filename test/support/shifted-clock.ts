@@ -15,14 +15,14 @@ export type ShiftedClock = {
 const SIGNAL = "SIGUSR2";
 
 /** @param file where the shift stands, and beside it what the program has taken. */
-export function shiftedClock(file: string): ShiftedClock {
+export function shiftedClock(file: string, initialShiftMs = 0): ShiftedClock {
   const taken = `${file}.taken`;
-  writeFileSync(file, "0");
+  writeFileSync(file, String(initialShiftMs));
   // Runs inside of the program, before anything else.
   const code = `
 import { readFileSync, writeFileSync } from "node:fs";
 const Real = Date;
-let shiftMs = 0;
+let shiftMs = ${initialShiftMs};
 globalThis.Date = class Date extends Real {
   constructor(...args) {
     if (args.length === 0) super(Real.now() + shiftMs);

@@ -1,0 +1,151 @@
+/** Today's programs open what the programs of each feature level stored, and show what those programs showed. */
+import assert from "node:assert/strict";
+import { existsSync, readFileSync, readdirSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { isDeepStrictEqual } from "node:util";
+
+import { readStatus } from "../../agent/status.js";
+import { atEnd } from "../support/at-end.js";
+import { runDuckctl, succeed } from "../support/duckctl.js";
+import type { CliResult } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
+import { EtcdTier } from "../support/etcd-tier.js";
+import { freePorts } from "../support/free-port.js";
+import { runProgram } from "../support/program.js";
+import type { RunningProgram } from "../support/program.js";
+import { shiftedClock } from "../support/shifted-clock.js";
+import { assertSameAnswer } from "../support/stored/compare.js";
+import { loadEtcd } from "../support/stored/etcd-dump.js";
+import type { EtcdDump } from "../support/stored/etcd-dump.js";
+import { FIXTURE_LEVELS, extendCertificates, shownAt, unpack } from "../support/stored/fixture.js";
+import {
+  LIVE_NODES,
+  RECORDED_PORTS,
+  connectionFlags,
+  hostYaml,
+  serveNode,
+  serverLines,
+} from "../support/stored/scenario.js";
+import type { Shown } from "../support/stored/scenario.js";
+import { until } from "../support/until.js";
+
+for (const level of FIXTURE_LEVELS) {
+  const { raft, etcd } = shownAt(level);
+
+  test(`an agent's state, TLS files and a data directory with only a log open (level ${level})`, async (t) => {
+    const host = await prepareHost(t, await unpack(t, level, "raft"), raft);
+    assert.equal(host.useData("data-log").hasSnapshot, false);
+    const status = () => readStatus(join(host.folder, "agent"));
+
+    await host.run("duck-agent").event(({ event }) => event === "agent.started");
+    const { clusterId, nodes } = await status();
+    assert.deepEqual({ clusterId, nodes }, raft.agent);
+
+    await assertOpens(host, raft);
+    await until(async () => (await status()).streams[0]?.state === "connected", "the agent is connected");
+  });
+
+  longTest(`a data directory with a snapshot opens (level ${level})`, async (t) => {
+    const host = await prepareHost(t, await unpack(t, level, "raft"), raft);
+    assert.equal(host.useData("data-stopped").hasSnapshot, true);
+
+    await assertOpens(host, raft);
+  });
+
+  longTest(`a backup file is restored (level ${level})`, async (t) => {
+    const host = await prepareHost(t, await unpack(t, level, "raft"), raft);
+
+    const restore = host.run("duck-coordinator", "snapshot", "restore", "backup.snap");
+    assert.equal(await restore.ended, 0, restore.text());
+
+    // A restore deliberately drops join tokens.
+    const { "tokens list": _tokens, ...answers } = raft.answers;
+    await assertOpens(host, { ...raft, answers });
+  });
+
+  if (etcd === undefined) continue;
+  longTest(`the contents of etcd open (level ${level})`, async (t) => {
+    const store = await EtcdTier.start({ size: 1 });
+    atEnd(t, () => store.close());
+    const [endpoint = ""] = store.endpoints;
+    const host = await prepareHost(t, await unpack(t, level, "etcd"), etcd, endpoint);
+    host.useData("data-stopped");
+
+    await loadEtcd(endpoint, JSON.parse(readFileSync(join(host.folder, "keys.json"), "utf8")) as EtcdDump);
+
+    await assertOpens(host, etcd);
+  });
+}
+
+type Host = {
+  readonly folder: string;
+  /** Makes one of the recorded data directories the coordinator's. */
+  readonly useData: (name: string) => { readonly hasSnapshot: boolean };
+  readonly run: (name: "duck-agent" | "duck-coordinator", ...args: readonly string[]) => RunningProgram;
+  readonly duckctl: (...args: readonly string[]) => Promise<CliResult>;
+};
+
+async function assertOpens(host: Host, shown: Shown): Promise<void> {
+  await host.run("duck-coordinator").event(({ event }) => event === "coordinator.started");
+  const ask = async (...args: readonly string[]): Promise<unknown> =>
+    JSON.parse(await succeed(host, ...args, "-o", "json"));
+  const rendered = join(host.folder, "haproxy.cfg");
+  const servers = (): readonly string[] =>
+    existsSync(rendered) ? serverLines(readFileSync(rendered, "utf8")) : [];
+
+  await until(
+    () => isDeepStrictEqual(servers(), shown.servers),
+    () => `HAProxy has the same servers, not ${servers().join("\n")}`,
+  );
+  for (const [query, answer] of Object.entries(shown.answers))
+    assertSameAnswer(query, await ask(...query.split(" ")), answer);
+  const diff = await host.duckctl("config", "diff", join(host.folder, "applied.yaml"));
+  assert.equal(diff.code, 0, diff.out + diff.err);
+  const balancers = (await ask("balancers", "list")) as {
+    proxies: { error: string; health: { problem: string } | null }[];
+  }[];
+  const problems = balancers.flatMap(({ proxies }) =>
+    proxies.flatMap(({ error, health }) => [error, health?.problem ?? ""]),
+  );
+  assert.deepEqual(problems.filter(Boolean), []);
+}
+
+/** Recreates the recorded host: its services respond, and its clock continues from the end of the recording. */
+async function prepareHost(
+  t: TestContext,
+  folder: string,
+  shown: Shown,
+  etcd: string | null = null,
+): Promise<Host> {
+  const [grpc = 0, raft = 0] = await freePorts(2);
+  const ports = { grpc, raft };
+  const clusters = readFileSync(join(folder, "clusters.yaml"), "utf8");
+  writeFileSync(join(folder, "clusterduck.yaml"), clusters + hostYaml(ports, etcd));
+  // The agent remembers its coordinator's port, which another program on this machine may have.
+  const assignment = join(folder, "agent", "assignment.json");
+  writeFileSync(
+    assignment,
+    readFileSync(assignment, "utf8").replaceAll(`:${RECORDED_PORTS.grpc}"`, `:${grpc}"`),
+  );
+  await extendCertificates(join(folder, "tls"));
+  for (const name of LIVE_NODES) {
+    const service = await serveNode(folder, name);
+    atEnd(t, () => service.close().closeAllConnections());
+  }
+  const env = { ...process.env, ...shiftedClock(join(folder, "clock"), shown.atMs - Date.now()).env };
+  return {
+    folder,
+    useData: (name) => {
+      renameSync(join(folder, name), join(folder, "data"));
+      return { hasSnapshot: readdirSync(join(folder, "data")).some((file) => file.endsWith(".snap")) };
+    },
+    run: (name, ...args) => {
+      const program = runProgram(name, [...args, "-c", "clusterduck.yaml"], env, ["env", "-C", folder]);
+      atEnd(t, () => program.kill());
+      return program;
+    },
+    duckctl: (...args) => runDuckctl([...args, ...connectionFlags(folder, ports)]),
+  };
+}

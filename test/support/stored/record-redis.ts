@@ -1,0 +1,41 @@
+import { execFileSync, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import type { Recorder } from "./recorder.js";
+
+const YAML = `clusters:
+  cache: { type: redis, failover: auto, nodes: [127.0.0.1:6401, 127.0.0.1:6402], health_checks: [{ type: info }] }
+coordinator: { id: c1, data_dir: coordinator }
+agent: { id: a1, state_dir: agent }
+`;
+
+/** Keeps a backup and an agent's state after a failover from port 6401 to 6402 and the return of the former primary. */
+export async function recordRedisFailover(recorder: Recorder): Promise<void> {
+  const redis = (port: string, ...more: readonly string[]): ChildProcess => {
+    const dir = join(recorder.folder, port);
+    mkdirSync(dir, { recursive: true });
+    const settings = ["--port", port, "--dir", dir, "--appendonly", "yes", "--repl-diskless-sync-delay", "0"];
+    return spawn("redis-server", [...settings, ...more], { stdio: "ignore" });
+  };
+  const primary = redis("6401");
+  const replica = redis("6402", "--replicaof", "127.0.0.1", "6401");
+  recorder.write("clusterduck.yaml", YAML);
+  await recorder.start("duck-coordinator");
+  await recorder.start("duck-agent");
+  // Versions report their progress differently, so each step gets ample time. The tests verify the result.
+  await delay(10_000);
+  execFileSync("redis-cli", ["-p", "6401", "set", "key", "value"]);
+  await delay(2_000);
+  primary.kill("SIGKILL");
+  await delay(6_000);
+  const returned = redis("6401");
+  await delay(10_000);
+
+  await recorder.run("duckctl", "snapshot", "save", "backup.snap");
+  recorder.keep("backup.snap");
+  recorder.keep("agent");
+  await recorder.stop();
+  for (const server of [replica, returned]) server.kill("SIGKILL");
+}

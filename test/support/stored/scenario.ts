@@ -1,0 +1,135 @@
+/** What the fixtures of all feature levels have in common: their configuration, their services, and the queries. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { Server } from "node:http";
+import { join } from "node:path";
+
+/** Stored paths are absolute. This one is the working directory of each program, so a fixture opens in any folder. */
+const HERE = "/proc/self/cwd";
+
+export const nodeAddr = (name: string): string => `unix:${HERE}/${name}.sock`;
+
+/** The nodes that respond. The node "dead" does not. */
+export const LIVE_NODES = ["plain", "heavy", "spare", "added", "broken", "declared"] as const;
+
+export async function serveNode(folder: string, name: string): Promise<Server> {
+  const server = createServer((_request, response) => response.end("ok"));
+  await once(server.listen(join(folder, `${name}.sock`)), "listening");
+  return server;
+}
+
+/** The `duckctl` queries whose JSON output a fixture records, with the first fixture level that has each. */
+export const QUERIES: Readonly<Record<string, number>> = {
+  "nodes list": 1,
+  "triggers runs --limit 1000": 1,
+  events: 1,
+  "config show": 1,
+  "tokens list": 1,
+  [`explain web ${nodeAddr("dead")}`]: 1,
+  "config history": 14,
+  "access list": 14,
+  "audit list": 14,
+};
+
+/**
+ * The replicated configuration. It uses every section that a level knows, so add new sections and types here. The
+ * clusters without nodes are only stored: their checks and triggers never run.
+ */
+export function clustersYaml(level: number, algorithm: string): string {
+  const since = (first: number, text: string): string => (level >= first ? text : "");
+  return `clusters:
+  web:
+    type: http
+    nodes:
+      - ${nodeAddr("plain")}
+      - { addr: "${nodeAddr("heavy")}", weight: 50, comment: "Größe 2" }
+      - ${nodeAddr("dead")}
+      - { addr: "${nodeAddr("spare")}", spare: true }
+    health_checks: [{ type: http, url: /health, timeout: 20s, fall: 2, rise: 1 }]
+    triggers: [{ name: note, on: [nodes], do: [{ type: shell, commands: ["echo noted"] }] }]
+    balancers:
+      - { name: edge, type: haproxy, mode: file, path: ${HERE}/haproxy.cfg, bind: 8080, reload: none, program: "true", algorithm: ${algorithm} }
+  app:
+    type: http
+    health_checks: [{ type: http, timeout: 20s, rise: 1 }]
+    triggers: [{ name: fails, on: [nodes], do: [{ type: shell, commands: ["echo sorry; exit 3"] }] }]
+  cache:
+    type: redis
+    health_checks: [{ type: basic, password: example }, { type: info, max_lag: 5s }]
+    policy: { quorum: any, damping: false }
+    purge_unavailable: 1h${since(14, "\n    failover: auto\n    failsafe: false\n    incidents: { wait: 5s }")}${since(15, "\n    failover_policy: { down_after: 2s }")}
+  other:
+    type: tcp
+    health_checks:
+      - { type: tcp, send: ping, expect: { regex: "^pong" }, interval_after_fail: 200ms }
+      - { type: grpc }
+      - { type: websocket, flow: [{ send: ping }, { expect: { contains: pong } }] }
+      - { type: exec, command: probe }
+${since(14, LEVEL_14_CLUSTER)}balancers:
+  remote: { type: haproxy, clusters: [cache, other], deliver: agents, may_be_empty: true }
+${since(14, LEVEL_14_BALANCERS)}`;
+}
+
+const LEVEL_14_CLUSTER = `    agents: "pool-*"
+    pool: { start: server }
+    triggers:
+      - { on: [state], do: [{ type: webhook, url: "https://hooks.invalid/", secret: example }] }
+      - on: [state]
+        do:
+          - { type: notify, via: slack, url_file: /absent }
+          - { type: notify, via: pagerduty, routing_key_file: /absent }
+          - { type: notify, via: alertmanager, url_file: /absent }
+          - { type: notify, via: mail, server: "smtp://mail.invalid", from: a@mail.invalid, to: b@mail.invalid }
+      - { on: [state], run_on: { agents: { rack: r9 } }, do: [{ type: command, name: reload }] }
+`;
+
+const LEVEL_14_BALANCERS = `  front: { type: nginx, clusters: [other], agents: { rack: r9 }, canary: 1m, may_be_empty: true }
+  mesh: { type: envoy, clusters: [cache], frontends: { writes: { bind: 6379, cluster: cache, role: primary } }, may_be_empty: true }
+  hosts: { type: template, clusters: [other], template: "{{ clusters | json }}", may_be_empty: true }
+`;
+
+export type Ports = { readonly grpc: number; readonly raft: number };
+
+/** The ports in a fixture. Fixtures are recorded in a private network namespace. */
+export const RECORDED_PORTS: Ports = { grpc: 7400, raft: 9910 };
+
+/** The sections of the configuration that belong to one host. @param etcd An endpoint, or null for the built-in log. */
+export function hostYaml({ grpc, raft }: Ports, etcd: string | null): string {
+  const tls = (role: string): string =>
+    `{ ca: tls/ca.crt, cert: tls/${role}-c1.crt, key: tls/${role}-c1.key }`;
+  const store = etcd === null ? "" : `, store: { etcd: { endpoints: ["${etcd}"] } }`;
+  return `coordinator: { id: c1, data_dir: data, listen: ${grpc}, http: off, tls: ${tls("member")}${store} }
+transports: [{ type: raft, address: "127.0.0.1:${raft}" }]
+agent:
+  id: c1
+  coordinators: ["127.0.0.1:${grpc}"]
+  state_dir: agent
+  tls: ${tls("agent")}
+  nodes: [{ cluster: app, addr: "${nodeAddr("declared")}", rack: r1 }]
+`;
+}
+
+export function connectionFlags(folder: string, { grpc }: Ports): readonly string[] {
+  const files = { "--cacert": "ca.crt", "--cert": "client-admin.crt", "--key": "client-admin.key" };
+  const flags = Object.entries(files).flatMap(([flag, file]) => [flag, join(folder, "tls", file)]);
+  return [...flags, "--server", `127.0.0.1:${grpc}`, "--timeout", "60s"];
+}
+
+/** What the programs of a level showed when their data was recorded. */
+export type Shown = {
+  /** Unix milliseconds. */
+  readonly atMs: number;
+  /** By query. */
+  readonly answers: Readonly<Record<string, unknown>>;
+  /** The `server` lines of the rendered HAProxy configuration. */
+  readonly servers: readonly string[];
+  /** The output of `duck-agent status --json`. */
+  readonly agent: { readonly clusterId: string; readonly nodes: number };
+};
+
+export function serverLines(haproxyConfig: string): readonly string[] {
+  return haproxyConfig
+    .split("\n")
+    .map((line) => line.trim())
+    .filter((line) => line.startsWith("server "));
+}
