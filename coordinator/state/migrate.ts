@@ -62,7 +62,8 @@ export function migrateRecord(collection: string, stored: unknown): unknown {
 /** Level 1 stored no rotation: a node received traffic if it was healthy and had no override. */
 function migrateNode(node: NodeRecord): NodeRecord {
   if (Object.hasOwn(node, "rotation")) return node;
-  const rotation = node.overlay === null ? firstRotation(node, 0) : { ...placeOfOverlay(node.overlay), sinceMs: 0 };
+  const rotation =
+    node.overlay === null ? firstRotation(node, 0) : { ...placeOfOverlay(node.overlay), sinceMs: 0 };
   return { ...node, role: null, standby: "", zone: "", rotation };
 }
 

@@ -108,11 +108,14 @@ async function httpEntries({ http, agent }: System): Promise<Entries> {
 async function daemonEntries({ file }: System): Promise<Entries> {
   const status = async (name: string): Promise<unknown> => {
     const args = [join(ROOT, "bin", `${name}.js`), "status", "--json", "-c", file];
-    // The exit code reports health, which is poor here on purpose.
-    const { stdout } = await promisify(execFile)(process.execPath, args).catch(
-      (failure: { stdout: string }) => failure,
-    );
-    return JSON.parse(stdout);
+    // The exit code reports health, which is poor here on purpose. The output is empty if the daemon responds too late.
+    const output = await until(async () => {
+      const { stdout } = await promisify(execFile)(process.execPath, args).catch(
+        (failure: { stdout: string }) => failure,
+      );
+      return stdout !== "" && stdout;
+    }, `${name} status prints JSON`);
+    return JSON.parse(output);
   };
   const [agent, coordinator] = await Promise.all([status("duck-agent"), status("duck-coordinator")]);
   return [
