@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import type { Socket } from "node:net";
+import { systemClock } from "../common/clock.js";
 import type { ListenConfig } from "../common/config/model.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import type { OwnWord } from "./own-word.js";
@@ -25,9 +26,9 @@ export async function serveAgentCheck(
     const [oldest] = waiting;
     if (waiting.size >= CONNECTIONS_MAX) oldest?.destroy();
     waiting.add(socket);
-    const timer = setTimeout(() => socket.destroy(), QUESTION_TIMEOUT_MS);
+    const cancel = systemClock.deadline(QUESTION_TIMEOUT_MS, () => socket.destroy());
     socket.once("close", () => {
-      clearTimeout(timer);
+      cancel();
       waiting.delete(socket);
     });
     socket.on("error", () => socket.destroy());

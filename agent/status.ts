@@ -5,6 +5,8 @@ import type { FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { once } from "node:events";
 import type { ScheduleStats, SelfDoubt } from "../checks/schedule.js";
+import { systemClock } from "../common/clock.js";
+import { withDeadline } from "../common/deadline.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import { connectionTo } from "../common/net/dead-sockets.js";
 import type { ProxyState } from "./applies.js";
@@ -92,12 +94,14 @@ export async function readStatus(stateDir: string): Promise<AgentStatus> {
   try {
     folder = await open(stateDir);
     const socketPath = socketIn(folder);
-    const outgoing = request({ socketPath, path: "/status", signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) });
-    outgoing.end();
-    const [response] = (await once(outgoing, "response")) as [AsyncIterable<Buffer>];
-    const chunks: Buffer[] = [];
-    for await (const chunk of response) chunks.push(chunk);
-    return JSON.parse(Buffer.concat(chunks).toString()) as AgentStatus;
+    return await withDeadline(systemClock, ANSWER_TIMEOUT_MS, async (signal) => {
+      const outgoing = request({ socketPath, path: "/status", signal });
+      outgoing.end();
+      const [response] = (await once(outgoing, "response")) as [AsyncIterable<Buffer>];
+      const chunks: Buffer[] = [];
+      for await (const chunk of response) chunks.push(chunk);
+      return JSON.parse(Buffer.concat(chunks).toString()) as AgentStatus;
+    });
   } catch (cause) {
     throw new ClusterduckError(
       "NOT_RUNNING",

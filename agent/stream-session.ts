@@ -1,4 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { RunningTime } from "../common/deadline.js";
 import { encodeFileTrouble } from "../common/wire/file-trouble.js";
 import type { FileTrouble } from "../common/config/file-trouble.js";
 import type {
@@ -79,6 +80,9 @@ export class StreamSession {
   #isHeartbeatDue = false;
   #isLeaseDue = false;
   #heartbeats = 0;
+  /** Ticks with the heartbeat. */
+  readonly #time: RunningTime;
+  /** By `#time`. */
   #lastHeardMs: number;
   #cancelTimer: () => void;
   #cancelFlush: (() => void) | null = null;
@@ -90,8 +94,9 @@ export class StreamSession {
     this.signal.addEventListener("abort", () => this.#sending.abort());
     if (options.signal.aborted) this.#sending.abort();
     options.signal.addEventListener("abort", this.#onStop, { once: true });
-    this.#lastHeardMs = clock.monotonicMs();
-    this.#cancelTimer = clock.after(WELCOME_TIMEOUT_MS, () =>
+    this.#time = new RunningTime(clock, Infinity);
+    this.#lastHeardMs = this.#time.nowMs();
+    this.#cancelTimer = clock.deadline(WELCOME_TIMEOUT_MS, () =>
       this.#fail(`No welcome from the coordinator within ${WELCOME_TIMEOUT_MS} ms`),
     );
   }
@@ -107,7 +112,7 @@ export class StreamSession {
   }
 
   heard(): void {
-    this.#lastHeardMs = this.#options.clock.monotonicMs();
+    this.#lastHeardMs = this.#time.nowMs();
   }
 
   welcomed(heartbeatIntervalMs: number): void {
@@ -192,14 +197,11 @@ export class StreamSession {
   /** Sends heartbeats and listens for the coordinator's receipts, which are its own. */
   #beat(intervalMs: number): void {
     const { clock } = this.#options;
-    const dueMs = clock.monotonicMs() + intervalMs;
+    this.#time.tick(intervalMs);
     this.#isHeartbeatDue = true;
     this.#wakeup.wake();
     this.#cancelTimer = clock.after(intervalMs, () => {
-      const nowMs = clock.monotonicMs();
-      // This process stood still: what the coordinator sent meanwhile has not been read yet.
-      if (nowMs - dueMs > intervalMs) this.heard();
-      const silentMs = nowMs - this.#lastHeardMs;
+      const silentMs = this.#time.nowMs() - this.#lastHeardMs;
       if (silentMs > Math.max(SILENCE_MIN_MS, HEARTBEATS_MISSED * intervalMs)) {
         this.#fail(`The coordinator has been silent for ${Math.round(silentMs)} ms`);
       } else {

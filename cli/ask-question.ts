@@ -1,7 +1,9 @@
+import { systemClock } from "../common/clock.js";
+import { raceDeadline } from "../common/deadline.js";
 import { ClusterduckError } from "../common/errors.js";
 import type { CallOptions } from "../common/grpc/service.js";
 import { isUnsent } from "../common/grpc/unsent.js";
-import { isPassing, pause, saysNoLeader } from "./reconnect.js";
+import { isPassing, saysNoLeader } from "./reconnect.js";
 import { timeLeft } from "./time-left.js";
 
 const TURN_MS = 1_000;
@@ -33,7 +35,7 @@ export async function askQuestion({
   turnMs = TURN_MS,
 }: Question): Promise<unknown> {
   const over = new AbortController();
-  const left = timeLeft(options);
+  const { left, cancel } = timeLeft(options);
   const begin = async (turn: number): Promise<End> => {
     const signal = AbortSignal.any([over.signal, ...(options.signal === undefined ? [] : [options.signal])]);
     try {
@@ -64,19 +66,15 @@ export async function askQuestion({
       if (telling === null || weight(end.thrown) >= weight(telling)) telling = end.thrown;
     }
   } finally {
+    cancel();
     over.abort();
   }
 }
 
 /** Null: none came within this time. */
-async function firstOf(ends: readonly Promise<End>[], withinMs: number): Promise<End | null> {
+function firstOf(ends: readonly Promise<End>[], withinMs: number): Promise<End | null> {
   if (withinMs === Infinity) return Promise.race(ends);
-  const turn = new AbortController();
-  try {
-    return await Promise.race([...ends, pause(Math.max(0, withinMs), turn.signal).then(() => null)]);
-  } finally {
-    turn.abort();
-  }
+  return raceDeadline(systemClock, Math.max(0, withinMs), Promise.race(ends), null);
 }
 
 /** What a coordinator says of the tier tells more than silence, and that more than that nobody is there. */

@@ -39,11 +39,14 @@ export type Change = {
  * @throws ClusterduckError OUTCOME_UNKNOWN; UNREACHABLE when no server is there, or none has a leader; and what the
  *   servers answer.
  */
-export async function repeatChange(change: Change): Promise<unknown> {
+export function repeatChange(change: Change): Promise<unknown> {
+  const { left, cancel } = timeLeft(change.options ?? {});
+  return repeat(change, left).finally(cancel);
+}
+
+async function repeat(change: Change, left: () => CallOptions): Promise<unknown> {
   const { attempt, hasRequestId, servers, next, options = {} } = change;
-  const { signal = new AbortController().signal, timeoutMs = Infinity } = options;
-  const deadlineMs = performance.now() + timeoutMs;
-  const left = timeLeft(options);
+  const { signal = new AbortController().signal } = options;
   const request = hasRequestId ? { requestId: ulid() } : {};
   /** The first attempt that may have changed something. */
   let lost: ClusterduckError | null = null;
@@ -78,7 +81,7 @@ export async function repeatChange(change: Change): Promise<unknown> {
     absent = isUnsent(thrown) || lacksMajority ? absent + 1 : 0;
     const isPassing = mayBeDone(thrown) || isUnsent(thrown) || isWithoutLeader;
     const isNobodyThere = lost === null && absent >= servers;
-    const isOver = performance.now() + PAUSE_MS >= deadlineMs;
+    const isOver = (left().timeoutMs ?? Infinity) <= PAUSE_MS;
     if (!isPassing || isFinal || isNobodyThere || isOver) {
       if (isAnswer(thrown)) throw thrown;
       throw lost === null ? (leaderless ?? thrown) : unknown(lost);

@@ -1,9 +1,21 @@
+import { systemClock } from "../common/clock.js";
+import { Deadline } from "../common/deadline.js";
 import type { CallOptions } from "../common/grpc/service.js";
 
-/** What is left, from now on, of the time that a call has: for its attempts, which share it. */
-export function timeLeft(options: CallOptions): () => CallOptions {
+export type TimeLeft = {
+  /** The options for the next attempt. */
+  readonly left: () => CallOptions;
+  /** Call it when the last attempt has ended. */
+  readonly cancel: () => void;
+};
+
+/** Shares the timeout of a call between its attempts. */
+export function timeLeft(options: CallOptions): TimeLeft {
   const { timeoutMs } = options;
-  if (timeoutMs === undefined) return () => options;
-  const deadlineMs = performance.now() + timeoutMs;
-  return () => ({ ...options, timeoutMs: Math.max(1, deadlineMs - performance.now()) });
+  if (timeoutMs === undefined) return { left: () => options, cancel: () => undefined };
+  const deadline = new Deadline(systemClock, timeoutMs, () => undefined);
+  return {
+    left: () => ({ ...options, timeoutMs: Math.max(1, deadline.remainingMs) }),
+    cancel: deadline.cancel,
+  };
 }

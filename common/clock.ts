@@ -1,4 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
+import { Deadline } from "./deadline.js";
 
 /** Time as an argument, so that a test chooses it. */
 export interface Clock {
@@ -10,6 +11,11 @@ export interface Clock {
   sleep(durationMs: number, signal?: AbortSignal): Promise<void>;
   /** Calls `callback` once after `durationMs`; the returned function cancels. */
   after(durationMs: number, callback: () => void): () => void;
+  /**
+   * Like `after`, for a timeout that concludes that a peer is silent: stalls of this process extend it, within a bound,
+   * and pending input is read first. Never for leases, fencing or other safety limits; see `deadline.ts`.
+   */
+  deadline(durationMs: number, onExpired: () => void): () => void;
 }
 
 export const systemClock: Clock = {
@@ -26,4 +32,5 @@ export const systemClock: Clock = {
     const timer = setTimeout(callback, durationMs);
     return () => clearTimeout(timer);
   },
+  deadline: (durationMs, onExpired) => new Deadline(systemClock, durationMs, onExpired).cancel,
 };

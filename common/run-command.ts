@@ -3,6 +3,7 @@ import type { ChildProcess, ChildProcessByStdio } from "node:child_process";
 import { statSync } from "node:fs";
 import type { Readable, Writable } from "node:stream";
 
+import { systemClock } from "./clock.js";
 import { messageOf } from "./errors.js";
 import { OutputTail } from "./output-tail.js";
 
@@ -87,12 +88,12 @@ export function runCommand(request: CommandRequest): Promise<CommandOutcome> {
       kill = setTimeout(() => signalGroup(child, "SIGKILL"), request.killAfterMs ?? KILL_AFTER_MS);
     };
     const onAbort = (): void => end("aborted");
-    const timer = setTimeout(() => end("timedOut"), request.timeoutMs);
+    const cancelDeadline = systemClock.deadline(request.timeoutMs, () => end("timedOut"));
     request.signal?.addEventListener("abort", onAbort, { once: true });
     if (request.signal?.aborted === true) onAbort();
 
     const settle = (outcome: DistributedOmit<CommandOutcome, "output" | "durationMs">): void => {
-      clearTimeout(timer);
+      cancelDeadline();
       // The leader may have ended while a child of it ignores SIGTERM: the group gets SIGKILL all the same.
       if (ended !== null || request.leavesNothing === true) signalGroup(child, "SIGKILL");
       clearTimeout(kill);
@@ -113,14 +114,14 @@ export function runCommand(request: CommandRequest): Promise<CommandOutcome> {
     });
     child.once("exit", (code, signal) => {
       const finish = (): void => {
-        clearTimeout(drain);
+        cancelDrain();
         child.off("close", finish);
         if (ended !== null) settle({ kind: ended });
         else if (code !== null) settle({ kind: "exited", code });
         else settle({ kind: "killed", signal: signal ?? "unknown" });
       };
       finishDrain = finish;
-      const drain = setTimeout(finish, DRAIN_MS);
+      const cancelDrain = systemClock.deadline(DRAIN_MS, finish);
       child.once("close", finish);
     });
   });

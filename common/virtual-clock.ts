@@ -1,4 +1,5 @@
 import type { Clock } from "./clock.js";
+import { Deadline } from "./deadline.js";
 
 type Timer = {
   readonly dueMs: number;
@@ -69,6 +70,11 @@ export class VirtualClock implements Clock {
       timer.isOver = true;
       this.#pending -= 1;
     };
+  }
+
+  deadline(durationMs: number, onExpired: () => void): () => void {
+    return new Deadline(this, durationMs, onExpired, { afterInput: (expire) => this.after(0, expire) })
+      .cancel;
   }
 
   sleep(durationMs: number, signal?: AbortSignal): Promise<void> {

@@ -63,11 +63,18 @@ export class RedisDriver {
   async info(reconnects = RECONNECTS_MAX): Promise<InfoFields> {
     if (!this.#isClosed && (this.#connection === null || this.#connection.isEnded))
       this.#connection = this.#connect();
+    const { clock, timeoutMs } = this.#options;
+    const ask = async (connection: RedisLine): Promise<Reply> => {
+      if (!connection.isOpen) await connection.open();
+      for (;;) {
+        const sentMs = clock.monotonicMs();
+        const reply = await connection.send("INFO", []);
+        // A reply that waited out a stall of this process is too old to act on.
+        if (timeoutMs === null || clock.monotonicMs() - sentMs <= timeoutMs) return reply;
+      }
+    };
     try {
-      const reply = await this.#request("INFO", async (connection) => {
-        if (!connection.isOpen) await connection.open();
-        return connection.send("INFO", []);
-      });
+      const reply = await this.#request("INFO", ask, "deadline");
       return parseInfo(String(reply));
     } catch (thrown) {
       if (reconnects === 0 || this.#isClosed || !isHangUp(causeOf(thrown))) throw thrown;
@@ -216,14 +223,22 @@ export class RedisDriver {
     return this.#request([name, ...args].join(" "), (connection) => connection.send(name, args));
   }
 
-  async #request(command: string, send: (connection: RedisLine) => Promise<Reply>): Promise<Reply> {
+  /**
+   * @param timer Only a status has a deadline. For commands the timeout is a safety limit: it ends the sequence of a
+   *   leader that was stalled for so long that another one may have taken over.
+   */
+  async #request(
+    command: string,
+    send: (connection: RedisLine) => Promise<Reply>,
+    timer: "after" | "deadline" = "after",
+  ): Promise<Reply> {
     const { clock, timeoutMs } = this.#options;
     const connection = this.#connection;
     if (connection === null) throw new ClusterduckError("UNREACHABLE", `Not connected to ${this.addr}`);
     const cancel =
       timeoutMs === null
         ? ignore
-        : clock.after(timeoutMs, () =>
+        : clock[timer](timeoutMs, () =>
             connection.destroy(new ConnectionError("socket", `no reply within ${timeoutMs} ms`)),
           );
     try {

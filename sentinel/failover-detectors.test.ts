@@ -71,7 +71,7 @@ async function start(t: TestContext) {
     clock: {
       ...systemClock,
       sleep,
-      after: (durationMs, callback) => systemClock.after(10 * durationMs, callback),
+      deadline: (durationMs, callback) => systemClock.deadline(10 * durationMs, callback),
     },
   });
   atEnd(t, () => sentinel.close());

@@ -48,8 +48,7 @@ function probe({ host, port }: Endpoint, clock: Clock): Promise<keyof typeof DEL
       socket.destroy();
       resolve(result);
     };
-    // Timers run before I/O, so a busy process first reads what has already arrived.
-    const cancel = clock.after(PROBE_TIMEOUT_MS, () => setImmediate(settle, "silent"));
+    const cancel = clock.deadline(PROBE_TIMEOUT_MS, () => settle("silent"));
     socket.once("data", () => settle("running")).once("end", () => settle("running"));
     socket.on("error", ({ code }: NodeJS.ErrnoException) =>
       settle(code === "ECONNREFUSED" ? "exited" : code === "ECONNRESET" ? "running" : "silent"),

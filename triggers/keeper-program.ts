@@ -5,8 +5,10 @@
  */
 import { systemClock } from "../common/clock.js";
 import { identify } from "../common/daemon/processes.js";
+import { afterPendingInput } from "../common/deadline.js";
 import { messageOf } from "../common/errors.js";
 import type { FromKeeper, KeptRun, ToKeeper } from "./keeper-messages.js";
+import { SLACK_MS } from "./keeper.js";
 import { runAction } from "./run-action.js";
 import { addToRunNote, takeOrder } from "./run-notes.js";
 import type { RunNote } from "./run-notes.js";
@@ -18,6 +20,8 @@ const WITHDRAWN: ActionOutcome = {
   isSuccess: false,
   error: "It was not begun: the note about it is gone",
 };
+/** The part of the limit that is kept for the time before the run arrives here, and for killing its commands. */
+const LIMIT_MARGIN_MS = (2 / 3) * SLACK_MS;
 const underWay = new Map<string, AbortController>();
 
 process.on("message", (message: ToKeeper) => {
@@ -34,12 +38,29 @@ for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) {
 async function keep(run: KeptRun): Promise<void> {
   const abort = new AbortController();
   underWay.set(run.path, abort);
-  const outcome = takeOrder(run.path) ? await runActions(run, abort.signal) : WITHDRAWN;
+  const outcome = takeOrder(run.path) ? await runWithinLimit(run, abort) : WITHDRAWN;
   if (outcome !== WITHDRAWN) note(run.path, { ...run.note, outcome });
   underWay.delete(run.path);
   const told: FromKeeper = { kind: "ended", path: run.path, outcome };
   // A coordinator that is gone finds the note.
   if (process.connected) process.send?.(told, undefined, undefined, () => undefined);
+}
+
+/**
+ * Stalls extend the timeouts of actions, but not the limit of the run: when the limit has passed, other coordinators
+ * take the run for ended.
+ */
+async function runWithinLimit(run: KeptRun, abort: AbortController): Promise<ActionOutcome> {
+  let isOverLimit = false;
+  const cancel = systemClock.after(run.note.limitMs - LIMIT_MARGIN_MS, () =>
+    afterPendingInput(() => {
+      isOverLimit = !abort.signal.aborted;
+      abort.abort();
+    }),
+  );
+  const outcome = await runActions(run, abort.signal).finally(cancel);
+  const error = "The run was stopped: it took longer than the timeouts of its actions together";
+  return isOverLimit && !outcome.isSuccess ? { ...outcome, error } : outcome;
 }
 
 async function runActions({ path, note: about, actions, ...run }: KeptRun, signal: AbortSignal) {

@@ -1,10 +1,10 @@
 /** Answers programs on this host that ask where services are, from what the agent has been told. */
-import { setTimeout as delay } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { Names } from "../../checks/names.js";
 import type { Clock } from "../../common/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { AgentConfig, ListenConfig } from "../../common/config/model.js";
+import { raceDeadline } from "../../common/deadline.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import { formatAddress } from "../../common/model/address.js";
@@ -27,7 +27,7 @@ export async function serveDiscovery(options: Options): Promise<readonly { close
   const { config, services, clock, random } = options;
   const names = new Names(clock);
   const ipsOf = (name: string): Promise<readonly string[]> =>
-    Promise.race([names.ipsOf(name), delay(NAME_TIMEOUT_MS, [], { ref: false })]);
+    raceDeadline(clock, NAME_TIMEOUT_MS, names.ipsOf(name), []);
   const served = [
     await listen("dns", config.dns, options, async (at) => {
       const { serveDns } = await import("./dns-server.js");

@@ -30,6 +30,7 @@ export class Failsafe {
   /** @param others The other nodes of the cluster. Empty: the failsafe is turned off. */
   async check(others: readonly string[], own: ServerStatus): Promise<Following> {
     if (others.length === 0) return "no";
+    // A safety limit, not a deadline: fencing waits for this result.
     const timeout = new AbortController();
     const replicas = await Promise.race([
       Promise.all(others.map((addr) => this.#peer(addr).status())).catch(() => null),

@@ -1,3 +1,5 @@
+import { systemClock } from "../../common/clock.js";
+import { withDeadline } from "../../common/deadline.js";
 import { messageOf } from "../../common/errors.js";
 
 /** What an Envoy runs, as its own page says. */
@@ -16,8 +18,10 @@ const UNLOADED = "/config_dump?resource=dynamic_warming_secrets";
 
 /** @returns in words, when it does not answer. */
 export async function askEnvoy(address: string): Promise<Running | string> {
-  const get = async (path: string): Promise<string> =>
-    (await fetch(`http://${address}${path}`, { signal: AbortSignal.timeout(TIMEOUT_MS) })).text();
+  const get = (path: string): Promise<string> =>
+    withDeadline(systemClock, TIMEOUT_MS, async (signal) =>
+      (await fetch(`http://${address}${path}`, { signal })).text(),
+    );
   try {
     const text = await get(STATS);
     const secrets = /^sds\./m.test(text) ? await get(UNLOADED) : "";

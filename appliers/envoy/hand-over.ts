@@ -1,6 +1,7 @@
 import { readdir, unlink } from "node:fs/promises";
 import { join } from "node:path";
 
+import { withDeadline } from "../../common/deadline.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
 import { formatAddress } from "../../common/model/address.js";
 import { generationOf, markerOf } from "../../common/model/generation.js";
@@ -87,25 +88,26 @@ export function createHandOver(place: {
 
     if (before === null) return { kind: "reloaded", isProven: true };
     if (isSilent) return { kind: "notRunning", problem: `${before}; is it started with "envoy -c ${path}"?` };
-    const deadlineMs = clock.monotonicMs() + TAKEN_MS;
-    for (;;) {
-      const now = await askEnvoy(admin);
-      if (typeof now === "string") return { kind: "notRunning", problem: now };
-      const [lacking] = lackingIn(now, parts);
-      if (lacking === undefined) return { kind: "reloaded", isProven: true };
-      const refused = [...now.refusals].find(([what, times]) => times > (before.refusals.get(what) ?? 0));
-      if (refused !== undefined)
-        return { kind: "rejected", problem: `Envoy refuses its ${refused[0]}: its log says why` };
-      if (now.unloaded.has(lacking.version)) {
-        const problem = `Envoy cannot load the certificate that "${lacking.path}" names: is it there, and readable for Envoy?`;
-        return { kind: "rejected", problem };
+    return withDeadline(clock, TAKEN_MS, async (expired) => {
+      for (;;) {
+        const now = await askEnvoy(admin);
+        if (typeof now === "string") return { kind: "notRunning", problem: now };
+        const [lacking] = lackingIn(now, parts);
+        if (lacking === undefined) return { kind: "reloaded", isProven: true };
+        const refused = [...now.refusals].find(([what, times]) => times > (before.refusals.get(what) ?? 0));
+        if (refused !== undefined)
+          return { kind: "rejected", problem: `Envoy refuses its ${refused[0]}: its log says why` };
+        if (now.unloaded.has(lacking.version)) {
+          const problem = `Envoy cannot load the certificate that "${lacking.path}" names: is it there, and readable for Envoy?`;
+          return { kind: "rejected", problem };
+        }
+        if (expired.aborted) {
+          const problem = `Envoy has not taken "${lacking.path}" within ${TAKEN_MS / 1_000} s: is it started with "envoy -c ${path}"?`;
+          return { kind: "rejected", problem };
+        }
+        await clock.sleep(POLL_MS);
       }
-      if (clock.monotonicMs() > deadlineMs) {
-        const problem = `Envoy has not taken "${lacking.path}" within ${TAKEN_MS / 1_000} s: is it started with "envoy -c ${path}"?`;
-        return { kind: "rejected", problem };
-      }
-      await clock.sleep(POLL_MS);
-    }
+    });
   }
 
   return { link: { look, bring: look, worker: async () => null }, reload };

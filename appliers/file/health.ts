@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 
 import type { Clock } from "../../common/clock.js";
+import { raceDeadline } from "../../common/deadline.js";
 import type { ProxyHealth, ProxyTraffic } from "../../common/model/delivery.js";
 import type { ApplierOptions } from "../applier.js";
 import { portUse } from "./connections.js";
@@ -22,7 +23,6 @@ const COMMAND_PAUSE_MAX_MS = 5_000;
  * silent for two by then. Milliseconds.
  */
 const SILENCE_MS = 1_000;
-const SILENCE_PARTS = 50;
 /** For how long nobody may be there to be asked. Milliseconds. */
 const GONE_MS = 2_000;
 
@@ -43,13 +43,9 @@ export function healthWatch(
 
   async function ask(): Promise<RunningTraffic | null> {
     if (proxy.traffic === null) return null;
-    const answered = new AbortController();
     const askedMs = clock.monotonicMs();
-    const running = await Promise.race([
-      proxy.traffic().catch(() => "gone" as const),
-      patience(answered.signal).then(() => "silent" as const),
-    ]);
-    answered.abort();
+    const traffic = proxy.traffic().catch(() => "gone" as const);
+    const running = await raceDeadline(clock, SILENCE_MS, traffic, "silent");
     if (running === "gone") {
       // One that was never there has yet to start, and one that begins anew is there again in a moment.
       if (heardMs !== null && clock.monotonicMs() - heardMs >= GONE_MS) silentSinceMs ??= heardMs;
@@ -62,12 +58,6 @@ export function healthWatch(
     silentSinceMs = null;
     heardMs = clock.monotonicMs();
     return running;
-  }
-
-  /** In many parts: a question takes dozens of our own turns, and what these take on a busy host is not the proxy's silence. */
-  async function patience(signal: AbortSignal): Promise<void> {
-    for (let part = 0; part < SILENCE_PARTS && !signal.aborted; part++)
-      await clock.sleep(SILENCE_MS / SILENCE_PARTS, signal);
   }
 
   const lookAtPorts = rarely(clock, async () => {

@@ -2,6 +2,7 @@ import { readFile } from "node:fs/promises";
 
 import type { ProxyKind, ReloadConfig } from "../../common/config/model.js";
 import { PROXY_RULES } from "../../common/config/proxy-kinds.js";
+import { withDeadline } from "../../common/deadline.js";
 import { messageOf } from "../../common/errors.js";
 import { runCommand } from "../../common/run-command.js";
 import type { ReloadContext, ReloadOutcome } from "./driver.js";
@@ -97,16 +98,17 @@ async function proveByWorker(
     const isThere = (await context.worker()) !== null;
     return { kind: "reloaded", isProven: isThere };
   }
-  const deadlineMs = context.clock.monotonicMs() + WORKER_MS;
-  while (context.clock.monotonicMs() < deadlineMs) {
-    const now = await context.worker();
-    if (now !== null && now !== before) {
-      if (context.settleMs > 0) await context.clock.sleep(context.settleMs);
-      if (context.settleMs === 0 || (await context.worker()) === now)
-        return { kind: "reloaded", isProven: true };
+  return withDeadline(context.clock, WORKER_MS, async (expired) => {
+    while (!expired.aborted) {
+      const now = await context.worker();
+      if (now !== null && now !== before) {
+        if (context.settleMs > 0) await context.clock.sleep(context.settleMs);
+        if (context.settleMs === 0 || (await context.worker()) === now)
+          return { kind: "reloaded", isProven: true };
+      }
+      await context.clock.sleep(POLL_MS);
     }
-    await context.clock.sleep(POLL_MS);
-  }
-  const problem = `${title} still runs its old worker ${WORKER_MS / 1_000} s after the reload: its log says why`;
-  return { kind: "rejected", problem };
+    const problem = `${title} still runs its old worker ${WORKER_MS / 1_000} s after the reload: its log says why`;
+    return { kind: "rejected", problem };
+  });
 }

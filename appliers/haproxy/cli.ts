@@ -1,5 +1,6 @@
 import { connect } from "node:net";
 
+import { systemClock } from "../../common/clock.js";
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import { ClusterduckError } from "../../common/errors.js";
 
@@ -66,12 +67,17 @@ export function ask(socketPath: string, line: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     const socket = connect(socketPath);
-    socket.setTimeout(TIMEOUT_MS, () => {
+    const expire = (): void => {
       const message = `HAProxy socket "${socketPath}" did not answer within ${TIMEOUT_MS / 1_000} s`;
       socket.destroy(new ClusterduckError("TIMED_OUT", message));
-    });
+    };
+    let cancel = systemClock.deadline(TIMEOUT_MS, expire);
     socket.on("connect", () => socket.end(`${line}\n`));
-    socket.on("data", (chunk) => chunks.push(chunk));
+    socket.on("data", (chunk) => {
+      chunks.push(chunk);
+      cancel();
+      cancel = systemClock.deadline(TIMEOUT_MS, expire);
+    });
     socket.on("error", (error) => {
       if (error instanceof ClusterduckError) reject(error);
       else {
@@ -79,6 +85,9 @@ export function ask(socketPath: string, line: string): Promise<string> {
         reject(new ClusterduckError("UNREACHABLE", message, { cause: error }));
       }
     });
-    socket.on("close", () => resolve(Buffer.concat(chunks).toString("utf8")));
+    socket.on("close", () => {
+      cancel();
+      resolve(Buffer.concat(chunks).toString("utf8"));
+    });
   });
 }

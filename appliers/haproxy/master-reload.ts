@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/clock.js";
+import { withDeadline } from "../../common/deadline.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { ReloadContext, ReloadOutcome } from "../file/driver.js";
 import { ask } from "./cli.js";
@@ -36,53 +37,55 @@ export async function reloadByMaster(
     const words = summaryOf(answer) || answer.replace(/^Success=0\s+--\s+/, "").trim();
     return { kind: "rejected", problem: `HAProxy refused to reload: ${words}` };
   }
-  const deadlineMs = clock.monotonicMs() + PROOF_MS;
-  // Once told, a reload is seen through: to stop looking now would be to call it failed and undo it.
-  while (clock.monotonicMs() < deadlineMs) {
-    const now = await processes(socket).catch(() => null);
-    if (now !== null && now.newestWorker !== null && now.newestWorker !== before.newestWorker) {
-      return { kind: "reloaded", isProven: true };
+  return withDeadline(clock, PROOF_MS, async (expired) => {
+    // Once told, a reload is seen through: to stop looking now would be to call it failed and undo it.
+    while (!expired.aborted) {
+      const now = await processes(socket).catch(() => null);
+      if (now !== null && now.newestWorker !== null && now.newestWorker !== before.newestWorker) {
+        return { kind: "reloaded", isProven: true };
+      }
+      if (now !== null && now.reloads !== before.reloads && now.failed !== 0) {
+        return {
+          kind: "rejected",
+          problem: "HAProxy failed to reload and runs on as before: its log says why",
+        };
+      }
+      await clock.sleep(POLL_MS);
     }
-    if (now !== null && now.reloads !== before.reloads && now.failed !== 0) {
-      return {
-        kind: "rejected",
-        problem: "HAProxy failed to reload and runs on as before: its log says why",
-      };
-    }
-    await clock.sleep(POLL_MS);
-  }
-  return {
-    kind: "rejected",
-    problem: `HAProxy showed no new worker within ${PROOF_MS / 1_000} s of a reload`,
-  };
+    return {
+      kind: "rejected",
+      problem: `HAProxy showed no new worker within ${PROOF_MS / 1_000} s of a reload`,
+    };
+  });
 }
 
 /** HAProxy from 3.1 on refuses a reload while it still loads what came before, also at its start. */
-async function tellReload(socket: string, clock: Clock, signal: AbortSignal): Promise<string> {
-  const deadlineMs = clock.monotonicMs() + PROOF_MS;
-  for (;;) {
-    const answer = await ask(socket, "reload").catch((thrown: unknown) => {
-      // The master may replace itself before the answer is out.
-      if (thrown instanceof ClusterduckError) return "";
-      throw thrown;
-    });
-    const isBusy = answer.includes("Another reload is still in progress");
-    if (!isBusy || clock.monotonicMs() >= deadlineMs || signal.aborted) return answer;
-    await clock.sleep(10 * POLL_MS, signal);
-  }
-}
-
-async function patiently(socket: string, clock: Clock, signal: AbortSignal): Promise<Processes> {
-  const deadlineMs = clock.monotonicMs() + START_MS;
-  for (;;) {
-    const isLast = clock.monotonicMs() >= deadlineMs;
-    try {
-      return await processes(socket);
-    } catch (thrown) {
-      if (isLast || signal.aborted) throw thrown;
+function tellReload(socket: string, clock: Clock, signal: AbortSignal): Promise<string> {
+  return withDeadline(clock, PROOF_MS, async (expired) => {
+    for (;;) {
+      const answer = await ask(socket, "reload").catch((thrown: unknown) => {
+        // The master may replace itself before the answer is out.
+        if (thrown instanceof ClusterduckError) return "";
+        throw thrown;
+      });
+      const isBusy = answer.includes("Another reload is still in progress");
+      if (!isBusy || expired.aborted || signal.aborted) return answer;
       await clock.sleep(10 * POLL_MS, signal);
     }
-  }
+  });
+}
+
+function patiently(socket: string, clock: Clock, signal: AbortSignal): Promise<Processes> {
+  return withDeadline(clock, START_MS, async (expired) => {
+    for (;;) {
+      try {
+        return await processes(socket);
+      } catch (thrown) {
+        if (expired.aborted || signal.aborted) throw thrown;
+        await clock.sleep(10 * POLL_MS, signal);
+      }
+    }
+  });
 }
 
 async function processes(socket: string): Promise<Processes> {

@@ -2,6 +2,8 @@ import { lookup } from "node:dns/promises";
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 
+import { systemClock } from "../../common/clock.js";
+import { raceDeadline } from "../../common/deadline.js";
 import { hasCode } from "../file/replace-file.js";
 
 /*
@@ -26,10 +28,7 @@ export async function unknownNamesIn(text: string): Promise<ReadonlySet<string>>
         (thrown: unknown) => (hasCode(thrown, "ENOTFOUND") ? [name] : []),
       ),
     );
-  let timer: NodeJS.Timeout | undefined;
-  const tooLate = new Promise<never[]>((resolve) => (timer = setTimeout(() => resolve([]), PATIENCE_MS)));
-  const unknown = await Promise.all(asked.map((each) => Promise.race([each, tooLate])));
-  clearTimeout(timer);
+  const unknown = await Promise.all(asked.map((each) => raceDeadline(systemClock, PATIENCE_MS, each, [])));
   return new Set(unknown.flat());
 }
 

@@ -121,7 +121,9 @@ class HttpCheck implements Check {
   async #lookAfresh(latencyMs = this.#timeoutMs): Promise<void> {
     const connection = this.#connections.fresh();
     const timeout = new AbortController();
-    const cancel = this.#clock.after(trialMs(this.#room, latencyMs, this.#timeoutMs), () => timeout.abort());
+    const cancel = this.#clock.deadline(trialMs(this.#room, latencyMs, this.#timeoutMs), () =>
+      timeout.abort(),
+    );
     const observation = await this.#look(connection, timeout.signal);
     cancel();
     this.#freshLook = endLook(this.#freshLook, observation);

@@ -75,7 +75,7 @@ export class FreshProbe {
     const connection = this.#make();
     this.#current = connection;
     let hasTimedOut = false;
-    const cancel = this.#clock.after(this.#timeoutMs, () => {
+    const cancel = this.#clock.deadline(this.#timeoutMs, () => {
       hasTimedOut = true;
       connection.destroy();
     });

@@ -40,7 +40,7 @@ export class RedisSession {
         async () => ({ ...(await load()), isBrief: true }),
         () => undefined,
       );
-      const cancel = clock.after(context.config.timeoutMs, () => connection.destroy(gaveUp()));
+      const cancel = clock.deadline(context.config.timeoutMs, () => connection.destroy(gaveUp()));
       try {
         await connection.open();
         return parseInfo(String(await connection.send("INFO", ["server"])));

@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/clock.js";
+import { raceDeadline } from "../../common/deadline.js";
 import type { Finding } from "./replies.js";
 import type { RedisSession } from "./session.js";
 
@@ -38,8 +39,9 @@ export async function guardWrites(options: {
     await clock.sleep(timeoutMs * LOOK_AT, settled.signal);
     if (settled.signal.aborted) return answer;
     if (!(await isAnswering(session))) return answer;
-    await clock.sleep(Math.max(timeoutMs * AFTER_PING, concludeAtMs - clock.monotonicMs()), settled.signal);
-    if (settled.signal.aborted) return answer;
+    const waitMs = Math.max(timeoutMs * AFTER_PING, concludeAtMs - clock.monotonicMs());
+    const finding = await raceDeadline(clock, waitMs, answer, null);
+    if (finding !== null) return finding;
     return {
       outcome: "degraded",
       reason: "notWritable",

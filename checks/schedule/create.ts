@@ -1,5 +1,6 @@
 import { systemClock, type Clock } from "../../common/clock.js";
 import type { CheckConfig, ExecCommandConfig } from "../../common/config/model.js";
+import { afterPendingInput } from "../../common/deadline.js";
 import { parseAddress } from "../../common/model/address.js";
 import type { Address } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
@@ -9,14 +10,12 @@ import type { Check, CheckContext } from "../check.js";
 import type { Schedule, ScheduledNode, ScheduleStats, SelfDoubt } from "../schedule.js";
 import { spreadMs } from "./cadence.js";
 import { RecentHistogram } from "./histogram.js";
-import { afterTwoTurns, LateJudge, type AfterReads } from "./late-judge.js";
 import { hostOf, isLocalHost, readLocalHosts } from "./local-hosts.js";
 import { LossWatch, type RemoteTarget } from "./losses.js";
 import { lookOnce } from "./look-once.js";
 import type { ProcessWatcher } from "./process-evidence.js";
 import { createProcessWatcher } from "./process-watcher.js";
 import { ReportBatch } from "./report-batch.js";
-import type { Run } from "./run.js";
 import { NO_DOUBT, stepSelfDoubt, type SelfDoubtRules } from "./self-doubt.js";
 import { createSelfDoubtSource, type SelfDoubtSource } from "./self-doubt-source.js";
 import { Watch, type WatchHost } from "./watch.js";
@@ -40,12 +39,12 @@ export type ScheduleOptions = {
   /** From when on signs count against this observer. Default: SELF_DOUBT_DEFAULTS. */
   readonly selfDoubtRules?: SelfDoubtRules;
   /** Lets the event loop read before a timeout is believed. Only tests choose another. */
-  readonly afterReads?: AfterReads;
+  readonly afterReads?: (callback: () => void) => void;
 };
 
 /** How often the event loop's pulse is taken while anything is watched. Milliseconds. */
 const PULSE_MS = 100;
-/** A wake-up this late means that we stood still, and perhaps our host with us. Milliseconds. */
+/** A wake-up this late is counted as a stall in the statistics. Milliseconds. */
 const STALL_MS = 75;
 /** How often an observer asks itself how it is. Milliseconds. */
 const SELF_CHECK_MS = 1_000;
@@ -69,7 +68,6 @@ class WheelSchedule implements Schedule {
   readonly #clock: Clock;
   readonly #wheel: TimingWheel;
   readonly #batch: ReportBatch;
-  readonly #judge: LateJudge<Run>;
   readonly #host: WatchHost;
   readonly #watches = new Map<string, Watch>();
   readonly #losses = new LossWatch();
@@ -83,11 +81,10 @@ class WheelSchedule implements Schedule {
   #doubt: SelfDoubt = NO_DOUBT;
   #runs = 0;
   #stalls = 0;
-  #stalledUntilMs = -Infinity;
   #isClosed = false;
 
   constructor(options: ScheduleOptions) {
-    const { clock, random, onReports, afterReads = afterTwoTurns } = options;
+    const { clock, random, onReports, afterReads = afterPendingInput } = options;
     const isReal = clock === systemClock;
     this.#options = options;
     this.#clock = clock;
@@ -99,16 +96,16 @@ class WheelSchedule implements Schedule {
       options.selfDoubtSource === undefined && isReal
         ? createSelfDoubtSource()
         : (options.selfDoubtSource ?? null);
-    this.#wheel = new TimingWheel(clock, (lateMs, nowMs) => this.#onWake(lateMs, nowMs));
+    this.#wheel = new TimingWheel(clock, (lateMs) => {
+      if (lateMs > STALL_MS) this.#stalls += 1;
+    });
     this.#batch = new ReportBatch(this.#wheel, onReports);
-    this.#judge = new LateJudge(afterReads, (run) => run.judge());
     this.#host = {
       clock,
       random,
       wheel: this.#wheel,
-      stalledUntilMs: () => this.#stalledUntilMs,
       stretch: () => 1 + this.#doubt.level,
-      believeLater: (run) => this.#judge.add(run),
+      afterReads,
       emit: (watch, report, isUrgent, nowMs) => this.#emit(watch, report, isUrgent, nowMs),
       evidence: (watch) =>
         this.#processes?.evidence(watch.target.node.addr) ?? {
@@ -154,7 +151,7 @@ class WheelSchedule implements Schedule {
   runOnce(node: ScheduledNode, check: CheckConfig): Promise<Observation> {
     return lookOnce({
       clock: this.#clock,
-      afterReads: this.#options.afterReads ?? afterTwoTurns,
+      afterReads: this.#host.afterReads,
       timeoutMs: check.timeoutMs * this.#host.stretch(),
       openCheck: () => this.#makeCheck(node, check, () => {}),
     });
@@ -242,12 +239,6 @@ class WheelSchedule implements Schedule {
   }
 
   // How we are ourselves
-
-  #onWake(lateMs: number, nowMs: number): void {
-    if (lateMs <= STALL_MS) return;
-    this.#stalls += 1;
-    this.#stalledUntilMs = nowMs;
-  }
 
   #keepPulse(): void {
     if (this.#pulse.tick !== -1 || this.#watches.size === 0) return;

@@ -1,12 +1,11 @@
 import type { Clock } from "../../common/clock.js";
 import type { Observation } from "../../common/model/observation.js";
 import type { Check } from "../check.js";
-import type { AfterReads } from "./late-judge.js";
 import { brokenCheck, markSlow, Run, timedOut } from "./run.js";
 
 export type LookOnceOptions = {
   readonly clock: Clock;
-  readonly afterReads: AfterReads;
+  readonly afterReads: (callback: () => void) => void;
   readonly timeoutMs: number;
   readonly openCheck: () => Check;
 };
@@ -36,29 +35,18 @@ function look(check: Check, { clock, afterReads, timeoutMs }: LookOnceOptions): 
     };
     const owner = {
       onDue: () => {},
-      judgeExpired: (run: Run) => {
-        if (run.stage === "over") return;
-        if (run.stage === "aborted") {
-          finish(run, timedOut(run, clock.monotonicMs(), null));
-          return;
-        }
-        run.stage = "aborted";
-        run.abort();
-        afterReads(() => run.judge());
-      },
       onSettled: (run: Run, observation: Observation) => {
         const isAnswer = observation.outcome === "passed" || observation.outcome === "degraded";
         const nowMs = clock.monotonicMs();
         if (run.stage === "aborted" && !isAnswer) finish(run, timedOut(run, nowMs, observation));
-        else if (run.stage === "waiting") finish(run, observation);
+        else if (nowMs - startedMs <= timeoutMs) finish(run, observation);
         else finish(run, markSlow(observation, `answered after ${Math.round(nowMs - startedMs)} ms`));
       },
     };
     const run = new Run(owner, startedMs, timeoutMs);
-    const cancelTimer = clock.after(timeoutMs, () => {
-      run.expire();
-      afterReads(() => run.judge());
-    });
+    const cancelTimer = clock.deadline(timeoutMs, () =>
+      run.expire(afterReads, () => finish(run, timedOut(run, clock.monotonicMs(), null))),
+    );
     run.start(check);
   });
 }

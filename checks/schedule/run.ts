@@ -1,21 +1,20 @@
 import type { Check } from "../check.js";
+import type { Deadline } from "../../common/deadline.js";
 import { messageOf } from "../../common/errors.js";
 import type { Observation } from "../../common/model/observation.js";
 import type { WheelEntry } from "./wheel.js";
 import { wheelEntry } from "./wheel.js";
 
 /**
- * waiting: nothing is late. overdue: a reply would have been here by now. expired: the timeout has passed and
- * is not yet believed. aborted: believed; the check may still add its own words. over: settled or given up.
+ * waiting: nothing is late. overdue: a reply would have been here by now. aborted: the deadline has expired; the check
+ * may still add its own details. over: settled or given up.
  */
-export type RunStage = "waiting" | "overdue" | "expired" | "aborted" | "over";
+export type RunStage = "waiting" | "overdue" | "aborted" | "over";
 
 export type RunOwner = {
   onSettled(run: Run, observation: Observation): void;
-  /** The time that was set for this run has come: overdue or expired. */
+  /** The wheel entry of the run is due. */
   onDue(run: Run): void;
-  /** The event loop has read what there was since the run expired or was aborted. */
-  judgeExpired(run: Run): void;
 };
 
 /** One look in the air; afterwards it may serve for another, as making one costs more than most looks. */
@@ -25,6 +24,11 @@ export class Run {
   startedMs: number;
   timeoutMs: number;
   stage: RunStage = "waiting";
+  /** When it counts as overdue, after its start. */
+  overdueMs = 0;
+  deadline: Deadline | null = null;
+  /** Set while the run is overdue: continues its deadline when the wheel entry is due. */
+  onStep: (() => void) | null = null;
   readonly #controller = new AbortController();
   #hasExpired = false;
 
@@ -44,14 +48,13 @@ export class Run {
     }
   }
 
-  /** The timeout has passed. Whether that is believed, the owner decides when it is judged. */
-  expire(): void {
-    this.stage = "expired";
-    this.#hasExpired = true;
-  }
-
-  judge(): void {
-    if (this.stage !== "over") this.owner.judgeExpired(this);
+  /** Aborts the check, and calls `onTimeout` unless the check settles with its own details within `afterReads`. */
+  expire(afterReads: (callback: () => void) => void, onTimeout: () => void): void {
+    this.stage = "aborted";
+    this.abort();
+    afterReads(() => {
+      if (this.stage === "aborted") onTimeout();
+    });
   }
 
   /** Tells the check that its time is up; what it still says goes to the owner while the stage allows. */
@@ -70,6 +73,8 @@ export class Run {
     this.startedMs = startedMs;
     this.timeoutMs = timeoutMs;
     this.stage = "waiting";
+    this.deadline = null;
+    this.onStep = null;
   }
 
   readonly #onSettled = (observation: Observation): void => {

@@ -76,25 +76,6 @@ export function intervalMs(streak: Streak, config: CheckConfig, stretch: number)
   return config.everyMs * (streak.count < config.rise ? 1 : stretch);
 }
 
-/** A silence of so many timeouts is the service's, however often we stood still meanwhile. */
-const SILENCE_TIMEOUTS_MAX = 4;
-
-/**
- * Until when a run waits for a reply. When we stood still our host may have too, and the service with it: then
- * the timeout begins anew.
- */
-export function endOfWaitMs(
-  run: { readonly startedMs: number; readonly timeoutMs: number },
-  config: CheckConfig,
-  stalledUntilMs: number,
-): number {
-  const againMs = Math.min(
-    stalledUntilMs + config.timeoutMs,
-    run.startedMs + SILENCE_TIMEOUTS_MAX * config.timeoutMs,
-  );
-  return Math.max(run.startedMs + run.timeoutMs, againMs);
-}
-
 /** Changes that somebody decides on at once; the rest may wait for a batch. */
 export function isUrgent(
   before: Observation | null,

@@ -1,5 +1,6 @@
 import type { CheckConfig, ClusterType } from "../../common/config/model.js";
 import type { Clock } from "../../common/clock.js";
+import { Deadline, stalledMs, type DeadlineTimers } from "../../common/deadline.js";
 import { nodeKey, type NodeKey, type NodeRef } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import type { Random } from "../../common/random.js";
@@ -17,12 +18,10 @@ export type WatchHost = {
   readonly clock: Clock;
   readonly random: Random;
   readonly wheel: TimingWheel;
-  /** When this process last stood still. */
-  stalledUntilMs(): number;
   /** 1 + the level of self-doubt: timeouts are this much longer, and so are intervals while all is well. */
   stretch(): number;
-  /** Calls `judge` of the run once the event loop has had its chance to read. */
-  believeLater(run: Run): void;
+  /** Calls back once the event loop has read pending input. */
+  readonly afterReads: (callback: () => void) => void;
   emit(watch: Watch, report: ObservationReport, isUrgent: boolean, nowMs: number): void;
   evidence(watch: Watch): { readonly state: ProcessEvidence; readonly detail: string };
   /** The service passes after it did not: whoever serves it may be new. */
@@ -45,6 +44,8 @@ const LOST_GAP_MS = 100;
 const EXIT_RETRIES_MS = [1, 2, 3, 5, 10, 20, 40, 80] as const;
 /** Weight of a new latency in the smoothed one. */
 const LATENCY_WEIGHT = 0.2;
+/** Fewer than the default, because thousands of nodes may hang at the same time. */
+const DEADLINE_STEPS = 16;
 
 /**
  * One check of one node over time: when it runs, what its outcomes add up to. Runs may overlap while a reply
@@ -170,28 +171,30 @@ export class Watch implements RunOwner {
   }
 
   onDue(run: Run): void {
-    const nowMs = this.#host.clock.monotonicMs();
-    const endMs = rules.endOfWaitMs(run, this.#config, this.#host.stalledUntilMs());
-    if (nowMs < endMs) {
-      this.#host.wheel.set(run.entry, endMs);
-      if (run.stage === "overdue") return;
-      run.stage = "overdue";
-      this.#onOverdue(run);
-    } else {
-      run.expire();
-      this.#host.believeLater(run);
-    }
+    if (run.onStep !== null) return run.onStep();
+    run.stage = "overdue";
+    this.#startDeadline(run);
+    this.#onOverdue(run);
   }
 
-  /** The loop has read what there was. First the check is told, then, a moment later, it is a timeout. */
-  judgeExpired(run: Run): void {
-    if (run.stage === "expired") {
-      run.stage = "aborted";
-      run.abort();
-      this.#host.believeLater(run);
-    } else if (run.stage === "aborted") {
-      this.#onTimeout(run, null);
-    }
+  /** Only an overdue run has a deadline, so that a healthy check allocates none. Its timer is the run's wheel entry. */
+  #startDeadline(run: Run): void {
+    const { clock, wheel, afterReads } = this.#host;
+    const timers: DeadlineTimers = {
+      monotonicMs: () => clock.monotonicMs(),
+      after: (durationMs, callback) => {
+        run.onStep = callback;
+        wheel.set(run.entry, clock.monotonicMs() + durationMs);
+        return () => wheel.cancel(run.entry);
+      },
+    };
+    const elapsedMs = clock.monotonicMs() - run.startedMs;
+    const remainingMs = run.timeoutMs - elapsedMs + stalledMs(elapsedMs, run.overdueMs);
+    const onTimeout = (): void => this.#onTimeout(run, null);
+    run.deadline = new Deadline(timers, remainingMs, () => run.expire(afterReads, onTimeout), {
+      afterInput: afterReads,
+      steps: DEADLINE_STEPS,
+    });
   }
 
   onSettled(run: Run, observation: Observation): void {
@@ -375,8 +378,8 @@ export class Watch implements RunOwner {
     const stretch = this.#host.stretch();
     const run = this.#newRun(nowMs, this.#config.timeoutMs * stretch);
     this.#runs.push(run);
-    const overdueMs = Math.min(run.timeoutMs, rules.overdueAfterMs(this.#config, stretch, this.#usualMs));
-    this.#host.wheel.set(run.entry, nowMs + overdueMs);
+    run.overdueMs = Math.min(run.timeoutMs, rules.overdueAfterMs(this.#config, stretch, this.#usualMs));
+    this.#host.wheel.set(run.entry, nowMs + run.overdueMs);
     run.start(check);
   }
 
@@ -453,6 +456,7 @@ export class Watch implements RunOwner {
 
   #forget(run: Run): void {
     run.stage = "over";
+    run.deadline?.cancel();
     this.#host.wheel.cancel(run.entry);
     const index = this.#runs.indexOf(run);
     if (index !== -1) this.#runs.splice(index, 1);
@@ -468,6 +472,7 @@ export class Watch implements RunOwner {
 
   #giveUp(run: Run): void {
     run.stage = "over";
+    run.deadline?.cancel();
     this.#host.wheel.cancel(run.entry);
     run.abort();
   }

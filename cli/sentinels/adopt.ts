@@ -2,6 +2,8 @@
 import { rm } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 
+import { systemClock } from "../../common/clock.js";
+import { withDeadline } from "../../common/deadline.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { printReadiness } from "../print-readiness.js";
 import type { Session } from "../session.js";
@@ -96,7 +98,7 @@ async function takeOver(
       step: `return to revision ${config.revision} of the configuration`,
       run: () => control.applyConfig({ yaml: config.yaml, ifRevision: revision }, undoCall),
     });
-    await untilSeen(session, found);
+    await withDeadline(systemClock, SEEN_WITHIN_MS, (expired) => untilSeen(session, found, expired));
     await requireReadiness(session, found, isForced);
 
     undo.push({
@@ -138,14 +140,17 @@ function describe({ name, nodes, downAfterMs }: Found, yaml: string): string {
 }
 
 /** @throws ClusterduckError COMMAND_FAILED */
-async function untilSeen({ control, call }: Session, clusters: readonly Found[]): Promise<void> {
-  const deadlineMs = performance.now() + SEEN_WITHIN_MS;
+async function untilSeen(
+  { control, call }: Session,
+  clusters: readonly Found[],
+  expired: AbortSignal,
+): Promise<void> {
   for (const { name, nodes } of clusters) {
     for (;;) {
       const { nodes: seen } = await control.listNodes({ cluster: name }, call);
       const unknown = nodes.filter((addr) => !seen.some((node) => node.addr === addr && node.role !== ""));
       if (unknown.length === 0) break;
-      if (performance.now() > deadlineMs) {
+      if (expired.aborted) {
         const causes = unknown.map(
           (addr) => `${addr} (${seen.find((node) => node.addr === addr)?.cause ?? `not a node of ${name}`})`,
         );

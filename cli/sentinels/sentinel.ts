@@ -1,6 +1,8 @@
 import { Redis } from "ioredis";
 
+import { systemClock } from "../../common/clock.js";
 import type { TlsOption } from "../../common/config/checks/parts.js";
+import { raceDeadline } from "../../common/deadline.js";
 import { loadTls } from "../../common/tls/client-options.js";
 import { parseAddress, formatAddress } from "../../common/model/address.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
@@ -20,6 +22,7 @@ export type Monitored = {
 
 const SETTINGS = ["down-after-milliseconds", "failover-timeout", "parallel-syncs"];
 const ANSWER_MS = 3_000;
+const TIMED_OUT = Symbol("timed out");
 
 type Fields = ReadonlyMap<string, string>;
 
@@ -56,15 +59,22 @@ export async function connectSentinel(
     lazyConnect: true,
     enableReadyCheck: false,
     retryStrategy: () => null,
-    connectTimeout: ANSWER_MS,
-    commandTimeout: ANSWER_MS,
+    // The deadline of the first command covers connecting.
+    connectTimeout: 0,
     maxRetriesPerRequest: 0,
   });
   let problem = "";
   client.on("error", (error: Error) => (problem = messageOf(error)));
   const ask = async (...args: readonly (string | number)[]): Promise<unknown> => {
     try {
-      return await client.call("SENTINEL", ...args.map(String));
+      const reply = await raceDeadline(
+        systemClock,
+        ANSWER_MS,
+        client.call("SENTINEL", ...args.map(String)),
+        TIMED_OUT,
+      );
+      if (reply === TIMED_OUT) throw new Error("Command timed out");
+      return reply;
     } catch (cause) {
       const isRefused = cause instanceof Error && cause.name === "ReplyError";
       const says = isRefused

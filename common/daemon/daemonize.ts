@@ -100,7 +100,7 @@ function untilReady(watchdog: ChildProcess, request: LaunchRequest, logs: OpenLo
       const message = `Cannot start ${program}: ${text}${output === "" ? "" : `\n${output}`}`;
       settle(new LaunchFailed(message, exitCode, `see ${stderrLog}`));
     };
-    const cancel = clock.after(readyTimeoutMs, () => {
+    const cancel = clock.deadline(readyTimeoutMs, () => {
       watchdog.kill("SIGTERM");
       settle(
         new ClusterduckError(

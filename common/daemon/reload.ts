@@ -4,6 +4,7 @@ import { join } from "node:path";
 
 import type { Clock } from "../clock.js";
 import { systemClock } from "../clock.js";
+import { withDeadline } from "../deadline.js";
 import type { ErrorCode } from "../errors.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { identify, isRunning } from "./processes.js";
@@ -62,25 +63,30 @@ export async function askReload(request: ReloadRequest): Promise<readonly string
   }
   try {
     request.signal();
-    const deadlineMs = clock.monotonicMs() + timeoutMs;
-    for (;;) {
-      // Asked first: a last word may have come just before the end.
-      const isThere = isRunning(request.process);
-      const said = readAnswer(answer);
-      if (said?.kind === "done") return said.remarks;
-      if (said !== null) {
-        const { code, message, hint } = said;
-        throw new ClusterduckError(code, message, hint === "" ? {} : { hint });
+    return await withDeadline(clock, timeoutMs, async (expired) => {
+      for (;;) {
+        // Asked first: a last word may have come just before the end.
+        const isThere = isRunning(request.process);
+        const said = readAnswer(answer);
+        if (said?.kind === "done") return said.remarks;
+        if (said !== null) {
+          const { code, message, hint } = said;
+          throw new ClusterduckError(code, message, hint === "" ? {} : { hint });
+        }
+        if (!isThere)
+          throw new ClusterduckError("NOT_RUNNING", `${program} ended before it had read its configuration`);
+        if (expired.aborted) {
+          throw new ClusterduckError(
+            "TIMED_OUT",
+            `${program} has not answered within ${timeoutMs / 1_000} s`,
+            {
+              hint: `what it does says its log: ${program} log`,
+            },
+          );
+        }
+        await clock.sleep(LOOK_EVERY_MS);
       }
-      if (!isThere)
-        throw new ClusterduckError("NOT_RUNNING", `${program} ended before it had read its configuration`);
-      if (clock.monotonicMs() >= deadlineMs) {
-        throw new ClusterduckError("TIMED_OUT", `${program} has not answered within ${timeoutMs / 1_000} s`, {
-          hint: `what it does says its log: ${program} log`,
-        });
-      }
-      await clock.sleep(LOOK_EVERY_MS);
-    }
+    });
   } finally {
     for (const file of [question, answer]) rmSync(file, { force: true });
   }

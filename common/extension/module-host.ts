@@ -75,7 +75,7 @@ export class ModuleHost {
         signal.removeEventListener("abort", onAbort);
         resolve(answer);
       };
-      const cancelPatience = this.#clock.after(patienceMs, () => this.#ping(id, patienceMs / 2));
+      const cancelPatience = this.#clock.deadline(patienceMs, () => this.#ping(id, patienceMs / 2));
       this.#waiting.set(id, { call: { id, ...call }, settle, cancelPatience });
       signal.addEventListener("abort", onAbort, { once: true });
       if (this.#running === null) this.#start();
@@ -127,7 +127,7 @@ export class ModuleHost {
   #ping(id: number, patienceMs: number): void {
     const waiting = this.#waiting.get(id);
     if (waiting === undefined) return;
-    waiting.cancelPatience = this.#clock.after(patienceMs, () => this.#onSilent(id));
+    waiting.cancelPatience = this.#clock.deadline(patienceMs, () => this.#onSilent(id));
     this.#running?.line?.send({ kind: "ping", id });
   }
 

@@ -7,6 +7,7 @@ import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import type { DescMessage, DescMethod, DescService, Message } from "@bufbuild/protobuf";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { systemClock } from "../clock.js";
 import { ClusterduckError } from "../errors.js";
 import type { Address } from "../model/address.js";
 import type { TlsSource } from "../tls/source.js";
@@ -176,7 +177,7 @@ async function* answersOf(
     const when = stream === null ? `: ${NO_CONNECTION_IN_TIME}` : " in time";
     over.abort(new ClusterduckError("TIMED_OUT", `No answer from ${address}${when}`));
   };
-  const timer = timeoutMs === undefined ? undefined : setTimeout(expire, timeoutMs);
+  const cancelDeadline = timeoutMs === undefined ? null : systemClock.deadline(timeoutMs, expire);
   try {
     const session = await unlessAborted(connection.session(), over.signal);
     const call = (stream = session.request({
@@ -202,7 +203,7 @@ async function* answersOf(
     // A server may break off the call that it has refused.
     throw thrown instanceof ClusterduckError ? thrown : errorOf(status ?? thrown);
   } finally {
-    clearTimeout(timer);
+    cancelDeadline?.();
     signal?.removeEventListener("abort", cancel);
     if (stream !== null) end(stream);
   }

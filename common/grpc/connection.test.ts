@@ -9,6 +9,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 
 import { longTest } from "../../test/support/effort.js";
+import { useVirtualTime } from "../../test/support/stall.js";
 import { socketPathsFor } from "../net/local-socket.js";
 import { Connection } from "./connection.js";
 import { noConnectionWithin } from "./unsent.js";
@@ -134,7 +135,7 @@ test("a socket that comes while the port is being reached is taken for the first
 });
 
 test("whoever waits in a busy server's queue keeps the place for longer than it may take to get there", async (t) => {
-  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const clock = useVirtualTime(t);
   const queue = createTcpServer({ pauseOnConnect: true }).listen(0, "127.0.0.1");
   await once(queue, "listening");
   t.after(() => queue.close());
@@ -147,7 +148,7 @@ test("whoever waits in a busy server's queue keeps the place for longer than it 
   ]);
   t.after(() => taken.destroy());
 
-  t.mock.timers.tick(20_000);
+  await clock.advance(20_000);
   taken.resume();
 
   await assert.rejects(session, { message: noConnectionWithin(20_000) });

@@ -2,6 +2,7 @@ import { connect } from "node:http2";
 import type { ClientHttp2Session } from "node:http2";
 import { connect as connectPlain } from "node:net";
 import type { Socket } from "node:net";
+import { systemClock } from "../clock.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { formatAddress, parseAddress } from "../model/address.js";
 import type { Address } from "../model/address.js";
@@ -79,22 +80,22 @@ export class Connection {
     this.#session = session;
     return new Promise((resolve, reject) => {
       const giveUpIn = (limitMs: number) =>
-        setTimeout(() => session.destroy(new Error(noConnectionWithin(limitMs))), limitMs);
-      let timer = giveUpIn(connectMs);
+        systemClock.deadline(limitMs, () => session.destroy(new Error(noConnectionWithin(limitMs))));
+      let cancel = giveUpIn(connectMs);
       socket.once("connect", () => {
         if (handshakeMs === undefined || session.destroyed) return;
-        clearTimeout(timer);
-        timer = giveUpIn(handshakeMs);
+        cancel();
+        cancel = giveUpIn(handshakeMs);
       });
       // Calls hear by themselves of what comes later.
       session.on("error", reject);
       session.once("close", () => {
-        clearTimeout(timer);
+        cancel();
         reject(new Error(CLOSED_AT_ONCE));
       });
       // Many a server takes a connection and never says a word.
       session.once("remoteSettings", () => {
-        clearTimeout(timer);
+        cancel();
         keepAlive(session, socket, keepaliveMs);
         resolve(session);
       });
@@ -107,24 +108,28 @@ export const CLOSED_AT_ONCE = "it closed the connection at once";
 
 /** A host that is gone does not say so. */
 function keepAlive(session: ClientHttp2Session, socket: Socket, everyMs: number): void {
-  let isAsked = false;
-  // This process may have stood still itself: what has come meanwhile is read first.
-  const timer = setTimeout(() => setImmediate(look), everyMs);
-  session.once("close", () => clearTimeout(timer));
+  let isClosed = false;
+  let cancel = systemClock.after(everyMs, ping);
+  session.once("close", () => {
+    isClosed = true;
+    cancel();
+  });
 
-  function look(): void {
+  function ping(): void {
     // It would throw until it says that it closed, and waits with that for a goodbye that may never come.
     if (session.destroyed) {
       socket.destroy();
       return;
     }
-    // The other end's time begins when the question is out.
-    setImmediate(() => timer.refresh());
-    if (isAsked) {
+    const nextMs = systemClock.monotonicMs() + everyMs;
+    const scheduleNext = (): void => {
+      cancel();
+      if (!isClosed) cancel = systemClock.after(Math.max(0, nextMs - systemClock.monotonicMs()), ping);
+    };
+    cancel = systemClock.deadline(everyMs, () => {
       session.destroy(new Error(`no sign of life within ${everyMs} ms`));
-      return;
-    }
-    isAsked = true;
-    session.ping(() => (isAsked = false));
+      scheduleNext();
+    });
+    session.ping(scheduleNext);
   }
 }

@@ -1,5 +1,6 @@
 /** The first words of a TLS connection, which are not encrypted. Source: RFC 8446, sections 4.1.2 and 5.1; RFC 7301. */
 import type { Socket } from "node:net";
+import { systemClock } from "../clock.js";
 
 /** Offered by ALPN beside `h2`, and never chosen: this connection is for an agent's stream and nothing else. */
 export const STREAM_PROTOCOL = "clusterduck-stream";
@@ -13,7 +14,7 @@ const RECORD_BYTES_MAX = 16_384;
  * then. One that takes longer than `timeoutMs` is broken off.
  */
 export function readClientHello(socket: Socket, timeoutMs: number, onRead: (bytes: Buffer) => void): void {
-  const timer = setTimeout(() => socket.destroy(), timeoutMs);
+  const cancel = systemClock.deadline(timeoutMs, () => socket.destroy());
   let bytes = Buffer.alloc(0);
   const onData = (chunk: Buffer): void => {
     bytes = Buffer.concat([bytes, chunk]);
@@ -21,11 +22,11 @@ export function readClientHello(socket: Socket, timeoutMs: number, onRead: (byte
       bytes.length >= HEADER_BYTES &&
       bytes.length >= HEADER_BYTES + Math.min(RECORD_BYTES_MAX, bytes.readUInt16BE(3));
     if (bytes[0] === HANDSHAKE && !isWhole) return;
-    clearTimeout(timer);
+    cancel();
     socket.off("data", onData).pause();
     onRead(bytes);
   };
-  socket.on("data", onData).once("close", () => clearTimeout(timer));
+  socket.on("data", onData).once("close", cancel);
 }
 
 /** It decides where a connection is served, and nothing about what it may: so the name is merely looked for, after its length. */

@@ -1,4 +1,6 @@
 import type { Message } from "@bufbuild/protobuf";
+import { systemClock } from "../../common/clock.js";
+import { withDeadline } from "../../common/deadline.js";
 import type { BoundService, CallContext } from "../../common/grpc/service.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
@@ -21,20 +23,22 @@ export function reloadEverywhere(own: BoundService, { id, log, clients }: Reload
   const reloadBalancer: Handler = async (request: Message, context: CallContext) => {
     const answer = await reloadOwn(request, context);
     if (!log.leadership().isLeader) return answer;
-    const signal = AbortSignal.any([context.signal, AbortSignal.timeout(PATIENCE_MS)]);
     const others = log.status().members.filter((member) => member.id !== id);
     // Whoever cannot be told has its Envoys asked again by itself, every half a minute.
-    await Promise.allSettled(
-      others.map(async (member) =>
-        forward(
-          clients.to(member.id),
-          ControlService.method.reloadBalancer,
-          request,
-          { ...context, signal },
-          id,
+    await withDeadline(systemClock, PATIENCE_MS, (expired) => {
+      const signal = AbortSignal.any([context.signal, expired]);
+      return Promise.allSettled(
+        others.map(async (member) =>
+          forward(
+            clients.to(member.id),
+            ControlService.method.reloadBalancer,
+            request,
+            { ...context, signal },
+            id,
+          ),
         ),
-      ),
-    );
+      );
+    });
     return answer;
   };
   return { ...own, handlers: { ...own.handlers, reloadBalancer } };

@@ -177,6 +177,7 @@ function harness() {
         if (timer === mine) timer = null;
       };
     },
+    deadline: (ms, callback) => clock.after(ms, callback),
   };
   const target = new Target({
     target: "agent-1",

@@ -195,9 +195,9 @@ export class Target {
     }
     this.#isInFlight = true;
     const { clock } = this.#options;
-    this.#cancelTimer = clock.after(LATE_MS, () => {
+    this.#cancelTimer = clock.deadline(LATE_MS, () => {
       if (this.#error === "") this.#settled();
-      this.#cancelTimer = clock.after(ANSWER_MS - LATE_MS, () => {
+      this.#cancelTimer = clock.deadline(ANSWER_MS - LATE_MS, () => {
         this.#isInFlight = false;
         this.#fail(`No answer within ${ANSWER_MS / 1_000} s`);
       });

@@ -71,13 +71,13 @@ async function write(path: string, folder: string, request: BackupRequest, clock
     connection.destroy(new ConnectionError("socket", "the server stopped responding"));
   const file = await open(path, "w", 0o600);
   signal.addEventListener("abort", abandon);
-  let cancel = clock.after(STALL_MS, abandon);
+  let cancel = clock.deadline(STALL_MS, abandon);
   try {
     await connection.open();
     let bytes = 0;
     for await (const piece of exportDataset(connection, () => clock.wallMs())) {
       cancel();
-      cancel = clock.after(STALL_MS, abandon);
+      cancel = clock.deadline(STALL_MS, abandon);
       bytes += piece.length;
       if (bytes > policy.maxBackupBytes)
         throw new Error(`it is larger than failover_policy.max_backup_size (${policy.maxBackupBytes} bytes)`);

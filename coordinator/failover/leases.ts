@@ -141,7 +141,7 @@ export class Leases {
     const isAcknowledged = ({ heardMs, state } = report): boolean =>
       heardMs >= sentMs && state !== "following";
     const [news, timeout] = [new Wakeup(), new AbortController()];
-    const cancel = clock.after(RECEIPT_MS, () => timeout.abort());
+    const cancel = clock.deadline(RECEIPT_MS, () => timeout.abort());
     this.#waiters.add(news);
     while (!isAcknowledged(this.#reports.get(nodeKey(node))) && !timeout.signal.aborted)
       await news.wait(timeout.signal);

@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/clock.js";
+import { raceDeadline } from "../../common/deadline.js";
 import { messageOf } from "../../common/errors.js";
 import { causeOf, replyErrorOf } from "../../redis/driver.js";
 import type { RedisDriver } from "../../redis/driver.js";
@@ -36,21 +37,24 @@ export class Probe {
   }
 
   /**
-   * Resolves to whether the server used up the waiting time, which makes the results of other servers stale.
+   * Resolves to whether the waiting time was used up, which makes the results of other servers stale.
    * @param isSuspect Its agent has gone silent, so its host is probably lost.
    */
   async refresh(isSuspect: boolean): Promise<boolean> {
     const wasSilent = this.#result.failure?.kind === "silent";
     this.#pending ??= this.#probe();
     if (wasSilent) return false;
-    const timer = new AbortController();
-    const isOverdue = await Promise.race([
-      this.#pending.then(() => false),
-      this.#clock.sleep(isSuspect ? OVERDUE_MS.suspect : OVERDUE_MS.usual, timer.signal).then(() => true),
-    ]);
-    timer.abort();
-    if (isOverdue) this.#fail({ kind: "silent", message: "no reply" });
-    return isOverdue;
+    const waitMs = isSuspect ? OVERDUE_MS.suspect : OVERDUE_MS.usual;
+    const startedMs = this.#clock.monotonicMs();
+    const hasResponded = await raceDeadline(
+      this.#clock,
+      waitMs,
+      this.#pending.then(() => true),
+      false,
+    );
+    if (!hasResponded) this.#fail({ kind: "silent", message: "no reply" });
+    // Results also go stale while this process is stalled.
+    return !hasResponded || this.#clock.monotonicMs() - startedMs > waitMs;
   }
 
   async #probe(): Promise<void> {

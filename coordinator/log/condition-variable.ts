@@ -20,7 +20,7 @@ export class ConditionVariable {
     if (isTrue()) return true;
     if (this.#isClosed) return false;
     return new Promise((settle) => {
-      const cancel = this.#clock.after(timeoutMs, () => waiter.resolve(isTrue()));
+      const cancel = this.#clock.deadline(timeoutMs, () => waiter.resolve(isTrue()));
       const waiter: Waiter = {
         isTrue,
         resolve: (value) => {

@@ -44,6 +44,7 @@ test("a write that hangs is one trouble from its begin to its end, whatever the 
     wallMs: () => clock.wallMs() + setMs,
     after: clock.after.bind(clock),
     sleep: clock.sleep.bind(clock),
+    deadline: clock.deadline.bind(clock),
   };
   const disk = new DiskWatch({ directory: "/data", slowAfterMs: 2_000, clock: host });
 

@@ -129,7 +129,7 @@ export class LogOverRaft implements RaftLog {
         `Cannot propose ${payload.length} bytes: one entry may have at most ${MAX_ENTRY_BYTES}`,
       );
     }
-    const proposal = this.#proposals.add(payload, this.#parts.clock.monotonicMs());
+    const proposal = this.#proposals.add(payload, this.#runner.time.nowMs());
     // Perhaps there is room by now.
     this.#runner.retryDisk();
     this.#runner.wake();
@@ -142,7 +142,7 @@ export class LogOverRaft implements RaftLog {
 
   async readBarrier(): Promise<number> {
     this.#refuseWhenStopped("Cannot read what is newest");
-    const barrier = this.#reads.add(this.#parts.clock.monotonicMs());
+    const barrier = this.#reads.add(this.#runner.time.nowMs());
     this.#runner.wake();
     return barrier;
   }

@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/clock.js";
+import { RunningTime } from "../../common/deadline.js";
 import type { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import { ConditionVariable } from "./condition-variable.js";
@@ -50,6 +51,8 @@ const ALONE_SLOWER = 10;
  */
 export class RaftRunner implements TransportHandler {
   readonly #parts: RunnerParts;
+  /** The time by which proposals and reads expire. Its period is the longest tick. */
+  readonly time: RunningTime;
   readonly #ticker: Ticker;
   readonly #state: ConditionVariable;
   readonly #writer: LogWriter;
@@ -66,6 +69,7 @@ export class RaftRunner implements TransportHandler {
     this.#parts = parts;
     const { storage, diskWatch, transport, clock, logger } = parts;
     const { signal } = this.#abort;
+    this.time = new RunningTime(clock, ALONE_SLOWER * parts.tickMs);
     this.#state = new ConditionVariable(clock);
     this.#writer = new LogWriter({
       storage,
@@ -174,12 +178,13 @@ export class RaftRunner implements TransportHandler {
   }
 
   #onTicks(count: number): void {
-    const { core, clock, proposals, reads, contact } = this.#parts;
+    const { core, proposals, reads, contact } = this.#parts;
+    this.time.tick();
     this.#guarded(() => {
       for (let tick = 0; tick < count; tick++) core.tick();
       if (core.leaderId !== null) contact.onLeaderSeen();
-      proposals.tick(clock.monotonicMs());
-      reads.tick(clock.monotonicMs());
+      proposals.tick(this.time.nowMs());
+      reads.tick(this.time.nowMs());
     });
     this.wake();
   }

@@ -66,5 +66,6 @@ function withWallTime(clock: Clock, wallMs: () => number): Clock {
     wallMs,
     sleep: (durationMs, signal) => clock.sleep(durationMs, signal),
     after: (durationMs, callback) => clock.after(durationMs, callback),
+    deadline: (durationMs, onExpired) => clock.deadline(durationMs, onExpired),
   };
 }

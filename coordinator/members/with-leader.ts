@@ -144,7 +144,7 @@ async function whileItLeads<Result>(
       cancel();
       cancel = stay;
     } else if (cancel === stay) {
-      cancel = clock.after(FAREWELL_MS, giveUp);
+      cancel = clock.deadline(FAREWELL_MS, giveUp);
     }
   });
   try {

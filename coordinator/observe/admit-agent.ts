@@ -1,10 +1,13 @@
+import { once } from "node:events";
 import type { Clock } from "../../common/clock.js";
+import { raceDeadline } from "../../common/deadline.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { CallContext } from "../../common/grpc/service.js";
 import type { Logger } from "../../common/logger.js";
 import { describeIdentity } from "../../common/tls/identity.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
 import { issueCommand } from "../../common/tls/words.js";
+import { underEither } from "../../common/under-either.js";
 import { invalid } from "../../common/wire/values.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { Replica } from "../log/replica/replica.js";
@@ -112,11 +115,10 @@ export class AgentDoor {
   ): Promise<ConnectRequest> {
     const { clock, tuning } = this.#options;
     const { helloTimeoutMs } = tuning;
-    const waiting = new AbortController();
-    const signal = AbortSignal.any([waiting.signal, context.signal]);
-    const timedOut = clock.sleep(helloTimeoutMs, signal).then(() => null);
-    const first = await Promise.race([iterator.next(), timedOut]);
-    waiting.abort();
+    const first = await underEither([context.signal], (signal) => {
+      const cancelled = signal.aborted ? null : once(signal, "abort").then(() => null);
+      return raceDeadline(clock, helloTimeoutMs, Promise.race([iterator.next(), cancelled]), null);
+    });
     if (first === null) throw new ClusterduckError("TIMED_OUT", `No hello within ${helloTimeoutMs} ms`);
     if (first.done === true) throw invalid("the stream ended without a hello");
     return first.value;

@@ -19,6 +19,7 @@ test("a coordinator that stood still for hours blames nobody for it, and then no
       wallMs: monotonicMs,
       sleep: (ms) => clock.sleep(ms),
       after: (ms, then) => clock.after(ms, then),
+      deadline: (ms, then) => clock.deadline(ms, then),
     },
     FLEET_TUNING,
     () => [early, late],

@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/clock.js";
+import { stalledMs } from "../../common/deadline.js";
 import type { FleetAgent } from "./agent.js";
 import type { FleetTuning } from "./fleet.js";
 
@@ -38,13 +39,12 @@ export class SilenceWatch {
 
   #look(): void {
     const nowMs = this.#clock.monotonicMs();
-    // While this process stood still, words may have arrived that it has not read yet.
-    const stalledMs = Math.max(0, nowMs - this.#lastMs - 2 * this.#everyMs);
+    const extensionMs = stalledMs(nowMs - this.#lastMs, this.#everyMs);
     this.#lastMs = nowMs;
     this.#cancel = this.#clock.after(this.#everyMs, () => this.#look());
     for (const agent of [...this.#agents()]) {
       // Who was heard since then needs nothing added: its next silence would be noticed that much later.
-      agent.lastHeardMs = Math.min(nowMs, agent.lastHeardMs + stalledMs);
+      agent.lastHeardMs = Math.min(nowMs, agent.lastHeardMs + extensionMs);
       const silentMs = nowMs - agent.lastHeardMs;
       if (agent.connection === null) {
         if (silentMs > this.#tuning.forgetAfterMs) this.#handlers.onForgotten(agent);

@@ -1,5 +1,7 @@
 import { resolve } from "node:path";
+import { systemClock } from "../../common/clock.js";
 import type { Clock } from "../../common/clock.js";
+import { withDeadline } from "../../common/deadline.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { Logger } from "../../common/logger.js";
@@ -146,12 +148,13 @@ export async function askMembers(options: {
 }): Promise<readonly MemberAnswer[]> {
   const { own, members, tls } = options;
   const others = members.filter(({ id, address }) => id !== own.memberId && address !== "");
-  const patience = AbortSignal.timeout(PATIENCE_MS);
-  return Promise.all(
-    others.map(async ({ id, role, address }) => {
-      const state = await askOne({ id, address }, { own, tls, signal: patience });
-      return { id, role, address, state };
-    }),
+  return withDeadline(systemClock, PATIENCE_MS, (signal) =>
+    Promise.all(
+      others.map(async ({ id, role, address }) => {
+        const state = await askOne({ id, address }, { own, tls, signal });
+        return { id, role, address, state };
+      }),
+    ),
   );
 }
 

@@ -3,6 +3,7 @@ import { lookup } from "node:dns/promises";
 
 import type { Clock } from "../../common/clock.js";
 import type { CheckConfig } from "../../common/config/model.js";
+import { raceDeadline } from "../../common/deadline.js";
 import { messageOf } from "../../common/errors.js";
 import { endpointAs } from "../../redis/endpoint.js";
 import { parseInfo } from "../../redis/info-text.js";
@@ -127,7 +128,7 @@ async function readSettings(connection: RedisConnection): Promise<Server["settin
 async function isOtherHost(
   announced: string,
   { address }: RedisEndpoint,
-  { clock, signal }: InspectOptions,
+  { clock }: InspectOptions,
 ): Promise<boolean> {
   if (announced === "" || address.kind !== "tcp" || announced === address.host) return false;
   const resolve = async (host: string): Promise<readonly string[]> => {
@@ -137,7 +138,7 @@ async function isOtherHost(
   const overlap = Promise.all([resolve(announced), resolve(address.host)]).then(([left, right]) =>
     left.some((ip) => right.includes(ip)),
   );
-  return (await Promise.race([overlap, clock.sleep(TIMEOUT_MS, signal)])) !== true;
+  return !(await raceDeadline(clock, TIMEOUT_MS, overlap, false));
 }
 
 /** Logs in to `peer` with the credentials that `own` would use as its replica. */
@@ -192,7 +193,7 @@ async function withConnection<Result>(
   );
   const close = (): void =>
     connection.destroy(new ConnectionError("closed", `no response within ${TIMEOUT_MS / 1000} s`));
-  const cancel = clock.after(TIMEOUT_MS, close);
+  const cancel = clock.deadline(TIMEOUT_MS, close);
   signal.addEventListener("abort", close);
   try {
     await connection.open();

@@ -1,5 +1,6 @@
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
+import { systemClock } from "../../common/clock.js";
 import type { Address } from "../../common/model/address.js";
 import { sharedReads } from "../../common/net/shared-reads.js";
 import type { TlsMaterial } from "../../common/tls/client-options.js";
@@ -156,18 +157,19 @@ export class RedisConnection {
         : connectTls({ ...where, ...tls }).on("data", onBytes);
     this.#socket = socket;
     socket.setNoDelay(true);
-    socket.setTimeout(CONNECT_LIMIT_MS, () =>
+    const cancelDeadline = systemClock.deadline(CONNECT_LIMIT_MS, () =>
       this.#fail(toConnectionError(Object.assign(new Error("connect ETIMEDOUT"), { code: "ETIMEDOUT" }))),
     );
     socket.on("error", (error) => (this.#failure ??= toConnectionError(error)));
     socket.on("end", () => socket.destroy());
     return new Promise((resolve, reject) => {
       socket.once(tls === undefined ? "connect" : "secureConnect", () => {
-        socket.setTimeout(0);
+        cancelDeadline();
         this.#isConnected = true;
         resolve();
       });
       socket.once("close", () => {
+        cancelDeadline();
         this.#onClose();
         reject(this.#whyBroken());
       });

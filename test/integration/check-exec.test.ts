@@ -6,7 +6,7 @@ import { test, type TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Check } from "../../checks/check.js";
 import { createExecCheck } from "../../checks/exec.js";
-import { afterTwoTurns } from "../../checks/schedule/late-judge.js";
+import { afterPendingInput } from "../../common/deadline.js";
 import type { Observation } from "../../common/model/observation.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { checkContext, runOnce, summary } from "../support/check-context.js";
@@ -137,7 +137,7 @@ test(
       writeFileSync(join(DIR, "go"), "");
       stallUntilEnded(pid);
       // Its timeout has passed meanwhile: this is when the schedule believes one.
-      afterTwoTurns(() => abort.abort());
+      afterPendingInput(() => abort.abort());
 
       assert.equal(summary(await seen), "passed", rest);
     }

@@ -40,7 +40,7 @@ export async function send(
   const to = originOf(message.url);
   const end = new AbortController();
   const limit = AbortSignal.any([signal, end.signal]);
-  const cancel = clock.after(message.timeoutMs, () => end.abort());
+  const cancel = clock.deadline(message.timeoutMs, () => end.abort());
   let dispatcher: Dispatcher | null = null;
   try {
     dispatcher = await dispatcherFor(message);
@@ -48,7 +48,7 @@ export async function send(
     const options = { method: "POST", headers, body, dispatcher, signal: limit } as const;
     const asked = request(url, { ...options, headersTimeout: 0, bodyTimeout: 0 });
     const answer = await Promise.race([asked, aborted(limit)]);
-    const cancelBody = clock.after(BODY_MAX_MS, () => end.abort());
+    const cancelBody = clock.deadline(BODY_MAX_MS, () => end.abort());
     const text = await readEnd(answer.body).finally(cancelBody);
     return judge(answer, { to, text: withoutSecrets(text, message), nowMs: clock.wallMs() });
   } catch (thrown) {

@@ -42,7 +42,7 @@ export async function sendMail(
   });
   const onAbort = (): void => give("its program is stopping");
   signal.addEventListener("abort", onAbort);
-  const cancel = clock.after(timeoutMs, () => give(`no answer within ${formatDuration(timeoutMs)}`));
+  const cancel = clock.deadline(timeoutMs, () => give(`no answer within ${formatDuration(timeoutMs)}`));
   try {
     await Promise.race([once(connection, "connect"), givenUp]);
     const sent = transport.sendMail({

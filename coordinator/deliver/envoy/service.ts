@@ -1,6 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { Clock } from "../../../common/clock.js";
+import { raceDeadline } from "../../../common/deadline.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { RefusalLog } from "../../../common/grpc/refusals.js";
 import { bindService } from "../../../common/grpc/service.js";
@@ -269,16 +270,8 @@ export class EnvoyService {
   async #catchUp(): Promise<void> {
     const { replica, log, clock } = this.#options;
     if (log.leadership().leaderId === null) throw leaderless();
-    const isOver = new AbortController();
-    try {
-      const isThere = await Promise.race([
-        replica.readBarrier().then(() => true),
-        clock.sleep(CATCH_UP_MS, isOver.signal).then(() => false),
-      ]);
-      if (!isThere) throw leaderless();
-    } finally {
-      isOver.abort();
-    }
+    const caughtUp = replica.readBarrier().then(() => true);
+    if (!(await raceDeadline(clock, CATCH_UP_MS, caughtUp, false))) throw leaderless();
   }
 
   /** Names are free for whoever has the balancer's certificate, and each is remembered for an hour. */

@@ -32,7 +32,7 @@ type AppenderOptions = {
 type Proposal = {
   readonly sequence: bigint;
   readonly payload: Uint8Array;
-  readonly madeAtMs: number;
+  readonly cancelDeadline: () => void;
   /** It may stand in the log: nobody has said that it does not. */
   isSent: boolean;
   readonly resolve: (position: LogPosition) => void;
@@ -72,8 +72,10 @@ export class Appender {
       return Promise.reject(overloaded(ACTION, `${this.#pendingBytes} bytes of changes`));
     this.#pendingBytes += bytes;
     return new Promise((resolve, reject) => {
-      const madeAtMs = this.#options.clock.monotonicMs();
-      this.#queue.push({ sequence: ++this.#sequence, payload, madeAtMs, isSent: false, resolve, reject });
+      const { clock, timeoutMs } = this.#options;
+      const sequence = ++this.#sequence;
+      const cancelDeadline = clock.deadline(timeoutMs, () => this.#expire(sequence));
+      this.#queue.push({ sequence, payload, cancelDeadline, isSent: false, resolve, reject });
       this.wake();
     });
   }
@@ -95,13 +97,10 @@ export class Appender {
     this.#wakeup.wake();
   }
 
-  /** Tells those who have waited for too long. */
-  tick(): void {
-    const { clock, timeoutMs } = this.#options;
-    const nowMs = clock.monotonicMs();
-    for (const { isSent, reject } of this.#remove(({ madeAtMs }) => nowMs - madeAtMs >= timeoutMs))
+  #expire(sequence: bigint): void {
+    const { timeoutMs } = this.#options;
+    for (const { isSent, reject } of this.#remove((proposal) => proposal.sequence === sequence))
       reject(isSent ? outcomeUnknown(ACTION, "etcd has not confirmed it") : noLeader(ACTION, timeoutMs));
-    if (this.#queue.length > 0) this.wake();
   }
 
   rejectAll(ofUnsent: ClusterduckError, ofSent: ClusterduckError): void {
@@ -179,7 +178,10 @@ export class Appender {
     const removed = this.#queue.filter(isMeant);
     if (removed.length === 0) return removed;
     this.#queue = this.#queue.filter((proposal) => !isMeant(proposal));
-    for (const { payload } of removed) this.#pendingBytes -= payload.length;
+    for (const { payload, cancelDeadline } of removed) {
+      cancelDeadline();
+      this.#pendingBytes -= payload.length;
+    }
     return removed;
   }
 }

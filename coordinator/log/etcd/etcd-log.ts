@@ -1,5 +1,6 @@
 import { createGunzip } from "node:zlib";
 import type { Clock } from "../../../common/clock.js";
+import { withDeadline } from "../../../common/deadline.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logger.js";
 import { CommittedEntries } from "../committed-entries.js";
@@ -319,15 +320,16 @@ export class LogInEtcd implements ReplicatedLog {
       .catch(() => undefined)
       .then(() => {
         this.#nextLook = null;
-        this.#looking = this.#lookNow();
+        this.#looking = withDeadline(this.#parts.clock, this.#parts.timeoutMs, (expired) =>
+          this.#lookNow(expired),
+        );
         return this.#looking;
       });
     return this.#nextLook;
   }
 
-  async #lookNow(): Promise<void> {
-    const { client, keys, record, clock, timeoutMs } = this.#parts;
-    const untilMs = clock.monotonicMs() + timeoutMs;
+  async #lookNow(expired: AbortSignal): Promise<void> {
+    const { client, keys, record, clock } = this.#parts;
     for (;;) {
       try {
         const [tier, { kvs }] = await Promise.all([client.range(keys.tier), this.#newestEntries()]);
@@ -342,7 +344,7 @@ export class LogInEtcd implements ReplicatedLog {
         this.#entries.beginAfter(position(snapshot));
         this.#appender.onSkipped();
       } catch (thrown) {
-        if (this.#stopping.signal.aborted || clock.monotonicMs() >= untilMs) throw thrown;
+        if (this.#stopping.signal.aborted || expired.aborted) throw thrown;
         await clock.sleep(RETRY_MS, this.#stopping.signal);
       }
     }
@@ -441,7 +443,7 @@ export class LogInEtcd implements ReplicatedLog {
       this.#trouble = { error: problem, sinceMs: clock.wallMs() - this.#session.silentMs };
       logger.error("etcd.away", { message: messageOf(problem) });
     }
-    this.#appender.tick();
+    this.#appender.wake();
     this.#onChange();
   }
 

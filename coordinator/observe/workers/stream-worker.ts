@@ -3,6 +3,8 @@ import type { ChildProcess } from "node:child_process";
 import type { Socket } from "node:net";
 import { fileURLToPath } from "node:url";
 import { childExecArgv } from "../../../common/child-exec-argv.js";
+import { systemClock } from "../../../common/clock.js";
+import { RunningTime } from "../../../common/deadline.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Vouch, Vouched } from "../../../common/grpc/tls-listener.js";
 import type { Logger } from "../../../common/logger.js";
@@ -22,8 +24,8 @@ export type WorkerOptions = {
 
 const PROGRAM = import.meta.url.endsWith(".ts") ? "./worker-program.ts" : "./duck-stream-worker.js";
 const LOOK_EVERY_MS = 1_000;
-/** Looks without an answer before it is killed. They are counted: a coordinator that stood still itself blames nobody. */
-const SILENT_LOOKS = { running: 10, starting: 30, stopping: 3 };
+/** A worker that is silent for this long is killed. Seconds. */
+const SILENCE_MAX_SECONDS = { running: 10, starting: 30, stopping: 3 };
 
 /** One worker's process, as its coordinator has it. */
 export class StreamWorker {
@@ -38,8 +40,9 @@ export class StreamWorker {
   /** By fingerprint. */
   readonly #vouched = new Map<string, Vouched>();
   readonly #waiting: { readonly socket: Socket; readonly clientHello: Uint8Array }[] = [];
-  #phase: keyof typeof SILENT_LOOKS = "starting";
-  #silentLooks = 0;
+  #phase: keyof typeof SILENCE_MAX_SECONDS = "starting";
+  readonly #time = new RunningTime(systemClock, LOOK_EVERY_MS);
+  #heardMs = this.#time.nowMs();
 
   constructor(options: WorkerOptions) {
     this.#options = options;
@@ -60,7 +63,7 @@ export class StreamWorker {
     }).then((cause) => {
       clearInterval(timer);
       unsubscribe();
-      this.#end(child.killed ? `it did not answer for ${this.#silentLooks} s, and was killed` : cause);
+      this.#end(child.killed ? `it did not answer for ${this.#silentSeconds} s, and was killed` : cause);
     });
   }
 
@@ -128,12 +131,12 @@ export class StreamWorker {
       case "log":
         return logger[word[1]](word[2], word[3]);
       case "ready":
-        this.#silentLooks = 0;
+        this.#heardMs = this.#time.nowMs();
         if (this.#phase === "starting") this.#phase = "running";
         logger.info("worker.started", { pid: this.#child.pid });
         return this.#handOver();
       case "pong":
-        this.#silentLooks = 0;
+        this.#heardMs = this.#time.nowMs();
         return;
     }
   }
@@ -145,8 +148,13 @@ export class StreamWorker {
     this.#outbox.add(["vouch", certificate.fingerprint, isGood]);
   }
 
+  get #silentSeconds(): number {
+    return Math.round((this.#time.nowMs() - this.#heardMs) / 1_000);
+  }
+
   #look(): void {
-    if (++this.#silentLooks >= SILENT_LOOKS[this.#phase]) return void this.#child.kill("SIGKILL");
+    this.#time.tick();
+    if (this.#silentSeconds >= SILENCE_MAX_SECONDS[this.#phase]) return void this.#child.kill("SIGKILL");
     this.#outbox.add(["ping"]);
     for (const certificate of this.#vouched.values())
       if (!this.#options.vouchFor(certificate)) this.#vouch(certificate);

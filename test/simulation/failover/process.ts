@@ -1,4 +1,5 @@
 import type { Clock } from "../../../common/clock.js";
+import { Deadline } from "../../../common/deadline.js";
 
 /**
  * One process on a host, and its clock. While it is frozen or busy, events queue up and then run in their order of
@@ -92,6 +93,11 @@ export class Process implements Clock {
       isOver = true;
       cancel();
     };
+  }
+
+  deadline(durationMs: number, onExpired: () => void): () => void {
+    return new Deadline(this, durationMs, onExpired, { afterInput: (expire) => this.after(0, expire) })
+      .cancel;
   }
 
   sleep(durationMs: number, signal?: AbortSignal): Promise<void> {
