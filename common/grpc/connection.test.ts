@@ -148,8 +148,9 @@ test("whoever waits in a busy server's queue keeps the place for longer than it 
   ]);
   t.after(() => taken.destroy());
 
+  const rejected = assert.rejects(session, { message: noConnectionWithin(20_000) });
   await clock.advance(20_000);
   taken.resume();
 
-  await assert.rejects(session, { message: noConnectionWithin(20_000) });
+  await rejected;
 });

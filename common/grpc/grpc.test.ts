@@ -13,6 +13,7 @@ import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js"
 import { ControlService, WatchEventsResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { longTest } from "../../test/support/effort.js";
 import { freePort } from "../../test/support/free-port.js";
+import { useVirtualTime } from "../../test/support/stall.js";
 import { until } from "../../test/support/until.js";
 import { ClusterduckError } from "../errors.js";
 import { silentLogger } from "../logger.js";
@@ -376,6 +377,7 @@ test("a call to a host that takes connections and never speaks fails as one that
 });
 
 test("a client whose connection is stuck makes another one", async (t) => {
+  const clock = useVirtualTime(t);
   const { server } = await startControl(t, { removeNode: async () => ({ index: 7n }) });
   // The first connection leads nowhere, as one that was begun while the network was down.
   let connections = 0;
@@ -383,13 +385,17 @@ test("a client whose connection is stuck makes another one", async (t) => {
   const client = createGrpcClient(ControlService, `127.0.0.1:${port}`, { connectMs: 300 });
   t.after(() => client.close());
 
-  await assert.rejects(client.call.removeNode({}));
-  const answer = await until(() => client.call.removeNode({}).catch(() => null), "another connection");
+  const stuck = assert.rejects(client.call.removeNode({}), /no connection within 300 ms/);
+  await until(() => connections === 1, "the first connection");
+  await clock.advance(300);
+  await stuck;
+  const answer = await client.call.removeNode({});
 
-  assert.equal(answer.index, 7n);
+  assert.deepEqual([answer.index, connections], [7n, 2]);
 });
 
-test("however long nobody listened, whoever does is reached soon", async (t) => {
+test("however long nobody listened, the next call reaches a server that does", async (t) => {
+  const clock = useVirtualTime(t);
   const port = await freePort();
   const client = createGrpcClient(ControlService, `127.0.0.1:${port}`, { connectMs: 300 });
   t.after(() => client.close());
@@ -398,18 +404,13 @@ test("however long nobody listened, whoever does is reached soon", async (t) => 
       () => true,
       (thrown: unknown) => thrown instanceof ClusterduckError && thrown.code === "NOT_FOUND",
     );
-  // Long enough for gRPC to wait for seconds between its own attempts.
-  const untilMs = performance.now() + 4_500;
-  while (performance.now() < untilMs) {
+  for (let attempt = 0; attempt < 50; attempt++) {
     assert.equal(await isReached(), false);
-    await delay(20);
+    await clock.advance(100);
   }
   await startControl(t, {}, { ...LOOPBACK, port });
 
-  let attempts = 1;
-  for (; !(await isReached()); attempts++) await delay(20);
-
-  assert.ok(attempts <= 25, `it took ${attempts} attempts`);
+  assert.equal(await isReached(), true);
 });
 
 test("an error of a connection that was there does not mean that nothing was sent", () => {

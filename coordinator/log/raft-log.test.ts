@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemClock } from "../../common/clock.js";
+import type { Clock } from "../../common/clock.js";
 import { createLogger, silentLogger } from "../../common/logger.js";
 import type { Logger } from "../../common/logger.js";
 import { seededRandom } from "../../common/random.js";
+import { VirtualClock } from "../../common/virtual-clock.js";
+import { Process } from "../../test/simulation/failover/process.js";
 import { MemoryNetwork } from "../../test/support/memory-network.js";
 import { SimulatedDisk } from "../../test/support/simulated-disk.js";
 import { whole } from "../../test/support/snapshots.js";
@@ -82,22 +85,53 @@ test("proposals without a quorum are refused as unknown in time, and reads as un
 });
 
 test("leadership is handed over on request, and when the leader closes", async (context) => {
-  const tier = await openTier(context, 3);
-  const first = await tier.leader();
+  const { tier, clock, run, leader } = await openVirtualTier(context);
+  const first = await leader();
   const wanted = tier.followers()[0]!;
 
-  await first.transferLeadership(tier.idOf(wanted));
+  await run(first.transferLeadership(tier.idOf(wanted)));
   assert.equal(wanted.leadership().isLeader, true);
   assert.equal(first.leadership().leaderId, tier.idOf(wanted));
 
-  // Time as the members count it: what a busy machine takes from them is not made up for.
-  let passedMs = 0;
-  const timer = setInterval(() => (passedMs += 10), 10);
-  context.after(() => clearInterval(timer));
-  await wanted.close();
-  const next = await tier.leader((log) => log !== wanted);
-  assert.ok(passedMs < 250, "far below an election timeout");
-  await next.propose(bytes("a"));
+  const closedMs = clock.monotonicMs();
+  await run(wanted.close());
+  const next = await leader((log) => log !== wanted);
+  assert.ok(clock.monotonicMs() - closedMs < 50, "far below an election timeout");
+  await run(next.propose(bytes("a")));
+});
+
+test("a leader that was stopped follows its successor when it continues, and causes no election", async (context) => {
+  const { tier, clock, processes, run, leader } = await openVirtualTier(context);
+  const old = await leader();
+  const id = tier.idOf(old);
+
+  processes.get(id)?.freeze();
+  tier.network.cutOff(id);
+  const successor = await leader((log) => log !== old);
+  await run(successor.propose(bytes("a")));
+  const { term, leaderId } = successor.leadership();
+  tier.network.heal(id);
+  processes.get(id)?.wake();
+  await clock.advance(1_000);
+
+  for (const log of tier.logs())
+    assert.deepEqual([log.leadership().term, log.leadership().leaderId], [term, leaderId]);
+});
+
+test("a proposal and a read do not time out because their own process was stalled", async (context) => {
+  const { tier, clock, run, leader } = await openVirtualTier(context, { timeoutMs: 1_000 });
+  await run((await leader()).propose(bytes("a")));
+  const follower = tier.followers()[0]!;
+  // Without a leader, both wait in the follower's queue.
+  tier.network.cutOff(tier.idOf(follower));
+  await clock.advanceUntil(() => follower.leadership().leaderId === null, 10_000);
+
+  const requests = Promise.all([follower.propose(bytes("b")), follower.readBarrier()]);
+  clock.stall(60_000);
+  await clock.advance(100);
+  tier.network.heal(tier.idOf(follower));
+
+  await assert.doesNotReject(run(requests));
 });
 
 test("a member is added, caught up with a snapshot, promoted, and removed", async (context) => {
@@ -317,13 +351,15 @@ test("changes of the members that come together follow each other", async (conte
 });
 
 test("a change that a majority never takes keeps the next one waiting only so long", async (context) => {
-  const tier = await openTier(context, 3, { timeoutMs: 100 });
-  const leader = await tier.leader();
-  await until(() => leader.propose(bytes("a")).catch(() => null), "its term has a commit");
+  const { tier, run, leader: elected } = await openVirtualTier(context, { timeoutMs: 100 });
+  const leader = await elected();
+  await run(leader.propose(bytes("a")));
   for (const follower of tier.followers()) tier.network.cutOff(tier.idOf(follower));
 
-  const changes = await Promise.allSettled(
-    ["c4", "c5"].map((id) => leader.changeMembership({ kind: "add", id, address: `${id}:1` })),
+  const changes = await run(
+    Promise.allSettled(
+      ["c4", "c5"].map((id) => leader.changeMembership({ kind: "add", id, address: `${id}:1` })),
+    ),
   );
 
   const codes = changes.map(
@@ -415,6 +451,7 @@ test("the status tells of every peer", async (context) => {
 });
 
 type Extra = {
+  readonly clock?: Clock;
   readonly timeoutMs?: number;
   readonly segmentBytes?: number;
   readonly logger?: Logger;
@@ -427,6 +464,29 @@ async function openTier(context: Context, size: number, extra: Extra = {}): Prom
   context.after(() => tier.close());
   for (let at = 1; at <= size; at++) await tier.open(`c${at}`);
   return tier;
+}
+
+/** Three members in virtual time, which passes only within `run` and `leader`. */
+async function openVirtualTier(context: Context, extra: Extra = {}) {
+  const clock = new VirtualClock();
+  const run = async <Result>(work: Promise<Result>): Promise<Result> => {
+    let isSettled = false;
+    void Promise.allSettled([work]).then(() => (isSettled = true));
+    await clock.advanceUntil(() => isSettled, 10_000);
+    return work;
+  };
+  const tier = new Tier(3, extra);
+  context.after(() => run(tier.close()));
+  const processes = new Map(["c1", "c2", "c3"].map((id) => [id, new Process(clock, id)]));
+  for (const [id, own] of processes) await tier.open(id, undefined, { clock: own });
+  const leader = async (isWanted: (log: RaftLog) => boolean = () => true): Promise<RaftLog> => {
+    await clock.advanceUntil(
+      () => tier.logs().some((log) => log.leadership().isLeader && isWanted(log)),
+      10_000,
+    );
+    return tier.leader(isWanted);
+  };
+  return { tier, clock, processes, run, leader };
 }
 
 class Tier {

@@ -14,7 +14,7 @@ const WAIT_MS = 60_000;
 test("SIGHUP gives an agent a new check command and its other settings, and a wrong file changes nothing", async (t) => {
   const state = new HandState();
   const options = { command: "probe" };
-  state.checks = [{ id: "exec", type: "exec", options, everyMs: 100, timeoutMs: WAIT_MS, fall: 1, rise: 1 }];
+  state.checks = [{ id: "exec", type: "exec", options, everyMs: 100, timeoutMs: 20_000, fall: 1, rise: 1 }];
   state.add(["127.0.0.1:9"]);
   const { address, heard } = await startCoordinator(t, { state, tuning: { heartbeatsMissed: 600 } });
   const folder = await temporaryFolder(t);

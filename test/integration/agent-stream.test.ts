@@ -333,7 +333,7 @@ test("an agent of another cluster is refused without being taken for found or lo
 test("garbage from a peer ends its stream with words and disturbs nobody else", async (t) => {
   const state = new HandState();
   state.add([BESIDE]);
-  const { address, heard } = await startCoordinator(t, { state });
+  const { address, heard } = await startCoordinator(t, { state, tuning: { helloTimeoutMs: 300 } });
   const { schedule } = await startAgent(t, { coordinators: [address] });
   await until(() => schedule.assigned.length === 1, "the good agent works");
   const good = hello("b1");
@@ -341,6 +341,7 @@ test("garbage from a peer ends its stream with words and disturbs nobody else", 
   const cases: readonly (readonly [Request[], RegExp])[] = [
     [[{ message: { case: "heartbeat", value: {} } }], /first message is heartbeat, expected hello/],
     [[{ message: { case: undefined } }], /first message is empty, expected hello/],
+    [[], /No hello within 300 ms/],
     [[hello("a b")], /id is "a b", expected/],
     [[hello("b1", { version: "9.0.0" })], /"9\.0\.0", this coordinator 1\.0\.0/],
     [[hello("b1", { nodes: [{ node: { cluster: "web", addr: "nowhere" } }] })], /Invalid address "nowhere"/],
@@ -354,8 +355,6 @@ test("garbage from a peer ends its stream with words and disturbs nobody else", 
   for (const [messages, expected] of cases) {
     await assert.rejects(converse(address, messages), expected);
   }
-  const hasty = await startCoordinator(t, { state, tuning: { helloTimeoutMs: 300 } });
-  await assert.rejects(converse(hasty.address, []), /No hello within 300 ms/);
 
   schedule.pass([BESIDE]);
   await until(() => heard.numbers(BESIDE).length === 1, "the good agent still reports");

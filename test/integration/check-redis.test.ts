@@ -10,7 +10,9 @@ import type { Check } from "../../checks/check.js";
 import { createBasicCheck } from "../../checks/redis/basic.js";
 import { FRESH_EVERY_RUNS } from "../../checks/redis/fresh-probe.js";
 import { createInfoCheck } from "../../checks/redis/info.js";
+import { systemClock } from "../../common/clock.js";
 import type { JsonObject } from "../../common/config/model.js";
+import { withDeadline } from "../../common/deadline.js";
 import { parseAddress } from "../../common/model/address.js";
 import type { Observation } from "../../common/model/observation.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
@@ -58,9 +60,10 @@ function check(
   });
 }
 
-/** Left out, the time is that of an answer which is expected, on a busy machine. */
-function run(made: Check, timeoutMs = 10_000): Promise<Observation> {
-  return made.run(AbortSignal.timeout(timeoutMs));
+/** @param limitMs For a run that is expected to time out, and whose latency is compared with the limit. */
+function run(made: Check, limitMs?: number): Promise<Observation> {
+  if (limitMs !== undefined) return made.run(AbortSignal.timeout(limitMs));
+  return withDeadline(systemClock, TIMEOUT_MS, (signal) => made.run(signal));
 }
 
 function warningsOf(observation: Observation): string {

@@ -26,6 +26,8 @@ function check(t: TestContext, addr: string, options: JsonObject, onConnectionLo
   });
 }
 
+const run = (made: Check) => runOnce(made, TIMEOUT_MS);
+
 async function fake(
   t: TestContext,
   onConnection: Parameters<typeof startFakeServer>[0],
@@ -39,10 +41,10 @@ test("connect-only passes where something listens, by TCP and by unix socket, an
   const redis = await startRedis();
   atEnd(t, () => redis.stop());
 
-  assert.equal(summary(await runOnce(check(t, redis.addr, {}))), "passed");
-  assert.equal(summary(await runOnce(check(t, `unix:${redis.socketPath}`, {}))), "passed");
-  assert.equal(summary(await runOnce(check(t, `127.0.0.1:${await freePort()}`, {}))), "failed/refused");
-  assert.equal(summary(await runOnce(check(t, "unix:/tmp/duck-no-such.sock", {}))), "failed/refused");
+  assert.equal(summary(await run(check(t, redis.addr, {}))), "passed");
+  assert.equal(summary(await run(check(t, `unix:${redis.socketPath}`, {}))), "passed");
+  assert.equal(summary(await run(check(t, `127.0.0.1:${await freePort()}`, {}))), "failed/refused");
+  assert.equal(summary(await run(check(t, "unix:/tmp/duck-no-such.sock", {}))), "failed/refused");
 });
 
 test("send and expect talk to a real Redis, also over a frozen one", async (t) => {
@@ -50,16 +52,14 @@ test("send and expect talk to a real Redis, also over a frozen one", async (t) =
   atEnd(t, () => redis.stop());
   const made = check(t, redis.addr, { send: "PING\\r\\n", expect: "+PONG\\r\\n" });
 
-  assert.equal(summary(await runOnce(made)), "passed");
+  assert.equal(summary(await run(made)), "passed");
   assert.equal(
-    summary(
-      await runOnce(check(t, redis.addr, { send: "PING\\r\\n", expect: { regex: "^-ERR" } }), TIMEOUT_MS),
-    ),
+    summary(await run(check(t, redis.addr, { send: "PING\\r\\n", expect: { regex: "^-ERR" } }))),
     "failed/timedOut",
   );
   await redis.kill("SIGSTOP");
-  assert.equal(summary(await runOnce(made, TIMEOUT_MS)), "failed/timedOut");
-  assert.equal(summary(await runOnce(check(t, redis.addr, {}))), "passed");
+  assert.equal(summary(await run(made)), "failed/timedOut");
+  assert.equal(summary(await run(check(t, redis.addr, {}))), "passed");
 });
 
 test("a flow goes through a greeting and a goodbye, in any packets", async (t) => {
@@ -77,8 +77,8 @@ test("a flow goes through a greeting and a goodbye, in any packets", async (t) =
     { expect: { regex: "^221" } },
   ];
 
-  assert.equal(summary(await runOnce(check(t, mail.addr, { flow }))), "passed");
-  const seen = await runOnce(
+  assert.equal(summary(await run(check(t, mail.addr, { flow }))), "passed");
+  const seen = await run(
     check(t, mail.addr, { flow: [...flow.slice(0, 2), { send: "HELP\\r\\n" }, { expect: "221" }] }),
   );
   assert.equal(summary(seen), "failed/mismatch");
@@ -96,8 +96,8 @@ test("a service that hangs up unasked is closed, and one that answers without en
     pour();
   });
 
-  assert.equal(summary(await runOnce(check(t, rude.addr, { expect: "hello" }))), "failed/closed");
-  assert.equal(summary(await runOnce(check(t, endless.addr, { expect: "hello" }))), "failed/mismatch");
+  assert.equal(summary(await run(check(t, rude.addr, { expect: "hello" }))), "failed/closed");
+  assert.equal(summary(await run(check(t, endless.addr, { expect: "hello" }))), "failed/mismatch");
 });
 
 test("a persistent check keeps one connection, tells of its loss, and replaces it within the run", async (t) => {
@@ -105,18 +105,18 @@ test("a persistent check keeps one connection, tells of its loss, and replaces i
   let losses = 0;
   const made = check(t, echo.addr, { send: "hi", expect: "hi", persistent: true }, () => losses++);
 
-  for (let index = 0; index < 5; index++) assert.equal(summary(await runOnce(made)), "passed");
+  for (let index = 0; index < 5; index++) assert.equal(summary(await run(made)), "passed");
   assert.equal(echo.accepted(), 1);
 
   for (const socket of echo.sockets) socket.destroy();
   await until(() => losses === 1, "the loss was told");
-  assert.equal(summary(await runOnce(made)), "passed");
+  assert.equal(summary(await run(made)), "passed");
   assert.equal(echo.accepted(), 2);
 
   // Dropped at the very moment it is used again.
   for (const socket of echo.sockets) socket.destroy();
-  assert.equal(summary(await runOnce(made)), "passed");
-  const both = await Promise.all([runOnce(made), runOnce(made)]);
+  assert.equal(summary(await run(made)), "passed");
+  const both = await Promise.all([run(made), run(made)]);
   assert.deepEqual(both.map(summary), ["passed", "passed"]);
   await until(() => echo.sockets.size === 1, "one connection was kept");
 });
@@ -125,7 +125,7 @@ test("without persistent every run connects anew and leaves nothing open", async
   const echo = await fake(t, (socket) => socket.on("data", (chunk) => socket.write(chunk)));
   const made = check(t, echo.addr, { send: "hi", expect: "hi" });
 
-  for (let index = 0; index < 3; index++) assert.equal(summary(await runOnce(made)), "passed");
+  for (let index = 0; index < 3; index++) assert.equal(summary(await run(made)), "passed");
 
   assert.equal(echo.accepted(), 3);
   await until(() => echo.sockets.size === 0, "all connections were closed");
@@ -143,23 +143,23 @@ test("TLS is verified, warns of a certificate that ends soon, and can be told no
   const addr = `127.0.0.1:${typeof address === "object" && address !== null ? address.port : 0}`;
   const trusted = { ca_file: authority.caFile };
 
-  const soon = await runOnce(check(t, addr, { tls: trusted, expect: "hello" }));
+  const soon = await run(check(t, addr, { tls: trusted, expect: "hello" }));
   assert.equal(summary(soon), "passed");
   assert.match(soon.outcome === "passed" ? (soon.warnings ?? []).join() : "", /ends in [45] days/);
-  const quiet = await runOnce(check(t, addr, { tls: trusted, certificate_expiry_days: 3 }));
+  const quiet = await run(check(t, addr, { tls: trusted, certificate_expiry_days: 3 }));
   assert.deepEqual([quiet.outcome, "warnings" in quiet], ["passed", false]);
-  assert.equal(summary(await runOnce(check(t, addr, { tls: true }))), "failed/tls");
+  assert.equal(summary(await run(check(t, addr, { tls: true }))), "failed/tls");
   assert.equal(
-    summary(await runOnce(check(t, addr, { tls: { ...trusted, server_name: "other.test" } }))),
+    summary(await run(check(t, addr, { tls: { ...trusted, server_name: "other.test" } }))),
     "failed/tls",
   );
   assert.equal(
-    summary(await runOnce(check(t, addr, { tls: { ...trusted, server_name: "duck.test" } }))),
+    summary(await run(check(t, addr, { tls: { ...trusted, server_name: "duck.test" } }))),
     "passed",
   );
-  assert.equal(summary(await runOnce(check(t, addr, { tls: { skip_verify: true } }))), "passed");
+  assert.equal(summary(await run(check(t, addr, { tls: { skip_verify: true } }))), "passed");
   assert.equal(
-    summary(await runOnce(check(t, addr, { tls: { ca_file: "/nowhere.pem" } }))),
+    summary(await run(check(t, addr, { tls: { ca_file: "/nowhere.pem" } }))),
     "inconclusive/internal",
   );
 });

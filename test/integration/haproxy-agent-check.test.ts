@@ -11,6 +11,8 @@ import { fileURLToPath } from "node:url";
 import { serveAgentCheck } from "../../agent/agent-check.js";
 import type { OwnWord } from "../../agent/own-word.js";
 import { ask } from "../../appliers/haproxy/cli.js";
+import { systemClock } from "../../common/clock.js";
+import { raceDeadline } from "../../common/deadline.js";
 import { longTest } from "../support/effort.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePorts } from "../support/free-port.js";
@@ -37,7 +39,7 @@ clusters:
   web:
     type: http
     nodes: ["127.0.0.1:${one}", "127.0.0.1:${other}"]
-    health_checks: [{ type: http, url: /health, interval: 200ms, timeout: 5s }]
+    health_checks: [{ type: http, url: /health, interval: 200ms, timeout: 500ms }]
     balancers:
       - type: haproxy
         mode: file
@@ -75,11 +77,11 @@ coordinator: { id: c1, data_dir: data, listen: "127.0.0.1:${grpc}", http: false 
     await coordinator.kill();
     await dying.kill();
     const diedMs = performance.now();
-    await becomes("DOWN (agent)");
+    const isInTime = await raceDeadline(systemClock, 3_000, becomes("DOWN (agent)"), false);
     const tookMs = performance.now() - diedMs;
     t.diagnostic(`HAProxy knew after ${tookMs.toFixed(0)} ms`);
 
-    assert.ok(tookMs < 6_000, `${tookMs} ms`);
+    assert.ok(isInTime, `${tookMs} ms`);
     assert.equal(await statusOf(masterSocket, `127.0.0.1:${other}`), "no check");
     const again = await startWeb(t, one);
     await becomes("no check");

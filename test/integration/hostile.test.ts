@@ -95,7 +95,7 @@ longTest("a pause of the whole process takes no node down", async (context) => {
     service.close();
   });
   const { port } = service.address() as AddressInfo;
-  const check = "{type: http, url: /, every: 200ms, timeout: 2s}";
+  const check = "{type: http, url: /, every: 200ms, timeout: 500ms}";
   const { program, control } = await startCoordinatorProgram(
     context,
     coordinatorYaml(`clusters: {web: {type: http, nodes: ["127.0.0.1:${port}"], health_checks: [${check}]}}`),

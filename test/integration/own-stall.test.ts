@@ -101,7 +101,7 @@ test("a request to HAProxy", async (t) => {
   await silentPeer(t, createServer({ allowHalfOpen: true }), path);
   const clock = useVirtualTime(t);
 
-  assert.match(await outcomeAfterStall(clock, 10_000, ask(path, "show info")), /did not answer within 10 s/);
+  assert.match(await outcomeAfterStall(clock, 5_000, ask(path, "show info")), /did not answer within 5 s/);
 });
 
 test("a request to Envoy", async (t) => {

@@ -14,8 +14,10 @@ import { systemClock } from "../../common/clock.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import { seededRandom } from "../../common/random.js";
+import { VirtualClock } from "../../common/virtual-clock.js";
 import { fakeCheckConfig } from "../support/fake-service.js";
 import { freePort } from "../support/free-port.js";
+import { blockEventLoop } from "../support/stall.js";
 import { until } from "../support/until.js";
 import { lineCheck, openLines, type Line } from "../support/lines.js";
 
@@ -103,24 +105,56 @@ function echoCheck({ address, onConnectionLost }: CheckContext): Check {
 }
 
 type Observed = { readonly report: ObservationReport; readonly atMs: number };
-type Watching = { readonly seen: Observed[]; readonly isDisturbed: () => boolean };
 
-function watch(nodes: readonly ScheduledNode[], over: Partial<ScheduleOptions> = {}): Watching {
+function watch(nodes: readonly ScheduledNode[], over: Partial<ScheduleOptions> = {}): Observed[] {
+  const { clock = systemClock } = over;
   const seen: Observed[] = [];
   const schedule = createSchedule({
-    clock: systemClock,
+    clock,
     random: seededRandom(7),
     createCheck: echoCheck,
     execChecks: {},
     processWatcher: null,
     // Other programs may keep this machine busy; what is measured here must not stretch with it.
     selfDoubtSource: null,
-    onReports: (batch) => seen.push(...batch.map((report) => ({ report, atMs: performance.now() }))),
+    onReports: (batch) => seen.push(...batch.map((report) => ({ report, atMs: clock.monotonicMs() }))),
     ...over,
   });
   cleanups.push(() => schedule.close());
   schedule.assign(nodes);
-  return { seen, isDisturbed: () => schedule.stats().stalls > 0 || schedule.selfDoubt().level > 0 };
+  return seen;
+}
+
+/** Real sockets and processes in virtual time, so that what is measured does not depend on the machine's speed. */
+function watchInVirtualTime(addr: string, over: Partial<ScheduleOptions> = {}) {
+  const clock = new VirtualClock();
+  const counts = { pending: 0, lost: 0 };
+  const createCheck = (context: CheckContext): Check => {
+    const onConnectionLost = (): void => {
+      counts.lost += 1;
+      context.onConnectionLost();
+    };
+    const check = echoCheck({ ...context, onConnectionLost });
+    const run: Check["run"] = async (signal) => {
+      counts.pending += 1;
+      const observation = await check.run(signal);
+      counts.pending -= 1;
+      // The schedule waits longer for a service that is usually slow.
+      return { ...observation, latencyMs: 0 };
+    };
+    return { ...check, run };
+  };
+  const seen = watch([nodeAt(addr)], { ...over, clock, createCheck });
+  /** For a service that responds: no time passes while a check waits for it. */
+  const advanceUntil = async (isDone: () => boolean, limitMs: number): Promise<void> => {
+    for (let passedMs = 0; ; passedMs += 10) {
+      await until(() => counts.pending === 0, "the service responds");
+      if (isDone()) return;
+      assert.ok(passedMs < limitMs, `not within ${limitMs} virtual ms`);
+      await clock.advance(10);
+    }
+  };
+  return { clock, seen, counts, advanceUntil };
 }
 
 function nodeAt(addr: string, over = {}): ScheduledNode {
@@ -141,25 +175,21 @@ const hasProc = process.platform === "linux";
 test(
   "kill -9 is told as an exit within moments of the close of its connection",
   { skip: !hasProc },
-  async (t) => {
+  async () => {
     const port = await freePort();
     const { child } = await start(ECHO, port);
     const addr = `127.0.0.1:${port}`;
     const watcher = await learned(addr);
-    const { seen, isDisturbed } = watch([nodeAt(addr)], { processWatcher: watcher });
-    await until(() => seen.length >= 1, "a first pass");
+    const { seen, counts, advanceUntil } = watchInVirtualTime(addr, { processWatcher: watcher });
+    await advanceUntil(() => seen.length >= 1, 5_000);
 
-    // To end, it needs a processor.
-    const gone = once(child, "exit").then(() => performance.now());
     child.kill("SIGKILL");
-    await until(() => seen.some(({ report }) => report.hasProcessExited), "the exit is told");
+    await Promise.all([once(child, "exit"), until(() => counts.lost > 0, "the connection closes")]);
+    await advanceUntil(() => seen.some(({ report }) => report.hasProcessExited), 240);
 
     const told = seen.find(({ report }) => report.hasProcessExited);
     assert.ok(told?.report.observation.outcome === "failed");
     assert.match(told.report.observation.detail, /process \d+ has exited and nobody listens/);
-    const tookMs = told.atMs - (await gone);
-    assert.ok(tookMs < 250 || isDisturbed(), `${tookMs} ms`);
-    t.diagnostic(`exit to report: ${tookMs.toFixed(1)} ms`);
   },
 );
 
@@ -236,29 +266,22 @@ test("exits are seen behind unix sockets as well", { skip: !hasProc }, async () 
 test("a stopped process fails three times in a row about 1.25 s after the first look it left unanswered", async () => {
   const port = await freePort();
   const { child } = await start(ECHO, port);
-  // A machine that keeps us from running stretches what we measure, rightly: then it is measured again.
-  for (let attempt = 1; ; attempt++) {
-    const { seen, isDisturbed } = watch([nodeAt(`127.0.0.1:${port}`)]);
-    await until(() => seen.length >= 2 && seen.at(-1)?.report.observation.outcome === "passed", "two passes");
-    seen.length = 0;
+  const { clock, seen, advanceUntil } = watchInVirtualTime(`127.0.0.1:${port}`);
+  await advanceUntil(() => seen.length >= 2, 5_000);
+  assert.ok(seen.every(({ report }) => report.observation.outcome === "passed"));
 
-    child.kill("SIGSTOP");
-    const isThird = ({ report }: Observed): boolean =>
-      report.observation.outcome === "failed" && report.consecutive === 3;
-    await until(() => seen.some(isThird), "three failures");
-    child.kill("SIGCONT");
-    await until(() => seen.at(-1)?.report.observation.outcome === "passed", "it passes again");
+  child.kill("SIGSTOP");
+  const isThird = ({ report }: Observed): boolean =>
+    report.observation.outcome === "failed" && report.consecutive === 3;
+  await clock.advanceUntil(() => seen.some(isThird), 5_000, 10);
+  child.kill("SIGCONT");
+  await advanceUntil(() => seen.at(-1)?.report.observation.outcome === "passed", 5_000);
 
-    const doubt = seen.find(({ report }) => report.isDoubt);
-    assert.ok(doubt !== undefined);
-    const firstMs = doubt.report.takenAtMs - doubt.report.observation.latencyMs;
-    const tookMs = (seen.find(isThird)?.atMs ?? NaN) - firstMs;
-    assert.ok(tookMs >= 1_240, `${tookMs} ms`);
-    if (isDisturbed() && attempt < 5) continue;
-    // Where it never is quiet, checks/schedule/create.test.ts says it alone, in virtual time.
-    assert.ok(tookMs < 1_450 || isDisturbed(), `${tookMs} ms`);
-    return;
-  }
+  const doubt = seen.find(({ report }) => report.isDoubt);
+  assert.ok(doubt !== undefined);
+  const firstMs = doubt.report.takenAtMs - doubt.report.observation.latencyMs;
+  const tookMs = (seen.find(isThird)?.atMs ?? NaN) - firstMs;
+  assert.ok(tookMs >= 1_240 && tookMs < 1_300, `${tookMs} ms`);
 });
 
 /** Doubt would stretch the timeouts beyond the stalls, and chance would take the looks out of step. */
@@ -288,11 +311,11 @@ test("an observer that stalls while 300 replies wait believes no timeout", async
       if (asked.push(line) === 1)
         setImmediate(() => {
           for (const { far } of asked.splice(0)) far.write(".");
-          stall(50 + LATENESS_MS);
+          blockEventLoop(50 + LATENESS_MS);
         });
     },
   };
-  const { seen } = watch([{ ...nodeAt("127.0.0.1:1"), checks }], {
+  const seen = watch([{ ...nodeAt("127.0.0.1:1"), checks }], {
     ...UNSTRETCHED,
     createCheck: ({ config }) => lineCheck(lines[Number(config.id)] as Line, "data", looks),
   });
@@ -318,7 +341,7 @@ test("a timeout that passes while another is judged waits for the end of its rep
       const startedMs = performance.now();
       const answer = (index: number): void => {
         lines[index]?.far.end("the answer");
-        stall(startedMs + (timeoutsMs[index] ?? NaN) + LATENESS_MS - performance.now());
+        blockEventLoop(startedMs + (timeoutsMs[index] ?? NaN) + LATENESS_MS - performance.now());
       };
       // Between the two immediates the first timeout passes, after them the second.
       setImmediate(() => {
@@ -331,7 +354,7 @@ test("a timeout that passes while another is judged waits for the end of its rep
     fakeCheckConfig({ id: String(index), timeoutMs, fall: 1 }),
   );
   let assignedMs: number | null = performance.now();
-  const { seen } = watch([{ ...nodeAt("127.0.0.1:1"), checks }], {
+  const seen = watch([{ ...nodeAt("127.0.0.1:1"), checks }], {
     ...UNSTRETCHED,
     // Assigned at one moment, both looks begin at one moment.
     clock: { ...systemClock, monotonicMs: () => assignedMs ?? performance.now() },
@@ -343,11 +366,6 @@ test("a timeout that passes while another is judged waits for the end of its rep
 
   assert.equal(looks.aborted, 0, "a reply that lay in its socket was given up");
 });
-
-function stall(durationMs: number): void {
-  const endMs = performance.now() + durationMs;
-  while (performance.now() < endMs);
-}
 
 test("the canary on loopback answers, and the source keeps no process alive", async () => {
   const source = createSelfDoubtSource();

@@ -79,6 +79,11 @@ balancers:
       .map(({ data }) => data["to"])
       .filter((to, at, all) => to !== (all[at - 1] ?? "healthy"));
   assert.deepEqual([movesOf(first), movesOf(second)], [[], ["down"]], JSON.stringify(since));
+  const ofSecond = since.filter(({ type, data }) => type === "state" && data.addr === second.addr);
+  assert.ok(
+    ofSecond.every(({ data }, at) => data["to"] !== ofSecond[at - 1]?.data["to"]),
+    `a change is recorded twice: ${JSON.stringify(ofSecond)}`,
+  );
   assert.ok(since.filter(({ data }) => data.message.includes("healthy → down")).length <= 1);
   assert.equal(since.filter(({ type }) => type === "delivery.converged").length, 1);
   assert.deepEqual(

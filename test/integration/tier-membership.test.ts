@@ -67,11 +67,12 @@ test("a fourth joins by token, catches up, votes; one is replaced; a removed id 
     /4 coordinators vote: they bear no more losses than 3/.test((await tier.duckctl("status")).out),
   );
 
-  // Where it leads, and its successor is late, it says so and stays.
-  await eventually(
-    "c1 is removed",
-    async () => (await tier.duckctl("coordinators", "remove", "c1", "--yes")).code === 0,
-  );
+  // If c1 is the leader and its successor is late, it refuses and asks for a retry. No other failure is accepted.
+  const removed = await eventually("c1 hands over", async () => {
+    const result = await tier.duckctl("coordinators", "remove", "c1", "--yes");
+    return !result.err.includes("did not take it in time") && result;
+  });
+  assert.equal(removed.code, 0, removed.err);
   await eventually("three are left", async () => (await rowsOf(tier)).length === 3);
   const again = await tier.duckctl("coordinators", "add", "c1");
   assert.equal(again.code, 6);

@@ -54,10 +54,7 @@ longTest(
 );
 
 test("a leader that stood still, and was followed, answers nothing that is not true any more", async (t) => {
-  const tier = await startCoordinatorTier(t, {
-    yaml: "clusters: {web: {type: tcp}}",
-    raft: () => (IS_IN_ETCD ? "" : "election_timeout: 3s"),
-  });
+  const tier = await startCoordinatorTier(t, { yaml: "clusters: {web: {type: tcp}}" });
   await tier.settled();
   const leader = await tier.leader();
   const others = tier.members.map(({ id }) => id).filter((id) => id !== leader.id);
@@ -72,7 +69,7 @@ test("a leader that stood still, and was followed, answers nothing that is not t
   atEnd(t, () => {
     for (const client of clients) client.close();
   });
-  const before = await Promise.all(clients.map(({ call }) => call.listCoordinators({})));
+  await Promise.all(clients.map(({ call }) => call.listCoordinators({})));
 
   leader.program().signal("SIGSTOP");
   const questions = Promise.all(
@@ -84,15 +81,23 @@ test("a leader that stood still, and was followed, answers nothing that is not t
     eventually(args.join(" "), async () => (await tier.ask(others[0] ?? "", ...args)).code === 0);
   await change("nodes", "disable", "web", "10.0.0.1:80");
   if (token !== null) await change("tokens", "revoke", token);
+  const witness = createGrpcClient(ControlService, tier.of(others[0] ?? "").grpc);
+  atEnd(t, () => witness.close());
+  const successor = await eventually("a successor", async () => {
+    const seen = await witness.call.listCoordinators({}).catch(() => null);
+    return seen !== null && others.includes(seen.leaderId) && seen;
+  });
   leader.program().signal("SIGCONT");
 
-  for (const [{ tokens }, { term }, { nodes }] of await questions) {
+  for (const [{ tokens }, { term, leaderId }, { nodes }] of await questions) {
     assert.deepEqual(
       tokens.map(({ id, state }) => [id, state]),
       token === null ? [] : [[token, "revoked"]],
     );
     assert.equal(nodes[0]?.overlay, "disabled");
-    assert.ok(before.every((known) => term > known.term));
+    assert.ok(term >= successor.term, `term ${term} is older than ${successor.term}`);
+    // A later term may have any leader.
+    if (term === successor.term) assert.equal(leaderId, successor.leaderId);
   }
 });
 

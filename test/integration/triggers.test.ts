@@ -126,7 +126,7 @@ test("inherit_env passes on the coordinator's environment", async (t) => {
 test("a command that outlives its timeout is ended with all its children, and says so", async (t) => {
   const tier = await tierWith(
     t,
-    `{name: t, on: [active], do: [{type: shell, cwd: FOLDER, timeout: 4s, commands:
+    `{name: t, on: [active], do: [{type: shell, cwd: FOLDER, timeout: 500ms, commands:
         ['echo begun; sleep 60 & echo $! > child; wait', 'touch never']}]}`,
   );
 
@@ -134,7 +134,7 @@ test("a command that outlives its timeout is ended with all its children, and sa
   const [run] = await runsWhen(tier, ([newest]) => hasEnded(newest));
 
   assert.deepEqual([run?.outcome, run?.exitCode, run?.outputTail], ["failed", null, "begun\n"]);
-  assert.match(run?.error ?? "", /timeout of 4000 ms has passed/);
+  assert.match(run?.error ?? "", /timeout of 500 ms has passed/);
   assert.ok(!existsSync(join(tier.folder, "never")));
   const child = readFileSync(join(tier.folder, "child"), "utf8").trim();
   const state = (): Promise<string> => readFile(`/proc/${child}/stat`, "utf8").catch(() => "gone");
@@ -161,19 +161,19 @@ test("a failed run is tried again as often as retries say, and then counts by it
 test("a throttled trigger joins the events in between into one run with the newest state", async (t) => {
   const tier = await tierWith(
     t,
-    `{name: t, on: [nodes], throttle: 4s, do: [{type: shell, cwd: FOLDER, commands: ['echo $nodes_count >> counts']}]}`,
+    `{name: t, on: [nodes], throttle: 1500ms, do: [{type: shell, cwd: FOLDER, commands: ['echo $nodes_count >> counts']}]}`,
   );
 
   await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
   await runsWhen(tier, ([run]) => run !== undefined && run.outcome !== "pending");
-  for (const at of [2, 3, 4]) await tier.duckctl("nodes", "add", "web", `10.0.0.${at}:80`);
+  await Promise.all([2, 3, 4].map((at) => tier.duckctl("nodes", "add", "web", `10.0.0.${at}:80`)));
   const runs = await runsWhen(tier, (all) => all.length >= 2 && all.every(hasEnded));
 
   const counts = readFileSync(join(tier.folder, "counts"), "utf8").trim().split("\n");
   assert.equal(counts.at(-1), "4");
   assert.ok(runs.length < 4, `${runs.length} runs`);
   const [second, first] = runs.map((run) => Date.parse(run.startedAt));
-  assert.ok((second ?? 0) - (first ?? 0) >= 4_000);
+  assert.ok((second ?? 0) - (first ?? 0) >= 1_500);
 });
 
 test("the runs of one trigger go in the order of their events, one after the other", async (t) => {

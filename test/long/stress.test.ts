@@ -7,6 +7,8 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
+import { systemClock } from "../../common/clock.js";
+import { raceDeadline } from "../../common/deadline.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { atEnd } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
@@ -122,15 +124,15 @@ test("four hundred clients that send a byte now and then keep nobody else waitin
   for (let round = 0; round < 20; round++) {
     for (const socket of sockets) if (socket.writable) socket.write("a");
     const startedMs = performance.now();
-    const [livez] = await Promise.all([fetch(`http://${http}/livez`), addrs()]);
+    const answers = Promise.all([fetch(`http://${http}/livez`), addrs()]);
+    const [livez] =
+      (await raceDeadline(systemClock, 2_000, answers, null)) ?? assert.fail("no answer within 2 s");
     assert.equal(await livez.text(), "ok\n");
     slowestMs = Math.max(slowestMs, performance.now() - startedMs);
     await delay(100);
   }
 
   t.diagnostic(`slowest answer: ${Math.round(slowestMs)} ms`);
-  // Sooner than a place would become free by the slow ones' timeout.
-  assert.ok(slowestMs < 8_000, `${slowestMs} ms`);
 });
 
 test("a configuration of five megabytes is validated, applied over the network, and compared", async (t) => {

@@ -2,6 +2,7 @@ import type { TestContext } from "node:test";
 
 import { systemClock } from "../../common/clock.js";
 import type { CheckType, JsonObject } from "../../common/config/model.js";
+import { withDeadline } from "../../common/deadline.js";
 import { formatAddress } from "../../common/model/address.js";
 import type { Address } from "../../common/model/address.js";
 import type { Observation } from "../../common/model/observation.js";
@@ -51,14 +52,8 @@ export function checkContext(given: {
 }
 
 /** Runs a check once, aborting it at the timeout as the schedule does. */
-export async function runOnce(check: Check, timeoutMs = PATIENCE_MS): Promise<Observation> {
-  const controller = new AbortController();
-  const cancel = systemClock.after(timeoutMs, () => controller.abort());
-  try {
-    return await check.run(controller.signal);
-  } finally {
-    cancel();
-  }
+export function runOnce(check: Check, timeoutMs = PATIENCE_MS): Promise<Observation> {
+  return withDeadline(systemClock, timeoutMs, (signal) => check.run(signal));
 }
 
 /** An observation in a word or two: `passed`, `failed/refused`. */
