@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "../../common/clock.js";
 import { systemClock } from "../../common/clock.js";
+import { Deadline } from "../../common/deadline.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { silentLogger } from "../../common/logger.js";
 import { seededRandom } from "../../common/random.js";
@@ -151,8 +152,9 @@ type Machine = { readonly disk: Disk; readonly clock: Clock };
 
 /** The clock of a process that ends with `life`: no timer of it fires afterwards. */
 function clockOf(life: AbortSignal): Clock {
-  return {
+  const clock: Clock = {
     ...systemClock,
+    deadline: (durationMs, onExpired) => new Deadline(clock, durationMs, onExpired).cancel,
     after: (durationMs, callback) => {
       const cancel = systemClock.after(durationMs, () => {
         life.removeEventListener("abort", cancel);
@@ -162,6 +164,7 @@ function clockOf(life: AbortSignal): Clock {
       return cancel;
     },
   };
+  return clock;
 }
 
 function open({ disk, clock }: Machine): Promise<ReplicatedLog> {
