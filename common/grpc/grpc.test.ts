@@ -5,7 +5,6 @@ import { connect, createServer } from "node:net";
 import type { AddressInfo, Socket } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { setTimeout as delay } from "node:timers/promises";
 import { Client, Metadata, credentials, status } from "@grpc/grpc-js";
 import { create } from "@bufbuild/protobuf";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";

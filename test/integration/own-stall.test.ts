@@ -97,7 +97,7 @@ test("a single health check", async () => {
 });
 
 test("a request to HAProxy", async (t) => {
-  const path = join(await temporaryFolder(t), "haproxy.sock");
+  const path = join(temporaryFolder(t), "haproxy.sock");
   await silentPeer(t, createServer({ allowHalfOpen: true }), path);
   const clock = useVirtualTime(t);
 
@@ -206,7 +206,7 @@ function redisDriver(clock: VirtualClock) {
   return { driver, reply };
 }
 
-type PendingReply = { resolve(reply: string): void; reject(why: unknown): void };
+type PendingReply = { readonly resolve: (reply: string) => void; readonly reject: (why: unknown) => void };
 
 test("a Redis status, which is requested again when its reply has waited out the stall", async () => {
   const clock = new VirtualClock();
