@@ -1,4 +1,5 @@
 import { Agent, request } from "node:http";
+import { setTimeout as delay } from "node:timers/promises";
 
 /** How requests ended, by how their connections are used. */
 export type LoadReport = { requests: number; readonly failures: string[] };
@@ -16,7 +17,7 @@ const CLIENTS = 4;
 const ANSWER_MS = 10_000;
 
 /** Clients that ask a proxy one request after the other; whatever is no 200 is a failure, with the time it came at. */
-export function startSteadyLoad(port: number): SteadyLoad {
+export function startSteadyLoad(port: number, { pauseMs = 0 } = {}): SteadyLoad {
   let isOver = false;
   const pool = new Agent({ keepAlive: true, maxSockets: CLIENTS });
   const run = async (agent: Agent | false, report: LoadReport): Promise<void> => {
@@ -24,6 +25,7 @@ export function startSteadyLoad(port: number): SteadyLoad {
       const problem = await get(port, agent);
       report.requests++;
       if (problem !== null) report.failures.push(`${new Date().toISOString()} ${problem}`);
+      if (pauseMs > 0) await delay(pauseMs);
     }
   };
   const fresh: LoadReport = { requests: 0, failures: [] };
