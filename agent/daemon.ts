@@ -3,7 +3,6 @@ import { addGenTlsCommand } from "../common/daemon/gen-tls.js";
 import { ClusterduckError } from "../common/errors.js";
 import type { DaemonProgram } from "../common/daemon/command-line.js";
 import { addJoinCommand } from "./join/join-command.js";
-import { runServer } from "./servers/run-server.js";
 import type { RunServerOptions } from "./servers/run-server.js";
 import { addStatusCommand } from "./status-command.js";
 
@@ -40,8 +39,10 @@ export const agentDaemon: DaemonProgram = {
       new Option("--user <name>", "run the server as this user"),
       new Option("--drain <time>", "how long its clients have to leave before it is stopped").default("10s"),
     ],
-    run: (words, { file, logger, options }) =>
-      runServer(words, { file, logger, options: options as unknown as RunServerOptions }),
+    run: async (words, { file, logger, options }) => {
+      const { runServer } = await import("./servers/run-server.js");
+      await runServer(words, { file, logger, options: options as unknown as RunServerOptions });
+    },
   },
   addCommands: (context) => {
     addStatusCommand(context);

@@ -118,7 +118,8 @@ function check(
   const report = (path: readonly PathSegment[], message: string, details?: ProblemDetails): void => {
     source.report(pathInFile(path), isStrayClusterKey(path) ? STRAY_CLUSTER_KEY : message, details, unread);
   };
-  const parsed = fileSchema.safeParse(arranged, { error: noteAllowed });
+  // Zod would compile a parser for each object schema, which takes longer than one file's validation saves.
+  const parsed = fileSchema.safeParse(arranged, { error: noteAllowed, jitless: true });
   if (!parsed.success) reportIssues(parsed.error.issues, arranged, report);
   crossCheck(arranged, report);
   if (!parsed.success || source.problems.length > 0) return undefined;

@@ -1,23 +1,12 @@
-import { relative } from "node:path";
 import { Option } from "commander";
 
-import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { DaemonProgram, RunRequest } from "../../common/daemon/command-line.js";
 import { addGenTlsCommand } from "../../common/daemon/gen-tls.js";
-import { packageRoot } from "../../common/package-root.js";
-import { startCoordinator } from "./coordinator.js";
-import { startEmbedded } from "./dev/embedded.js";
-import { startExample } from "./dev/example.js";
-import { installCommand } from "./dev/example-services.js";
-import { greeting } from "./dev/greeting.js";
 import { addMaintenanceCommands } from "../offline/maintenance-commands.js";
-import { configSource, runCoordinatorService } from "./service.js";
 import { addStatusCommand } from "../offline/status-command.js";
 import { addTierCommands } from "../offline/tier-commands.js";
 
 const PROGRAM = "duck-coordinator";
-/** How long the example's services have for their first state before people are told to look, milliseconds. */
-const FIRST_STATES_MS = 10_000;
 
 /** What the program duck-coordinator is made of. */
 export const coordinatorDaemon: DaemonProgram = {
@@ -56,53 +45,24 @@ export const coordinatorDaemon: DaemonProgram = {
   },
 };
 
+/** Loads the coordinator itself, which `status`, `reload` and the other commands do not need. */
 async function run({ file, config, pidFile, logger, options }: RunRequest): Promise<void> {
   if (config === null) {
-    await runExample({ pidFile, logger });
+    const { runExample } = await import("./dev/run-example.js");
+    await runExample(PROGRAM, { pidFile, logger });
     return;
   }
   const hasAgent = options["dev"] === true;
+  const { configSource, runCoordinatorService } = await import("./service.js");
   await runCoordinatorService({
     program: PROGRAM,
     config: configSource(file),
     env: process.env,
     pidFile,
     logger,
-    start: hasAgent ? startEmbedded : startCoordinator,
+    start: hasAgent
+      ? (await import("./dev/embedded.js")).startEmbedded
+      : (await import("./coordinator.js")).startCoordinator,
     hasAgent,
   });
-}
-
-async function runExample({ pidFile, logger }: Pick<RunRequest, "pidFile" | "logger">): Promise<void> {
-  const root = packageRoot();
-  const example = await startExample(root, process.env);
-  const { grpc, http } = example.ports;
-  process.stdout.write(`In some seconds http://127.0.0.1:${http}/ shows what runs here.\n\n`);
-  const words = {
-    // npx finds the programs of the folder that it is called in.
-    duckctl: relative(root, process.cwd()) === "" ? "npx duckctl" : "duckctl",
-    server: grpc === CONFIG_DEFAULTS.coordinator.grpc.port ? null : `127.0.0.1:${grpc}`,
-    install: installCommand,
-  };
-  try {
-    await runCoordinatorService({
-      program: PROGRAM,
-      config: example.file,
-      env: example.env,
-      pidFile,
-      logger,
-      start: startEmbedded,
-      hasAgent: true,
-      // What it asks people to try works from the first moment on.
-      onStarted: (coordinator) => {
-        coordinator
-          .firstStates(FIRST_STATES_MS)
-          .then((unseen) => process.stdout.write(greeting(example, unseen, words)))
-          // It stops before it was ready.
-          .catch(() => undefined);
-      },
-    });
-  } finally {
-    await example.stop();
-  }
 }

@@ -3,7 +3,6 @@ import type { CoordinatorConfig, EtcdConfig } from "../../common/config/model.js
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import { networkIdentity } from "../../common/net/host-identity.js";
-import { openEtcdLog } from "../log/etcd/open-etcd-log.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { realDisk } from "../log/storage/disk.js";
 import { moveAside } from "../log/storage/restore-snapshot.js";
@@ -39,6 +38,7 @@ const LIFE_MIN_MS = 2_000;
 export async function openInEtcd(options: OpenInEtcdOptions, known: TierFile | null): Promise<MemberInEtcd> {
   const { config, etcd, address, clock, logger, signal, onWaiting } = options;
   const { dataDir, id, raft } = config;
+  const { openEtcdLog } = await import("../log/etcd/open-etcd-log.js");
   await realDisk.makeDirectory(dataDir);
   const lock = await realDisk.lock(dataDir);
   let opened: ReplicatedLog | null = null;

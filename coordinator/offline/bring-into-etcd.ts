@@ -1,5 +1,4 @@
 import type { EtcdConfig } from "../../common/config/model.js";
-import { restoreIntoEtcd } from "../log/etcd/restore-into-etcd.js";
 import type { LogPosition } from "../log/replicated-log.js";
 import { realDisk } from "../log/storage/disk.js";
 import { readSnapshotFile } from "../log/storage/snapshot-file.js";
@@ -23,6 +22,7 @@ export async function bringIntoEtcd({
   readonly dataDir: string;
   readonly isAgreed: boolean;
 }): Promise<LogPosition> {
+  const { restoreIntoEtcd } = await import("../log/etcd/restore-into-etcd.js");
   const { last, data } = await readSnapshotFile(realDisk, file);
   const machine = new StateMachine();
   await machine.load(data);

@@ -113,6 +113,9 @@ test("whatever cannot be answered is refused in the same form, and nothing chang
     [`GET /api/v1/clusters/${long}`, 404],
     [`GET /${long.repeat(40)}`, 431],
     ["QUERY /api/v1/nodes", 405],
+    ["POST /api/v1/nothing", 404],
+    ["DELETE /api/v1/nodes/web/a:1?x=y", 405],
+    ["GET /api/v1/nodes/web/a:1/drain", 405],
     ["HELLO /", 400],
   ];
   for (const [request, status] of refusals) {

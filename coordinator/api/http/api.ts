@@ -28,13 +28,13 @@ import { addLog } from "./log.js";
 import { countAnswer } from "./count-answer.js";
 import { isJson } from "./foreign.js";
 import { knownHeaders } from "./known-headers.js";
-import { openApiOf } from "./openapi.js";
 import { readRequest } from "./read-request.js";
 import { refusalOf, refuse } from "./refusal.js";
 import { ROUTES, methodOf } from "./routes.js";
 import type { Route } from "./routes.js";
 import { addSession } from "./session.js";
 import { Turns } from "./turns.js";
+import { refuseUnmatched } from "./unmatched.js";
 
 export type ApiOptions = {
   readonly context: ControlContext;
@@ -44,7 +44,6 @@ export type ApiOptions = {
   readonly access: Access;
 };
 
-const VERBS = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "QUERY"] as const;
 /** In JSON a line's end is two characters, and most others are themselves. */
 const CONFIG_BYTES_MAX = 2 * CONFIG_LIMITS.fileBytes;
 /** Of all other changes: to read thirty megabytes of brackets takes ten seconds, in which nobody decides. */
@@ -56,33 +55,22 @@ export function addApi(server: FastifyInstance, options: ApiOptions): void {
   server.removeContentTypeParser("text/plain");
   const turns = new Turns();
   server.addHook("onRequest", async ({ raw }) => turns.take(raw.socket));
-  // The page answers for all other addresses.
-  server.get("/*", async (_request, reply) => reply.callNotFound());
+  refuseUnmatched(server);
   addSession(server, access, (raw) => {
     if (!isJson(raw)) throw notJson(raw);
   });
-  refuseOthers(server, "/session", ["GET", "POST", "DELETE"]);
-  for (const path of new Set(ROUTES.map((route) => route.path))) {
-    const routes = ROUTES.filter((route) => route.path === path);
-    const url = path.replaceAll(/\{(\w+)\}/g, ":$1");
-    for (const route of routes) {
-      server.route({
-        method: route.verb,
-        url,
-        bodyLimit: path === "/config" ? CONFIG_BYTES_MAX : BODY_BYTES_MAX,
-        onRequest: async ({ raw, params }) => {
-          const isChange = route.verb !== "GET";
-          if (isChange && !isJson(raw)) throw notJson(raw);
-          doorkeeper.assertMay(raw, route.method, subjectOf(params));
-        },
-        handler: (request, reply) => answer(route, request, reply, options),
-      });
-    }
-    refuseOthers(
-      server,
-      url,
-      routes.map(({ verb }) => verb),
-    );
+  for (const route of ROUTES) {
+    server.route({
+      method: route.verb,
+      url: route.path.replaceAll(/\{(\w+)\}/g, ":$1"),
+      bodyLimit: route.path === "/config" ? CONFIG_BYTES_MAX : BODY_BYTES_MAX,
+      onRequest: async ({ raw, params }) => {
+        const isChange = route.verb !== "GET";
+        if (isChange && !isJson(raw)) throw notJson(raw);
+        doorkeeper.assertMay(raw, route.method, subjectOf(params));
+      },
+      handler: (request, reply) => answer(route, request, reply, options),
+    });
   }
   const readerOf =
     (method: ControlMethod) =>
@@ -97,9 +85,12 @@ export function addApi(server: FastifyInstance, options: ApiOptions): void {
   const status: FeedOptions["status"] = async (clusters) => statusOf(clusters, options);
   addEvents(server, { context, readerOf: readerOf("watchEvents"), stays, status });
   addLog(server, { stays, readerOf: readerOf("watchLog"), tail: context.logTail });
-  const description = JSON.stringify(openApiOf(context.version));
-  server.get("/openapi.json", async (_request, reply) => reply.type("application/json").send(description));
-  for (const url of ["/events", "/log", "/history", "/openapi.json"]) refuseOthers(server, url, ["GET"]);
+  let description: string | undefined;
+  server.get("/openapi.json", async (_request, reply) => {
+    const { openApiOf } = await import("./openapi.js");
+    description ??= JSON.stringify(openApiOf(context.version));
+    return reply.type("application/json").send(description);
+  });
 }
 
 /** What a path names, for the audit trail. */
@@ -116,21 +107,6 @@ async function statusOf(
   const who = { ...EVERYTHING, clusters, name: "page", from: "" };
   const { signal } = new AbortController();
   return getStatus(create(GetStatusRequestSchema), { signal, caller: who.name, identity: null, who });
-}
-
-/** Says which methods a path knows to whoever comes with another one. */
-export function refuseOthers(server: FastifyInstance, url: string, verbs: readonly string[]): void {
-  const allowed = [...verbs, ...(verbs.includes("GET") ? ["HEAD"] : [])];
-  server.route({
-    method: VERBS.filter((verb) => !allowed.includes(verb)),
-    url,
-    onRequest: async (request, reply) => {
-      const message = `${request.url} knows ${allowed.join(", ")}, not ${request.method}`;
-      reply.header("allow", allowed.join(", "));
-      throw Object.assign(new ClusterduckError("INVALID_ARGUMENT", message), { statusCode: 405 });
-    },
-    handler: async () => undefined,
-  });
 }
 
 async function answer(

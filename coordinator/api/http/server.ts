@@ -82,6 +82,7 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpParts): P
     logger: false,
     forceCloseConnections: true,
     routerOptions: { maxParamLength: PARAM_MAX },
+    schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
     ...UNREADABLE,
   } as const;
   const server =
@@ -127,6 +128,11 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpParts): P
       { cause: thrown, hint: "set another port with `coordinator: {http: HOST:PORT}`" },
     );
   }
+}
+
+/** Routes validate with protobuf. Without this replacement, Fastify loads Ajv and its serializer at every start. */
+function noSchemas(): never {
+  throw new Error("Routes of this server cannot have JSON schemas");
 }
 
 /** An answer that stands behind another one never hears that its connection has ended: what was begun for it would stay. */

@@ -1,0 +1,51 @@
+import { relative } from "node:path";
+
+import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
+import type { RunRequest } from "../../../common/daemon/command-line.js";
+import { packageRoot } from "../../../common/package-root.js";
+import { runCoordinatorService } from "../service.js";
+import { startEmbedded } from "./embedded.js";
+import { startExample } from "./example.js";
+import { installCommand } from "./example-services.js";
+import { greeting } from "./greeting.js";
+
+/** How long the greeting waits for the first states of the example's services, milliseconds. */
+const FIRST_STATES_MS = 10_000;
+
+/** Runs `duck-coordinator --dev` without a configuration file. */
+export async function runExample(
+  program: string,
+  { pidFile, logger }: Pick<RunRequest, "pidFile" | "logger">,
+): Promise<void> {
+  const root = packageRoot();
+  const example = await startExample(root, process.env);
+  const { grpc, http } = example.ports;
+  process.stdout.write(`In some seconds http://127.0.0.1:${http}/ shows what runs here.\n\n`);
+  const words = {
+    // npx finds the programs of the folder that it is called in.
+    duckctl: relative(root, process.cwd()) === "" ? "npx duckctl" : "duckctl",
+    server: grpc === CONFIG_DEFAULTS.coordinator.grpc.port ? null : `127.0.0.1:${grpc}`,
+    install: installCommand,
+  };
+  try {
+    await runCoordinatorService({
+      program,
+      config: example.file,
+      env: example.env,
+      pidFile,
+      logger,
+      start: startEmbedded,
+      hasAgent: true,
+      // What it asks people to try works from the first moment on.
+      onStarted: (coordinator) => {
+        coordinator
+          .firstStates(FIRST_STATES_MS)
+          .then((unseen) => process.stdout.write(greeting(example, unseen, words)))
+          // It stops before it was ready.
+          .catch(() => undefined);
+      },
+    });
+  } finally {
+    await example.stop();
+  }
+}
