@@ -35,7 +35,6 @@ const AGENT_WARM_UP_MS = 10_000;
 /** An agent that starts on a busy machine doubts itself, and checks less often until it no longer does. */
 const CALM_WITHIN_MS = 60_000;
 const HAPROXY_WARM_UP_MS = 5_000;
-const IDLE_AFTER_MS = 10_000;
 
 type Figures = {
   readonly agentCpuMsPer1000: number;
@@ -53,29 +52,16 @@ type Figures = {
 const redis = await startCheckTargets("redis", numbers.redis);
 const http = await startCheckTargets("http", numbers.http);
 try {
-  const idleRssMb = await measureIdle();
   const rounds: Figures[] = [];
   for (let round = 0; round < numbers.rounds; round++) {
     const ours = await measureOurs();
     rounds.push({ ...ours, ...(await measureHaproxy()) });
     process.stderr.write(`${JSON.stringify(rounds.at(-1))}\n`);
   }
-  report(rounds, idleRssMb);
+  report(rounds);
 } finally {
   await redis.program.stop();
   await http.program.stop();
-}
-
-/** An agent without work, connected to its coordinator. */
-async function measureIdle(): Promise<number> {
-  const tier = await startTier("clusters: {}");
-  try {
-    const agent = await tier.startAgent(prefix);
-    await sleep(IDLE_AFTER_MS);
-    return usageOf(agent.pid).rssMb;
-  } finally {
-    await tier.stop();
-  }
 }
 
 async function measureOurs(): Promise<
@@ -207,7 +193,7 @@ backend web
 ${servers("w", http.ports)}`;
 }
 
-function report(rounds: readonly Figures[], idleRssMb: number): void {
+function report(rounds: readonly Figures[]): void {
   const of = (name: keyof Figures, digits?: number): number =>
     rounded(median(rounds.map((figures) => figures[name])), digits);
   const ratio = rounded(of("agentCpuMsPer1000", 3) / of("haproxyCpuMsPer1000", 3), 2);
@@ -221,7 +207,6 @@ function report(rounds: readonly Figures[], idleRssMb: number): void {
       haproxyCpuMsPer1000: of("haproxyCpuMsPer1000"),
       cpuRatio: ratio,
       agentRssMb: of("agentRssMb"),
-      idleAgentRssMb: rounded(idleRssMb),
       haproxyRssMb: of("haproxyRssMb"),
       coordinatorCpuMsPer1000: of("coordinatorCpuMsPer1000"),
       coordinatorRssMb: of("coordinatorRssMb"),
@@ -247,7 +232,6 @@ function report(rounds: readonly Figures[], idleRssMb: number): void {
           String(ratio),
         ],
         ["RSS, MB", String(medians.agentRssMb), String(medians.haproxyRssMb), ""],
-        ["RSS idle, MB", String(medians.idleAgentRssMb), "", ""],
         ["lateness p50 / p99, ms", `${medians.latenessP50Ms} / ${medians.latenessP99Ms}`, "", ""],
         ["checks a second", String(medians.checksPerSecond), "", ""],
         ["coordinator CPU ms per 1,000", String(medians.coordinatorCpuMsPer1000), "", ""],

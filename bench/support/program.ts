@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 /** A process that a bench started, and that ends with it. */
@@ -75,8 +76,9 @@ export function startOurs(
   program: "duck-agent" | "duck-coordinator",
   configFile: string,
   prefix: readonly string[] = [],
+  checkout = fileURLToPath(new URL("../..", import.meta.url)),
 ): Promise<Program> {
-  const bin = fileURLToPath(new URL(`../../bin/${program}.js`, import.meta.url));
+  const bin = join(checkout, "bin", `${program}.js`);
   const [command, ...args] = [...prefix, process.execPath, bin, "-c", configFile];
   return startProgram({
     command,

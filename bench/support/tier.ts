@@ -19,8 +19,12 @@ export type Tier = {
   readonly stop: () => Promise<void>;
 };
 
-/** Starts a coordinator on a folder of its own. `yaml`: the clusters; `FOLDER` stands for that folder. */
-export async function startTier(yaml: string): Promise<Tier> {
+/**
+ * Starts a coordinator on a folder of its own.
+ * @param yaml The clusters. `FOLDER` stands for that folder.
+ * @param checkout Whose programs to run. Default: this checkout.
+ */
+export async function startTier(yaml: string, checkout?: string): Promise<Tier> {
   const folder = await mkdtemp(join(tmpdir(), "duck-bench-"));
   const configFile = join(folder, "clusterduck.yaml");
   const address = `127.0.0.1:${await freePort()}`;
@@ -33,8 +37,11 @@ agent: {id: a1, coordinators: ["${address}"], state_dir: ${folder}/agent}
 `,
   );
   const programs: Program[] = [];
-  const start = async (...options: Parameters<typeof startOurs>): Promise<Program> => {
-    const program = await startOurs(...options);
+  const start = async (
+    name: Parameters<typeof startOurs>[0],
+    prefix: readonly string[] = [],
+  ): Promise<Program> => {
+    const program = await startOurs(name, configFile, prefix, checkout);
     programs.push(program);
     return program;
   };
@@ -43,9 +50,8 @@ agent: {id: a1, coordinators: ["${address}"], state_dir: ${folder}/agent}
     await rm(folder, { recursive: true, force: true });
   };
   try {
-    const coordinator = await start("duck-coordinator", configFile);
-    const startAgent = (prefix: readonly string[] = []): Promise<Program> =>
-      start("duck-agent", configFile, prefix);
+    const coordinator = await start("duck-coordinator");
+    const startAgent = (prefix: readonly string[] = []): Promise<Program> => start("duck-agent", prefix);
     return { folder, configFile, address, httpAddress, coordinator, startAgent, stop };
   } catch (thrown) {
     await stop();
