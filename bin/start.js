@@ -4,11 +4,11 @@
  */
 "use strict";
 const { readFileSync, statSync } = require("node:fs");
-const { join } = require("node:path");
+const path = require("node:path");
 const { Script } = require("node:vm");
 const { crc32 } = require("node:zlib");
 
-const DIST = join(__dirname, "..", "dist");
+const DIST = path.join(__dirname, "..", "dist");
 const CHECKSUM_BYTES = 4;
 
 /** @param {string} program */
@@ -32,8 +32,8 @@ function start(program) {
  * @returns The script, whether V8 accepted the cache, and a function that serializes what V8 has compiled so far.
  */
 function compile(program, dist = DIST) {
-  const cacheFile = join(dist, "bundles", `${program}.cache`);
-  const source = readFileSync(join(dist, "bundles", `${program}.js`));
+  const cacheFile = path.join(dist, "bundles", `${program}.cache`);
+  const source = readFileSync(path.join(dist, "bundles", `${program}.js`));
   const seed = fingerprint(source);
   const cachedData = readCache(cacheFile, seed);
   // Bundles are ASCII, so V8 stores one byte per character. The name has no folder because it is stored in the cache.

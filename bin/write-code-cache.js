@@ -1,5 +1,5 @@
 /**
- * Writes the V8 code caches that are missing or were made by another Node build.
+ * Writes the V8 code caches, unless they are all valid for this Node build.
  * Usage: node bin/write-code-cache.js [DIST_FOLDER]
  *
  * V8 compiles a function on its first call, so each program runs once and its cache is written when it exits. The
@@ -8,8 +8,9 @@
 "use strict";
 const { spawn } = require("node:child_process");
 const fs = require("node:fs");
+const { createServer } = require("node:http");
 const { tmpdir } = require("node:os");
-const { basename, join, resolve } = require("node:path");
+const path = require("node:path");
 const { createInterface } = require("node:readline");
 const v8 = require("node:v8");
 
@@ -18,10 +19,10 @@ const { compile, run } = require("./start.js");
 const RECORD = "--record";
 const TIMEOUT_MS = 120_000;
 
-const [, , first = join(__dirname, "..", "dist"), ...rest] = process.argv;
+const [, , first = path.join(__dirname, "..", "dist"), ...rest] = process.argv;
 if (first === RECORD) record(rest);
 else
-  writeCaches(resolve(first)).catch((error) => {
+  writeCaches(path.resolve(first)).catch((error) => {
     process.stderr.write(
       `warning: Cannot write the code cache, so the programs may start slowly: ${error.message}\n`,
     );
@@ -29,19 +30,21 @@ else
 
 /** @param {string} dist */
 async function writeCaches(dist) {
-  const bundles = join(dist, "bundles");
+  const bundles = path.join(dist, "bundles");
   // npm also runs this in a clone that is not built yet.
   if (!fs.existsSync(bundles)) return;
   const programs = fs
     .readdirSync(bundles)
-    .flatMap((name) => (name.endsWith(".js") ? [basename(name, ".js")] : []));
+    .flatMap((name) => (name.endsWith(".js") ? [path.basename(name, ".js")] : []));
   const uncached = () => programs.filter((program) => !compile(program, dist).isCached);
-  if (programs.every((program) => compile(program, dist).isCached)) return;
+  if (uncached().length === 0) return;
   fs.accessSync(bundles, fs.constants.W_OK);
-  const folder = fs.mkdtempSync(join(tmpdir(), "duck-"));
+  const folder = fs.mkdtempSync(path.join(tmpdir(), "duck-"));
   try {
-    await runPrograms(programs, dist, folder);
+    await runDeployment(dist, folder);
   } finally {
+    // The helper programs, which exit without a parent to serve, and any program that a failure has left out.
+    for (const program of uncached()) await startRecording([dist, program, "--help"], folder).exited;
     fs.rmSync(folder, { recursive: true, force: true });
   }
   const failed = uncached();
@@ -49,47 +52,51 @@ async function writeCaches(dist) {
 }
 
 /**
- * @param {readonly string[]} programs
+ * Runs a coordinator, an agent that checks one node, and `duckctl status`.
  * @param {string} dist
  * @param {string} folder
  */
-async function runPrograms(programs, dist, folder) {
+async function runDeployment(dist, folder) {
   const started = [];
   const start = (program, ...args) => {
     started.push(startRecording([dist, program, ...args], folder));
     return started.at(-1);
   };
   const startDaemon = (program, config) => {
-    fs.writeFileSync(join(folder, `${program}.yaml`), config);
+    fs.writeFileSync(path.join(folder, `${program}.yaml`), config);
     return start(program, "-c", `${program}.yaml`);
   };
-  const coordinator = startDaemon("duck-coordinator", coordinatorConfig(folder));
+  const service = createServer((_request, response) => response.end());
+  await new Promise((done, fail) => service.on("error", fail).listen(0, "127.0.0.1", done));
+  const coordinator = startDaemon("duck-coordinator", coordinatorConfig(folder, service.address().port));
   try {
-    // Without a parent to serve, these exit after their initialization.
-    const helpers = programs.filter((name) => !["duck-coordinator", "duck-agent", "duckctl"].includes(name));
-    for (const helper of helpers) await start(helper).exited;
     const { grpc } = await coordinator.logged("coordinator.started");
-    await startDaemon("duck-agent", agentConfig(folder, grpc)).logged("stream.connected");
+    await startDaemon("duck-agent", agentConfig(folder, grpc)).logged("agent.assigned");
     await start("duckctl", "status", "--server", grpc).exited;
   } finally {
     for (const { stop } of started.toReversed()) await stop();
+    service.close();
   }
 }
 
-/** @param {string} folder */
-function coordinatorConfig(folder) {
+/**
+ * @param {string} folder
+ * @param {number} servicePort
+ */
+function coordinatorConfig(folder, servicePort) {
   return `
 clusters:
   web:
     type: http
+    nodes:
+      - addr: 127.0.0.1:${servicePort}
     health_checks:
-      - type: http
-        url: /health
+      - { type: http, url: /health, every: 50ms }
 coordinator:
   id: c1
   listen: 127.0.0.1:0
   http: 127.0.0.1:0
-  data_dir: ${JSON.stringify(join(folder, "coordinator"))}
+  data_dir: ${JSON.stringify(path.join(folder, "coordinator"))}
 `;
 }
 
@@ -104,7 +111,7 @@ agent:
   coordinators: ["${coordinator}"]
   dns: 127.0.0.1:0
   http: 127.0.0.1:0
-  state_dir: ${JSON.stringify(join(folder, "agent"))}
+  state_dir: ${JSON.stringify(path.join(folder, "agent"))}
 `;
 }
 

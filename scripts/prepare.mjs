@@ -49,6 +49,8 @@ if (purpose === "install") removeLinkToTemporaryClone(root);
 if (!hasModules()) installModules();
 // A tarball is always built afresh, so that it names the current commit.
 if (purpose === "pack" || !isBuilt()) await build();
+// Node may have been upgraded since the build.
+else run(process.execPath, ["bin/write-code-cache.js"]);
 if (purpose === "test") {
   bringTestPackages();
   bringEnvoy();
@@ -91,6 +93,7 @@ function isBuilt() {
     "coordinator",
     "proto",
     "redis",
+    "scripts/bundle.mjs",
     "sentinel",
     "triggers",
     "web",

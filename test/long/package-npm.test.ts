@@ -1,6 +1,7 @@
 /** The tarball of `npm pack` is all that a host with Node needs: none of this checkout's modules is there. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -21,4 +22,9 @@ test("the programs and the page work when npm has installed the tarball", async 
     execFileSync(program, ["version"], { encoding: "utf8" }),
   );
   assert.equal(installed, built);
+
+  const cache = join(folder, "lib/node_modules/clusterduck/dist/bundles/duck-agent.cache");
+  rmSync(cache);
+  npm(folder, "rebuild", "--global", "--prefix", folder, "clusterduck");
+  assert.ok(existsSync(cache), "npm rebuild writes the code cache");
 });
