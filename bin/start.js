@@ -17,7 +17,7 @@ function start(program) {
   try {
     ({ script } = compile(program));
   } catch (error) {
-    if (error.code !== "ENOENT") throw error;
+    if (/** @type {NodeJS.ErrnoException} */ (error).code !== "ENOENT") throw error;
     process.stderr.write(`error: Cannot start ${program}: it is not built yet\n  run: npm run build\n`);
     process.exit(1);
   }
@@ -49,7 +49,7 @@ function compile(program, dist = DIST) {
 
 /** @param {Script} script */
 function run(script, dist = DIST) {
-  script.runInThisContext()(require, dist, (url) => import(url));
+  script.runInThisContext()(require, dist, (/** @type {string} */ url) => import(url));
 }
 
 /**

@@ -57,18 +57,23 @@ async function writeCaches(dist) {
  * @param {string} folder
  */
 async function runDeployment(dist, folder) {
+  /** @type {ReturnType<typeof startRecording>[]} */
   const started = [];
+  /** @param {string} program @param {string[]} args */
   const start = (program, ...args) => {
-    started.push(startRecording([dist, program, ...args], folder));
-    return started.at(-1);
+    const recording = startRecording([dist, program, ...args], folder);
+    started.push(recording);
+    return recording;
   };
+  /** @param {string} program @param {string} config */
   const startDaemon = (program, config) => {
     fs.writeFileSync(path.join(folder, `${program}.yaml`), config);
     return start(program, "-c", `${program}.yaml`);
   };
   const service = createServer((_request, response) => response.end());
-  await new Promise((done, fail) => service.on("error", fail).listen(0, "127.0.0.1", done));
-  const coordinator = startDaemon("duck-coordinator", coordinatorConfig(folder, service.address().port));
+  await new Promise((done, fail) => service.on("error", fail).listen(0, "127.0.0.1", () => done(null)));
+  const { port } = /** @type {import("node:net").AddressInfo} */ (service.address());
+  const coordinator = startDaemon("duck-coordinator", coordinatorConfig(folder, port));
   try {
     const { grpc } = await coordinator.logged("coordinator.started");
     await startDaemon("duck-agent", agentConfig(folder, grpc)).logged("agent.assigned");
@@ -130,6 +135,7 @@ function startRecording(args, folder) {
   });
   const exited = new Promise((done) => child.on("close", done).on("error", done));
   const lines = createInterface({ input: child.stderr })[Symbol.asyncIterator]();
+  /** @param {string} event */
   const logged = async (event) => {
     let last = "";
     for await (last of lines) if (last.includes(`"${event}"`)) return JSON.parse(last);
@@ -146,7 +152,7 @@ function startRecording(args, folder) {
  * Runs a program in this process and replaces its cache atomically on exit.
  * @param {readonly string[]} args
  */
-function record([dist, program, ...args]) {
+function record([dist, program = "", ...args]) {
   const { script, cacheFile, serialize } = compile(program, dist);
   // The daemons change V8 flags after they have loaded their cache, so the cache must be made with the default flags.
   v8.setFlagsFromString = () => undefined;

@@ -1,1 +1,0 @@
-export function defineCommit(root: string): Record<string, string>;
