@@ -22,7 +22,7 @@ type Failover = { id: string; cluster: string; outcome: string };
 export class Monitor {
   readonly #context: Context;
   readonly #deployment: Deployment;
-  readonly #load: SteadyLoad;
+  readonly #loads: SteadyLoad[] = [];
   readonly #writers: readonly RedisWriter[];
   /** Ids of the failover records that chose each cluster's first primary. */
   readonly #initialRecords: readonly string[];
@@ -44,15 +44,18 @@ export class Monitor {
     this.#context = context;
     this.#initialRecords = initialRecords;
     this.#deployment = deployment;
-    this.#load = startSteadyLoad(deployment.web.port, { pauseMs: 100 });
+    this.#startLoad();
     this.#writers = deployment.redis.map(({ port }) => new RedisWriter(port));
-    atEnd(context, () => Promise.all([this.#load, ...this.#writers].map((client) => client.stop())));
+    atEnd(context, () => Promise.all([...this.#loads, ...this.#writers].map((client) => client.stop())));
   }
 
   async verify(): Promise<void> {
     await converged(this.#deployment, []);
     await Promise.all(this.#writers.map((writer) => written(writer, WRITES_PER_STEP)));
-    assertNone([...this.#load.fresh.failures, ...this.#load.kept.failures], "failed HTTP requests");
+    assertNone(
+      this.#loads.flatMap(({ fresh, kept }) => [...fresh.failures, ...kept.failures]),
+      "failed HTTP requests",
+    );
     for (const writer of this.#writers) {
       assertNone(writer.failures, "failed Redis writes");
       assertNone(await writer.lost(), "lost Redis writes");
@@ -73,9 +76,13 @@ export class Monitor {
   }
 
   summary(): string {
-    const requests = this.#load.fresh.requests + this.#load.kept.requests;
+    const requests = this.#loads.reduce((sum, { fresh, kept }) => sum + fresh.requests + kept.requests, 0);
     const writes = this.#writers.reduce((sum, { acknowledged }) => sum + acknowledged.length, 0);
     return `${requests} HTTP requests, none failed; ${writes} acknowledged writes, none lost; ${this.#failedOver.length} failovers, all planned`;
+  }
+
+  #startLoad(): void {
+    this.#loads.push(startSteadyLoad(this.#deployment.web.port, { pauseMs: 100 }));
   }
 
   /** The server must leave the rotation, and get traffic again after its restart. */
@@ -83,7 +90,10 @@ export class Monitor {
     const { servers } = this.#deployment.web;
     const server = servers.shift();
     assert.ok(server !== undefined);
+    // A request that is in flight on a dying server fails whatever clusterduck does, so the server dies between requests.
+    await this.#loads.at(-1)?.stop();
     await server.stop();
+    this.#startLoad();
     await converged(this.#deployment, [server.addr]);
     const restarted = await startWebServer(server.port);
     servers.push(restarted);
