@@ -14,6 +14,7 @@ import { evidenceAfterPromotion } from "./evidence.js";
 import type { Journal } from "./journal.js";
 import type { Leases } from "./leases.js";
 import { datasetId, divergedBytes, isReleased, overwriteId } from "./lineage.js";
+import { COMMAND_TIMEOUT_MS } from "./observer.js";
 import type { ClusterObserver } from "./observer.js";
 import { hasRestarted } from "./primary-health.js";
 import { counted, divergedDataset } from "./problems.js";
@@ -235,11 +236,13 @@ export class Executor {
 
   /** @param confirmedBy The operator who agreed to discard the dataset. */
   async #attach(view: ClusterView, server: LiveServer, confirmedBy: Asker | null): Promise<void> {
-    const { observer, journal, logger, look } = this.#options;
+    const { observer, journal, logger, look, clock } = this.#options;
     const { addr, status, node } = server;
     const primary = view.record?.to ?? "";
     const driver = observer.driverOf(addr);
     await driver.setMasterAuth(observer.driverOf(primary));
+    // That can outlast a stall of this process. The next cycle decides again, with fresh observations.
+    if (clock.monotonicMs() - view.nowMs > COMMAND_TIMEOUT_MS) return;
     await driver.replicateFrom(primary);
     observer.noteAttempt(addr, { allowedOverwrite: overwriteId(view, status) });
     observer.noteAttached(addr, status);
