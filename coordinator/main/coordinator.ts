@@ -84,7 +84,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
   closers.add(() => configKeeper.close());
   if (membership === null) {
     await ensureInitialised(replica);
-    await raiseFeatureLevel(replica, VERSION);
+    await raiseFeatureLevel(replica, VERSION, logger);
     await configKeeper.begin(file);
   }
   const identity = new OwnIdentity({

@@ -131,21 +131,14 @@ export class MemberKeeper {
     await this.place(self());
     const { members, commitIndex } = log.status();
     // Whom the state does not know may be of any version.
-    if (members.every(({ id }) => replica.state.members.has(id))) await this.#raiseLevel();
+    if (members.every(({ id }) => replica.state.members.has(id)))
+      await raiseFeatureLevel(replica, this.#options.self().version, this.#options.logger);
     for (const member of members) {
       if (member.role === "learner" && this.#mayVote(member, commitIndex)) await this.#promote(member.id);
     }
     await this.#replaceDead();
     for (const id of this.#straysOf(members))
       await replica.propose({ type: "removeMember", memberId: id }, "leader");
-  }
-
-  async #raiseLevel(): Promise<void> {
-    const { replica, self, logger } = this.#options;
-    const before = replica.state.featureLevel.level;
-    await raiseFeatureLevel(replica, self().version);
-    const { level } = replica.state.featureLevel;
-    if (level > before) logger.info("tier.feature_level", { level, before });
   }
 
   #mayVote(member: MemberStatus, commitIndex: number): boolean {

@@ -7,6 +7,7 @@ import type { TestContext } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 
 import { readStatus } from "../../agent/status.js";
+import { FEATURE_LEVEL } from "../../coordinator/state/features.js";
 import { atEnd } from "../support/at-end.js";
 import { runDuckctl, succeed } from "../support/duckctl.js";
 import type { CliResult } from "../support/duckctl.js";
@@ -43,7 +44,12 @@ for (const level of FIXTURE_LEVELS) {
     const { clusterId, nodes } = await status();
     assert.deepEqual({ clusterId, nodes }, raft.agent);
 
-    await assertOpens(host, raft);
+    const { events } = await assertOpens(host, raft);
+    const raised = events.filter(({ event }) => event === "tier.feature_level");
+    assert.deepEqual(
+      raised.map(({ before }) => before),
+      level < FEATURE_LEVEL ? [level] : [],
+    );
     await until(async () => (await status()).streams[0]?.state === "connected", "the agent is connected");
   });
 
@@ -87,8 +93,9 @@ type Host = {
   readonly duckctl: (...args: readonly string[]) => Promise<CliResult>;
 };
 
-async function assertOpens(host: Host, shown: Shown): Promise<void> {
-  await host.run("duck-coordinator").event(({ event }) => event === "coordinator.started");
+async function assertOpens(host: Host, shown: Shown): Promise<RunningProgram> {
+  const coordinator = host.run("duck-coordinator");
+  await coordinator.event(({ event }) => event === "coordinator.started");
   const ask = async (...args: readonly string[]): Promise<unknown> =>
     JSON.parse(await succeed(host, ...args, "-o", "json"));
   const rendered = join(host.folder, "haproxy.cfg");
@@ -110,6 +117,7 @@ async function assertOpens(host: Host, shown: Shown): Promise<void> {
     proxies.flatMap(({ error, health }) => [error, health?.problem ?? ""]),
   );
   assert.deepEqual(problems.filter(Boolean), []);
+  return coordinator;
 }
 
 /** Recreates the recorded host: its services respond, and its clock continues from the end of the recording. */

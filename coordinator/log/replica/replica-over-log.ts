@@ -59,11 +59,13 @@ export async function ensureInitialised(replica: Replica): Promise<string> {
 }
 
 /** Whatever all members know may be used from now on. Only the leader can. */
-export async function raiseFeatureLevel(replica: Replica, version: string): Promise<void> {
+export async function raiseFeatureLevel(replica: Replica, version: string, logger: Logger): Promise<void> {
   const { members, featureLevel } = replica.state;
   const level = commonLevel(members);
   if (level <= featureLevel.level) return;
   await replica.propose({ type: "raiseFeatureLevel", level, version }, "leader");
+  const [before, after] = [featureLevel.level, replica.state.featureLevel.level];
+  if (after > before) logger.info("tier.feature_level", { level: after, before });
 }
 
 class LogReplica implements OpenReplica {
