@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { LEASE_MS } from "../../common/model/lease.js";
+import type { FencingState } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { VirtualClock } from "../../common/virtual-clock.js";
@@ -12,21 +14,27 @@ import { Leases } from "./leases.js";
 const nodeAt = (addr: string): NodeRef => ({ cluster: "cache", addr });
 
 /** The leases of a coordinator that has just started, with these nodes and their committed agents. */
-function leasesOf(nodes: readonly NodeRef[], agents: Readonly<Record<string, NodeRef>> = {}) {
+function leasesOf(
+  nodes: readonly NodeRef[],
+  agents: Readonly<Record<string, NodeRef>> = {},
+  isLeader = false,
+) {
+  const granted: NodeRef[] = [];
   const listeners: FleetListener[] = [];
   const state = {
     featureLevel: { level: FEATURE_LEVEL, version: "" },
+    failovers: new Map(),
     nodes: new Map(nodes.map((node) => [nodeKey(node), {}])),
     agents: new Map(Object.entries(agents).map(([id, node]) => [id, { id, guards: [nodeKey(node)] }])),
   } as unknown as Replica["state"];
   const leases = new Leases({
     replica: { state, readBarrier: async () => undefined },
     log: {
-      leadership: () => ({ isLeader: false }) as never,
+      leadership: () => ({ isLeader }) as never,
       onLeadership: () => () => undefined,
     },
     fleet: {
-      lease: () => undefined,
+      lease: (_agentId, response) => void (response.askedAtMs > 0 && granted.push(...response.granted)),
       listen: (listener) => {
         listeners.push(listener);
         return () => undefined;
@@ -49,7 +57,13 @@ function leasesOf(nodes: readonly NodeRef[], agents: Readonly<Record<string, Nod
     for (const { onLost } of listeners) onLost?.({ id, hasGoneSilent } as never, "");
   };
   const isGuarded = (node: NodeRef): boolean => (leases.agentOf(node)?.state ?? "unable") !== "unable";
-  return { leases, hear, lose, isGuarded };
+  const requestLease = async (node: NodeRef, fencing: FencingState): Promise<boolean> => {
+    const report = { node, state: fencing, isResumable: false, liveness: null };
+    for (const { onLeaseRequest } of listeners) onLeaseRequest?.(node.addr, 1, [report]);
+    await nextTurn();
+    return granted.splice(0).includes(node);
+  };
+  return { leases, hear, lose, isGuarded, requestLease };
 }
 
 test("a server stays guarded while its agent is partitioned, but not after the agent has exited", () => {
@@ -93,4 +107,24 @@ test("a coordinator that is the leader from its start waits out the leases of it
   const { leases } = leasesOf([node], { a: node });
 
   assert.equal(leases.agentOf(node)?.leaseUntilMs, new VirtualClock().monotonicMs() + LEASE_MS);
+});
+
+test("the target of a promotion gets its lease in advance, but not before the promotion is announced", async () => {
+  const [old, next] = [nodeAt("a:1"), nodeAt("b:1")];
+  const { leases, requestLease } = leasesOf([old, next], {}, true);
+  leases.transfer("cache", null, next.addr);
+  assert.equal(await requestLease(next, "following"), false);
+
+  const announced = leases.announcePromotion(next);
+
+  assert.equal(await requestLease(next, "ready"), true);
+  await announced;
+  assert.equal(await requestLease(old, "leading"), false);
+  leases.transfer("cache", null, next.addr);
+  assert.equal(await requestLease(next, "fenced"), true);
+  // It became a primary without the leader.
+  assert.equal(await requestLease(next, "leading"), false);
+  leases.transfer("cache", null, old.addr);
+  assert.equal(await requestLease(next, "ready"), false);
+  assert.equal(await requestLease(old, "fenced"), false);
 });

@@ -53,6 +53,8 @@ type Transfer = {
   readonly next: string;
   readonly sinceMs: number;
   readonly revoked: Set<string>;
+  /** The promotion of `next` has begun. */
+  isAnnounced: boolean;
 };
 
 export class Leases {
@@ -110,11 +112,18 @@ export class Leases {
     return transfer?.holder === null ? transfer.sinceMs : null;
   }
 
-  /** Until `settle`, only `holder` is granted a lease, and `next` is not refused one. */
+  /** Until `settle`, only `holder` is granted a lease as a primary, and `next` is not refused one. */
   transfer(cluster: string, holder: string | null, next: string): void {
     const sinceMs = this.withheldSinceMs(cluster) ?? this.#options.clock.monotonicMs();
-    const revoked = this.#transfers.get(cluster)?.revoked ?? new Set();
-    this.#transfers.set(cluster, { holder, next, sinceMs, revoked });
+    const before = this.#transfers.get(cluster);
+    const isAnnounced = before?.next === next && before.isAnnounced;
+    this.#transfers.set(cluster, {
+      holder,
+      next,
+      sinceMs,
+      revoked: before?.revoked ?? new Set(),
+      isAnnounced,
+    });
   }
 
   /** The committed record applies again. */
@@ -134,6 +143,8 @@ export class Leases {
   /** Tells the node's agent not to fence it when it is promoted. Resolves on acknowledgement, or after a second. */
   async announcePromotion(node: NodeRef): Promise<void> {
     const { clock, fleet } = this.#options;
+    const transfer = this.#transfers.get(node.cluster);
+    if (transfer?.next === node.addr) transfer.isAnnounced = true;
     const report = this.#reports.get(nodeKey(node));
     if (report === undefined || report.state === "unable") return;
     fleet.lease(report.agentId, { askedAtMs: 0, granted: [node], refused: [] });
@@ -178,13 +189,16 @@ export class Leases {
     const transfer = this.#transfers.get(cluster);
     if (transfer !== undefined) {
       if (addr === transfer.holder) return "grant";
+      // Without a lease in advance, a slow first renewal would get the new primary fenced right after its promotion.
+      const isWaiting = fencing === "ready" || fencing === "fenced";
+      if (addr === transfer.next && transfer.isAnnounced && isWaiting) return "grant";
       // The old primary's lease just runs out unless it is revoked, so a false alarm stops no writes.
       const isExpiring = transfer.holder === null && addr === record?.to && !transfer.revoked.has(addr);
       return addr === transfer.next || isExpiring ? "ignore" : "refuse";
     }
     // An earlier leader began a change, and how far it got is not known yet.
     if (record === undefined || failoverUnderWay(state, cluster) !== undefined) return "ignore";
-    // A fenced primary gets no lease in advance, because another node may be promoted instead.
+    // Outside a transfer a fenced primary gets no lease, because another node may be promoted instead.
     if (addr === record.to) return fencing === "leading" || fencing === "unable" ? "grant" : "ignore";
     return mayPredateRestore(state, record) ? "ignore" : "refuse";
   }
