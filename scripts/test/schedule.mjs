@@ -9,7 +9,8 @@ import { availableParallelism } from "node:os";
 
 /** @typedef {import("./parts.mjs").Part} Part */
 
-const SHARED_PER_CORE = Number(process.env.PER ?? 2);
+/** More only overloads the machine: two already keep a core busy. */
+const SHARED_PER_CORE = 2;
 
 /**
  * @param {readonly Part[]} parts

@@ -1,3 +1,5 @@
+import { setTimeout as delay } from "node:timers/promises";
+
 /**
  * Looks until it sees what is awaited, and returns that; the limit is for machines that are busy.
  * @param look null and false: not yet.
@@ -11,16 +13,19 @@ export async function until<Seen>(
 ): Promise<Exclude<Seen, false | null>> {
   const startedMs = performance.now();
   for (;;) {
+    const lookedMs = performance.now();
     const seen = await look();
     if (seen !== null && seen !== false) return seen as Exclude<Seen, false | null>;
     if (performance.now() - startedMs > limitMs)
       throw new Error(`Not within ${limitMs} ms: ${typeof what === "string" ? what : what()}`);
-    await beforeNextLook(startedMs);
+    await delay(pauseMs(performance.now() - startedMs, performance.now() - lookedMs));
   }
 }
 
-/** Looks cost what is looked at its time: the longer something takes, the rarer they become. At most a tenth is lost. */
-export async function beforeNextLook(startedMs: number): Promise<void> {
-  const pauseMs = Math.min(500, Math.max(5, (performance.now() - startedMs) / 10));
-  await new Promise((resolve) => setTimeout(resolve, pauseMs));
+/**
+ * Polling takes CPU time from what it waits for. The pause therefore grows with the time waited so far, and with the
+ * cost of a poll: a call of duckctl costs the test and the coordinators about 25 ms.
+ */
+function pauseMs(waitedMs: number, pollMs: number): number {
+  return Math.min(500, Math.max(5, waitedMs / 10, Math.min(250, 3 * pollMs)));
 }
