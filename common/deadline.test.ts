@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import fc from "fast-check";
 import { openLines } from "../test/support/lines.js";
 import { blockEventLoop } from "../test/support/stall.js";
+import { fc } from "../test/support/properties.js";
 import { systemClock } from "./clock.js";
 import { Deadline, raceDeadline, RunningTime, withDeadline } from "./deadline.js";
 import { VirtualClock } from "./virtual-clock.js";
