@@ -12,7 +12,7 @@ import { topologyChecks } from "./topology-checks.js";
 
 export type ChecklistSources = {
   readonly replica: Pick<Replica, "state">;
-  readonly fleet: Pick<Fleet, "agentBeside">;
+  readonly fleet: Pick<Fleet, "agentBeside" | "sessions">;
   readonly failovers: Pick<Failovers, "assess">;
 };
 
@@ -32,7 +32,13 @@ export async function buildChecklist(
   const nodes = assessed.map((node) => {
     const ref = { cluster: cluster.name, addr: node.addr };
     const record = state.nodes.get(nodeKey(ref));
-    const agent = state.agents.get(fleet.agentBeside(ref) ?? record?.declaredBy ?? "");
+    const known = state.agents.get(fleet.agentBeside(ref) ?? record?.declaredBy ?? "");
+    // An agent stops fencing when it disconnects, but its loss is committed only after a grace period.
+    const hasLeft =
+      known !== undefined &&
+      node.fencing === "agentUnable" &&
+      !fleet.sessions().some(({ id, isConnected }) => id === known.id && isConnected);
+    const agent = hasLeft ? { ...known, state: "lost" as const } : known;
     return { ...node, agent, isOut: record?.overlay !== null || record.state === "down" };
   });
   const policy = failoverPolicyOf(state, cluster.name);

@@ -6,6 +6,7 @@ import { VirtualClock } from "../../common/virtual-clock.js";
 import { clusterOf, nodeOf } from "../../test/support/cluster-config.js";
 import { machineReplica } from "../../test/support/machine-replica.js";
 import type { Assessment } from "../failover/assessment.js";
+import type { AgentSession } from "../observe/fleet.js";
 import type { Inspection } from "./inspect.js";
 import { Readiness } from "./readiness.js";
 
@@ -65,6 +66,20 @@ test("an unguarded primary is reported until its agent can fence it again", asyn
   world.fencing = "agent";
   await clock.advance(1_000);
   assert.deepEqual(problems(), []);
+});
+
+test("an agent that has disconnected is reported as lost before its loss is committed", async () => {
+  const { clock, world, problems, replica } = await setUp();
+  const agent = { id: "a1", bootId: "b", host: "h", zone: "", labels: {}, version: "", proxies: [] };
+  await replica.propose({ type: "agentFound", agent: { ...agent, networkIdentity: "" } }, "test");
+  world.fencing = "agentUnable";
+  await clock.advance(8_000);
+  assert.match(problems().join(), /agent a1 cannot fence it/);
+
+  world.isConnected = false;
+  await clock.advance(1_000);
+
+  assert.match(problems().join(), /agent a1 is lost or hung/);
 });
 
 test("a server problem is reported with the first inspection, and cleared within 10 s of its repair", async () => {
@@ -132,6 +147,7 @@ async function setUp() {
   await configure("auto");
   const world = {
     isEligible: true,
+    isConnected: true,
     fencing: "agent" as Assessment["nodes"][number]["fencing"],
     uninspected: [] as Inspection["uninspected"],
     /** For each inspection, whether it probed denied commands too. */
@@ -155,7 +171,10 @@ async function setUp() {
     replica,
     clock,
     logger: silentLogger,
-    fleet: { agentBeside: () => null },
+    fleet: {
+      agentBeside: () => "a1",
+      sessions: () => [{ id: "a1", isConnected: world.isConnected } as AgentSession],
+    },
     failovers: { assess },
     log: {
       leadership: () => leadership,
