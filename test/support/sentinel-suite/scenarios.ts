@@ -19,7 +19,7 @@ export const SCENARIOS: readonly Scenario[] = [
     },
   },
   {
-    name: "a primary that stands still is replaced",
+    name: "a primary that hangs is replaced",
     play: async ({ servers: [old, ...others], client }) => {
       await old.kill("SIGSTOP");
       await led(client, others);
@@ -88,7 +88,7 @@ export const SCENARIOS: readonly Scenario[] = [
       await client(old).set("last", "1");
       const promote = () => tier.duckctl("nodes", "promote", cluster, one.addr);
       const { err } = await promote();
-      // Whoever led the change died before it had begun with it.
+      // The leader was killed before the switchover had changed anything.
       if (err !== "") assert.match(err, /The primary is who it was/);
       if (err !== "") assert.equal((await promote()).err, "");
       assert.equal(await client(one).get("last"), "1");

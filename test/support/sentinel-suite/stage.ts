@@ -96,7 +96,7 @@ async function prepare(
   await eventually(`${first} leads, and all have its data`, async () => {
     // On a busy machine another one may have taken over meanwhile.
     if (!(await succeeds("nodes", "promote", cluster, first))) return false;
-    // Where nobody has data, whoever comes back without any is as good as the others.
+    // In an empty cluster, a primary that restarts without data would be as good as its replicas.
     const having = await primary
       .set("first", "1")
       .then(() => primary.wait(2, 500))
