@@ -27,7 +27,7 @@ clusters:
     #      - type: shell
     #        commands: ['logger "web: $nodes_active_addrs"']
 
-  # A Redis primary and its replica, with automatic failover. Run an agent on every Redis host. See docs/how-to/redis.md.
+  # A Redis primary and its replica, with automatic failover. Run an agent on every Redis host. See docs/how-to/redis-failover.md.
   #cache:
   #  type: redis
   #  failover: auto
@@ -45,7 +45,7 @@ clusters:
 #    frontends:
 #      web: { bind: 8080 }
 
-# For high availability, run three coordinators: see docs/how-to/tier.md.
+# For high availability, run three coordinators: see docs/how-to/high-availability.md.
 coordinator:
   # The replicated log. It must survive restarts.
   data_dir: /var/lib/clusterduck/coordinator
@@ -54,7 +54,7 @@ coordinator:
   # The web UI, the HTTP API and the Prometheus metrics.
   http: 127.0.0.1:8484
 
-# To add an agent on another host, use `duck-agent join`: see docs/how-to/hosts.md.
+# To add an agent on another host, use `duck-agent join`: see docs/how-to/add-agents.md.
 agent:
   state_dir: /var/lib/clusterduck/agent
   coordinators: ["127.0.0.1:7400"]

@@ -42,7 +42,7 @@ const ATTEMPTS = 10;
  * A tier has one configuration, and each of its coordinators a file. A file is a word only when somebody has edited
  * it since its coordinator last took it: an old one brings nothing back at a restart. What was edited is merged
  * with what others have changed meanwhile; where both changed the same place, what runs stays
- * (docs/decisions/whose-word-counts.md).
+ * (docs/decisions/configuration-precedence.md).
  */
 export class ConfigKeeper {
   readonly #options: ConfigKeeperOptions;

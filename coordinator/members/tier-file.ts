@@ -125,7 +125,7 @@ export async function writeTierFile(directory: string, file: TierFile): Promise<
 function parse(text: string, path: string): TierFile {
   const fail = (problem: string): ClusterduckError =>
     new ClusterduckError("LOG_CORRUPT", `Cannot read "${path}": ${problem}`, {
-      hint: "If the other coordinators are well, remove this one and let a new one join: docs/how-to/tier.md",
+      hint: "If the other coordinators are well, remove this one and let a new one join: docs/how-to/high-availability.md",
     });
   let read: Partial<TierFile> & { readonly format?: unknown; readonly version?: unknown };
   try {

@@ -123,7 +123,7 @@ async function confirmRestore(id: string, directory: string, isAgreed: boolean):
       "it refuses them, and proxies follow it rather than them. While a majority of them works, replace this one instead " +
       `(duckctl coordinators remove ${id}, then add another); when they are lost, they may never come back as they were`,
     isAgreed,
-    hint: `Only when ${others} are lost for good: repeat it with --yes. While a majority of them works, replace this one: docs/how-to/tier.md`,
+    hint: `Only when ${others} are lost for good: repeat it with --yes. While a majority of them works, replace this one: docs/how-to/high-availability.md`,
   });
 }
 

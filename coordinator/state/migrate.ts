@@ -1,7 +1,7 @@
 /**
  * The migration step for stored values: it gives fields that were added later their defaults.
  * Log entries (`codec.ts`) and snapshots (`snapshot.ts`) pass through it, whether they come from a data directory, a
- * backup, etcd or the leader. The rules are in docs/decisions/two-versions.md.
+ * backup, etcd or the leader. The rules are in docs/decisions/mixed-versions.md.
  */
 import type { BalancerConfig, ProxyTargetConfig, ReplicatedConfig } from "../../common/config/model.js";
 import type { Command } from "./commands.js";
