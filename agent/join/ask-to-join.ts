@@ -73,7 +73,7 @@ export async function askToJoin(options: AskOptions, token: string): Promise<rea
       "INVALID_ARGUMENT",
       `The join token is for coordinator "${coordinatorId}", not for an agent`,
       {
-        hint: "Make another one: duckctl agents add",
+        hint: "Create a token for an agent: duckctl agents add",
       },
     );
   }
@@ -137,7 +137,7 @@ async function meet(
   });
   try {
     const { tier, authorities } = await client.call.getTier({}, { timeoutMs: CALL_TIMEOUT_MS });
-    const trusted = parseCertificates(authorities, `what ${address} answers`).find(
+    const trusted = parseCertificates(authorities, `the response from ${address}`).find(
       ({ fingerprint }) => fingerprint === authority,
     );
     if (trusted !== undefined) return { tier, trusted };
@@ -146,9 +146,9 @@ async function meet(
   }
   throw new ClusterduckError(
     "UNAUTHENTICATED",
-    `Cannot trust ${address}: it does not belong to the tier that has made the join token`,
+    `Cannot trust ${address}: its certificate authority (CA) is not the one in the join token`,
     {
-      hint: "Check the address; where it is right, somebody answers in the coordinator's place, and was not told the token",
+      hint: "The token was not sent. Check the address and the token; if both are right, another server is answering at this address",
     },
   );
 }

@@ -30,16 +30,16 @@ type WantedNode = { readonly cluster: string; readonly host: string | null; read
 /** Everything that a host needs to have an agent: its certificate, its configuration, and that it runs. */
 export function addJoinCommand({ program, io, withFile, launch }: DaemonCommands): void {
   withJoinToken(withFile(program.command("join")), "duckctl agents add")
-    .argument("<coordinator...>", "where agents reach a coordinator, host:port; one suffices", collectAddress)
-    .option("--id <name>", "what the agent is called; default: as it is configured, or the host's name")
+    .argument("<coordinator...>", "address of a coordinator as host:port; one is enough", collectAddress)
+    .option("--id <name>", "name of the agent (default: agent.id, or the host name)")
     .addOption(
       new Option(
         "--node <cluster/port>",
-        "a service of this host that joins its cluster: web/8080, or web/10.0.0.7:8080; may be repeated",
+        "add a service on this host to a cluster: web/8080 or web/10.0.0.7:8080; can be repeated",
       ).argParser(collectNode),
     )
-    .option("--no-start", "only write certificate and configuration")
-    .description("make this host part of a tier: brings certificate and configuration, and runs the agent")
+    .option("--no-start", "write the certificate and configuration, but do not start the agent")
+    .description("set up an agent on this host: create its certificate and configuration, and start it")
     .action(async (addresses: readonly string[], flags: JoinFlags, command: Command) => {
       const file = resolve(configOf(command));
       const text = (await readPem(file)) ?? "";
@@ -54,12 +54,12 @@ export function addJoinCommand({ program, io, withFile, launch }: DaemonCommands
       const joined = { id: agentId, coordinators: merged(addresses, coordinators), tls: files, nodes };
       const written = nameTier(text, file, joined);
       if (written !== text) await replaceFile(file, written, 0o644);
-      io.out(`Agent "${agentId}" ${isKnown ? "belongs to this tier already" : "has joined"}\n`);
+      io.out(`Agent "${agentId}" ${isKnown ? "has already joined" : "has joined"}\n`);
       if (!flags.start) {
-        io.err(`Start it: duck-agent -d -c ${file}\n`);
+        io.err(`Start the agent: duck-agent -d -c ${file}\n`);
       } else if (isSystemdThere() && file === DEFAULT_CONFIG_PATH) {
         await runWithSystemd();
-        io.err("systemd runs it: systemctl status duck-agent\n");
+        io.err("The agent runs as a systemd service: systemctl status duck-agent\n");
       } else await launch(file);
     });
 }
@@ -81,8 +81,8 @@ async function askWithToken(
   const token = await readToken(flags);
   if (token !== null) return askToJoin(options, token);
   const name = options.agentId === hostname() ? "" : ` ${options.agentId}`;
-  throw new ClusterduckError("INVALID_ARGUMENT", "Cannot join: there is no token to be let in by", {
-    hint: `Where duckctl works, \`duckctl agents add${name}\` prints the whole command`,
+  throw new ClusterduckError("INVALID_ARGUMENT", "Cannot join: no join token was given", {
+    hint: `Run \`duckctl agents add${name}\` on a coordinator host; it prints the join command with a token`,
   });
 }
 

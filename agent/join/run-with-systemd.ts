@@ -48,7 +48,7 @@ async function systemctl(...args: readonly string[]): Promise<void> {
   } catch (cause) {
     throw new ClusterduckError("COMMAND_FAILED", `systemctl ${args.join(" ")} failed: ${messageOf(cause)}`, {
       cause,
-      hint: `journalctl -u ${UNIT}`,
+      hint: `See the log: journalctl -u ${UNIT}`,
     });
   }
 }

@@ -55,7 +55,7 @@ async function renew({ tls, coordinators, signal }: StayKnownOptions): Promise<v
   const { own, identity } = tls.material;
   const next = isHalfOver(own, tls.wallMs()) ? await makeOwnCertificate(identity, tls.wallMs()) : null;
   let authorities = "";
-  let problem: unknown = new ClusterduckError("UNREACHABLE", "No coordinator is known");
+  let problem: unknown = new ClusterduckError("UNREACHABLE", "No coordinator address is known");
   // Each is asked, so that none refuses the new certificate because it has not heard of it yet.
   for (const address of coordinators()) {
     const client = createGrpcClient(AgentJoinService, address, { tls });

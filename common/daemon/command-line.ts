@@ -143,14 +143,14 @@ export function daemonCommands(
     .description(daemon.description)
     .version(VERSION)
     .exitOverride()
-    .showHelpAfterError("(--help tells more)")
+    .showHelpAfterError("(use --help for usage)")
     .configureOutput({ writeOut: io.out, writeErr: io.err });
   const places = (flags: CommonFlags): { pidFile: string; logDir: string } =>
     placesOf(daemon, flags, readFileConfig(flags.config));
 
   const run = withFile(program.command("run", { isDefault: true }))
-    .description("run until told to stop")
-    .option("-d, --daemon", "go to the background once it works; a watchdog starts it again when it dies");
+    .description("run until stopped by SIGTERM or SIGINT (the default command)")
+    .option("-d, --daemon", "run in the background, with a watchdog that restarts it after a crash");
   for (const option of daemon.runOptions ?? []) run.addOption(option);
   const { runServer } = daemon;
   // `run` is also what is meant where no command is named: a misspelt command is no server.
@@ -159,7 +159,7 @@ export function daemonCommands(
   else {
     for (const option of runServer.options) run.addOption(option);
     run
-      .argument("[command...]", "a server to keep alive as a node of its cluster, behind --")
+      .argument("[command...]", "after --: the command of a server to supervise and register as a node")
       .action(async (words: readonly string[], flags: CommonFlags & { daemon?: true }) => {
         if (words.length === 0) {
           const lone = runServer.options.find(
@@ -168,16 +168,20 @@ export function daemonCommands(
           if (lone === undefined) return runOrLaunch(daemon, flags, args, io);
           throw new ClusterduckError(
             "INVALID_ARGUMENT",
-            `${lone.flags} is about a server, and none is named`,
+            `${lone.flags} needs a server command, and none was given`,
             {
-              hint: `Name its command: ${daemon.name} run ${lone.flags} -- COMMAND`,
+              hint: `Add the command: ${daemon.name} run ${lone.flags} -- COMMAND`,
             },
           );
         }
         if (flags.daemon === true)
-          throw new ClusterduckError("INVALID_ARGUMENT", "A server is kept in the foreground only", {
-            hint: "Leave out -d, and have a service manager start it",
-          });
+          throw new ClusterduckError(
+            "INVALID_ARGUMENT",
+            "Cannot use -d with a server command: a supervised server runs in the foreground",
+            {
+              hint: "Omit -d, and start the command from a service manager such as systemd",
+            },
+          );
         const options = flags as unknown as Readonly<Record<string, unknown>>;
         const logger = createLogger({ program: daemon.name });
         return runServer.run(words, { file: flags.config, logger, options });
@@ -185,25 +189,23 @@ export function daemonCommands(
   }
 
   withFile(program.command("stop"))
-    .description("stop the one in the background")
-    .option("--force", "kill it when it does not end in time")
+    .description("stop the background process")
+    .option("--force", "send SIGKILL if the process does not exit in time")
     .action((flags: CommonFlags & { force?: true }) => stop(daemon.name, places(flags).pidFile, flags, io));
 
   const reloading = withFile(program.command("reload"))
-    .description(
-      "make the running one read its configuration and certificates again; fails when it refuses them",
-    )
+    .description("reload the configuration and certificates; fails if the running process rejects them")
     .addOption(
       new Option(
         "--pid <pid>",
-        "the process, where no pid file names it ($MAINPID in systemd's ExecReload)",
+        "process to reload if there is no pid file ($MAINPID in systemd's ExecReload)",
       ).argParser(parseCount),
     );
   for (const option of daemon.reloadOptions ?? []) reloading.addOption(option);
   reloading.action((flags: ReloadFlags) => reload(daemon, flags, io));
 
   withFile(program.command("validate"))
-    .description("read the configuration and say everything that is wrong with it")
+    .description("check the configuration file and report all errors")
     .action((flags: CommonFlags) => {
       const { line, warnings } = daemon.summary(readFileConfig(flags.config));
       io.out(`${flags.config} is valid: ${line}\n`);
@@ -211,11 +213,13 @@ export function daemonCommands(
     });
 
   withFile(program.command("log"))
-    .description("show what the one in the background wrote")
+    .description("show the log of the background process")
     .argument("[stream]", "stdout or stderr", "stderr")
-    .option("-f, --follow", "go on with what is added")
+    .option("-f, --follow", "keep printing new lines")
     .addOption(
-      new Option("-n, --lines <count>", "lines from the end").default(LOG_LINES).argParser(parseCount),
+      new Option("-n, --lines <count>", "number of lines to show from the end")
+        .default(LOG_LINES)
+        .argParser(parseCount),
     )
     .action((stream: string, flags: CommonFlags & { follow?: true; lines: number }) =>
       log(logFilePath(places(flags).logDir, daemon.name, asStream(stream)), flags, io),
@@ -241,8 +245,8 @@ export function daemonCommands(
 function withFile(command: Command): Command {
   return command
     .option("-c, --config <file>", "configuration file", DEFAULT_CONFIG_PATH)
-    .option("--pid-file <file>", "where the background process is noted")
-    .option("--log-dir <directory>", "where the background process writes");
+    .option("--pid-file <file>", "pid file of the background process")
+    .option("--log-dir <directory>", "log directory of the background process");
 }
 
 async function runOrLaunch(
@@ -257,7 +261,7 @@ async function runOrLaunch(
   // Under systemd, or as a container's first process, the background would only hide us from who restarts us.
   const supervisor = supervisorOf(process.env, process.pid);
   if (flags.daemon === true && supervisor !== null)
-    io.err(`-d is left out: ${supervisor} restarts ${daemon.name}\n`);
+    io.err(`Ignoring -d: ${daemon.name} is already supervised (${supervisor})\n`);
   if (flags.daemon !== true || supervisor !== null) {
     const logger = createLogger({ program: daemon.name });
     const pidFile = flags.pidFile ?? (config === null ? null : daemon.places(config).pidFile);
@@ -267,7 +271,7 @@ async function runOrLaunch(
   if (config === null) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
-      "Cannot go to the background without a configuration file: give -c FILE",
+      "Cannot run in the background without a configuration file: add -c FILE",
     );
   }
   const launched = await launchDaemon({
@@ -276,7 +280,7 @@ async function runOrLaunch(
     ...placesOf(daemon, flags, config),
     readyTimeoutMs: READY_TIMEOUT_MS,
   });
-  io.err(`${daemon.name} runs in the background (pid ${launched.pid}), its log is ${launched.stderrLog}\n`);
+  io.err(`${daemon.name} is running in the background (pid ${launched.pid}), log: ${launched.stderrLog}\n`);
 }
 
 type ReloadFlags = CommonFlags & { readonly pid?: number; readonly yes?: true };
@@ -301,7 +305,7 @@ async function reload(daemon: DaemonProgram, flags: ReloadFlags, io: DaemonIo): 
     signal: () => signal(name, running.pid, "SIGHUP"),
     timeoutMs: RELOAD_TIMEOUT_MS,
   });
-  io.err(`${name} ${running.pid} has taken its configuration\n`);
+  io.err(`${name} (pid ${running.pid}) reloaded its configuration\n`);
   for (const remark of remarks) io.err(`${remark}\n`);
 }
 
@@ -328,7 +332,7 @@ async function stop(
       `Cannot stop ${program}: no running process in pid file "${pidFile}"`,
     );
   }
-  io.err(`${program} ${outcome.pid} ${outcome.wasKilled ? "was killed" : "has stopped"}\n`);
+  io.err(`${program} (pid ${outcome.pid}) ${outcome.wasKilled ? "was killed" : "has stopped"}\n`);
 }
 
 async function log(path: string, flags: { follow?: true; lines: number }, io: DaemonIo): Promise<void> {

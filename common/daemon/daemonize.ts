@@ -2,6 +2,7 @@ import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import type { Clock } from "../clock.js";
 import { systemClock } from "../clock.js";
+import { formatDuration } from "../duration.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { logFilePath, openLogs } from "./log-files.js";
 import type { OpenLogs } from "./log-files.js";
@@ -49,9 +50,9 @@ export async function launchDaemon(request: LaunchRequest): Promise<Launched> {
   if (holder !== null && isRunning(holder)) {
     throw new ClusterduckError(
       "ALREADY_RUNNING",
-      `Cannot start ${program}: it runs already, with pid ${holder.pid}`,
+      `Cannot start ${program}: it is already running with pid ${holder.pid}`,
       {
-        hint: `${program} stop`,
+        hint: `Stop it first: ${program} stop`,
       },
     );
   }
@@ -98,16 +99,16 @@ function untilReady(watchdog: ChildProcess, request: LaunchRequest, logs: OpenLo
     const fail = (text: string, exitCode: number) => {
       const output = logs.tail(ERROR_BYTES).trim();
       const message = `Cannot start ${program}: ${text}${output === "" ? "" : `\n${output}`}`;
-      settle(new LaunchFailed(message, exitCode, `see ${stderrLog}`));
+      settle(new LaunchFailed(message, exitCode, `See the log: ${stderrLog}`));
     };
     const cancel = clock.deadline(readyTimeoutMs, () => {
       watchdog.kill("SIGTERM");
       settle(
         new ClusterduckError(
           "TIMED_OUT",
-          `Cannot start ${program}: it was not ready within ${readyTimeoutMs} ms`,
+          `Cannot start ${program}: it was not ready within ${formatDuration(readyTimeoutMs)}`,
           {
-            hint: `see ${stderrLog}`,
+            hint: `See the log: ${stderrLog}`,
           },
         ),
       );
@@ -121,7 +122,7 @@ function untilReady(watchdog: ChildProcess, request: LaunchRequest, logs: OpenLo
     });
     watchdog.on("error", (error) => fail(messageOf(error), 1));
     watchdog.on("exit", (code, signal) => {
-      const report = () => fail(`its watchdog ended (${code ?? signal ?? "?"})`, code ?? 1);
+      const report = () => fail(`its watchdog exited (${code ?? signal ?? "?"})`, code ?? 1);
       // Its last word may still be on the way.
       if (watchdog.connected) watchdog.on("disconnect", report);
       else report();

@@ -26,8 +26,8 @@ export async function* followFile(options: FollowOptions): AsyncGenerator<Buffer
   const { path, lines, isFollowing, signal, clock } = options;
   let file = await openIfThere(path);
   if (file === null && !isFollowing) {
-    throw new ClusterduckError("NOT_FOUND", `Cannot read log "${path}": there is no such file`, {
-      hint: "the daemon writes it once it was started with -d",
+    throw new ClusterduckError("NOT_FOUND", `Cannot read log "${path}": the file does not exist`, {
+      hint: "Only a process started with -d writes this file; under systemd, use journalctl",
     });
   }
   try {

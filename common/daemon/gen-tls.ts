@@ -23,14 +23,16 @@ export function addGenTlsCommand(
   },
 ): void {
   withFile(program.command("gen-tls"))
-    .description("make certificates where the configuration expects them, or beside it; replaces none")
+    .description(
+      "create certificates at the configured paths, or next to the configuration file; never overwrites",
+    )
     .action(async ({ config: file }: CommonFlags) => {
       const { id, tls: configured } = options.settings(readFileConfig(file));
       const tls = configured ?? defaultFiles(file, options.role);
       if (isInline(tls.ca) || isInline(tls.cert)) {
         throw new ClusterduckError(
           "CONFIG_INVALID",
-          `Cannot write certificates: ${options.section}.tls holds them itself and names no files`,
+          `Cannot write certificates: ${options.section}.tls contains inline certificates, not file paths`,
         );
       }
       await generate(tls, { role: options.role, name: id });
@@ -78,7 +80,7 @@ async function generate(
       files,
       authority,
       "a certificate authority",
-      "Remove it only with all that it has signed",
+      "If you remove the CA, you must replace every certificate that it has signed",
     );
   }
   const authority = await readAuthority(files);
@@ -88,6 +90,6 @@ async function generate(
     tls,
     pair,
     `a certificate for ${describeIdentity(who)}`,
-    "To make another, remove both files first; running programs take the new ones by themselves",
+    "To replace the certificate, remove both files first; running programs reload them automatically",
   );
 }

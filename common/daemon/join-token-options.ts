@@ -16,13 +16,13 @@ export function withJoinToken(command: Command, source: string): Command {
     .addOption(
       new Option(
         "--token-file <path>",
-        `file with the token from \`${source}\`, - for standard input`,
+        `file that contains the join token from \`${source}\`; - reads standard input`,
       ).conflicts("token"),
     )
     .addOption(
       new Option(
         "--token <token>",
-        `the token itself, which everybody on this host can see meanwhile; ${TOKEN_VARIABLE} in the environment is not seen`,
+        `the join token; other users of this host can see it in the process list, unlike --token-file or ${TOKEN_VARIABLE}`,
       ),
     );
 }
@@ -45,7 +45,9 @@ export async function readToken({ token, tokenFile }: TokenFlags): Promise<strin
   if (read !== "" && read.length <= TOKEN_CHARS_MAX && !/\s/.test(read)) return read;
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
-    `Cannot join: ${place} holds ${read === "" ? "nothing" : "something else than one join token"}`,
-    { hint: "duckctl tokens create ID -o name > FILE, or for agents: duckctl agents add -o name > FILE" },
+    `Cannot join: ${place} ${read === "" ? "is empty" : "must contain one join token and nothing else"}`,
+    {
+      hint: "Write a token to a file: duckctl agents add -o name > FILE (for a coordinator: duckctl coordinators add ID -o name > FILE)",
+    },
   );
 }

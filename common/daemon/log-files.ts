@@ -41,7 +41,7 @@ export function openLogs(logDir: string, program: string): OpenLogs {
   } catch (cause) {
     throw new ClusterduckError("DISK_FAILED", `Cannot open log files in "${logDir}": ${messageOf(cause)}`, {
       cause,
-      hint: "choose a log_dir that this user may write to",
+      hint: "Set log_dir to a directory that this user can write to",
     });
   }
 }

@@ -23,7 +23,10 @@ export type PidFile = {
 export function claimPidFile(path: string, program: string, pid: number = process.pid): PidFile {
   const own = identify(pid);
   if (own === null)
-    throw new ClusterduckError("NOT_RUNNING", `Cannot write pid file "${path}": no process ${pid}`);
+    throw new ClusterduckError(
+      "NOT_RUNNING",
+      `Cannot write pid file "${path}": process ${pid} does not exist`,
+    );
   assertRegular(path);
   let holder: ProcessId | null;
   try {
@@ -33,7 +36,7 @@ export function claimPidFile(path: string, program: string, pid: number = proces
     if (thrown instanceof ClusterduckError) throw thrown;
     throw new ClusterduckError("DISK_FAILED", `Cannot write pid file "${path}": ${messageOf(thrown)}`, {
       cause: thrown,
-      hint: "choose a pid_file in a directory that this user may write to",
+      hint: "Set pid_file to a path in a directory that this user can write to",
     });
   }
   if (holder !== null) throw alreadyRunning(program, path, holder.pid);
@@ -73,7 +76,7 @@ function assertRegular(path: string): void {
   const irregular = irregularFile(path);
   if (irregular === null) return;
   throw new ClusterduckError("DISK_FAILED", `Cannot write pid file "${path}": it is ${irregular}`, {
-    hint: "choose a pid_file that is a regular file, or none yet",
+    hint: "Set pid_file to a regular file, or to a path that does not exist yet",
   });
 }
 
@@ -93,7 +96,10 @@ function claim(path: string, own: ProcessId): ProcessId | null {
   } finally {
     removeQuietly(draft);
   }
-  throw new ClusterduckError("ALREADY_RUNNING", `Pid file "${path}" keeps changing hands`);
+  throw new ClusterduckError(
+    "ALREADY_RUNNING",
+    `Cannot write pid file "${path}": other processes keep replacing it`,
+  );
 }
 
 /** Unlike a rename, a link fails when the name is taken: of two starters one wins. */
@@ -158,7 +164,7 @@ function format({ pid, start, boot }: ProcessId): string {
 function alreadyRunning(program: string, path: string, pid: number): ClusterduckError {
   return new ClusterduckError(
     "ALREADY_RUNNING",
-    `Cannot start ${program}: it runs already, with pid ${pid} (pid file "${path}")`,
-    { hint: `${program} stop` },
+    `Cannot start ${program}: it is already running with pid ${pid} (pid file "${path}")`,
+    { hint: `Stop it first: ${program} stop` },
   );
 }

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { Clock } from "../clock.js";
 import { systemClock } from "../clock.js";
 import { withDeadline } from "../deadline.js";
+import { formatDuration } from "../duration.js";
 import type { ErrorCode } from "../errors.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { identify, isRunning } from "./processes.js";
@@ -54,10 +55,10 @@ export async function askReload(request: ReloadRequest): Promise<readonly string
   } catch (cause) {
     throw new ClusterduckError(
       "COMMAND_FAILED",
-      `Cannot ask ${program} in "${stateDir}": ${messageOf(cause)}`,
+      `Cannot reload ${program}: cannot write the request to "${stateDir}": ${messageOf(cause)}`,
       {
         cause,
-        hint: "run this as the user that started it, or as root; where the file names another directory since, start it anew",
+        hint: "Run this as root or as the user that started it. If you changed this directory in the configuration, restart the program instead",
       },
     );
   }
@@ -74,13 +75,16 @@ export async function askReload(request: ReloadRequest): Promise<readonly string
           throw new ClusterduckError(code, message, hint === "" ? {} : { hint });
         }
         if (!isThere)
-          throw new ClusterduckError("NOT_RUNNING", `${program} ended before it had read its configuration`);
+          throw new ClusterduckError(
+            "NOT_RUNNING",
+            `${program} exited before it had reloaded its configuration`,
+          );
         if (expired.aborted) {
           throw new ClusterduckError(
             "TIMED_OUT",
-            `${program} has not answered within ${timeoutMs / 1_000} s`,
+            `${program} did not confirm the reload within ${formatDuration(timeoutMs)}`,
             {
-              hint: `what it does says its log: ${program} log`,
+              hint: `See the log: ${program} log`,
             },
           );
         }

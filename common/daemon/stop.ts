@@ -1,6 +1,7 @@
 import { statSync } from "node:fs";
 import type { Clock } from "../clock.js";
 import { systemClock } from "../clock.js";
+import { formatDuration } from "../duration.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { readPidFile, removeStalePidFile } from "./pid-file.js";
 import { identify, isRunning, userOf } from "./processes.js";
@@ -51,15 +52,15 @@ export async function stopDaemon(request: StopRequest): Promise<StopOutcome> {
   if (!isForced) {
     throw new ClusterduckError(
       "TIMED_OUT",
-      `Cannot stop ${program}: process ${pid} got SIGTERM and still runs after ${timeoutMs} ms`,
-      { hint: `wait and try again, or ${program} stop --force` },
+      `Cannot stop ${program}: process ${pid} is still running ${formatDuration(timeoutMs)} after SIGTERM`,
+      { hint: `Wait and try again, or run: ${program} stop --force` },
     );
   }
   signal(program, pid, "SIGKILL");
   if (!(await hasEnded(timeoutMs))) {
     throw new ClusterduckError(
       "TIMED_OUT",
-      `Cannot stop ${program}: process ${pid} got SIGKILL and still runs`,
+      `Cannot stop ${program}: process ${pid} is still running after SIGKILL`,
     );
   }
   removeStalePidFile(pidFile);
@@ -76,8 +77,8 @@ function assertWriter(program: string, pidFile: string, pid: number): void {
   if (writer === 0 || user === null || user === writer) return;
   throw new ClusterduckError(
     "COMMAND_FAILED",
-    `Cannot signal ${program}: pid file "${pidFile}" was written by user ${writer}, and process ${pid} in it belongs to user ${user}`,
-    { hint: `look at process ${pid}; if it is not ${program}, remove the file` },
+    `Cannot signal ${program}: pid file "${pidFile}" belongs to user ${writer}, but process ${pid} belongs to user ${user}`,
+    { hint: `Check process ${pid}; if it is not ${program}, remove the pid file` },
   );
 }
 
@@ -92,9 +93,10 @@ export function assertRuns(
     if (pid === null) assertWriter(program, pidFile, holder.pid);
     return holder;
   }
-  const place = pid === null ? `no running process in pid file "${pidFile}"` : `there is no process ${pid}`;
+  const place =
+    pid === null ? `no running process in pid file "${pidFile}"` : `process ${pid} does not exist`;
   throw new ClusterduckError("NOT_RUNNING", `Cannot reload ${program}: ${place}`, {
-    hint: "one that was not started with -d has no pid file unless pid_file names one: give --pid PID",
+    hint: "A process started without -d has a pid file only if pid_file is set: use --pid PID, or systemctl reload",
   });
 }
 
@@ -110,7 +112,7 @@ export function signal(program: string, pid: number, name: "SIGTERM" | "SIGKILL"
       `Cannot send ${name} to ${program}, process ${pid}: ${messageOf(cause)}`,
       {
         cause,
-        hint: "run this as the user that started it, or as root",
+        hint: "Run this as root or as the user that started it",
       },
     );
   }

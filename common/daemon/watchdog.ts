@@ -75,7 +75,7 @@ class Watchdog {
       const isWanted = this.#stopping.signal.aborted || ended.code === 0;
       if (!this.#wasEverReady && !isWanted) {
         const how =
-          ended.signal === null ? `it exited with code ${exitCode}` : `it was ended by ${ended.signal}`;
+          ended.signal === null ? `it exited with code ${exitCode}` : `it was killed by ${ended.signal}`;
         tellLauncher({ kind: "failed", text: `${how} before it was ready`, exitCode });
       }
       if (isWanted || !this.#wasEverReady)

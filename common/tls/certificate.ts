@@ -32,21 +32,21 @@ const BLOCK = /-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----/g;
 export function parseCertificates(pem: string, source: string): readonly [Certificate, ...Certificate[]] {
   const [first, ...others] = pem.match(BLOCK) ?? [];
   if (first === undefined) {
-    throw new ClusterduckError(
-      "CONFIG_INVALID",
-      `Cannot use ${source}: it holds no certificate in PEM form`,
-      {
-        hint: "A certificate begins with -----BEGIN CERTIFICATE-----; was the key's file named instead?",
-      },
-    );
+    throw new ClusterduckError("CONFIG_INVALID", `Cannot use ${source}: it contains no PEM certificate`, {
+      hint: "A certificate starts with -----BEGIN CERTIFICATE-----; check that this is not the key file",
+    });
   }
   const parse = (block: string): Certificate => {
     try {
       return readCertificate(new X509Certificate(block));
     } catch (cause) {
-      throw new ClusterduckError("CONFIG_INVALID", `Cannot use ${source}: a certificate in it is damaged`, {
-        cause,
-      });
+      throw new ClusterduckError(
+        "CONFIG_INVALID",
+        `Cannot use ${source}: it contains a corrupt certificate`,
+        {
+          cause,
+        },
+      );
     }
   };
   return [parse(first), ...others.map(parse)];

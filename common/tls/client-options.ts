@@ -5,6 +5,7 @@ import type { TlsOption } from "../config/checks/parts.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { publicHost } from "../model/address.js";
 import type { Address } from "../model/address.js";
+import { counted } from "../plural.js";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 
@@ -65,8 +66,8 @@ export function certificateWarning(socket: TLSSocket, days: number, wallMs: numb
   if (Number.isNaN(leftMs) || leftMs > days * DAY_MS) return undefined;
   const end = new Date(validTo).toISOString();
   return leftMs <= 0
-    ? `certificate ended at ${end}`
-    : `certificate ends in ${Math.floor(leftMs / DAY_MS)} days, at ${end}`;
+    ? `certificate expired at ${end}`
+    : `certificate expires in ${leftMs < DAY_MS ? "less than a day" : counted(Math.floor(leftMs / DAY_MS), "day")}, at ${end}`;
 }
 
 /** SNI must not be an IP address (RFC 6066); Node then verifies the address against the certificate itself. */

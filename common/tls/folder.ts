@@ -91,23 +91,27 @@ export async function readAuthority(
 ): Promise<KeyPair & { readonly certificate: Certificate; readonly cluster: string }> {
   const [cert, key] = await Promise.all([readPem(files.cert), readPem(files.key)]);
   if (cert === null) {
-    throw new ClusterduckError("NOT_FOUND", `No certificate authority: there is no "${files.cert}"`, {
-      hint: "duckctl tls init",
-    });
+    throw new ClusterduckError(
+      "NOT_FOUND",
+      `No certificate authority (CA) found: "${files.cert}" does not exist`,
+      {
+        hint: "Create one with `duckctl tls init`, or select its directory with --dir",
+      },
+    );
   }
   const [certificate] = parseCertificates(cert, `"${files.cert}"`);
   if (key === null) {
     throw new ClusterduckError(
       "NOT_FOUND",
-      `Cannot issue certificates here: the authority's key "${files.key}" is not on this host`,
-      { hint: "Issue on the host where `duckctl tls init` ran, and copy the files" },
+      `Cannot issue certificates on this host: the CA key "${files.key}" does not exist`,
+      { hint: "Issue the certificate on the host that has the CA key, and copy the files" },
     );
   }
   const cluster = /^clusterduck CA (\S+) [0-9a-f]{6}$/.exec(certificate.commonName)?.[1];
   if (cluster === undefined || !certificate.isAuthority) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
-      `Cannot issue certificates with "${files.cert}": it is not an authority made by \`duckctl tls init\``,
+      `Cannot issue certificates with "${files.cert}": it is not a CA created by clusterduck`,
     );
   }
   return { cert, key, certificate, cluster };
@@ -121,9 +125,9 @@ export async function listCertificates(folder: string): Promise<readonly FoundCe
   try {
     names = await readdir(folder);
   } catch (cause) {
-    throw new ClusterduckError("NOT_FOUND", `Cannot read folder "${folder}": ${messageOf(cause)}`, {
+    throw new ClusterduckError("NOT_FOUND", `Cannot read directory "${folder}": ${messageOf(cause)}`, {
       cause,
-      hint: "duckctl tls init, or name another with --dir",
+      hint: "Create certificates with `duckctl tls init`, or select their directory with --dir",
     });
   }
   const files = names.filter((name) => name.endsWith(".crt")).sort();
@@ -136,7 +140,7 @@ export async function listCertificates(folder: string): Promise<readonly FoundCe
 /** @throws ClusterduckError NOT_FOUND, CONFIG_UNREADABLE, CONFIG_INVALID */
 export async function readCertificateFile(file: string): Promise<FoundCertificate> {
   const pem = await readPem(file);
-  if (pem === null) throw new ClusterduckError("NOT_FOUND", `There is no file "${file}"`);
+  if (pem === null) throw new ClusterduckError("NOT_FOUND", `File "${file}" does not exist`);
   return { file, certificate: parseCertificates(pem, `"${file}"`)[0] };
 }
 
@@ -170,7 +174,7 @@ async function createFile(
       await link(temporary, file);
     } catch (cause) {
       if ((cause as NodeJS.ErrnoException).code !== "EEXIST") throw cause;
-      throw new ClusterduckError("CONFLICT", `Cannot make ${told.what}: "${file}" is there already`, {
+      throw new ClusterduckError("CONFLICT", `Cannot create ${told.what}: "${file}" already exists`, {
         hint: told.hint,
       });
     } finally {
@@ -207,12 +211,12 @@ function unwritable(file: string, cause: unknown): ClusterduckError {
   return new ClusterduckError(
     "DISK_FAILED",
     `Cannot write "${file}": ${isDenied ? "permission denied" : messageOf(cause)}`,
-    { cause, ...(isDenied ? { hint: "Run it as root, or name a folder of yours with --dir" } : {}) },
+    { cause, ...(isDenied ? { hint: "Run this as root, or use a directory that you can write to" } : {}) },
   );
 }
 
 /** What a file is for, in the words of a list. */
 export function purposeOf(certificate: Certificate): string {
   if (certificate.identity !== null) return describeIdentity(certificate.identity);
-  return certificate.isAuthority ? "authority" : JSON.stringify(certificate.commonName);
+  return certificate.isAuthority ? "CA" : JSON.stringify(certificate.commonName);
 }

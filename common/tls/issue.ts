@@ -86,7 +86,7 @@ export async function issueCertificate(authority: KeyPair, request: LeafRequest)
   if (certificate.notAfter.getTime() <= wallMs) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
-      `Cannot issue a certificate: the authority's own ended at ${certificate.notAfter.toISOString()}`,
+      `Cannot issue a certificate: the CA certificate expired at ${certificate.notAfter.toISOString()}`,
       { hint: "duckctl tls renew --authority" },
     );
   }
@@ -155,15 +155,15 @@ function assertLifetime(lifetimeMs: number, { leftMs }: { readonly leftMs: numbe
   if (lifetimeMs < LEAF_LIFETIME_MIN_MS) {
     const shortest = formatDuration(LEAF_LIFETIME_MIN_MS);
     throw refused(
-      `it must be at least ${shortest}, as the clocks of hosts differ`,
-      `--lifetime ${shortest}, or longer`,
+      `the minimum is ${shortest}, to allow for clock skew between hosts`,
+      `Use --lifetime ${shortest} or longer`,
     );
   }
   // Certificates end at whole seconds.
   if (lifetimeMs - leftMs < 1_000) return;
   throw refused(
-    `the authority itself holds for another ${formatDuration(roundDown(leftMs))}`,
-    "A shorter one; or first duckctl tls renew --authority",
+    `the CA certificate expires in ${formatDuration(roundDown(leftMs))}`,
+    "Use a shorter lifetime, or renew the CA first: duckctl tls renew --authority",
   );
 }
 
@@ -202,7 +202,7 @@ async function openAuthority({ cert, key }: KeyPair): Promise<{
   } catch (cause) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
-      "Cannot issue a certificate: the authority's certificate or key is damaged, or not of EC P-256",
+      "Cannot issue a certificate: the CA certificate or key is corrupt, or is not EC P-256",
       { cause, hint: "Restore ca.crt and ca.key from your backup" },
     );
   }

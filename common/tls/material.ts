@@ -74,8 +74,8 @@ export async function readMaterial(config: TlsConfig, expected: Expected): Promi
   const needsAuthority = identity.role !== "agent" || !isOwnMade(own);
   if (needsAuthority && !isSignedBy(own, authorities, between)) {
     throw invalid(
-      `certificate ${nameOf(config, "cert")} is signed by "${own.issuer}", not by an authority in ${nameOf(config, "ca")}`,
-      "Take all files from one `duckctl tls init`; `duckctl tls show FILE` tells who signed what",
+      `certificate ${nameOf(config, "cert")} is signed by "${own.issuer}", not by a CA in ${nameOf(config, "ca")}`,
+      "Use files from the same CA; `duckctl tls show FILE` shows the issuer of a certificate",
     );
   }
   return { ca, cert, key, authorities, own, identity };
@@ -90,7 +90,7 @@ async function readPart(config: TlsConfig, part: keyof TlsConfig): Promise<strin
     const code = (cause as NodeJS.ErrnoException).code;
     const why =
       code === "ENOENT"
-        ? "there is no such file"
+        ? "the file does not exist"
         : code === "EACCES"
           ? "permission denied"
           : messageOf(cause);
@@ -98,8 +98,8 @@ async function readPart(config: TlsConfig, part: keyof TlsConfig): Promise<strin
       cause,
       hint:
         code === "ENOENT"
-          ? "Make certificates with `duckctl tls init`, or correct the path"
-          : "Let the user that runs the program read it",
+          ? "Correct the path, or create certificates with `duckctl tls init`"
+          : "Make the file readable for the user that runs the program",
     });
   }
 }
@@ -108,8 +108,8 @@ function assertAuthorities(config: TlsConfig, authorities: readonly Certificate[
   const other = authorities.find((each) => !each.isAuthority);
   if (other === undefined) return;
   throw invalid(
-    `${nameOf(config, "ca")} holds the certificate of ${describeCertificate(other)}, which is no authority`,
-    "Name the file ca.crt of `duckctl tls init` as tls.ca",
+    `${nameOf(config, "ca")} contains the certificate of ${describeCertificate(other)}, which is not a CA`,
+    "Set tls.ca to the CA certificate (ca.crt)",
   );
 }
 
@@ -120,14 +120,14 @@ function assertKeyFits(config: TlsConfig, own: Certificate, key: string): void {
   } catch (cause) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
-      `Cannot use TLS: ${nameOf(config, "key")} is not a private key in PEM form without a password`,
-      { cause, hint: "Name the .key file that belongs to the certificate as tls.key" },
+      `Cannot use TLS: ${nameOf(config, "key")} is not an unencrypted PEM private key`,
+      { cause, hint: "Set tls.key to the .key file of the certificate" },
     );
   }
   if (fits) return;
   throw invalid(
-    `key ${nameOf(config, "key")} does not belong to certificate ${nameOf(config, "cert")}`,
-    "Name the .crt and the .key of the same name",
+    `key ${nameOf(config, "key")} does not match certificate ${nameOf(config, "cert")}`,
+    "Use the .crt and .key files that have the same name",
   );
 }
 
@@ -137,21 +137,21 @@ function identityFor(config: TlsConfig, own: Certificate, expected: Expected): T
   const role = expected.role ?? "client";
   if (identity === null) {
     throw invalid(
-      `certificate ${file} (${describeCertificate(own)}) says not who its holder is: it has no name like clusterduck://CLUSTER/${role}/NAME`,
-      `Make one with ${issueCommand(role, expected.name)}`,
+      `certificate ${file} (${describeCertificate(own)}) has no clusterduck identity: it needs a URI subject alternative name like clusterduck://TIER/${role}/NAME`,
+      `Issue a certificate: ${issueCommand(role, expected.name)}`,
     );
   }
   if (expected.role === undefined) return identity;
   if (identity.role !== expected.role || (expected.name !== undefined && identity.name !== expected.name)) {
     const wanted =
       expected.name === undefined
-        ? `a ${expected.role}`
+        ? `the role ${expected.role}`
         : describeIdentity({ role: expected.role, name: expected.name });
     throw invalid(
-      `certificate ${file} is for ${describeIdentity(identity)}, and ${wanted} is needed here`,
+      `certificate ${file} is for ${describeIdentity(identity)}, but must be for ${wanted}`,
       identity.role === expected.role
-        ? `Make one with ${issueCommand(expected.role, expected.name)}, or set id: ${identity.name}`
-        : `Make one with ${issueCommand(expected.role, expected.name)}`,
+        ? `Set id: ${identity.name}, or issue a certificate: ${issueCommand(expected.role, expected.name)}`
+        : `Issue a certificate: ${issueCommand(expected.role, expected.name)}`,
     );
   }
   return identity;

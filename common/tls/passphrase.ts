@@ -1,5 +1,6 @@
 import { createHmac, scrypt, timingSafeEqual } from "node:crypto";
 import { ClusterduckError } from "../errors.js";
+import { counted } from "../plural.js";
 import type { TlsIdentity } from "./identity.js";
 
 /*
@@ -24,8 +25,8 @@ export async function passphraseKey(passphrase: string, cluster: string): Promis
   if (passphrase.length < PASSPHRASE_LENGTH_MIN) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
-      `Cannot use the passphrase: it has ${passphrase.length} characters, expected at least ${PASSPHRASE_LENGTH_MIN}`,
-      { hint: "Make one with: openssl rand -base64 24" },
+      `Cannot use the passphrase: it has ${counted(passphrase.length, "character")}, expected at least ${PASSPHRASE_LENGTH_MIN}`,
+      { hint: "Generate one: openssl rand -base64 24" },
     );
   }
   return new Promise((resolve, reject) => {

@@ -151,7 +151,7 @@ class FileTlsSource implements TlsSource {
           part === "ca"
             ? "duckctl tls renew --authority"
             : isOwnMade(certificate)
-              ? "It is renewed as soon as a coordinator answers"
+              ? "The agent renews it automatically when it can reach a coordinator"
               : "duckctl tls renew";
         logger.warn("tls.ends_soon", { file, left: remaining(certificate, wallMs), hint });
       } else continue;

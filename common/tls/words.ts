@@ -15,7 +15,7 @@ export function issueCommand(role: TlsRole, name = "NAME"): string {
 
 /** How an agent that made its certificate itself becomes known again. */
 function rejoin(certificate: Certificate): string {
-  return `Join again on its host, with a token of: duckctl agents add ${certificate.identity?.name ?? "NAME"}`;
+  return `Join the agent again with the command that this prints: duckctl agents add ${certificate.identity?.name ?? "NAME"}`;
 }
 
 /** Null: it holds now. */
@@ -27,23 +27,23 @@ export function complaintOfTime(certificate: Certificate, wallMs: number): Compl
   if (validity === "expired") {
     const ended = new Date(certificate.notAfterMs).toISOString();
     return {
-      message: `the certificate of ${whose} ended at ${ended}, and it is ${now} here`,
+      message: `the certificate of ${whose} expired at ${ended} (the time on this host is ${now})`,
       hint: isOwnMade(certificate)
         ? rejoin(certificate)
-        : `${RENEW} where the authority's key is, then copy the new files to this host`,
+        : `Run \`${RENEW}\` on the host that has the CA key, and copy the new files to the host that uses them`,
     };
   }
   const begins = new Date(certificate.notBeforeMs).toISOString();
   return {
-    message: `the certificate of ${whose} begins at ${begins}, and it is ${now} here`,
-    hint: "Compare the clocks of the two hosts: one of them is wrong",
+    message: `the certificate of ${whose} is not valid before ${begins} (the time on this host is ${now})`,
+    hint: "Check the clocks: this host is behind, or the host that issued the certificate was ahead",
   };
 }
 
 /** How long it still holds, for people: `31d`, `expired 2h ago`. */
 export function remaining({ notAfterMs }: Pick<Certificate, "notAfterMs">, wallMs: number): string {
   const leftMs = notAfterMs - wallMs;
-  return leftMs > 0 ? formatDuration(roundDown(leftMs)) : `ended ${formatDuration(roundDown(-leftMs))} ago`;
+  return leftMs > 0 ? formatDuration(roundDown(leftMs)) : `expired ${formatDuration(roundDown(-leftMs))} ago`;
 }
 
 const MINUTE_MS = 60_000;
@@ -83,8 +83,8 @@ export function complaintOfPeer(
   const { wallMs, expected } = options;
   if (certificate === null) {
     return {
-      message: "no certificate was presented, and one is needed here",
-      hint: `Make one with ${issueCommand(expected)} and name its files`,
+      message: "a client certificate is required, and none was presented",
+      hint: `Issue a certificate and configure its files: ${issueCommand(expected)}`,
     };
   }
   const ofTime = complaintOfTime(certificate, wallMs);
@@ -92,24 +92,24 @@ export function complaintOfPeer(
   const whose = describeCertificate(certificate);
   if (certificate.identity?.role === "agent" && isOwnMade(certificate)) {
     return {
-      message: `the certificate of ${whose} is not known here: it has not joined with it, or was removed since`,
+      message: `the certificate of ${whose} is unknown: the agent has not joined with it, or was removed`,
       hint: rejoin(certificate),
     };
   }
   if (FOREIGN.has(code)) {
     return {
-      message: `the certificate of ${whose} is signed by "${certificate.issuer}", which is not trusted here`,
-      hint: "Both hosts need certificates of one authority: compare their ca files with `duckctl tls show FILE`",
+      message: `the certificate of ${whose} is signed by "${certificate.issuer}", which is not a trusted CA`,
+      hint: "Both hosts need certificates from the same CA: compare their CA files with `duckctl tls show FILE`",
     };
   }
   if (code === "INVALID_PURPOSE") {
     return {
-      message: `the certificate of ${whose} is not meant for this end of a connection`,
-      hint: `Make another with ${issueCommand(expected)}`,
+      message: `the extended key usage of the certificate of ${whose} does not allow this use`,
+      hint: `Issue a new certificate: ${issueCommand(expected)}`,
     };
   }
   return {
     message: `the certificate of ${whose} cannot be trusted: ${code}`,
-    hint: `Make another with ${issueCommand(expected)}`,
+    hint: `Issue a new certificate: ${issueCommand(expected)}`,
   };
 }

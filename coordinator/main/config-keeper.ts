@@ -112,7 +112,7 @@ export class ConfigKeeper {
       hasChanged = await this.#takeEdited(file, seen.text, isAgreed);
     } else if (seen === null && hashOf(config.value) !== hash) {
       const message =
-        "This coordinator's file differs from the tier's configuration, which stays: edit the file to change it";
+        "This coordinator's file differs from the running configuration and was not applied: edit the file and reload, or use duckctl config apply";
       logger.warn("config.file_differs", { message });
     }
     if (seen?.hash !== hash) await this.#see({ hash, text: file.text });
@@ -130,7 +130,10 @@ export class ConfigKeeper {
       if (losses.length > 0) throw this.#unagreed(losses);
       if (await this.#propose(next, file, revision)) return true;
     }
-    throw new ClusterduckError("CONFLICT", "Cannot take the file: the configuration changes all the time");
+    throw new ClusterduckError(
+      "CONFLICT",
+      "Cannot apply the file: the running configuration keeps changing concurrently",
+    );
   }
 
   /** @throws FileRefused */
@@ -139,14 +142,14 @@ export class ConfigKeeper {
     const merged = mergeConfigs({ base, ours: file.text, theirs: yaml });
     if (merged.kind === "conflict") {
       const places = merged.places.join(", ");
-      const message = `Cannot take the file: since it was last taken, both it and the running configuration (duckctl config apply, or another coordinator's file) have changed ${places}. What runs stays`;
+      const message = `Cannot apply the file: ${places} changed both in the file and in the running configuration (through duckctl config apply or another coordinator's file). The running configuration is unchanged`;
       throw new FileRefused("CONFLICT", message, { hint: this.#resolve() });
     }
     if (merged.text === file.text || source === null) return file;
     try {
       return await source.parse(merged.text);
     } catch (thrown) {
-      const message = `Cannot take the file: with what others have changed since it does not fit together: ${messageOf(thrown)}`;
+      const message = `Cannot apply the file: merged with other changes to the running configuration, it is invalid: ${messageOf(thrown)}`;
       throw new FileRefused("CONFLICT", message, { hint: this.#resolve(), cause: thrown });
     }
   }
@@ -175,21 +178,21 @@ export class ConfigKeeper {
     );
     if (result.isAccepted) return true;
     if (replica.state.config.revision !== ifRevision) return false;
-    throw new FileRefused("CONFLICT", `Cannot take the file: ${result.message}`);
+    throw new FileRefused("CONFLICT", `Cannot apply the file: ${result.message}`);
   }
 
   #unagreed(losses: readonly string[]): FileRefused {
     const path = this.#options.source?.path ?? "FILE";
     return new FileRefused(
       "INVALID_ARGUMENT",
-      `Nothing was taken from the file, as nobody can be asked here: it takes away ${losses.join(", ")}`,
-      { hint: `if that is meant: duck-coordinator reload --yes -c ${path}` },
+      `The file was not applied, because it needs confirmation: it removes ${losses.join(", ")}`,
+      { hint: `To confirm: duck-coordinator reload --yes -c ${path}` },
     );
   }
 
   #resolve(): string {
     const path = this.#options.source?.path ?? "FILE";
-    return `duckctl config diff ${path} shows the difference; to let the file win: duckctl config apply ${path}; to let what runs win: put the old lines back into the file`;
+    return `Compare them with \`duckctl config diff ${path}\`. Then apply the file with \`duckctl config apply ${path}\`, or undo your edit to keep the running configuration`;
   }
 
   /** Read again, the file says what it said when it was last taken, or what runs by now. */

@@ -2,6 +2,7 @@ import { Option } from "commander";
 
 import type { DaemonProgram, RunRequest } from "../../common/daemon/command-line.js";
 import { addGenTlsCommand } from "../../common/daemon/gen-tls.js";
+import { counted } from "../../common/plural.js";
 import { addMaintenanceCommands } from "../offline/maintenance-commands.js";
 import { addStatusCommand } from "../offline/status-command.js";
 import { addTierCommands } from "../offline/tier-commands.js";
@@ -11,7 +12,8 @@ const PROGRAM = "duck-coordinator";
 /** What the program duck-coordinator is made of. */
 export const coordinatorDaemon: DaemonProgram = {
   name: PROGRAM,
-  description: "Keeps the replicated state, decides which nodes are usable, and acts on it",
+  description:
+    "The clusterduck coordinator: stores the replicated state, decides node health, runs Redis failovers and updates load balancers",
   places: ({ coordinator }) => ({
     pidFile: coordinator.pidFile,
     logDir: coordinator.logDir,
@@ -22,14 +24,14 @@ export const coordinatorDaemon: DaemonProgram = {
     const nodes = clusters.reduce((sum, cluster) => sum + cluster.nodes.length, 0);
     const balancers = Object.keys(replicated.balancers).length;
     return {
-      line: `coordinator "${coordinator.id}", ${clusters.length} clusters, ${nodes} nodes, ${balancers} balancers`,
+      line: `coordinator "${coordinator.id}", ${counted(clusters.length, "cluster")}, ${counted(nodes, "node")}, ${counted(balancers, "load balancer")}`,
       warnings: [],
     };
   },
-  reloadOptions: [new Option("-y, --yes", "also when clusters go, most of the nodes of one, or its primary")],
-  runOptions: [
-    new Option("--dev", "with an agent in the same process; without -c also with an example to look at"),
+  reloadOptions: [
+    new Option("-y, --yes", "confirm a change that removes a cluster, most of its nodes, or its primary"),
   ],
+  runOptions: [new Option("--dev", "also run an agent in this process; without -c, run the demo")],
   needsNoFile: (options) =>
     options["dev"] === true && !process.argv.some((word) => /^(-c|--config)/.test(word)),
   run,

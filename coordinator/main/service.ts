@@ -60,15 +60,11 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
     stateDir: () => file.config.coordinator.dataDir,
     onReload: async (wish) => {
       if (coordinator === null) {
-        throw new ClusterduckError(
-          "UNREACHABLE",
-          "The coordinator is still starting, and reads its file by itself",
-          {
-            hint: "ask again in a moment",
-          },
-        );
+        throw new ClusterduckError("UNREACHABLE", "Cannot reload: the coordinator is still starting", {
+          hint: "Try again in a moment",
+        });
       }
-      if (source === null) return ["The example has no file to read again"];
+      if (source === null) return ["The demo has no configuration file to reload"];
       return reload({ ...request, source, coordinator, started }, wish);
     },
   });
@@ -83,7 +79,7 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
       onFailure: (error) => end({ error }),
       signal: stopping.signal,
       // Waiting is its work then: whoever starts three of them one after the other must get to the second.
-      onWaiting: () => void service.ready("waits for the other coordinators of its tier"),
+      onWaiting: () => void service.ready("waiting for the other coordinators"),
     });
     request.onStarted?.(coordinator);
     await service.ready(`coordinator ${coordinator.id} at ${coordinator.grpcAddress}`);
@@ -122,8 +118,8 @@ async function reload(
     const { hasChanged } = await coordinator.reload(file, wish);
     logger.info("config.reloaded", { has_changed: hasChanged });
     const settings = changedSettings(started, settingsOf(file.config, hasAgent));
-    if (settings.length === 0) return hasChanged ? [] : ["It says nothing new"];
-    const message = `${settings.join(", ")} changed in the file: ${program} takes that at its next start`;
+    if (settings.length === 0) return hasChanged ? [] : ["The configuration is unchanged"];
+    const message = `${settings.join(", ")} changed in the file: restart ${program} to apply the change`;
     logger.warn("config.restart_needed", { settings, message });
     return [message];
   } catch (error) {
