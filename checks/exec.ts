@@ -102,7 +102,7 @@ function toObservation(found: CommandOutcome | "aborted" | Error, latencyMs: num
     return {
       outcome: "failed",
       reason: "timedOut",
-      detail: "the command did not end within the time limit",
+      detail: "the command timed out",
       latencyMs,
     };
   }
@@ -121,7 +121,7 @@ function toObservation(found: CommandOutcome | "aborted" | Error, latencyMs: num
       return {
         outcome: "failed",
         reason: "exitCode",
-        detail: withOutput(`ended by ${found.signal}`),
+        detail: withOutput(`killed by ${found.signal}`),
         latencyMs,
       };
     case "timedOut":
@@ -129,14 +129,14 @@ function toObservation(found: CommandOutcome | "aborted" | Error, latencyMs: num
       return {
         outcome: "failed",
         reason: "timedOut",
-        detail: withOutput("stopped at the time limit"),
+        detail: withOutput("the command timed out"),
         latencyMs,
       };
     case "notStarted":
       return {
         outcome: "inconclusive",
         reason: "internal",
-        detail: `cannot start: ${found.error}`,
+        detail: `cannot start the command: ${found.error}`,
         latencyMs,
       };
   }
@@ -144,11 +144,11 @@ function toObservation(found: CommandOutcome | "aborted" | Error, latencyMs: num
 
 function unknownCommand(name: string, { execChecks }: CheckContext): Observation {
   const known = Object.keys(execChecks).sort();
-  const allowed = known.length === 0 ? "it allows none" : `it allows ${known.join(", ")}`;
+  const allowed = known.length === 0 ? "none defined" : `defined: ${known.join(", ")}`;
   return {
     outcome: "inconclusive",
     reason: "internal",
-    detail: `this host's configuration allows no command "${name}" in exec_checks: ${allowed}`,
+    detail: `command "${name}" is not in agent.exec_checks on this host (${allowed})`,
     latencyMs: 0,
   };
 }

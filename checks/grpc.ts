@@ -109,7 +109,7 @@ class GrpcCheck implements Check {
         (error, found) => {
           signal.removeEventListener("abort", onAbort);
           if (error !== null) reject(error);
-          else if (found === undefined) reject(new Error("the health service sent no answer"));
+          else if (found === undefined) reject(new Error("the health service sent no response"));
           else resolve(found);
         },
       );

@@ -80,6 +80,6 @@ function toObservation(answer: HostAnswer, name: string, latencyMs: number): Obs
 }
 
 function missing(name: string): Observation {
-  const detail = `this host has no check "${name}": add it to "extensions" in the agent section of its file`;
+  const detail = `module "${name}" is not in agent.extensions on this host. Add it to this host's configuration file`;
   return { outcome: "inconclusive", reason: "internal", detail, latencyMs: 0 };
 }

@@ -16,5 +16,5 @@ export function parseOptions<Schema extends z.ZodType>(
   const problems = result.error.issues.map(
     (issue) => `${issue.path.join(".") || "options"} ${issue.message}`,
   );
-  throw new ClusterduckError("CONFIG_INVALID", `Cannot use check "${config.id}": ${problems.join("; ")}`);
+  throw new ClusterduckError("CONFIG_INVALID", `Invalid health check "${config.id}": ${problems.join("; ")}`);
 }

@@ -35,7 +35,7 @@ export function createCheck(context: CheckContext): Check {
   if (!Object.hasOwn(FACTORIES, config.type)) {
     throw new ClusterduckError(
       "VERSION_UNSUPPORTED",
-      `Cannot run check "${config.id}": this version does not know the type ${JSON.stringify(config.type)}. Upgrade clusterduck on this host`,
+      `Cannot run health check "${config.id}": this version does not support type ${JSON.stringify(config.type)}. Upgrade clusterduck on this host`,
     );
   }
   const create = FACTORIES[config.type];

@@ -85,7 +85,7 @@ export function converse(socket: Socket, steps: readonly TcpStep[]): Promise<Con
     const onClose = (): void => {
       // A service that answered otherwise and hung up did answer.
       const hasAnswered = received.length > 0;
-      const detail = waitingFor() || "the service closed the connection";
+      const detail = waitingFor() || "the server closed the connection";
       finish({ kind: hasAnswered ? "mismatch" : "closed", detail });
     };
     socket.on("data", onData).on("error", onError).on("close", onClose);

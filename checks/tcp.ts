@@ -68,11 +68,11 @@ class TcpCheck implements Check {
     try {
       if (socket === null) {
         const tls = await loadTls(this.#options.tls, this.#context.address);
-        if (signal.aborted || this.#isClosed) return timedOut("no connection within the time limit");
+        if (signal.aborted || this.#isClosed) return timedOut("timed out while connecting");
         socket = open(this.#context.reach, tls);
         this.#track(socket);
         const error = await connected(socket);
-        if (signal.aborted) return timedOut("no connection within the time limit");
+        if (signal.aborted) return timedOut("timed out while connecting");
         if (error !== null) return ofError(error);
       }
       const end = await converse(socket, this.#steps);
@@ -107,7 +107,7 @@ class TcpCheck implements Check {
   }
 
   #overdue(end: ConversationEnd): string {
-    return "detail" in end ? `${end.detail} within the time limit` : "no answer within the time limit";
+    return "detail" in end ? `${end.detail} before the timeout` : "timed out waiting for a response";
   }
 
   #takeIdle(): Socket | null {
@@ -154,7 +154,7 @@ function connected(socket: Socket): Promise<Error | null> {
     };
     const onConnect = (): void => finish(null);
     const onClose = (): void =>
-      finish(Object.assign(new Error("the service closed the connection"), { code: "ERR_SOCKET_CLOSED" }));
+      finish(Object.assign(new Error("the server closed the connection"), { code: "ERR_SOCKET_CLOSED" }));
     socket.on(event, onConnect).on("error", finish).on("close", onClose);
   });
 }

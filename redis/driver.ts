@@ -30,7 +30,7 @@ export type DriverOptions = {
 };
 
 export const RIGHTS_HINT =
-  "Grant the user of the cluster's health checks these rights: ACL SETUSER NAME +info +replicaof +client|pause +client|unpause +client|kill +config|get +config|set +config|rewrite";
+  "Grant these ACL rights to the user of the cluster's health checks: ACL SETUSER NAME +info +replicaof +client|pause +client|unpause +client|kill +config|get +config|set +config|rewrite";
 
 /** Fencing closes all client connections: once by the agent, and once more by the leader. */
 const RECONNECTS_MAX = 2;
@@ -239,7 +239,7 @@ export class RedisDriver {
       timeoutMs === null
         ? ignore
         : clock[timer](timeoutMs, () =>
-            connection.destroy(new ConnectionError("socket", `no reply within ${timeoutMs} ms`)),
+            connection.destroy(new ConnectionError("socket", `no response within ${timeoutMs} ms`)),
           );
     try {
       return await send(connection);

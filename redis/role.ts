@@ -74,7 +74,7 @@ export function roleFromInfo(fields: InfoFields): RedisRole {
     default:
       return fields.get("redis_mode") === "sentinel"
         ? { kind: "sentinel" }
-        : { kind: "unknown", text: fields.get("role") || "not told" };
+        : { kind: "unknown", text: fields.get("role") || "unknown" };
   }
 }
 

@@ -115,9 +115,11 @@ function changeIfAllowed(
 ): Answer | Promise<Answer> {
   const title = name.replace("|", " ").toUpperCase();
   if (operations === null)
-    return { error: `NOPERM ${title} is for the coordinators: an agent only answers questions` };
+    return { error: `NOPERM ${title} is not available on an agent. Send it to a coordinator` };
   if (door.isOpen)
-    return { error: `NOPERM ${title} needs a password: coordinator: { sentinel: { password_file: PATH } }` };
+    return {
+      error: `NOPERM ${title} requires authentication. Set coordinator.sentinel.password_file in the configuration`,
+    };
   return change(name, args, { view, operations, from });
 }
 
@@ -194,7 +196,11 @@ function subscribe(kind: string, names: readonly string[], client: Client): read
     names.some((name) => name.length > NAME_MAX)
   ) {
     client.isClosing = true;
-    return [{ error: `ERR Too much to remember: the channels are ${CHANNELS.join(" ")}` }];
+    return [
+      {
+        error: `ERR Too many subscriptions, or a channel name is too long. The channels are ${CHANNELS.join(" ")}`,
+      },
+    ];
   }
   return names.map((name) => {
     if (kind === "subscribe") channels.add(name);

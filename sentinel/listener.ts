@@ -29,7 +29,7 @@ export async function createListener(
   } catch (cause) {
     throw new ClusterduckError("CONFIG_INVALID", `Cannot use sentinel.tls: ${messageOf(cause)}`, {
       cause,
-      hint: "Name the file with the whole chain as cert, and its private key as key",
+      hint: "Set cert to a PEM file with the full certificate chain, and key to its private key",
     });
   }
   server.on("tlsClientError", (_error, socket) => socket.destroy());
@@ -53,7 +53,7 @@ async function read({ cert, key }: NonNullable<SentinelConfig["tls"]>) {
   } catch (cause) {
     throw new ClusterduckError("CONFIG_UNREADABLE", `Cannot use sentinel.tls: ${messageOf(cause)}`, {
       cause,
-      hint: "Let the user that runs the program read it",
+      hint: "Check that the file exists, and that the user that runs clusterduck can read it",
     });
   }
 }

@@ -95,6 +95,6 @@ function config([verb = "", ...args]: readonly string[]): Answer {
 
 export function cannotSet(option: string): Answer {
   return {
-    error: `ERR Cannot set '${option}' here: it follows from clusterduck's configuration (duckctl config edit)`,
+    error: `ERR Cannot set '${option}': clusterduck takes its settings from its configuration (duckctl config edit)`,
   };
 }

@@ -131,7 +131,7 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
       reject(
         new ClusterduckError(
           "LISTEN_FAILED",
-          `Cannot answer Sentinel's clients at ${place}: ${messageOf(cause)}`,
+          `Cannot listen for Sentinel clients on ${place}: ${messageOf(cause)}`,
           { cause },
         ),
       ),

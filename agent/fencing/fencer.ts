@@ -27,7 +27,7 @@ const RESUME_BACKOFF_MS = 60_000;
 const REASONS = {
   restarted: "the server restarted, and may hold less data than its replicas",
   replaced: "another node is the primary",
-  expired: "no coordinator renewed the lease, and not all other nodes replicate from this server",
+  expired: "the lease expired, and at least one other node does not replicate from this server",
 } as const;
 type Reason = keyof typeof REASONS;
 

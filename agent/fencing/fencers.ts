@@ -82,7 +82,7 @@ export class Fencers {
 
   /** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
   onLease(lease: Lease): void {
-    const durationMs = fromDuration(lease.durationMs, "a lease's duration");
+    const durationMs = fromDuration(lease.durationMs, "the lease duration");
     const askedAtMs = lease.askedAtMs === 0 ? 0 : lease.askedAtMs - this.#epochMs;
     if (askedAtMs < 0 || askedAtMs > this.#options.clock.monotonicMs()) return;
     for (const node of lease.granted)

@@ -15,9 +15,9 @@ export function judgeStatus(found: ServingStatus, service: string): Judgement {
   if (found === "serving") return { outcome: "passed" };
   const whose = service === "" ? "the server" : `service "${service}"`;
   const words = {
-    unknown: "does not know its own state",
-    notServing: "is not serving",
-    serviceUnknown: "is not known",
+    unknown: "reports UNKNOWN",
+    notServing: "reports NOT_SERVING",
+    serviceUnknown: "is not registered (SERVICE_UNKNOWN)",
   };
   return { outcome: "failed", reason: "notServing", detail: `${whose} ${words[found]}` };
 }
@@ -33,14 +33,14 @@ export function judgeFailure(thrown: unknown, service: string): Judgement {
       return {
         outcome: "failed",
         reason: "notServing",
-        detail: `service "${service}" is not known: ${details}`,
+        detail: `service "${service}" is not registered (NOT_FOUND): ${details}`,
       };
     case Status.UNIMPLEMENTED:
       // It has taken the call and answered: it lives.
       return {
         outcome: "passed",
         warnings: [
-          `it does not offer grpc.health.v1.Health, so only that it answers is judged: add that service to it (${details})`,
+          `the server does not implement grpc.health.v1.Health, so the check only verifies that it responds. Add that service to the server (${details})`,
         ],
       };
     case Status.UNAUTHENTICATED:
@@ -48,7 +48,7 @@ export function judgeFailure(thrown: unknown, service: string): Judgement {
       return { outcome: "inconclusive", reason: "auth", detail: details };
     case Status.DEADLINE_EXCEEDED:
     case Status.CANCELLED:
-      return { outcome: "failed", reason: "timedOut", detail: "no answer within the time limit" };
+      return { outcome: "failed", reason: "timedOut", detail: "timed out waiting for a response" };
     case Status.RESOURCE_EXHAUSTED:
       return { outcome: "degraded", reason: "overloaded", detail: details };
     case Status.INTERNAL:

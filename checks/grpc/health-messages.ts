@@ -33,7 +33,7 @@ export function decodeResponse(bytes: Buffer): ServingStatus {
     }
   }
   const known = STATUSES[status];
-  if (known === undefined) throw new Error(`the health service answers with unknown status ${status}`);
+  if (known === undefined) throw new Error(`the health service returned an unknown status: ${status}`);
   return known;
 }
 
@@ -50,7 +50,7 @@ function skip(bytes: Buffer, at: number, wireType: number): number {
     case 5:
       return at + 4;
     default:
-      throw new Error("the health service answers with something else than a HealthCheckResponse");
+      throw new Error("the response is not a valid HealthCheckResponse");
   }
 }
 
@@ -67,5 +67,5 @@ function readVarint(bytes: Buffer, start: number): { readonly value: number; rea
     value |= (byte & 0x7f) << (7 * index);
     if (byte < 0x80) return { value, end: start + index + 1 };
   }
-  throw new Error("the health service answers with something else than a HealthCheckResponse");
+  throw new Error("the response is not a valid HealthCheckResponse");
 }

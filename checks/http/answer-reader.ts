@@ -64,7 +64,7 @@ export class AnswerReader {
     }
     let at = 0;
     while (at !== -1 && at < bytes.length) {
-      if (this.#state === "ended") throw new ProtocolError("the server sends more than its answer");
+      if (this.#state === "ended") throw new ProtocolError("the server sent extra data after the response");
       at = this.#read(bytes, at);
     }
   }
@@ -119,9 +119,9 @@ export class AnswerReader {
     const [statusLine = "", ...lines] = text.trimEnd().replaceAll(FOLD, " ").split("\n");
     const match = STATUS_LINE.exec(statusLine);
     if (match === null)
-      throw new ProtocolError(`the answer begins with ${JSON.stringify(statusLine.slice(0, 60))}`);
+      throw new ProtocolError(`invalid HTTP status line: ${JSON.stringify(statusLine.slice(0, 60))}`);
     const status = Number(match[2]);
-    if (status === 101) throw new ProtocolError("the server switches to a protocol that nobody asked for");
+    if (status === 101) throw new ProtocolError("unexpected status 101 (Switching Protocols)");
     const fields = fieldsOf(lines, match[1] !== "0");
     // Interim answers precede the final one.
     if (status < 200) return;
@@ -203,7 +203,7 @@ function fieldsOf(lines: readonly string[], isHttp11: boolean): Fields {
   };
   for (const line of lines) {
     const colon = line.indexOf(":");
-    if (colon === -1) throw new ProtocolError(`${JSON.stringify(line.slice(0, 60))} is no header`);
+    if (colon === -1) throw new ProtocolError(`invalid HTTP header: ${JSON.stringify(line.slice(0, 60))}`);
     takeField(fields, line.slice(0, colon).trimEnd().toLowerCase(), line.slice(colon + 1).trim());
   }
   return fields;
@@ -246,16 +246,16 @@ function lengthOf(text: string, known: number | null): number {
   const length = Number(/^\s*\+?(\d+)/.exec(text)?.[1] ?? Number.NaN);
   if (!Number.isSafeInteger(length) || (known !== null && known !== length))
     throw new ProtocolError(
-      `Content-Length is ${JSON.stringify(text.slice(0, 60))}${known === null ? "" : ` and ${known}`}`,
+      `invalid Content-Length: ${JSON.stringify(text.slice(0, 60))}${known === null ? "" : ` (an earlier header has ${known})`}`,
     );
   return length;
 }
 
 function notHttp(bytes: Buffer, at: number): ProtocolError {
   const shown = JSON.stringify(bytes.toString("latin1", at, Math.min(bytes.length, at + 60)));
-  return new ProtocolError(`the answer begins with ${shown}, which is not HTTP/1.1`);
+  return new ProtocolError(`the response is not HTTP/1.1: it starts with ${shown}`);
 }
 
 function badChunk(line: string): ProtocolError {
-  return new ProtocolError(`a chunk of the body begins or ends with ${JSON.stringify(line.slice(0, 60))}`);
+  return new ProtocolError(`invalid chunked encoding at ${JSON.stringify(line.slice(0, 60))}`);
 }

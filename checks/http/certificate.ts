@@ -1,3 +1,5 @@
+import { counted } from "../../common/plural.js";
+
 const DAY_MS = 24 * 60 * 60 * 1000;
 
 /** As in the options: a number warns. 0: never. */
@@ -15,6 +17,8 @@ export function judgeExpiry(endMs: number | null, days: ExpiryDays, wallMs: numb
   const end = new Date(endMs).toISOString();
   const leftDays = Math.floor(leftMs / DAY_MS);
   const text =
-    leftMs <= 0 ? `certificate ended at ${end}` : `certificate ends in ${leftDays} days, at ${end}`;
+    leftMs <= 0
+      ? `certificate expired at ${end}`
+      : `certificate expires in ${leftDays === 0 ? "less than a day" : counted(leftDays, "day")}, at ${end}`;
   return { kind: isDue(degrade) ? "degrade" : "warn", text };
 }

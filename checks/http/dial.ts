@@ -80,7 +80,11 @@ function established(socket: Socket, event: "connect" | "secureConnect", signal:
     const onReady = () => settle(null);
     const onAbort = () => settle(signal.reason);
     const onClose = () =>
-      settle(Object.assign(new Error("closed while connecting"), { code: "ERR_SOCKET_CLOSED" }));
+      settle(
+        Object.assign(new Error("the connection was closed before it was established"), {
+          code: "ERR_SOCKET_CLOSED",
+        }),
+      );
     signal.addEventListener("abort", onAbort);
     socket.on(event, onReady).on("error", settle).on("close", onClose);
   });

@@ -57,7 +57,7 @@ export function endLook(look: FreshLook, observation: Observation): FreshLook {
 export function judgeFreshLook(look: FreshLook): FreshJudgement {
   if (look.last === null) return { kind: "nothing" };
   const { reason } = look.last;
-  const detail = `new connections fail while an old one answers: ${look.last.detail}`;
+  const detail = `new connections fail, but an existing one still works: ${look.last.detail}`;
   // Nobody listens any more: whoever comes next is turned away, whatever old connections still do.
   if (reason === "refused") return { kind: "failed", reason, detail };
   if (look.failures >= FAILURES_TO_DEGRADE) return { kind: "degraded", reason, detail };

@@ -13,7 +13,7 @@ export class HeadersTooLargeError extends Error {
   readonly code = "HPE_HEADER_OVERFLOW";
 
   constructor(maxBytes: number) {
-    super(`the headers are longer than ${maxBytes} bytes`);
+    super(`the response headers are larger than ${maxBytes} bytes`);
   }
 }
 
@@ -23,7 +23,7 @@ export class PeerClosedError extends Error {
   readonly code = "ERR_SOCKET_CLOSED";
 
   constructor() {
-    super("the service closed the connection");
+    super("the server closed the connection");
   }
 }
 

@@ -4,6 +4,7 @@ import { systemClock } from "../../common/clock.js";
 import type { Clock } from "../../common/clock.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Facts, Observation } from "../../common/model/observation.js";
+import { counted } from "../../common/plural.js";
 import type { Check, CheckContext } from "../check.js";
 import { parseOptions } from "../parse-options.js";
 import { createAuthorization } from "./authorization.js";
@@ -18,14 +19,7 @@ import type { FreshJudgement, FreshLook } from "./fresh-look.js";
 import { isClosedByPeer, observationOfHttpError } from "./http-errors.js";
 import { compileExpectation, judgeAnswer, observationOf } from "./judge.js";
 import type { Expectation } from "./judge.js";
-import {
-  hasNoRoom,
-  NO_CONNECTION,
-  onOnlyConnection,
-  onSecondConnection,
-  trialMs,
-  UNTRIED_ROOM,
-} from "./room.js";
+import { hasNoRoom, onOnlyConnection, onSecondConnection, trialMs, UNTRIED_ROOM } from "./room.js";
 import { reachOf, redirectedTarget, targetOf } from "./target.js";
 import type { Target } from "./target.js";
 
@@ -124,18 +118,23 @@ class HttpCheck implements Check {
     const cancel = this.#clock.deadline(trialMs(this.#room, latencyMs, this.#timeoutMs), () =>
       timeout.abort(),
     );
-    const observation = await this.#look(connection, timeout.signal);
+    let isConnected = true;
+    const observation = await this.#look(connection, timeout.signal, () => (isConnected = false));
     cancel();
     this.#freshLook = endLook(this.#freshLook, observation);
     // Served beside one that is still held, or else it proves nothing.
-    if (this.#connections.hasIdle) this.#room = onSecondConnection(this.#room, observation);
+    if (this.#connections.hasIdle) this.#room = onSecondConnection(this.#room, observation, isConnected);
     if (this.#room.isGivingWay) this.#connections.dropIdle();
     if (observation.outcome === "passed" || observation.outcome === "degraded")
       this.#connections.adopt(connection);
     else this.#connections.drop(connection);
   }
 
-  async #look(connection: HttpConnection, signal: AbortSignal): Promise<Observation> {
+  async #look(
+    connection: HttpConnection,
+    signal: AbortSignal,
+    onConnectTimeout?: () => void,
+  ): Promise<Observation> {
     const startMs = this.#clock.monotonicMs();
     const elapsedMs = () => this.#clock.monotonicMs() - startMs;
     let request = this.#request;
@@ -150,6 +149,7 @@ class HttpCheck implements Check {
     const socketsBefore = connection.sockets;
     let result = await this.#ask(connection, request, signal);
     if (isKeepAliveRace(result, connection)) result = await this.#ask(connection, request, signal);
+    if (result.kind === "aborted" && result.phase === "connecting") onConnectTimeout?.();
     // A new connection speaks for itself: doubts about new connections are no evidence against it.
     const isNew = connection.sockets !== socketsBefore;
     const fresh = isNew ? NO_DOUBT : judgeFreshLook(this.#freshLook);
@@ -229,13 +229,13 @@ class HttpCheck implements Check {
 
 /** For people; `fresh_every: 1` is how they say that they know. */
 const NO_ROOM =
-  "it serves nobody else while a check keeps its connection, so each look now opens and closes one (as with fresh_every: 1)";
+  "the server handles no other client while the health check keeps a connection open, so each check now uses a new connection. Set fresh_every: 1 to remove this warning";
 const NO_DOUBT: FreshJudgement = { kind: "nothing" };
 
 const DETAIL_OF_PHASE = {
-  connecting: () => NO_CONNECTION,
-  waiting: () => "no answer in time",
-  reading: (bytes: number) => `the answer did not end in time, after ${bytes} bytes of its body`,
+  connecting: () => "timed out while connecting",
+  waiting: () => "connected, but timed out waiting for a response",
+  reading: (bytes: number) => `timed out after ${counted(bytes, "byte")} of the response body`,
 } as const;
 
 /**

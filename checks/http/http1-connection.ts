@@ -188,5 +188,5 @@ function encode({ method, path, headers, body }: HttpRequest): Buffer {
 }
 
 function checkClosed(): Error {
-  return new Error("the check was closed");
+  return new Error("the health check was stopped");
 }

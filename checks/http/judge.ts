@@ -4,6 +4,8 @@ import { compileJsonMatcher, jsonMismatch } from "../../common/json-match.js";
 import type { JsonMatcher } from "../../common/json-match.js";
 import type { Facts, Observation, Reason } from "../../common/model/observation.js";
 import { Pattern, SEARCHED_CHARACTERS } from "../../common/pattern.js";
+import { counted } from "../../common/plural.js";
+import { formatDuration } from "../../common/duration.js";
 import { textOfBody } from "./body-text.js";
 import type { Exchange } from "./exchange.js";
 
@@ -90,7 +92,7 @@ export function judgeAnswer(answer: Answer, expectation: Expectation): Judgement
 function judgeBody(answer: Answer, expected: BodyExpectation, maxBodyBytes: number): Judgement {
   const read = textOfBody(answer, maxBodyBytes);
   if (read.kind === "unknownCoding") {
-    const detail = `the body is encoded as ${brief(read.coding)}: ask for another with headers: { accept-encoding: identity }`;
+    const detail = `cannot decode a body with Content-Encoding ${brief(read.coding)}. Add headers: { accept-encoding: identity } to the check`;
     return { outcome: "inconclusive", reason: "protocol", detail };
   }
   const { text, isTruncated } = read;
@@ -102,7 +104,7 @@ function judgeBody(answer: Answer, expected: BodyExpectation, maxBodyBytes: numb
     return {
       outcome: "failed",
       reason: "tooLarge",
-      detail: `body is longer than ${maxBodyBytes} bytes (max_body)`,
+      detail: `body is larger than max_body (${counted(maxBodyBytes, "byte")})`,
     };
   }
   return { outcome: "failed", reason: "badBody", detail: problem };
@@ -112,9 +114,9 @@ function problemOfBody(text: string, expected: BodyExpectation): string | null {
   const { contains, notContains, equals, regex, json } = expected;
   const found = `body is ${brief(text)}`;
   if (contains !== null && !text.includes(contains))
-    return `${found}, expected it to hold ${brief(contains)}`;
+    return `${found}, expected it to contain ${brief(contains)}`;
   if (notContains !== null && text.includes(notContains))
-    return `${found}, expected it not to hold ${brief(notContains)}`;
+    return `${found}, expected it not to contain ${brief(notContains)}`;
   if (equals !== null && text.trim() !== equals.trim()) return `${found}, expected ${brief(equals)}`;
   if (regex !== null && !regex.test(text)) {
     const where = text.length > SEARCHED_CHARACTERS ? ` in its first ${SEARCHED_CHARACTERS} characters` : "";
@@ -161,7 +163,7 @@ export function observationOf(
   if (judgement.outcome === "degraded") return { ...judgement, ...extra };
   if (degradation !== null) return { outcome: "degraded", ...degradation, ...extra };
   if (slowMs !== undefined && latencyMs > slowMs) {
-    const detail = `answered after ${Math.round(latencyMs)} ms, slow from ${slowMs} ms on`;
+    const detail = `the response took ${Math.round(latencyMs)} ms (slow: ${formatDuration(slowMs)})`;
     return { outcome: "degraded", reason: "slow", detail, ...extra };
   }
   return { outcome: "passed", ...extra };

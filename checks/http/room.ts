@@ -1,7 +1,5 @@
 import type { Observation } from "../../common/model/observation.js";
 
-/** Said of a look that was not even connected: lost on the way, perhaps, and no word of the service. */
-export const NO_CONNECTION = "no connection in time";
 /** Looks in a row that went well only once we had closed ours: fewer may be pauses of a busy service. */
 const OBSTRUCTIONS_TO_BELIEVE = 3;
 const TRIAL_MIN_MS = 300;
@@ -25,12 +23,15 @@ export function trialMs(room: Room, latencyMs: number, timeoutMs: number): numbe
   return room.isProven ? timeoutMs : Math.min(timeoutMs, Math.max(TRIAL_MIN_MS, 20 * latencyMs));
 }
 
-/** Takes what a new connection saw while an old one was held. */
-export function onSecondConnection(room: Room, observation: Observation): Room {
+/**
+ * Takes what a new connection saw while an old one was held.
+ * @param isConnected False if the timeout came while connecting. That may be packet loss, and says nothing about capacity.
+ */
+export function onSecondConnection(room: Room, observation: Observation, isConnected: boolean): Room {
   if (observation.outcome === "inconclusive") return room;
   if (observation.outcome !== "failed") return { isProven: true, isGivingWay: false, obstructions: 0 };
   // Whoever served two before and refuses now has another trouble than us.
-  const isWaiting = observation.reason === "timedOut" && observation.detail !== NO_CONNECTION;
+  const isWaiting = observation.reason === "timedOut" && isConnected;
   return { ...room, isGivingWay: !room.isProven || isWaiting };
 }
 

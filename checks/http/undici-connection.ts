@@ -68,7 +68,7 @@ export class UndiciConnection implements HttpConnection {
 
   close(): void {
     if (this.isClosed) return;
-    this.#closing.abort(new Error("the check was closed"));
+    this.#closing.abort(new Error("the health check was stopped"));
     this.#client?.destroy().catch(() => undefined);
     this.#socket?.destroy();
   }
@@ -115,7 +115,7 @@ export class UndiciConnection implements HttpConnection {
     if (!this.#options.isTls) return Object.assign(socket, { alpnProtocol: "h2" });
     if ("alpnProtocol" in socket && socket.alpnProtocol === "h2") return socket;
     socket.destroy();
-    throw new ProtocolError("the node does not offer HTTP/2 (ALPN): use http_version 1.1 or auto");
+    throw new ProtocolError("the server does not offer HTTP/2 (ALPN). Set http_version to 1.1 or auto");
   }
 }
 

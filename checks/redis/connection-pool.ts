@@ -89,5 +89,7 @@ function isIdle({ connection, users }: Slot): boolean {
 
 /** Said to runs that still wait on a connection when it is given up: the service has closed nothing. */
 export function gaveUp(): ConnectionError {
-  return toConnectionError(Object.assign(new Error("no reply within the time limit"), { code: "ETIMEDOUT" }));
+  return toConnectionError(
+    Object.assign(new Error("timed out waiting for a response"), { code: "ETIMEDOUT" }),
+  );
 }

@@ -120,5 +120,5 @@ const CONNECTION_REASONS: ReadonlySet<string> = new Set([
 ]);
 
 function timedOut(timeoutMs: number): Finding {
-  return { outcome: "failed", reason: "timedOut", detail: `no answer within ${timeoutMs} ms` };
+  return { outcome: "failed", reason: "timedOut", detail: `no response within ${Math.round(timeoutMs)} ms` };
 }

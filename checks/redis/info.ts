@@ -64,7 +64,7 @@ async function look(
   ]);
   if (info.status === "rejected") return judgeWithoutInfo(connection, info.reason, options);
   if (typeof info.value !== "string")
-    throw new ConnectionError("protocol", "INFO answers with something else than text");
+    throw new ConnectionError("protocol", "the reply to INFO is not a string");
   const fields = await withClusterState(connection, parseInfo(info.value));
   session.identify(connection, fields);
   const answers = {

@@ -1,6 +1,7 @@
 import type { InfoOptions } from "../../common/config/checks/info.js";
 import { formatDuration } from "../../common/duration.js";
 import type { Facts } from "../../common/model/observation.js";
+import { counted } from "../../common/plural.js";
 import { keysOf, numberOf, type InfoFields } from "../../redis/info-text.js";
 import { standby, type Finding } from "./replies.js";
 import type { RedisRole } from "../../redis/role.js";
@@ -36,16 +37,18 @@ export function judgeInfo(answers: InfoAnswers, rules: Rules): Finding {
   const { kind } = answers.role;
   // KeyDB's active replica is both.
   if (wanted !== undefined && wanted !== kind && kind !== "active-replica") {
-    return standby(facts, `it is a ${kind}, and the check asks for a ${wanted}`);
+    return standby(facts, `it is a ${kind}, and the health check requires a ${wanted}`);
   }
   return { outcome: "passed", facts, ...warningsOf(answers, rules) };
 }
 
 function hasNoRole({ role }: InfoAnswers, { require_role: wanted }: Rules): Problem | null {
   if (role.kind === "sentinel")
-    return inconclusive("this is a Redis Sentinel, not a Redis server: watch it with type: basic");
+    return inconclusive("this is a Redis Sentinel, not a Redis server. Use a health check with type: basic");
   if (role.kind !== "unknown" || wanted === undefined) return null;
-  return inconclusive(`its role is ${role.text}, and the check asks for a ${wanted}: leave out require_role`);
+  return inconclusive(
+    `the server's role is ${role.text}, so require_role: ${wanted} cannot be checked. Remove require_role`,
+  );
 }
 
 function inconclusive(detail: string): Problem {
@@ -58,13 +61,13 @@ function isLoading({ fields }: InfoAnswers): Problem | null {
   return {
     outcome: "degraded",
     reason: "loading",
-    detail: `loading its data${eta === undefined ? "" : `, ready in about ${eta} s`}`,
+    detail: `loading its dataset${eta === undefined ? "" : `, ready in about ${eta} s`}`,
   };
 }
 
 function isInClusterDown({ fields }: InfoAnswers): Problem | null {
   if (fields.get("cluster_state") !== "fail") return null;
-  const detail = "its Redis Cluster is down (cluster_state:fail): it answers everybody with CLUSTERDOWN";
+  const detail = "Redis Cluster is down (cluster_state:fail), so clients get CLUSTERDOWN errors";
   return { outcome: "degraded", reason: "notServing", detail };
 }
 
@@ -77,7 +80,7 @@ function neverSynced({ role, fields }: InfoAnswers): Problem | null {
   return {
     outcome: "failed",
     reason: "staleReplica",
-    detail: `has not synchronised with its primary ${role.primary} yet (${role.link}): reads would find nothing`,
+    detail: `has not completed its first sync from the primary ${role.primary} (link: ${role.link}), so it has no data`,
   };
 }
 
@@ -89,12 +92,12 @@ function lostPrimary({ role, fields }: InfoAnswers, rules: Rules): Problem | nul
   const since = seconds === undefined ? "" : ` for ${seconds} s`;
   // No server has port 0: it was told to follow nobody.
   const trouble = role.primary.endsWith(":0")
-    ? "is fenced until the coordinators assign a role"
-    : `has no link to its primary ${role.primary}${since} (${role.link})`;
+    ? "fenced until the coordinators assign a role"
+    : `disconnected from the primary ${role.primary}${since} (link: ${role.link})`;
   return {
     outcome: rules.stale_replica,
     reason: "staleReplica",
-    detail: `${trouble}: reads find old data`,
+    detail: `${trouble}, so reads may return stale data`,
   };
 }
 
@@ -103,7 +106,7 @@ function hasStaleData(answers: InfoAnswers, { max_lag: maxLagMs }: Rules): Probl
   const seconds = lagSeconds(fields);
   if (role.kind !== "replica" || maxLagMs === undefined || seconds === undefined) return null;
   if (seconds * 1000 <= maxLagMs || (isLinked(fields) && seconds <= silenceSeconds(answers))) return null;
-  const detail = `last heard of its primary ${seconds} s ago, max_lag is ${formatDuration(maxLagMs)}`;
+  const detail = `last contact with the primary was ${seconds} s ago (max_lag: ${formatDuration(maxLagMs)})`;
   return { outcome: "degraded", reason: "staleReplica", detail };
 }
 
@@ -111,13 +114,13 @@ function lagsBehind({ role, fields }: InfoAnswers, { max_lag_bytes: maxBytes }: 
   const bytes = lagBytes(fields);
   if (role.kind !== "replica" || maxBytes === undefined || bytes === undefined || bytes <= maxBytes)
     return null;
-  const detail = `is ${bytes} bytes behind what it has received, max_lag_bytes is ${maxBytes}`;
+  const detail = `has not applied ${counted(bytes, "byte")} received from the primary (max_lag_bytes: ${maxBytes})`;
   return { outcome: "degraded", reason: "staleReplica", detail };
 }
 
 function cannotPersist({ fields }: InfoAnswers): Problem | null {
   if (fields.get("aof_last_write_status") !== "err") return null;
-  return notWritable("cannot write its append-only file, so it refuses writes");
+  return notWritable("rejects writes: cannot write to the append-only file (aof_last_write_status:err)");
 }
 
 function isFull({ role, fields }: InfoAnswers): Problem | null {
@@ -126,28 +129,29 @@ function isFull({ role, fields }: InfoAnswers): Problem | null {
   // A replica follows its primary and does not enforce the limit itself (replica-ignore-maxmemory).
   if (role.kind !== "primary" || limit === 0 || fields.get("maxmemory_policy") !== "noeviction") return null;
   if (used <= limit) return null;
-  return notWritable(`uses ${used} of ${limit} bytes and evicts nothing, so it refuses writes`);
+  return notWritable(
+    `rejects writes: uses ${used} bytes, maxmemory is ${limit} and maxmemory-policy is noeviction`,
+  );
 }
 
 /** INFO has this field only where `min-replicas-to-write` is set. */
 function lacksReplicas({ role, fields, minReplicasToWrite }: InfoAnswers): Problem | null {
   const good = numberOf(fields, "min_slaves_good_slaves");
   if (role.kind !== "primary" || good === undefined || good >= (minReplicasToWrite ?? 1)) return null;
-  const wanted =
-    minReplicasToWrite === null ? "" : ` of the ${minReplicasToWrite} that min-replicas-to-write wants`;
-  return notWritable(`has ${good} good replicas${wanted}, so it refuses writes`);
+  const wanted = minReplicasToWrite === null ? "" : `, and min-replicas-to-write is ${minReplicasToWrite}`;
+  return notWritable(`rejects writes: has ${counted(good, "good replica")}${wanted}`);
 }
 
 function isPaused({ fields }: InfoAnswers): Problem | null {
   const actions = fields.get("paused_actions") ?? "none";
-  return actions === "none" ? null : notWritable(`clients are paused (${actions})`);
+  return actions === "none" ? null : notWritable(`clients are paused (paused_actions:${actions})`);
 }
 
 function isAtClientLimit({ fields }: InfoAnswers): Problem | null {
   const limit = numberOf(fields, "maxclients");
   const clients = numberOf(fields, "connected_clients");
   if (limit === undefined || clients === undefined || clients < limit) return null;
-  const detail = `has ${clients} clients, and maxclients is ${limit}: new ones are refused`;
+  const detail = `rejects new connections: has ${counted(clients, "client")}, and maxclients is ${limit}`;
   return { outcome: "degraded", reason: "connectionLimit", detail };
 }
 
@@ -155,11 +159,11 @@ function warningsOf(answers: InfoAnswers, { max_lag: maxLagMs }: Rules): { warni
   const { role, fields } = answers;
   const warnings: string[] = [];
   if (fields.get("rdb_last_bgsave_status") === "err")
-    warnings.push("the last RDB save failed: its data may not survive a restart");
+    warnings.push("the last RDB save failed, so a restart may lose data");
   const silence = silenceSeconds(answers);
   if (role.kind === "replica" && maxLagMs !== undefined && maxLagMs < silence * 1000)
     warnings.push(
-      `max_lag is ${formatDuration(maxLagMs)}, but a primary without writes is heard of every ${silence - 1} s only (repl-ping-replica-period): ${silence} s count`,
+      `max_lag is ${formatDuration(maxLagMs)}, but the effective limit is ${silence} s: an idle primary pings its replicas only every ${silence - 1} s (repl-ping-replica-period)`,
     );
   return warnings.length === 0 ? {} : { warnings };
 }

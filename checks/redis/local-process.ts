@@ -11,7 +11,7 @@ const TEMPORARY: ReadonlySet<string> = new Set(["timedOut", "busy", "loading"]);
 const BUSY: Finding = {
   outcome: "degraded",
   reason: "busy",
-  detail: "no reply within the time limit, but the process is running: a slow script or command?",
+  detail: "timed out while the Redis process was running, probably a slow script or command",
 };
 
 /**

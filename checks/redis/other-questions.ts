@@ -19,9 +19,10 @@ export async function askOtherwise(
   const role = await askRole(connection);
   if (role === null) return findingOfError(thrown);
   const facts = { role: role.kind };
-  if (isWriting && role.kind === "replica") return standby(facts, "it is a replica, and the check writes");
+  if (isWriting && role.kind === "replica")
+    return standby(facts, "it is a replica, and the health check sends write commands");
   if (isRedirect(thrown)) return { outcome: "passed", facts };
-  const warning = `the check asks what this server refuses, so only PING is judged: ${messageOf(thrown)}. Allow the command, or change the check's commands`;
+  const warning = `the server rejects a command of the health check, so only PING is checked: ${messageOf(thrown)}. Allow the command, or remove it from the check`;
   return { outcome: "passed", facts, warnings: [warning] };
 }
 
@@ -42,7 +43,7 @@ export async function judgeWithoutInfo(
   ]);
   const finding = judgeInfo({ role, fields, minReplicasToWrite: null, pingSeconds: null }, rules);
   if (finding.outcome !== "passed") return finding;
-  const warning = `INFO is refused, so only PING and the role are judged: ${messageOf(thrown)}. Allow it to the check's user (ACL: +info), or use type: basic`;
+  const warning = `the server rejects INFO, so only PING and the role are checked: ${messageOf(thrown)}. Grant +info to the check's ACL user, or use type: basic`;
   return { ...finding, warnings: [warning] };
 }
 
@@ -53,10 +54,10 @@ export async function judgeWithoutInfo(
 export async function judgeProxy(connection: RedisConnection, rules: InfoOptions): Promise<Finding> {
   await connection.send("PING", []);
   connection.destroy();
-  const role = { kind: "unknown", text: "not told" } as const;
+  const role = { kind: "unknown", text: "unknown" } as const;
   const finding = judgeInfo({ role, fields: new Map(), minReplicasToWrite: null, pingSeconds: null }, rules);
   const warning =
-    "it closes the connection when asked CLIENT or INFO, as proxies do, so only PING is judged: use type: basic";
+    "the server closes the connection on CLIENT or INFO, as Redis proxies do, so only PING is checked. Use type: basic";
   return finding.outcome === "passed" ? { ...finding, warnings: [warning] } : finding;
 }
 
@@ -67,7 +68,7 @@ async function askRole(connection: RedisConnection): Promise<RedisRole | null> {
   if (reply !== undefined) return parseRole(reply);
   const greeting = await unlessRefused(connection, "HELLO");
   if (greeting !== undefined) return roleFromHello(greeting);
-  return isAnswering ? { kind: "unknown", text: "not told" } : null;
+  return isAnswering ? { kind: "unknown", text: "unknown" } : null;
 }
 
 /** Rejects with what is wrong with the server. */

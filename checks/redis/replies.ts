@@ -87,7 +87,7 @@ export function standby(facts: Facts, why: string): Finding {
 export function findingOfError(thrown: unknown): Finding {
   if (thrown instanceof ReplyError) {
     if (isReadOnly(thrown.message))
-      return standby({ role: "replica" }, `it refuses writes (${thrown.message})`);
+      return standby({ role: "replica" }, `it rejects writes (${thrown.message})`);
     return { ...meaningOfReply(thrown.message), detail: messageOf(thrown) };
   }
   if (thrown instanceof ConnectionError) return findingOfConnection(thrown);

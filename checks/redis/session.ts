@@ -163,8 +163,8 @@ export class RedisSession {
 
 function outOfTime({ connection }: Lease): Finding {
   const detail = connection.isConnected
-    ? "connected, but no reply within the time limit"
-    : "no connection within the time limit";
+    ? "connected, but timed out waiting for a response"
+    : "timed out while connecting";
   return { outcome: "failed", reason: "timedOut", detail };
 }
 

@@ -45,7 +45,7 @@ export async function guardWrites(options: {
     return {
       outcome: "degraded",
       reason: "notWritable",
-      detail: "writes get no reply, but PING on another connection does: are writes paused?",
+      detail: "writes time out while PING works on another connection, probably because of CLIENT PAUSE",
     };
   };
   try {

@@ -110,7 +110,7 @@ class WheelSchedule implements Schedule {
       evidence: (watch) =>
         this.#processes?.evidence(watch.target.node.addr) ?? {
           state: "unknown",
-          detail: "processes are not watched",
+          detail: "process monitoring is off",
         },
       onAlive: (watch) => this.#processes?.relearn(watch.target.node.addr),
       onRun: () => (this.#runs += 1),

@@ -40,7 +40,7 @@ function look(check: Check, { clock, afterReads, timeoutMs }: LookOnceOptions): 
         const nowMs = clock.monotonicMs();
         if (run.stage === "aborted" && !isAnswer) finish(run, timedOut(run, nowMs, observation));
         else if (nowMs - startedMs <= timeoutMs) finish(run, observation);
-        else finish(run, markSlow(observation, `answered after ${Math.round(nowMs - startedMs)} ms`));
+        else finish(run, markSlow(observation, `the response took ${Math.round(nowMs - startedMs)} ms`));
       },
     };
     const run = new Run(owner, startedMs, timeoutMs);

@@ -48,7 +48,7 @@ export class LossWatch {
     const lost = [...hosts.values()].filter(({ isLost }) => isLost);
     if (hosts.size < HOSTS_MIN || lost.length <= hosts.size * SHARE) return null;
     if (zonesOf([...hosts.values()]) > 1 && zonesOf(lost) < 2) return null;
-    return `lost ${lost.length} of ${hosts.size} hosts at once`;
+    return `${lost.length} of ${hosts.size} hosts stopped responding at the same time`;
   }
 }
 

@@ -74,16 +74,16 @@ class ProcWatcher implements ProcessWatcher {
     const served = this.#served.get(address);
     if (served === undefined || served.match === null)
       return { state: "unknown", detail: "not on this host" };
-    if (served.servers.length === 0) return { state: "unknown", detail: "no process is known to serve it" };
+    if (served.servers.length === 0) return { state: "unknown", detail: "the server process is unknown" };
     const alive = served.servers.find((server) => !hasExited(server));
-    if (alive !== undefined) return { state: "running", detail: `process ${alive.pid} runs` };
+    if (alive !== undefined) return { state: "running", detail: `process ${alive.pid} is running` };
     const { match } = served;
     const pids = served.servers.map(({ pid }) => pid).join(", ");
     if (this.#listenersOf(match).length > 0) {
       this.relearn(address);
-      return { state: "running", detail: `process ${pids} has exited, another listens` };
+      return { state: "running", detail: `process ${pids} exited, and another process is listening` };
     }
-    return { state: "exited", detail: `process ${pids} has exited and nobody listens` };
+    return { state: "exited", detail: `process ${pids} exited, and nothing is listening` };
   }
 
   close(): void {

@@ -93,7 +93,7 @@ export function brokenCheck(thrown: unknown): Observation {
 export function timedOut(run: Run, nowMs: number, said: Observation | null): Observation {
   const latencyMs = nowMs - run.startedMs;
   const isOwnWord = said?.outcome === "failed" && said.reason === "timedOut" && said.detail !== "";
-  const detail = isOwnWord ? said.detail : `no answer within ${Math.round(run.timeoutMs)} ms`;
+  const detail = isOwnWord ? said.detail : `no response within ${Math.round(run.timeoutMs)} ms`;
   const facts = said?.facts;
   return {
     outcome: "failed",

@@ -40,7 +40,7 @@ export const NO_DOUBT: SelfDoubt = { level: 0, cause: "", loopDelayP99Ms: 0, cpu
  * Where we may hear nobody at all, patience does not help: that is the highest level at once.
  */
 export function stepSelfDoubt(doubt: SelfDoubt, signs: DoubtSigns, rules = SELF_DOUBT_DEFAULTS): SelfDoubt {
-  const deaf = signs.canaryMs === Infinity ? "no echo on loopback" : signs.massLoss;
+  const deaf = signs.canaryMs === Infinity ? "the loopback self-test got no response" : signs.massLoss;
   const causes = [...busyCauses(signs, rules), ...(deaf === null ? [] : [deaf])];
   const busyLevel = causes.length > 0 ? Math.min(BUSY_MAX, doubt.level + 1) : Math.max(0, doubt.level - 1);
   const level = deaf === null ? busyLevel : ABSTAIN_LEVEL;
@@ -52,10 +52,10 @@ function busyCauses(signs: DoubtSigns, rules: SelfDoubtRules): readonly string[]
   const { loopDelayP99Ms, cpuPressure, canaryMs } = signs;
   const causes: string[] = [];
   const isPressed = cpuPressure > rules.cpuPressure && loopDelayP99Ms > rules.pressedLoopDelayMs;
-  if (isPressed) causes.push(`CPU pressure ${Math.round(cpuPressure)} %`);
+  if (isPressed) causes.push(`CPU pressure ${Math.round(cpuPressure)}%`);
   if (isPressed || loopDelayP99Ms > rules.loopDelayMs)
-    causes.push(`event loop late by ${Math.round(loopDelayP99Ms)} ms`);
+    causes.push(`event loop delay ${Math.round(loopDelayP99Ms)} ms`);
   if (canaryMs !== null && canaryMs !== Infinity && canaryMs > rules.canaryMs)
-    causes.push(`echo on loopback after ${Math.round(canaryMs)} ms`);
+    causes.push(`the loopback self-test took ${Math.round(canaryMs)} ms`);
   return causes;
 }

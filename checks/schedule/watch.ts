@@ -212,11 +212,11 @@ export class Watch implements RunOwner {
       return;
     }
     const oldest = this.#runs.length === 0 ? undefined : this.#oldestUnanswered();
-    if (isLate) this.#record(markSlow(observation, `answered after ${elapsed(run, nowMs)} ms`), nowMs);
+    if (isLate) this.#record(markSlow(observation, `the response took ${elapsed(run, nowMs)} ms`), nowMs);
     else if (oldest === undefined) this.#record(observation, nowMs);
     else
       this.#record(
-        markSlow(observation, `an earlier look is unanswered for ${elapsed(oldest, nowMs)} ms`),
+        markSlow(observation, `an earlier check has had no response for ${elapsed(oldest, nowMs)} ms`),
         nowMs,
       );
   }
@@ -326,7 +326,7 @@ export class Watch implements RunOwner {
     if (rules.isDown(this.#streak, this.#config) || this.#answeredMs > run.startedMs) return;
     if (!this.#isDoubted && this.#streak.outcome !== "failing") {
       this.#isDoubted = true;
-      const detail = `no answer for ${elapsed(run, nowMs)} ms`;
+      const detail = `no response for ${elapsed(run, nowMs)} ms`;
       const observation = {
         outcome: "inconclusive",
         reason: "slow",

@@ -98,7 +98,7 @@ export function advanceFlow(flow: Flow, state: FlowState, event: FlowEvent): Flo
   const pending = [...state.pending, event.text];
   const length = pending.reduce((sum, text) => sum + text.length, 0);
   if (step?.kind === "ping" && length > flow.maxPendingLength) {
-    const detail = `more than ${flow.maxPendingLength} characters of messages came before the answer to a ping`;
+    const detail = `received more than ${flow.maxPendingLength} characters of messages while waiting for a pong`;
     return { state, effects: [], result: { outcome: "failed", reason: "tooLarge", detail } };
   }
   const next = { ...state, pending };
@@ -109,9 +109,9 @@ export function advanceFlow(flow: Flow, state: FlowState, event: FlowEvent): Flo
 export function describeWait(flow: Flow, state: FlowState): string {
   const step = flow.steps[state.position];
   const place = `step ${state.position + 1} of ${flow.steps.length}`;
-  if (step?.kind === "ping") return `no answer to the ping of ${place}`;
-  if (state.lastMismatch === null) return `no message for ${place}`;
-  return `no fitting message for ${place}, ${state.skipped} skipped: ${state.lastMismatch}`;
+  if (step?.kind === "ping") return `${place}: timed out waiting for a pong`;
+  if (state.lastMismatch === null) return `${place}: timed out waiting for a message`;
+  return `${place}: timed out waiting for a matching message (${state.skipped} skipped): ${state.lastMismatch}`;
 }
 
 function proceed(flow: Flow, from: FlowState): FlowTurn {
@@ -161,7 +161,9 @@ function jsonProblem(
 }
 
 function missing(message: string, part: string): string | null {
-  return message.includes(part) ? null : `message is ${brief(message)}, expected it to hold ${brief(part)}`;
+  return message.includes(part)
+    ? null
+    : `message is ${brief(message)}, expected it to contain ${brief(part)}`;
 }
 
 function brief(text: string): string {

@@ -26,7 +26,7 @@ export class HandshakeRefused extends Error {
   readonly status: number;
 
   constructor(status: number) {
-    super(`the handshake was answered with status ${status}, expected 101`);
+    super(`the WebSocket handshake returned status ${status}, expected 101`);
     this.status = status;
   }
 }
@@ -38,7 +38,7 @@ export class SessionEnded extends Error {
 
   constructor(code: number, reason: string, hasAnswered: boolean) {
     super(
-      `the server closed the session with code ${code}${reason === "" ? "" : ` ${JSON.stringify(reason)}`}`,
+      `the server closed the WebSocket with code ${code}${reason === "" ? "" : ` ${JSON.stringify(reason)}`}`,
     );
     this.hasAnswered = hasAnswered;
   }
@@ -209,7 +209,7 @@ function shakeHands(socket: WebSocket, signal: AbortSignal): Promise<void> {
       else reject(error);
     };
     const onOpen = () => settle(null);
-    const onAbort = () => settle(new FlowTimedOut("no answer to the handshake"));
+    const onAbort = () => settle(new FlowTimedOut("timed out waiting for the WebSocket handshake"));
     // Errors of sockets and parsers have codes; those of the handshake itself do not.
     const onError = (error: Error) => settle("code" in error ? error : new ProtocolError(error.message));
     const onResponse = (_request: unknown, response: IncomingMessage) => {

@@ -77,7 +77,7 @@ class WebsocketCheck implements Check {
     } catch (thrown) {
       const latencyMs = this.#clock.monotonicMs() - startMs;
       return controller.signal.aborted && !(thrown instanceof FlowTimedOut)
-        ? { outcome: "failed", reason: "timedOut", detail: "no connection in time", latencyMs }
+        ? { outcome: "failed", reason: "timedOut", detail: "timed out while connecting", latencyMs }
         : observationOfSessionError(thrown, latencyMs);
     } finally {
       signal.removeEventListener("abort", onAbort);

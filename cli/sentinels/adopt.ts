@@ -54,15 +54,15 @@ export async function adopt(session: Session, options: AdoptOptions): Promise<vo
       "auto",
     );
     for (const cluster of found) io.out(describe(cluster, staged));
-    io.out(`watched by the Sentinels ${sentinels.map(({ address }) => address).join(", ")}\n`);
+    io.out(`monitored by Sentinel at ${sentinels.map(({ address }) => address).join(", ")}\n`);
     // An invalid final configuration is refused before anything changes.
     await control.applyConfig({ yaml: final, isDryRun: true, ifRevision: config.revision }, call);
     if (options.isDryRun) {
-      io.err("Nothing was done (--dry-run)\n");
+      io.err("Dry run: nothing was changed\n");
       return;
     }
     await takeOver(session, { sentinels, saved, found, config, staged, final }, options);
-    io.err(`The coordinators replace primaries now. To go back: duckctl sentinels restore ${file}\n`);
+    io.err(`The coordinators now handle failover. To undo this, run: duckctl sentinels restore ${file}\n`);
   } finally {
     for (const sentinel of sentinels) sentinel.close();
   }
@@ -95,14 +95,14 @@ async function takeOver(
 
     const { revision } = await control.applyConfig({ yaml: staged, ifRevision: config.revision }, call);
     undo.push({
-      step: `return to revision ${config.revision} of the configuration`,
+      step: `restore revision ${config.revision} of the configuration`,
       run: () => control.applyConfig({ yaml: config.yaml, ifRevision: revision }, undoCall),
     });
     await withDeadline(systemClock, SEEN_WITHIN_MS, (expired) => untilSeen(session, found, expired));
     await requireReadiness(session, found, isForced);
 
     undo.push({
-      step: "make the Sentinels monitor again",
+      step: "restore monitoring on the Sentinels",
       run: () => monitorAgain(sentinels, saved, new Map()),
     });
     for (const [at, { watches }] of saved.sentinels.entries())
@@ -111,7 +111,7 @@ async function takeOver(
     undo.splice(0);
     await control.applyConfig({ yaml: final, ifRevision: revision }, call).catch((thrown: unknown) => {
       io.err(
-        `The Sentinels were removed. Set failover: auto (duckctl config edit), or run: duckctl sentinels restore ${file}\n`,
+        `The Sentinels have stopped monitoring, but automatic failover may still be off. Set failover: auto (duckctl config edit), or run: duckctl sentinels restore ${file}\n`,
       );
       throw thrown;
     });
@@ -156,9 +156,9 @@ async function untilSeen(
         );
         throw new ClusterduckError(
           "COMMAND_FAILED",
-          `The coordinators do not know the role of ${causes.join(", ")}`,
+          `The coordinators cannot determine the role of ${causes.join(", ")}`,
           {
-            hint: "Give the passwords and certificates with --sentinel-conf FILE. Certificate files must exist on the hosts of the coordinators and agents",
+            hint: "Pass the passwords and certificates with --sentinel-conf FILE. Certificate files must exist on the hosts of the coordinators and agents",
           },
         );
       }
@@ -184,7 +184,7 @@ async function requireReadiness(
   if (failed.length === 0) return;
   const problem = `the failover checklist failed for ${failed.join(", ")}`;
   if (isForced) return io.err(`warning: ${problem}; continuing because of --force\n`);
-  throw new ClusterduckError("CONFLICT", `No Sentinel was removed: ${problem}`, {
+  throw new ClusterduckError("CONFLICT", `Failover stays with the Sentinels: ${problem}`, {
     hint: "Fix the failed items and run the command again, or accept the risk with --force",
   });
 }

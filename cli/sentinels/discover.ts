@@ -48,10 +48,13 @@ export async function clustersOf(
       const before = found.get(name);
       const other = before?.nodes[0] ?? primary;
       if (flags !== "master" || other !== primary) {
-        const what = flags === "master" ? `and ${other} are both called its primary` : `is ${flags}`;
+        const what =
+          flags === "master"
+            ? `as the primary, but another Sentinel reports ${other}`
+            : `with the flags ${flags}`;
         throw new ClusterduckError(
           "CONFLICT",
-          `Cannot take over ${name}: ${primary} ${what}, says ${address}`,
+          `Cannot take over ${name}: Sentinel ${address} reports ${primary} ${what}`,
           {
             hint: "Wait until all Sentinels report the same healthy primary",
           },
@@ -69,5 +72,8 @@ export async function clustersOf(
     }
   }
   if (found.size > 0) return [...found.values()];
-  throw new ClusterduckError("NOT_FOUND", `${saved.map(({ address }) => address).join(", ")} watch nothing`);
+  throw new ClusterduckError(
+    "NOT_FOUND",
+    `No primary is monitored by Sentinel at ${saved.map(({ address }) => address).join(", ")}`,
+  );
 }

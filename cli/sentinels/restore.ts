@@ -24,7 +24,7 @@ export async function restore(session: Session, file: string): Promise<void> {
     await control.applyConfig({ yaml: withFailover(yaml, [...names], "off"), ifRevision: revision }, call);
     await monitorAgain(sentinels, saved, primaries);
     for (const [name, primary] of primaries) io.out(`cluster ${name} with primary ${primary}\n`);
-    io.err("The Sentinels replace primaries again\n");
+    io.err("The Sentinels handle failover again\n");
   } finally {
     for (const sentinel of sentinels) sentinel.close();
   }

@@ -37,7 +37,7 @@ export async function writeSaved(file: string, saved: Saved): Promise<void> {
   } catch (cause) {
     throw new ClusterduckError("COMMAND_FAILED", `Cannot save the Sentinels' settings: ${messageOf(cause)}`, {
       cause,
-      hint: "Name another file: --save FILE",
+      hint: "Choose another file with --save FILE",
     });
   }
 }
@@ -49,7 +49,7 @@ export async function readSaved(file: string): Promise<Saved> {
   } catch (cause) {
     throw new ClusterduckError("CONFIG_UNREADABLE", `Cannot read ${file}: ${messageOf(cause)}`, {
       cause,
-      hint: "Name the file that duckctl sentinels adopt has written",
+      hint: "Pass the file that duckctl sentinels adopt saved",
     });
   }
 }

@@ -50,7 +50,8 @@ export async function connectSentinel(
 ): Promise<Sentinel> {
   const where = parseAddress(text);
   const address = formatAddress(where);
-  if (where.kind === "unix") throw new ClusterduckError("INVALID_ARGUMENT", `${address} is no host:port`);
+  if (where.kind === "unix")
+    throw new ClusterduckError("INVALID_ARGUMENT", `Invalid Sentinel address ${address}: expected HOST:PORT`);
   const tls = tlsAt(where.port);
   const material = await loadTls(tls, where);
   const client = new Redis(where.port, where.host, {
@@ -78,10 +79,10 @@ export async function connectSentinel(
     } catch (cause) {
       const isRefused = cause instanceof Error && cause.name === "ReplyError";
       const says = isRefused
-        ? `refuses SENTINEL ${args[0]}: ${messageOf(cause)}`
-        : `does not answer: ${problem || messageOf(cause)}`;
+        ? `rejected SENTINEL ${args[0]}: ${messageOf(cause)}`
+        : `does not respond: ${problem || messageOf(cause)}`;
       const hint = isRefused
-        ? "Its password is in its configuration file: --sentinel-conf FILE"
+        ? "If it needs a password, pass its configuration file with --sentinel-conf FILE"
         : connectionHint(problem, tls);
       throw new ClusterduckError("COMMAND_FAILED", `Sentinel ${address} ${says}`, { cause, hint });
     }
@@ -106,11 +107,11 @@ export async function connectSentinel(
 
 function connectionHint(problem: string, tls: TlsOption): string {
   if (/ECONNREFUSED|UNREACH|ENOTFOUND/.test(problem) || (tls === false && /ETIMEDOUT/.test(problem)))
-    return "Start it, or make the other Sentinels forget it: SENTINEL RESET NAME on each of them";
-  if (tls === false) return "If it uses TLS, give --sentinel-conf FILE, or --tls with --tls-ca FILE";
+    return "Start this Sentinel, or run SENTINEL RESET NAME on each of the others so that they forget it";
+  if (tls === false) return "If it uses TLS, pass --sentinel-conf FILE, or --tls with --tls-ca FILE";
   return /altnames|does not match/.test(problem)
-    ? "Redis does not verify host names, but clusterduck does: give --tls-server-name NAME with a name from the certificate"
-    : "Check that this port uses TLS, and the certificates: --tls-ca FILE, --tls-cert FILE, --tls-key FILE";
+    ? "Unlike Redis, clusterduck verifies host names. Pass --tls-server-name NAME with a name from the certificate"
+    : "Check that this port uses TLS, and that --tls-ca, --tls-cert and --tls-key are correct";
 }
 
 function fieldsOf(flat: readonly string[]): Fields {

@@ -59,8 +59,8 @@ function certificates(settings: ReadonlyMap<string, string>, flags: TlsFlags): T
     settings.has("tls-ca-cert-dir") &&
     flags.tlsSkipVerify !== true
   )
-    throw new ClusterduckError("INVALID_ARGUMENT", "Cannot use tls-ca-cert-dir of sentinel.conf", {
-      hint: "Name a PEM file with the CA certificates: --tls-ca FILE",
+    throw new ClusterduckError("INVALID_ARGUMENT", "tls-ca-cert-dir in sentinel.conf is not supported", {
+      hint: "Pass a PEM file with the CA certificates: --tls-ca FILE",
     });
   // Sentinel presents its server certificate unless it has one for outgoing connections.
   const prefix = settings.has("tls-client-cert-file") ? "tls-client" : "tls";

@@ -1,5 +1,5 @@
 /** Chooses the first primary of a cluster. Where several nodes hold data of their own, the operator has to choose. */
-import { counted } from "./problems.js";
+import { counted } from "../../common/plural.js";
 import { isLive } from "./view.js";
 import type { LiveServer, Problem, ServerView } from "./view.js";
 
@@ -35,7 +35,11 @@ export function firstPrimary(servers: readonly ServerView[]): FirstPrimary {
     );
   }
   if (found !== undefined)
-    return { kind: "chosen", addr: found.addr, reason: isFollowed(found) ? FOUND : "the only one with data" };
+    return {
+      kind: "chosen",
+      addr: found.addr,
+      reason: isFollowed(found) ? FOUND : "the only node with data",
+    };
   const [first] = primaries;
   if (first === undefined) return withoutPrimary(ready, absent);
   if (absent.length > 0) return awaiting(absent);
@@ -60,12 +64,12 @@ function withoutPrimary(ready: readonly LiveServer[], absent: readonly ServerVie
     return {
       kind: "chosen",
       addr: former.addr,
-      reason: "the others replicate from it, though it does not respond",
+      reason: "the other nodes replicate from it, although it does not respond",
     };
   if (absent.length > 0) return awaiting(absent);
   if (replicas.length === 0)
     return undecided(
-      "No node is a primary or a replica",
+      "No node reports the role of primary or replica",
       "Set `failover: off` for Redis Cluster and other kinds of servers",
     );
   return undecided(
@@ -77,7 +81,7 @@ function withoutPrimary(ready: readonly LiveServer[], absent: readonly ServerVie
 function disputed(owners: readonly LiveServer[]): FirstPrimary {
   const named = owners.map(({ addr, status }) => `${addr} (${counted(status.keys, "key")})`);
   return undecided(
-    `${named.join(" and ")} are primaries with data of their own, so nothing was changed`,
+    `Cannot choose a primary: ${named.join(" and ")} are each a primary with its own data. Nothing was changed`,
     "Keep the one whose data you need, and empty each of the others: redis-cli -h HOST -p PORT FLUSHALL",
   );
 }
@@ -88,7 +92,7 @@ function awaiting(absent: readonly ServerView[]): FirstPrimary {
   );
   return undecided(
     `No primary is chosen yet, because data may be on ${named.join(", ")}`,
-    "Start it, or remove it from the cluster",
+    "Start the missing nodes or wait until they have loaded their data, or remove them from the cluster",
   );
 }
 

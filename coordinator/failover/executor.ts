@@ -4,6 +4,7 @@ import { ClusterduckError, assertNever, messageOf } from "../../common/errors.js
 import type { Logger } from "../../common/logger.js";
 import { ADOPTED, FIRST_CHOICE } from "../../common/model/failover.js";
 import type { NodeRef } from "../../common/model/node.js";
+import { counted } from "../../common/plural.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { FailoverEnd, FailoverRecord } from "../state/model.js";
@@ -17,7 +18,7 @@ import { datasetId, divergedBytes, isReleased, overwriteId } from "./lineage.js"
 import { COMMAND_TIMEOUT_MS } from "./observer.js";
 import type { ClusterObserver } from "./observer.js";
 import { hasRestarted } from "./primary-health.js";
-import { counted, divergedDataset } from "./problems.js";
+import { divergedDataset } from "./problems.js";
 import { switchOver } from "./switchover.js";
 import { serverAt } from "./view.js";
 import type { Action, Choice, ClusterView, LiveServer, Problem } from "./view.js";
@@ -103,7 +104,8 @@ export class Executor {
     { next, revoke, detach }: Extract<Action, { kind: "expireLeases" }>,
   ): Promise<void> {
     const { leases, observer, journal } = this.#options;
-    if (view.withheldSinceMs === null) journal.step("The lease of the old primary is not renewed");
+    if (view.withheldSinceMs === null)
+      journal.step("The coordinators stopped renewing the old primary's lease");
     leases.transfer(view.name, null, next);
     for (const addr of revoke) leases.revoke({ cluster: view.name, addr });
     if (detach === null) return;
@@ -135,7 +137,7 @@ export class Executor {
       // An earlier leader began it. The next cycle promotes, with fresh observations.
       leases.transfer(cluster, null, to);
       await leases.announcePromotion({ cluster, addr: to });
-      journal.step("Another coordinator took over");
+      journal.step("A new leader took over");
       this.#announced = record.id;
       return;
     }
@@ -308,7 +310,7 @@ export class Executor {
     if (bytes <= (record.lostBytes ?? -1) || isReleased(view, server) || !status.hasBacklog) return;
     journal.attachTo(record.id);
     journal.step(
-      `${addr} is back, with ${bytes === 0 ? "nothing" : counted(bytes, "byte")} that ${record.to} lacks`,
+      `${addr} is back, with ${bytes === 0 ? "no writes" : `${counted(bytes, "byte")} of writes`} that ${record.to} lacks`,
     );
     journal.lost(bytes);
   }

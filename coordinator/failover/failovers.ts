@@ -164,16 +164,20 @@ export class Failovers {
   #managed(cluster: string): Reconciler {
     const reconciler = this.#reconcilerOf(cluster);
     if (clusterConfig(this.#options.replica.state, cluster)?.failover !== "off") return reconciler;
-    throw new ClusterduckError("CONFLICT", `Roles in cluster "${cluster}" are managed by another program`, {
-      hint: "Remove `failover: off` from its configuration",
-    });
+    throw new ClusterduckError(
+      "CONFLICT",
+      `Cluster "${cluster}" has failover: off, so clusterduck does not change its roles`,
+      {
+        hint: "Set `failover: manual` or `failover: auto` for this cluster, unless another program manages its roles",
+      },
+    );
   }
 
   #reconcilerOf(cluster: string): Reconciler {
     if (clusterConfig(this.#options.replica.state, cluster)?.type !== "redis")
       throw new ClusterduckError(
         "CONFLICT",
-        `Cluster "${cluster}" has no primary: only Redis nodes have roles`,
+        `Cluster "${cluster}" has no primary: only Redis clusters have roles`,
       );
     const reconciler = this.#reconcilers.get(cluster);
     if (reconciler === undefined)

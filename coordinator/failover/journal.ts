@@ -58,7 +58,7 @@ export class Journal {
     assertAccepted(result);
     const record = replica.state.failovers.get(String(position.index));
     if (record === undefined)
-      throw new ClusterduckError("CONFLICT", "An earlier attempt of this request has done that already");
+      throw new ClusterduckError("CONFLICT", "An earlier attempt of this request was already applied");
     this.#recordId = record.id;
     return record;
   }

@@ -49,7 +49,7 @@ export function planAdoption(view: ClusterView, primary: ServerView): Action | n
   return planRecord(view, {
     addr: owner.addr,
     by: FIRST_CHOICE,
-    reason: `the only one with data, ${primary.addr} was empty`,
+    reason: `the only node with data (${primary.addr} was empty)`,
   });
 }
 

@@ -116,7 +116,7 @@ function planAfterRestart(view: ClusterView, primary: LiveServer): Action {
     return wait(
       operatorDecision(
         view,
-        `${what} and accepted writes unfenced, so it and ${witness.addr} may each hold data that the other lacks`,
+        `${what} and accepted writes before it could be fenced, so it and ${witness.addr} may each hold data that the other lacks`,
       ),
     );
   // Unless a replica can vouch for the newest writes, any absent server may hold them.

@@ -42,7 +42,7 @@ function planServer(view: ClusterView, server: LiveServer, primary: LiveServer):
     divergedDataset(
       view,
       server,
-      `failover_policy.backups allows ${backups === 0 ? "none" : `only ${backups}`}`,
+      `failover_policy.backups is ${backups}${backups === 0 ? "" : ", and this failover has reached that limit"}`,
     ),
   );
 }

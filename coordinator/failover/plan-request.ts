@@ -1,9 +1,9 @@
 /** What to do about an operator's request. The operator may choose a replica that automatic failover would not. */
+import { counted } from "../../common/plural.js";
 import { canHoldLease, rank, wasPromotedByUs } from "./candidates.js";
 import { compareData } from "./lineage.js";
 import { planPromotion } from "./plan-promotion.js";
 import { isServing, maybeSlow } from "./primary-health.js";
-import { counted } from "./problems.js";
 import { isLive, serverAt, wait } from "./view.js";
 import type { Action, ClusterView, LiveServer, Request } from "./view.js";
 
@@ -31,7 +31,7 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
   const { addr, status } = target;
   const choice = { addr, by: null, reason: reasonFor(view) };
   if (status.role === "other") return refuse(`${addr} is not a standalone Redis server`, "Promote a replica");
-  if (status.isLoading) return refuse(`${addr} is loading its data`, "Wait until it has finished");
+  if (status.isLoading) return refuse(`${addr} is loading its data`, "Wait until it has finished loading");
   if (target.isStranger && status.role === "primary")
     return refuse(`${addr} has never replicated from the primary of ${view.name}`, "Promote a replica");
   if (!canHoldLease(target))
@@ -46,11 +46,14 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
   if (from !== undefined && primaries.length === 1) {
     return status.isLinkUp
       ? { kind: "switchover", from: from.addr, choice }
-      : refuse(`${addr} is not in sync with its primary`, "Wait until it is, or promote another replica");
+      : refuse(
+          `${addr} is not in sync with its primary`,
+          "Wait until it is in sync, or promote another replica",
+        );
   }
   if (from !== undefined && !isForced && !wasPromotedByUs(view, target)) {
     return refuse(
-      `${primaries.map((server) => server.addr).join(" and ")} are all primaries, and each may hold writes that the others lack`,
+      `${primaries.map((server) => server.addr).join(" and ")} are each a primary, and each may hold writes that another lacks`,
       `To keep the data of ${addr}, repeat the command with --force. The other datasets are backed up first`,
     );
   }
@@ -66,7 +69,7 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
     const bytes = ahead.status.offset - status.offset;
     return refuse(
       bytes > 0 && (status.offset > 0 || status.hasBacklog)
-        ? `${ahead.addr} has ${counted(bytes, "byte")} that ${addr} lacks`
+        ? `${ahead.addr} has ${counted(bytes, "byte")} of writes that ${addr} lacks`
         : `${ahead.addr} has ${counted(ahead.status.keys, "key")}, and ${addr} has ${status.keys}`,
       `Promote ${ahead.addr}, or repeat the command with --force`,
     );
@@ -93,7 +96,7 @@ function planSwitchOverFrom(view: ClusterView, from: LiveServer): Action {
   const [to] = suitable.toSorted((left, right) => left.status.priority - right.status.priority);
   if (to === undefined)
     return refuse(
-      `No replica on another host is in sync with ${from.addr} and can be promoted`,
+      `${from.addr} has no replica on another host that is in sync and can be promoted`,
       `duckctl failovers check ${view.name}`,
     );
   return {
@@ -111,7 +114,10 @@ function planResync(view: ClusterView, { addr, status }: LiveServer): Action {
       `Choose one first: duckctl nodes promote ${view.name} ADDR`,
     );
   if (primary.addr === addr)
-    return refuse(`${addr} is the primary of ${view.name}`, "Name the node whose data is to be discarded");
+    return refuse(
+      `${addr} is the primary of ${view.name}`,
+      "Specify the node whose data you want to discard",
+    );
   const isAttached = status.source === primary.addr;
   return isAttached ? wait() : { kind: "attach", addr, isConfirmed: true };
 }

@@ -65,7 +65,7 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
     case "stopped":
       return after(policy.downAfterMs, respondedMs, "was stopped");
     case "stuck":
-      return after(policy.downAfterMs, respondedMs, "was stuck");
+      return after(policy.downAfterMs, respondedMs, "was hung");
     case "gone":
       return after(policy.downAfterMs, respondedMs, "refused connections");
   }

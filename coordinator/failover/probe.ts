@@ -52,7 +52,7 @@ export class Probe {
       this.#pending.then(() => true),
       false,
     );
-    if (!hasResponded) this.#fail({ kind: "silent", message: "no reply" });
+    if (!hasResponded) this.#fail({ kind: "silent", message: "no response" });
     // Results also go stale while this process is stalled.
     return !hasResponded || this.#clock.monotonicMs() - startedMs > waitMs;
   }

@@ -1,4 +1,5 @@
 /** What `duckctl status` says when failover needs the operator. No hint here may lead to two primaries. */
+import { counted } from "../../common/plural.js";
 import { ineligibility, rank } from "./candidates.js";
 import { divergedBytes, positionIn } from "./lineage.js";
 import { isLive } from "./view.js";
@@ -25,7 +26,8 @@ function lossOf({ evidence }: ClusterView, { status }: LiveServer): string {
   const { lastSeen } = evidence;
   const keys = `${has} (the primary had ${lastSeen === undefined ? "about " : ""}${evidence.keys})`;
   const position = positionIn(evidence.history, status);
-  if (position === null || lastSeen === undefined) return `${keys}; what promoting it loses is unknown`;
+  if (position === null || lastSeen === undefined)
+    return `${keys}; the data loss from promoting it is unknown`;
   if (position >= lastSeen.offset) return keys;
   return `${keys}; promoting it loses at least ${counted(lastSeen.offset - position, "byte")} of writes`;
 }
@@ -57,14 +59,10 @@ export function foreignDataset(
   primary: LiveServer,
 ): Problem {
   return {
-    message: `${addr} joined with ${counted(status.keys, "key")} of its own, which a sync from ${primary.addr} would erase. It is left alone and gets no traffic`,
+    message: `${addr} joined with ${counted(status.keys, "key")} of its own, which a sync from ${primary.addr} would erase. It stays unchanged and out of rotation`,
     hint:
       primary.status.keys === 0
         ? `${primary.addr} has no keys. To make ${addr} the primary: duckctl nodes remove ${name} ${primary.addr}, and add it again later`
         : `To discard the keys: duckctl nodes resync ${name} ${addr}. To keep them: duckctl nodes remove ${name} ${addr}`,
   };
-}
-
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }

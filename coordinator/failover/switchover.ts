@@ -1,5 +1,6 @@
 import type { Clock } from "../../common/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
+import { counted } from "../../common/plural.js";
 import { isForbidden } from "../../redis/driver.js";
 import type { RedisDriver } from "../../redis/driver.js";
 
@@ -75,7 +76,7 @@ async function catchUp(from: RedisDriver, to: RedisDriver, clock: Clock): Promis
   const deadlineMs = clock.monotonicMs() + CATCH_UP_MS;
   const wanted = await from.status();
   if (wanted.role === "replica")
-    throw new ClusterduckError("CONFLICT", `${from.addr} is not the primary any more`);
+    throw new ClusterduckError("CONFLICT", `${from.addr} is no longer the primary`);
   if (wanted.isWritableReplica)
     throw new ClusterduckError(
       "CONFLICT",
@@ -87,13 +88,13 @@ async function catchUp(from: RedisDriver, to: RedisDriver, clock: Clock): Promis
     const replica = await to.status();
     // A replica of another server may be ahead by offset and still lack these writes.
     if (replica.role !== "replica" || replica.replicationId !== wanted.replicationId) {
-      const hint = "Wait until it is, or promote another replica";
+      const hint = "Wait until it is in sync, or promote another replica";
       throw new ClusterduckError("CONFLICT", `${to.addr} is not in sync with ${from.addr}`, { hint });
     }
     const missing = wanted.offset - replica.offset;
     if (missing <= 0) return;
     if (isLastChance) {
-      const message = `${to.addr} still lacked ${missing} bytes after ${CATCH_UP_MS} ms`;
+      const message = `${to.addr} was still ${counted(missing, "byte")} behind after ${CATCH_UP_MS} ms`;
       throw new ClusterduckError("CONFLICT", message, {
         hint: "Try again when its replication lag is lower",
       });

@@ -45,7 +45,7 @@ function checkConnections({ name }: ClusterConfig, { servers, uninspected }: Ins
 function checkMode({ info }: Server): Finding | [] {
   if (info.get("cluster_enabled") !== "1") return [];
   return failure(
-    `Redis Cluster mode is on at ${NODES}. Redis Cluster does its own failover and rejects REPLICAOF`,
+    `Redis Cluster mode is enabled on ${NODES}. Redis Cluster does its own failover and rejects REPLICAOF`,
     "Set `failover: off` for this cluster",
   );
 }
@@ -174,7 +174,7 @@ function checkPersistence({ checks }: ClusterConfig, servers: readonly Server[])
     if (state) return [];
     return advice(
       isMixed
-        ? `Persistence is off on ${NODES} but on elsewhere: how much survives a restart depends on which node is the primary`
+        ? `Persistence is off on ${NODES} but enabled on other nodes: how much data survives a restart depends on which node is the primary`
         : `Persistence is off on ${NODES}: all data is lost if every node restarts`,
       hint,
     );
@@ -208,7 +208,7 @@ function checkBackups(
     if ((numberOf(server.info, "used_memory_dataset") ?? 0) > maxBackupBytes)
       findings.push(
         advice(
-          `The dataset in memory on ${NODES} is larger than max_backup_size (${maxBackupBytes} bytes). If its backup is too, ${confirm}`,
+          `The dataset in memory on ${NODES} is larger than max_backup_size (${maxBackupBytes} bytes). If its backup exceeds that limit too, ${confirm}`,
           `Raise clusters.${name}.failover_policy.max_backup_size`,
         ),
       );

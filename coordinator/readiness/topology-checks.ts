@@ -1,5 +1,6 @@
 /** The readiness checks that follow from replication and from the agents. Pure. */
 import type { ClusterConfig, FailoverPolicy } from "../../common/config/model.js";
+import { formatDuration } from "../../common/duration.js";
 import type { Assessment } from "../failover/assessment.js";
 import type { AgentRecord } from "../state/model.js";
 import type { Inspection } from "./inspect.js";
@@ -32,7 +33,7 @@ export function topologyChecks(
       (node) => checkFencing(node, cluster, topology),
     ),
     ...checkMinReplicas(topology, inspection),
-    ...checkEach("busy-detection", withAgent, "Agents can tell a busy Redis from a stuck one", (node) =>
+    ...checkEach("busy-detection", withAgent, "Agents can distinguish a busy Redis from a hung one", (node) =>
       checkProcess(node, policy),
     ),
   ];
@@ -77,15 +78,15 @@ function checkFencing(
     agent === undefined
       ? ["no agent runs on the same host", "Start duck-agent on the host of every Redis node"]
       : agent.state === "lost"
-        ? [`agent ${agent.id} is lost or hung`, `Restart duck-agent ${agent.id}`]
+        ? [`agent ${agent.id} is disconnected or hung`, `Restart duck-agent ${agent.id}`]
         : [
             `agent ${agent.id} cannot fence it`,
             `Check the log of agent ${agent.id}, and the ACL of its Redis user`,
           ];
   return warning(
     addr === primary
-      ? `The primary ${NODES} is unguarded (no fencing): ${cause}. If its host became unreachable, it would not be replaced unattended`
-      : `No fencing for ${NODES}: ${cause}. After a promotion, the new primary would be unguarded`,
+      ? `No fencing for the primary ${NODES}: ${cause}. If its host becomes unreachable, there is no automatic failover`
+      : `No fencing for ${NODES}: ${cause}. After a promotion, the new primary could not be fenced`,
     hint,
   );
 }
@@ -101,16 +102,16 @@ function checkMinReplicas({ nodes }: Topology, { servers }: Inspection): Readine
       : "writes stop while no replica is connected";
   return checkEach("min-replicas", unset, "", () =>
     advice(
-      `min-replicas-to-write is not set on ${NODES}. It stops a partitioned primary whose agent hangs. The cost: ${cost}`,
+      `min-replicas-to-write is not set on ${NODES}. That setting stops writes to a partitioned primary even if its agent hangs. The cost: ${cost}`,
       "On every node: CONFIG SET min-replicas-to-write 1, CONFIG SET min-replicas-max-lag 2, CONFIG REWRITE",
     ),
   );
 }
 
-function checkProcess({ isProcessVisible }: TopologyNode, { downAfterMs }: FailoverPolicy): Finding | [] {
+function checkProcess({ isProcessVisible }: TopologyNode, { busyTimeoutMs }: FailoverPolicy): Finding | [] {
   if (isProcessVisible) return [];
   return advice(
-    `The agent cannot see the Redis process of ${NODES}, so a command that runs longer than down_after (${downAfterMs} ms) can cause a failover`,
-    "Run the agent in the PID namespace of Redis, with access to its /proc entry, or raise failover_policy.down_after",
+    `The agent cannot see the Redis process of ${NODES}, so a hung primary is replaced only after busy_timeout (${formatDuration(busyTimeoutMs)})`,
+    "Run the agent in the PID namespace of Redis, with access to its /proc entry, or lower failover_policy.busy_timeout",
   );
 }

@@ -227,7 +227,8 @@ export class RedisConnection {
           // A name that the server does not take is no reason to judge it, unless it takes no client at all.
           if (!(thrown instanceof ReplyError) || isRefusalToConnect(thrown.message)) throw thrown;
           if (thrown.message.startsWith("NOAUTH"))
-            this.warning = "new connections need a password that the check does not have";
+            this.warning =
+              "the server requires a password for new connections, but the health check has none";
         },
       ),
     );
@@ -241,7 +242,7 @@ export class RedisConnection {
       try {
         await this.send("AUTH", username === undefined ? [password] : [username, password]);
         this.password = password;
-        if (index > 0) this.warning = "it still has an old password, and refuses the newest one";
+        if (index > 0) this.warning = "the server rejects the newest password and still accepts an older one";
         return;
       } catch (thrown) {
         const isRefused = thrown instanceof ReplyError && /WRONGPASS|invalid password/.test(thrown.message);
@@ -256,7 +257,7 @@ export class RedisConnection {
       thrown instanceof ReplyError &&
       /without any password configured|no password is set/.test(thrown.message);
     if (!isNeedless) throw thrown;
-    this.warning = "the check has a password, but the server needs none";
+    this.warning = "the health check has a password, but the server requires none";
   }
 
   #fail(error: ConnectionError): void {
@@ -266,7 +267,7 @@ export class RedisConnection {
 
   /** The first cause known. */
   #whyBroken(): ConnectionError {
-    return this.#failure ?? new ConnectionError("closed", "the service closed the connection");
+    return this.#failure ?? new ConnectionError("closed", "the server closed the connection");
   }
 }
 

@@ -96,7 +96,7 @@ export class ReplyReader {
   #readValue(bytes: Buffer, at: number): number {
     const lineEnd = bytes.indexOf(CR, at + 1);
     if (lineEnd === -1 || lineEnd + 1 >= bytes.length) {
-      if (bytes.length - at > MAX_LINE_BYTES) throw unreadable("a line without an end");
+      if (bytes.length - at > MAX_LINE_BYTES) throw unreadable("a line is too long");
       this.#wantedBytes = 0;
       // What cannot be the beginning of a reply need not be waited for.
       if (!isType(bytes[at])) throw unreadable(shown(bytes, at));
@@ -136,14 +136,15 @@ export class ReplyReader {
       return -1;
     }
     if (bytes[next - 2] !== CR || bytes[next - 1] !== LF)
-      throw unreadable("a text of another length than it says");
+      throw unreadable("a bulk string does not match its declared length");
     this.#take(bytes.toString(this.#encoding, from, from + length));
     return next;
   }
 
   #openArray(length: number): void {
-    if (length > MAX_ELEMENTS) throw unreadable("an array of over a million elements");
-    if (this.#arrays.length === MAX_DEPTH) throw unreadable(`arrays more than ${MAX_DEPTH} deep`);
+    if (length > MAX_ELEMENTS) throw unreadable("an array has more than a million elements");
+    if (this.#arrays.length === MAX_DEPTH)
+      throw unreadable(`arrays are nested more than ${MAX_DEPTH} levels deep`);
     if (length < 0) this.#take(null);
     else if (length === 0) this.#take([]);
     else this.#arrays.push({ items: [], length });
@@ -177,7 +178,7 @@ function tooLarge(bytesMax: number): ConnectionError {
 }
 
 function unreadable(what: string): ConnectionError {
-  return new ConnectionError("protocol", `the answer is not Redis's protocol: ${what}`);
+  return new ConnectionError("protocol", `the response is not valid Redis protocol (RESP): ${what}`);
 }
 
 /** The beginning of what is no reply. */
