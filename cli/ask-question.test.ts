@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClusterduckError } from "../common/errors.js";
 import type { CallOptions } from "../common/grpc/service.js";
+import { connectFailure, serverError } from "../test/support/call-errors.js";
 import { askQuestion } from "./ask-question.js";
 
 /** As a process that is stopped: it answers nothing until the call's time is over, or the call is. */
@@ -43,7 +44,7 @@ test("one that is slow has all the time there is while the others are asked", as
     ask: (turn) => {
       if (turn === 0) return new Promise((resolve) => (answer = resolve));
       queueMicrotask(() => answer("late"));
-      return Promise.reject(new ClusterduckError("UNREACHABLE", "connect ECONNREFUSED"));
+      return Promise.reject(connectFailure());
     },
     options: undefined,
   });
@@ -52,7 +53,7 @@ test("one that is slow has all the time there is while the others are asked", as
 });
 
 test("that there is no leader tells more than that others did not answer in time, whoever was asked first", async () => {
-  const noLeader = new ClusterduckError("UNREACHABLE", "No leader in term 5", { hint: "Start c1" });
+  const noLeader = serverError("UNREACHABLE", "No leader in term 5", "Start c1");
   for (const living of [0, 2]) {
     const answer = askQuestion({
       servers: 3,

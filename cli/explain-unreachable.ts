@@ -1,8 +1,18 @@
 import { formatDuration } from "../common/duration.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
-import { isUnsent } from "../common/grpc/unsent.js";
+import { TransportError } from "../common/grpc/transport-error.js";
+import type { TransportReason } from "../common/grpc/transport-error.js";
 
-const DENIED = "permission denied";
+const REASON_TEXTS: Readonly<Partial<Record<TransportReason, string>>> = {
+  refused: "connection refused",
+  unknownHost: "unknown host name",
+  noSocket: "the socket does not exist",
+  denied: "permission denied",
+  silent: "the host does not respond",
+  closed: "the server closed the connection",
+  notGrpc: "the server does not speak gRPC; this may be a coordinator's HTTP port",
+  notTls: "the server does not use TLS",
+};
 
 /** Who was asked, and how that went. */
 export type Attempts = {
@@ -14,51 +24,39 @@ export type Attempts = {
 
 /**
  * A call's error as an operator can use it: which servers do not answer, what is known of each, and what would
- * work. Everything but silence is left as it is, also where a server's silence came with a hint of its own.
+ * work. An error that a coordinator returned is left as it is.
  */
 export function explainUnreachable(thrown: unknown, attempts: Attempts): unknown {
-  if (!(thrown instanceof ClusterduckError)) return thrown;
-  if (thrown.code === "TIMED_OUT") return tookTooLong(thrown, attempts);
-  if (thrown.code !== "UNREACHABLE" || thrown.hint !== undefined) return thrown;
-  if (isClosedSocket(thrown, attempts))
-    return new ClusterduckError("PERMISSION_DENIED", lost(thrown, attempts), {
+  if (!(thrown instanceof TransportError)) return thrown;
+  const server = metBy(thrown, attempts);
+  if (thrown.code === "TIMED_OUT") {
+    const within = formatDuration(attempts.timeoutMs);
+    return new ClusterduckError("TIMED_OUT", `No response from ${server} within ${within}`, {
       cause: thrown,
-      hint: "ask as the user that runs it (sudo duckctl …), or have its `control_group` be a group of yours",
+      hint: "wait longer with --timeout, for example --timeout 30s",
     });
-  const message = isUnsent(thrown) ? nobodyReached(thrown, attempts) : lost(thrown, attempts);
+  }
+  if (server.startsWith("unix:") && thrown.reason === "denied")
+    return new ClusterduckError("PERMISSION_DENIED", cannotReach(server, reasonOf(thrown)), {
+      cause: thrown,
+      hint: "run duckctl as the coordinator's user (sudo duckctl …), or set its `control_group` to one of your groups",
+    });
+  // A request that was sent to one server was not tried at the others.
+  const message = thrown.isSent ? cannotReach(server, reasonOf(thrown)) : nobodyReached(thrown, attempts);
   return new ClusterduckError("UNREACHABLE", message, {
     cause: thrown,
-    hint: "start one with `duck-coordinator`, or name it with --server HOST:PORT or DUCK_SERVER",
+    hint:
+      thrown.hint ??
+      "start one with `duck-coordinator`, or set its address with --server HOST:PORT or DUCK_SERVER",
   });
-}
-
-/** Somebody listens there, for others. */
-function isClosedSocket(thrown: ClusterduckError, attempts: Attempts): boolean {
-  return metBy(thrown, attempts).startsWith("unix:") && reasonOf(thrown.message) === DENIED;
-}
-
-function tookTooLong(thrown: ClusterduckError, attempts: Attempts): ClusterduckError {
-  const within = formatDuration(attempts.timeoutMs);
-  return new ClusterduckError("TIMED_OUT", `No answer from ${metBy(thrown, attempts)} within ${within}`, {
-    cause: thrown,
-    hint: "give it longer with --timeout, as in --timeout 30s",
-  });
-}
-
-/** The call may have got to a server, and so was made at no other. */
-function lost(thrown: ClusterduckError, attempts: Attempts): string {
-  return cannotReach(metBy(thrown, attempts), reasonOf(thrown.message));
 }
 
 /** The call got to none of the servers: each has its own reason, unless all have the same. */
-function nobodyReached(thrown: ClusterduckError, { servers, failures }: Attempts): string {
-  const reasons = servers.map((server) => {
-    const failure = failures.get(server) ?? thrown;
-    return isUnsent(failure) ? reasonOf(messageOf(failure)) : messageOf(failure);
-  });
+function nobodyReached(thrown: TransportError, { servers, failures }: Attempts): string {
+  const reasons = servers.map((server) => reasonOf(failures.get(server) ?? thrown));
   const [first = ""] = reasons;
   if (reasons.every((reason) => reason === first)) return cannotReach(servers.join(", "), first);
-  const each = servers.map((server, at) => `${server}: ${reasons[at] || "no answer"}`);
+  const each = servers.map((server, at) => `${server}: ${reasons[at] || "no response"}`);
   return `Cannot reach a coordinator: ${each.join("; ")}`;
 }
 
@@ -71,15 +69,6 @@ function metBy(thrown: ClusterduckError, { servers, failures }: Attempts): strin
   return servers.find((server) => failures.get(server) === thrown) ?? servers.join(", ");
 }
 
-/** The few words of a transport's error that help. */
-function reasonOf(message: string): string {
-  if (/ECONNREFUSED/.test(message)) return "connection refused";
-  if (/ENOTFOUND|EAI_AGAIN/.test(message)) return "the host's name is not known";
-  if (/ENOENT/.test(message)) return "there is no such socket";
-  if (/EACCES|EPERM/.test(message)) return DENIED;
-  if (/ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|no connection (within|in time)/.test(message))
-    return "the host does not answer";
-  if (/ECONNRESET|PROTOCOL_ERROR|HPE_|does not speak gRPC|closed/i.test(message))
-    return "what listens there does not speak gRPC";
-  return "";
+function reasonOf(failure: unknown): string {
+  return failure instanceof TransportError ? (REASON_TEXTS[failure.reason] ?? "") : messageOf(failure);
 }

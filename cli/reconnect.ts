@@ -1,4 +1,5 @@
 import { ClusterduckError } from "../common/errors.js";
+import { isAnswer } from "../common/grpc/status.js";
 
 /** Between two attempts to reach a coordinator that went away. Milliseconds. */
 const RECONNECT_MS = 500;
@@ -13,11 +14,11 @@ export function isPassing(thrown: unknown): boolean {
 
 /**
  * Whether a coordinator says that nobody leads as far as it knows, so that nothing has happened: one that does not know
- * whether something has says OUTCOME_UNKNOWN. Without a hint, UNREACHABLE is the connection's own word.
+ * whether something has says OUTCOME_UNKNOWN.
  */
 export function saysNoLeader(thrown: unknown): thrown is ClusterduckError {
   if (!(thrown instanceof ClusterduckError)) return false;
-  return thrown.code === "NOT_LEADER" || (thrown.code === "UNREACHABLE" && thrown.hint !== undefined);
+  return thrown.code === "NOT_LEADER" || (thrown.code === "UNREACHABLE" && isAnswer(thrown));
 }
 
 /** Resolves when it is time to try again, or at once when `signal` aborts. */

@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClusterduckError } from "../common/errors.js";
+import { TransportError } from "../common/grpc/transport-error.js";
+import { connectFailure, connectionLoss, serverError } from "../test/support/call-errors.js";
 import { repeatChange } from "./repeat-change.js";
 import type { Change } from "./repeat-change.js";
 
-const REFUSED = () => new ClusterduckError("UNREACHABLE", "Cannot reach s: connect ECONNREFUSED 127.0.0.1:1");
-const BROKEN = () => new ClusterduckError("UNREACHABLE", "Cannot reach s: Connection dropped");
-const NO_QUORUM = () => new ClusterduckError("UNREACHABLE", "No leader", { hint: "Start those" });
+const REFUSED = () => connectFailure();
+const BROKEN = () => connectionLoss();
+const NO_QUORUM = () => serverError("UNREACHABLE", "No leader", "Start those");
 
 /** Servers that answer in turn what a test says: an error, or that it is done. */
 function bench(answers: readonly (ClusterduckError | "done")[], changes: Partial<Change> = {}) {
@@ -98,22 +100,23 @@ test("after an election that fails, nobody is asked to make it who knows no lead
 });
 
 test("a change that is not answered in time may have happened, unless nobody has got it", async () => {
-  const late = () => new ClusterduckError("TIMED_OUT", "No answer from s in time");
+  const late = () =>
+    new TransportError("TIMED_OUT", "No response from s in time", { isSent: true, reason: "silent" });
   const { answer } = bench([late()], { options: { timeoutMs: 100 } });
   await assert.rejects(answer(), {
     code: "OUTCOME_UNKNOWN",
-    message: "No answer from s in time to this change: it may or may not have happened",
+    message: "No response from s in time: the change may or may not have been applied",
     hint: /duckctl events/,
   });
 
-  const unsent = new ClusterduckError("TIMED_OUT", "No answer from s: no connection in time");
+  const unsent = new TransportError("TIMED_OUT", "Timed out", { isSent: false, reason: "silent" });
   await assert.rejects(bench([unsent], { options: { timeoutMs: 100 } }).answer(), { code: "TIMED_OUT" });
 });
 
 test("a tier that would not recognise it is not asked twice", async () => {
   for (const changes of [{ knowsRequests: async () => false }, { hasRequestId: false }]) {
     const { ids, answer } = bench([BROKEN(), "done"], changes);
-    await assert.rejects(answer(), { code: "OUTCOME_UNKNOWN", message: /may or may not have happened/ });
+    await assert.rejects(answer(), { code: "OUTCOME_UNKNOWN", message: /may or may not have been applied/ });
     assert.equal(ids.length, 1);
   }
 });
@@ -130,6 +133,25 @@ test("a repeat's answer counts, and where there is none in time the outcome is c
   const never = bench(Array.from({ length: 100 }, BROKEN), { options: { timeoutMs: 700 } });
   await assert.rejects(never.answer(), { code: "OUTCOME_UNKNOWN" });
   assert.ok(never.ids.length > 3 && never.ids.length < 20);
+});
+
+test("whether a change without an id is repeated depends on neither the message nor the hint", async () => {
+  const outcomeAfter = (first: ClusterduckError): Promise<unknown> =>
+    bench([first, "done"], { hasRequestId: false })
+      .answer()
+      .catch((thrown: ClusterduckError) => thrown.code);
+
+  for (const message of ["connect ECONNREFUSED", "read ECONNRESET", "no connection in time", ""]) {
+    for (const hint of [{}, { hint: "Try again" }]) {
+      const failure = (isSent: boolean) =>
+        new TransportError("UNREACHABLE", message, { isSent, reason: "other", ...hint });
+
+      assert.equal(await outcomeAfter(failure(true)), "OUTCOME_UNKNOWN");
+      assert.equal(await outcomeAfter(serverError("TIMED_OUT", message, hint.hint)), "OUTCOME_UNKNOWN");
+      assert.equal(await outcomeAfter(failure(false)), "done");
+      assert.equal(await outcomeAfter(serverError("UNREACHABLE", message, hint.hint)), "done");
+    }
+  }
 });
 
 test("Ctrl-C ends it", async () => {

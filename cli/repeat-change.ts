@@ -2,6 +2,7 @@ import { ulid } from "ulid";
 
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import type { CallOptions } from "../common/grpc/service.js";
+import { TransportError } from "../common/grpc/transport-error.js";
 import { isUnsent } from "../common/grpc/unsent.js";
 import { SILENT_AFTER_MS } from "./ask-question.js";
 import { pause, saysNoLeader } from "./reconnect.js";
@@ -83,7 +84,7 @@ async function repeat(change: Change, left: () => CallOptions): Promise<unknown>
     const isNobodyThere = lost === null && absent >= servers;
     const isOver = (left().timeoutMs ?? Infinity) <= PAUSE_MS;
     if (!isPassing || isFinal || isNobodyThere || isOver) {
-      if (isAnswer(thrown)) throw thrown;
+      if (isRejection(thrown)) throw thrown;
       throw lost === null ? (leaderless ?? thrown) : unknown(lost);
     }
     next();
@@ -111,18 +112,14 @@ async function outlookOf({ outlook }: Change, options: CallOptions): Promise<Out
   }
 }
 
-/**
- * The connection broke, there was no answer in time, or the coordinator said itself that it does not know. With a
- * hint, UNREACHABLE is an answer.
- */
+/** The connection broke, there was no answer in time, or the coordinator said itself that it does not know. */
 function mayBeDone(thrown: ClusterduckError): boolean {
-  if (thrown.code === "OUTCOME_UNKNOWN" || thrown.code === "STOPPING") return true;
-  if (isUnsent(thrown)) return false;
-  return thrown.code === "TIMED_OUT" || (thrown.code === "UNREACHABLE" && thrown.hint === undefined);
+  if (thrown instanceof TransportError) return thrown.isSent;
+  return thrown.code === "OUTCOME_UNKNOWN" || thrown.code === "STOPPING" || thrown.code === "TIMED_OUT";
 }
 
-/** Of the tier, to the change; others say only that there was none. */
-function isAnswer({ code }: ClusterduckError): boolean {
+/** Whether the coordinators rejected the change itself. The other codes only say that there is no result. */
+function isRejection({ code }: ClusterduckError): boolean {
   return !["OUTCOME_UNKNOWN", "STOPPING", "UNREACHABLE", "TIMED_OUT", "NOT_LEADER"].includes(code);
 }
 
@@ -130,10 +127,10 @@ function unknown(lost: ClusterduckError): ClusterduckError {
   if (lost.code === "OUTCOME_UNKNOWN") return lost;
   const what =
     lost.code === "TIMED_OUT"
-      ? `${messageOf(lost)} to this change`
-      : `The coordinator went away in the middle of this change (${messageOf(lost)})`;
-  return new ClusterduckError("OUTCOME_UNKNOWN", `${what}: it may or may not have happened`, {
+      ? messageOf(lost)
+      : `Lost contact with the coordinator during the request (${messageOf(lost)})`;
+  return new ClusterduckError("OUTCOME_UNKNOWN", `${what}: the change may or may not have been applied`, {
     cause: lost,
-    hint: "Look how things stand before you repeat it: `duckctl status`, `duckctl events`; what is under way may still happen",
+    hint: "Check `duckctl status` and `duckctl events` before you repeat the command; the change may still complete",
   });
 }

@@ -25,7 +25,7 @@ import {
   tlsConnector,
   trustingConnector,
 } from "./tls-connector.js";
-import { NO_CONNECTION_IN_TIME } from "./unsent.js";
+import { TransportError } from "./transport-error.js";
 import { writeOne } from "./write-one.js";
 import { explainWrongPort } from "./wrong-port.js";
 
@@ -107,8 +107,11 @@ export function createGrpcClient<S extends DescService>(
         ...(connector === null ? { [USER_KEY]: askingUser() } : {}),
         ...(options.token === undefined ? {} : { authorization: `Bearer ${options.token}` }),
       }),
-    errorOf: (thrown) => {
-      const error = explainWrongPort(errorFromStatus(thrown, address), { address, service: desc.typeName });
+    errorOf: (thrown, isSent) => {
+      const error = explainWrongPort(errorFromStatus(thrown, address, isSent), {
+        address,
+        service: desc.typeName,
+      });
       return tls === null ? explainPlain(error, address) : explainTls(error, address, tls);
     },
   };
@@ -132,7 +135,7 @@ type Server = {
   readonly messageBytesMax: number;
   readonly headers: () => Readonly<Record<string, string>>;
   /** What a call threw, in our words. */
-  readonly errorOf: (thrown: unknown) => ClusterduckError;
+  readonly errorOf: (thrown: unknown, isSent: boolean) => ClusterduckError;
 };
 
 function caller(server: Server, method: DescMethod): unknown {
@@ -174,8 +177,9 @@ async function* answersOf(
   const cancel = () => over.abort(cancelled(address, signal));
   signal?.addEventListener("abort", cancel, { once: true });
   const expire = () => {
-    const when = stream === null ? `: ${NO_CONNECTION_IN_TIME}` : " in time";
-    over.abort(new ClusterduckError("TIMED_OUT", `No answer from ${address}${when}`));
+    const isSent = stream !== null;
+    const message = isSent ? `No response from ${address} in time` : `Timed out connecting to ${address}`;
+    over.abort(new TransportError("TIMED_OUT", message, { isSent, reason: "silent" }));
   };
   const cancelDeadline = timeoutMs === undefined ? null : systemClock.deadline(timeoutMs, expire);
   try {
@@ -197,11 +201,11 @@ async function* answersOf(
     void writeAll(call, method, requests);
     for await (const bytes of messagesOf(call, server)) yield decode(method.output, bytes, address);
     const ended = status as Status | null;
-    if (ended?.code !== "OK") throw errorOf(ended ?? new Error("Connection dropped"));
+    if (ended?.code !== "OK") throw errorOf(ended ?? new Error("Connection dropped"), true);
   } catch (thrown) {
     if (over.signal.aborted) throw over.signal.reason as ClusterduckError;
     // A server may break off the call that it has refused.
-    throw thrown instanceof ClusterduckError ? thrown : errorOf(status ?? thrown);
+    throw thrown instanceof ClusterduckError ? thrown : errorOf(status ?? thrown, stream !== null);
   } finally {
     cancelDeadline?.();
     signal?.removeEventListener("abort", cancel);

@@ -12,7 +12,6 @@ import { longTest } from "../../test/support/effort.js";
 import { useVirtualTime } from "../../test/support/stall.js";
 import { socketPathsFor } from "../net/local-socket.js";
 import { Connection } from "./connection.js";
-import { noConnectionWithin } from "./unsent.js";
 
 test("a connection that ended is not asked whether it lives, also while it has yet to say that it closed", async (t) => {
   const server = createServer().listen(0, "127.0.0.1");
@@ -148,7 +147,7 @@ test("whoever waits in a busy server's queue keeps the place for longer than it 
   ]);
   t.after(() => taken.destroy());
 
-  const rejected = assert.rejects(session, { message: noConnectionWithin(20_000) });
+  const rejected = assert.rejects(session, { message: "no connection within 20000 ms" });
   await clock.advance(20_000);
   taken.resume();
 

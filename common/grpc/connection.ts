@@ -7,7 +7,6 @@ import { ClusterduckError, messageOf } from "../errors.js";
 import { formatAddress, parseAddress } from "../model/address.js";
 import type { Address } from "../model/address.js";
 import { socketInsteadOf } from "../net/local-socket.js";
-import { noConnectionWithin } from "./unsent.js";
 
 export type ConnectionOptions = {
   /** A connection that takes longer to come about is given up, milliseconds. */
@@ -80,7 +79,9 @@ export class Connection {
     this.#session = session;
     return new Promise((resolve, reject) => {
       const giveUpIn = (limitMs: number) =>
-        systemClock.deadline(limitMs, () => session.destroy(new Error(noConnectionWithin(limitMs))));
+        systemClock.deadline(limitMs, () =>
+          session.destroy(socketError("ETIMEDOUT", `no connection within ${Math.round(limitMs)} ms`)),
+        );
       let cancel = giveUpIn(connectMs);
       socket.once("connect", () => {
         if (handshakeMs === undefined || session.destroyed) return;
@@ -91,7 +92,7 @@ export class Connection {
       session.on("error", reject);
       session.once("close", () => {
         cancel();
-        reject(new Error(CLOSED_AT_ONCE));
+        reject(socketError("ECONNRESET", "the server closed the connection immediately"));
       });
       // Many a server takes a connection and never says a word.
       session.once("remoteSettings", () => {
@@ -103,8 +104,10 @@ export class Connection {
   }
 }
 
-/** What is said of a server that took a connection and ended it without a word. */
-export const CLOSED_AT_ONCE = "it closed the connection at once";
+/** A failure that we detect ourselves, with the code that the operating system would give it. */
+function socketError(code: "ETIMEDOUT" | "ECONNRESET", message: string): Error {
+  return Object.assign(new Error(message), { code });
+}
 
 /** A host that is gone does not say so. */
 function keepAlive(session: ClientHttp2Session, socket: Socket, everyMs: number): void {
@@ -127,7 +130,7 @@ function keepAlive(session: ClientHttp2Session, socket: Socket, everyMs: number)
       if (!isClosed) cancel = systemClock.after(Math.max(0, nextMs - systemClock.monotonicMs()), ping);
     };
     cancel = systemClock.deadline(everyMs, () => {
-      session.destroy(new Error(`no sign of life within ${everyMs} ms`));
+      session.destroy(socketError("ETIMEDOUT", `no keepalive response within ${everyMs} ms`));
       scheduleNext();
     });
     session.ping(scheduleNext);

@@ -20,6 +20,7 @@ import { createGrpcClient } from "./client.js";
 import { createGrpcServer } from "./server.js";
 import type { CallContext, ServiceHandlers } from "./service.js";
 import { bindService } from "./service.js";
+import { isAnswer } from "./status.js";
 import { isUnsent } from "./unsent.js";
 
 type ControlHandlers = ServiceHandlers<typeof ControlService>;
@@ -412,12 +413,23 @@ test("however long nobody listened, the next call reaches a server that does", a
   assert.equal(await isReached(), true);
 });
 
-test("an error of a connection that was there does not mean that nothing was sent", () => {
-  const unsent = ["connect EHOSTUNREACH 10.0.0.1:7400", "getaddrinfo ENOTFOUND nowhere"];
-  const unknown = ["read EHOSTUNREACH", "read ECONNRESET", "Connection dropped"];
-  const isSaidUnsent = (words: string): boolean =>
-    isUnsent(new ClusterduckError("UNREACHABLE", `Cannot reach 10.0.0.1:7400: ${words}`));
+test("a call counts as unsent only if there was no connection, whatever its error message says", async (t) => {
+  const misleading = "Cannot reach 10.0.0.9:6379: connect ECONNREFUSED, no connection in time";
+  const { server, client } = await startControl(t, {
+    getConfig: async () => {
+      throw new ClusterduckError("UNREACHABLE", misleading);
+    },
+    removeNode: () => {
+      void server.close(0);
+      return new Promise(() => undefined);
+    },
+  });
+  const outcomeOf = (call: Promise<unknown>): Promise<unknown> =>
+    call.catch((thrown: ClusterduckError) => [thrown.code, isUnsent(thrown), isAnswer(thrown)]);
+  const absent = createGrpcClient(ControlService, `127.0.0.1:${await freePort()}`);
+  t.after(() => absent.close());
 
-  assert.deepEqual(unsent.filter(isSaidUnsent), unsent);
-  assert.deepEqual(unknown.filter(isSaidUnsent), []);
+  assert.deepEqual(await outcomeOf(client.call.getConfig({})), ["UNREACHABLE", false, true]);
+  assert.equal(await client.call.removeNode({}).catch(isUnsent), false);
+  assert.deepEqual(await outcomeOf(absent.call.getConfig({})), ["UNREACHABLE", true, false]);
 });

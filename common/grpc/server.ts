@@ -238,11 +238,13 @@ function bind(server: Server, listen: ListenConfig): Promise<number> {
 }
 
 function listenError(address: string, cause: Error): ClusterduckError {
-  const [why, hint] = /EADDRINUSE/.test(cause.message)
+  // grpc-js reports the system's error code only inside its message.
+  const code = (cause as NodeJS.ErrnoException).code ?? cause.message;
+  const [why, hint] = /EADDRINUSE/.test(code)
     ? ["the address is in use", "Stop the program that listens there, or configure another port"]
-    : /EACCES/.test(cause.message)
-      ? ["permission denied", "Ports below 1024 need a privilege; configure a higher one"]
-      : /EADDRNOTAVAIL|ENOTFOUND|EAI_AGAIN/.test(cause.message)
+    : /EACCES/.test(code)
+      ? ["permission denied", "Ports below 1024 require privileges; configure a higher port"]
+      : /EADDRNOTAVAIL|ENOTFOUND|EAI_AGAIN/.test(code)
         ? ["this host does not have that address", "Configure an address of this host"]
         : [messageOf(cause), "Configure another address"];
   return new ClusterduckError("LISTEN_FAILED", `Cannot listen on ${address}: ${why}`, { cause, hint });

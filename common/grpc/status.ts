@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import type { ErrorCode } from "../errors.js";
 import { ClusterduckError, messageOf } from "../errors.js";
+import { TransportError, transportReason } from "./transport-error.js";
 
 /** Source: https://github.com/grpc/grpc/blob/master/doc/statuscodes.md */
 const CODES = [
@@ -106,10 +107,15 @@ function decoded(text: string): string {
   }
 }
 
-/** What a call to `address` threw, as a ClusterduckError; one that the server sent comes back as it was. */
-export function errorFromStatus(thrown: unknown, address: string): ClusterduckError {
+/**
+ * What a call to `address` threw, as a ClusterduckError; one that the server sent comes back as it was.
+ * @param isSent Whether the request was written to a connection.
+ */
+export function errorFromStatus(thrown: unknown, address: string, isSent: boolean): ClusterduckError {
   if (!isStatus(thrown)) {
-    return new ClusterduckError("UNREACHABLE", `Cannot reach ${address}: ${messageOf(thrown)}`, {
+    return new TransportError("UNREACHABLE", `Cannot reach ${address}: ${messageOf(thrown)}`, {
+      isSent,
+      reason: transportReason(thrown),
       cause: thrown,
     });
   }
@@ -130,18 +136,18 @@ export function isUnknownCall(error: ClusterduckError): boolean {
 
 /** What gRPC itself says, in our words. */
 function translate(thrown: Status, address: string): ClusterduckError {
-  const options = { cause: thrown };
+  const options = { cause: thrown, isSent: true, reason: "other" } as const;
   switch (thrown.code) {
     case "UNAVAILABLE":
-      return new ClusterduckError("UNREACHABLE", `Cannot reach ${address}: ${thrown.details}`, options);
+      return new TransportError("UNREACHABLE", `Cannot reach ${address}: ${thrown.details}`, options);
     case "DEADLINE_EXCEEDED":
-      return new ClusterduckError("TIMED_OUT", `No answer from ${address} in time`, options);
+      return new TransportError("TIMED_OUT", `No response from ${address} in time`, options);
     case "CANCELLED":
       return new ClusterduckError("STOPPING", `The call to ${address} was cancelled`, options);
     case "UNIMPLEMENTED":
       return new ClusterduckError(
         "INVALID_ARGUMENT",
-        `${address} does not know this call: ${thrown.details}`,
+        `${address} does not support this request: ${thrown.details}`,
         options,
       );
     case "RESOURCE_EXHAUSTED":
@@ -153,7 +159,7 @@ function translate(thrown: Status, address: string): ClusterduckError {
     default:
       return new ClusterduckError(
         "COMMAND_FAILED",
-        `${address} answered ${thrown.code}: ${thrown.details}`,
+        `${address} returned ${thrown.code}: ${thrown.details}`,
         options,
       );
   }

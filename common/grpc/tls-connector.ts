@@ -9,7 +9,7 @@ import { contextOptions, nameOf } from "../tls/material.js";
 import { endWithCertificate } from "../tls/peer-watch.js";
 import type { TlsSource } from "../tls/source.js";
 import { RENEW, complaintOfTime, issueCommand } from "../tls/words.js";
-import { CLOSED_AT_ONCE } from "./connection.js";
+import { TransportError } from "./transport-error.js";
 
 /**
  * What a gRPC client connects with: at every connection the certificates that are the newest then.
@@ -101,25 +101,25 @@ function serverProblem(
   if (identity?.role !== "member") {
     const whose = identity === null ? JSON.stringify(commonName) : describeIdentity(identity);
     return distrust(
-      `its certificate is for ${whose}, not for a member`,
-      `Check the address, or give the coordinator a certificate of its own: ${issueCommand("member")}`,
+      `its certificate is for ${whose}, not for a coordinator`,
+      `Check the address, or issue a member certificate for the coordinator: ${issueCommand("member")}`,
     );
   }
   const who = describeIdentity(identity);
   if (cluster !== null && identity.cluster !== cluster)
     return distrust(
       `it is ${who} of "${identity.cluster}", not of "${cluster}"`,
-      "Check the address: it leads to another tier",
+      "Check the address: this coordinator belongs to a different installation",
     );
   if (member !== undefined && identity.name !== member)
     return distrust(
-      `its certificate is for ${who}, and member "${member}" was called`,
-      "Correct the address of the one that was called (duckctl coordinators list), or give each coordinator a certificate of its own",
+      `its certificate is for ${who}, but coordinator "${member}" was expected`,
+      "Correct the coordinator's address (duckctl coordinators list), or give each coordinator its own certificate",
     );
   if (checkServerIdentity(host, given) === undefined) return undefined;
   return distrust(
-    `its certificate, of ${who}, is for ${hosts.join(", ") || "no host"}, not for ${host}`,
-    `Call it by one of these names, or give it another certificate: duckctl tls issue member ${identity.name} --host ${host} --replace`,
+    `the certificate of ${who} is valid for ${hosts.join(", ") || "no host"}, not for ${host}`,
+    `Connect with one of these names, or issue a new certificate: duckctl tls issue member ${identity.name} --host ${host} --replace`,
   );
 }
 
@@ -129,59 +129,57 @@ export function explainTls(error: ClusterduckError, address: string, tls: TlsSou
   if (error.code === "UNAUTHENTICATED" || error.code === "PERMISSION_DENIED") {
     // The coordinator speaks of the certificate that it was shown.
     return refused(
-      `${address} refuses our certificate ${cert}: ${error.message}`,
+      `${address} rejected the certificate ${cert}: ${error.message}`,
       error,
       error.hint,
       error.code,
     );
   }
-  if (error.code !== "UNREACHABLE") return error;
-  if (/has expired/.test(error.message))
-    return refused(
-      `Cannot trust ${address}: its certificate, or that of its authority, has ended`,
-      error,
-      `${RENEW} where the authority's key is, then copy the new files to that host`,
-    );
-  if (/not yet valid/.test(error.message))
-    return refused(
-      `Cannot trust ${address}: its certificate is not valid yet`,
-      error,
-      "Compare the clocks of the two hosts: one of them is wrong",
-    );
-  if (/self-signed|unable to (get|verify)|signature failure/.test(error.message))
-    return refused(
-      `Cannot trust ${address}: its certificate is not signed by an authority in ${nameOf(tls.config, "ca")}`,
-      error,
-      "Name the ca.crt of that tier as ca; `duckctl tls show FILE` tells who signed what",
-    );
-  if (/certificate purpose/.test(error.message))
-    return refused(
-      `Cannot trust ${address}: its certificate is not a member's`,
-      error,
-      `Give the coordinator a certificate of its own: ${issueCommand("member")}`,
-    );
-  if (/wrong version number|packet length too long|EPROTO/i.test(error.message))
-    return refused(
-      `Cannot reach ${address} with TLS: what listens there speaks none`,
-      error,
-      "Name certificates in the coordinator's configuration (coordinator.tls), or none here",
-      "UNREACHABLE",
-    );
-  const own = complaintOfTime(tls.material.own, tls.wallMs());
-  // Whoever refuses us without a word probably does it for this.
-  return own === null
-    ? error
-    : refused(`Cannot connect to ${address} with ${cert}: ${own.message}`, error, own.hint);
+  if (!(error instanceof TransportError) || error.code !== "UNREACHABLE") return error;
+  const distrust = (why: string, hint: string): ClusterduckError =>
+    refused(`Cannot trust ${address}: ${why}`, error, hint);
+  switch (error.reason) {
+    case "certificateExpired":
+      return distrust(
+        "its certificate or its CA certificate has expired",
+        `Run ${RENEW} on the host that has the CA key, then copy the new files to the coordinator`,
+      );
+    case "certificateNotYetValid":
+      return distrust(
+        "its certificate is not valid yet",
+        "Compare the clocks of the two hosts: one of them is wrong",
+      );
+    case "unknownIssuer":
+      return distrust(
+        `its certificate is not signed by a CA in ${nameOf(tls.config, "ca")}`,
+        "Use the coordinators' ca.crt as the CA file; `duckctl tls show FILE` shows a certificate's issuer",
+      );
+    case "wrongPurpose":
+      return distrust(
+        "its certificate is not a coordinator certificate",
+        `Issue a member certificate for the coordinator: ${issueCommand("member")}`,
+      );
+    case "notTls":
+      return error.explained(
+        `Cannot reach ${address} with TLS: the server does not use TLS`,
+        "Configure certificates on the coordinator (coordinator.tls), or connect without certificates",
+      );
+    default: {
+      const own = complaintOfTime(tls.material.own, tls.wallMs());
+      // Whoever refuses us without a word probably does it for this.
+      return own === null
+        ? error
+        : refused(`Cannot connect to ${address} with ${cert}: ${own.message}`, error, own.hint);
+    }
+  }
 }
 
 /** A coordinator with TLS breaks off whoever speaks none. */
 export function explainPlain(error: ClusterduckError, address: string): ClusterduckError {
-  if (error.code !== "UNREACHABLE" || !error.message.endsWith(CLOSED_AT_ONCE)) return error;
-  return refused(
-    `Cannot reach ${address}: what listens there closed the connection at once`,
-    error,
-    "A coordinator with TLS does that: name certificates (ca, cert and key) to connect with",
-    "UNREACHABLE",
+  if (!(error instanceof TransportError) || error.isSent || error.reason !== "closed") return error;
+  return error.explained(
+    `Cannot reach ${address}: the server closed the connection immediately`,
+    "The coordinator may require TLS: connect with certificates (ca, cert and key)",
   );
 }
 

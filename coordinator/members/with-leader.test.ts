@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClusterduckError } from "../../common/errors.js";
 import { VirtualClock } from "../../common/virtual-clock.js";
+import { connectFailure } from "../../test/support/call-errors.js";
 import type { Leadership } from "../log/replicated-log.js";
 import type { TierCalls } from "./member-clients.js";
 import { withLeader } from "./with-leader.js";
@@ -103,7 +104,7 @@ test("nobody waits for a leader that cannot come", async () => {
 test("a refusal, or no connection, means that nothing happened: the next leader is asked", async () => {
   for (const refuse of [
     fails("NOT_LEADER", "Not the leader any more"),
-    fails("UNREACHABLE", "Cannot reach 127.0.0.1:1: connect ECONNREFUSED 127.0.0.1:1"),
+    () => Promise.reject(connectFailure()),
   ]) {
     const bench = new Bench("c2");
     bench.answers = { c2: refuse };
