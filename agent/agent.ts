@@ -88,7 +88,7 @@ export async function runAgentOf(options: AgentParts): Promise<void> {
   const { config, signal, logger } = options;
   if (config.coordinators.length === 0) {
     throw new ClusterduckError("CONFIG_INVALID", "Cannot start the agent: agent.coordinators is empty", {
-      hint: "Name the gRPC address of every coordinator, such as coordinators: [10.0.0.1:7400]",
+      hint: "List the gRPC address of every coordinator, for example coordinators: [10.0.0.1:7400]",
     });
   }
   const store = new StateStore(config.stateDir);
@@ -399,9 +399,9 @@ class Agent {
     if (this.#clusterId !== "" && welcome.clusterId !== this.#clusterId) {
       throw new ClusterduckError(
         "CONFLICT",
-        `Coordinator at ${address} belongs to cluster ${welcome.clusterId}, this agent to ${this.#clusterId}`,
+        `The coordinator at ${address} belongs to installation ${welcome.clusterId}, but this agent belongs to installation ${this.#clusterId}`,
         {
-          hint: `If the agent is meant to move, stop it, remove "${this.#options.config.stateDir}" and start it again`,
+          hint: `To move the agent to these coordinators, stop it, delete "${this.#options.config.stateDir}" and start it again`,
         },
       );
     }

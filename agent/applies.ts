@@ -141,12 +141,12 @@ export class Applies {
   offer(bundle: Bundle): void {
     const proxy = this.#proxies.get(bundle.balancer);
     if (proxy === undefined) {
-      this.#refuse(bundle, `this agent's configuration declares no proxy for balancer "${bundle.balancer}"`);
+      this.#refuse(bundle, `agent.proxies on this host has no entry "${bundle.balancer}"`);
       return;
     }
     if (proxy.kind !== bundle.kind) {
       const [is, wanted] = [proxy.kind, bundle.kind].map((kind) => PROXY_RULES[kind].title);
-      const why = `it is for ${wanted}, and this agent's configuration declares ${is}: give "type: ${bundle.kind}" to its entry of "proxies"`;
+      const why = `the update is for ${wanted}, but this agent is configured for ${is}; set "type: ${bundle.kind}" in its agent.proxies entry`;
       this.#refuse(bundle, why);
       return;
     }
@@ -154,7 +154,7 @@ export class Applies {
     if (newest !== undefined && isOlder(bundle.fencing, newest)) {
       this.#refuse(
         bundle,
-        `it was ordered at ${describe(bundle.fencing)}, and a newer one at ${describe(newest)} is known`,
+        `the update (${describe(bundle.fencing)}) is older than one already received (${describe(newest)})`,
       );
       return;
     }
@@ -207,7 +207,7 @@ export class Applies {
   }
 
   #refuse(bundle: BundleHeader, why: string): void {
-    const error = `Cannot apply generation ${bundle.generation} to balancer "${bundle.balancer}": ${why}`;
+    const error = `Cannot apply generation ${bundle.generation} to load balancer "${bundle.balancer}": ${why}`;
     this.#options.logger.warn("proxy.apply_refused", { balancer: bundle.balancer, why });
     this.#options.onOutcome({ ...refusalOf(bundle, error), ...this.#generations(bundle.balancer) });
   }

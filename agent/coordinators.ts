@@ -53,7 +53,7 @@ export class Coordinators {
   configure(addresses: readonly string[]): void {
     for (const [address, entry] of this.#entries) {
       if (entry.isConfigured && !addresses.includes(address))
-        this.#remove(address, "not configured any more");
+        this.#remove(address, "removed from agent.coordinators");
     }
     for (const address of addresses) {
       const known = this.#entries.get(address);
@@ -80,7 +80,7 @@ export class Coordinators {
     const named = new Set(welcome.members.map(({ agentAddress }) => agentAddress));
     for (const [other, { isConfigured, stream }] of this.#entries) {
       if (!isConfigured && !stream.isConnected && !named.has(other))
-        this.#remove(other, "no member any more");
+        this.#remove(other, "removed from the coordinators' member list");
     }
     for (const { id, agentAddress } of welcome.members) {
       const isKnown =
@@ -96,7 +96,10 @@ export class Coordinators {
     for (const [other, entry] of this.#entries) {
       if (other === address || entry.stream.coordinatorId !== coordinatorId) continue;
       const double = isConfigured && !entry.isConfigured ? other : address;
-      this.#remove(double, `coordinator "${coordinatorId}" is also at ${double === other ? address : other}`);
+      this.#remove(
+        double,
+        `duplicate address: coordinator "${coordinatorId}" is also connected at ${double === other ? address : other}`,
+      );
       if (double === address) return;
     }
   }

@@ -2,6 +2,7 @@ import { Option } from "commander";
 import { addGenTlsCommand } from "../common/daemon/gen-tls.js";
 import { ClusterduckError } from "../common/errors.js";
 import type { DaemonProgram } from "../common/daemon/command-line.js";
+import { counted } from "../common/plural.js";
 import { addJoinCommand } from "./join/join-command.js";
 import type { RunServerOptions } from "./servers/run-server.js";
 import { addStatusCommand } from "./status-command.js";
@@ -11,33 +12,40 @@ const PROGRAM = "duck-agent";
 /** What the program duck-agent is made of. */
 export const agentDaemon: DaemonProgram = {
   name: PROGRAM,
-  description: "Checks the services beside it, reports to the coordinators, and applies what they render",
+  description:
+    "Runs health checks on this host, reports the results to the coordinators, and updates local load balancers",
   places: ({ agent }) => ({ pidFile: agent.pidFile, logDir: agent.logDir, stateDir: agent.stateDir }),
   summary: ({ agent }) => ({
     line:
-      `agent "${agent.id}", ${agent.coordinators.length} coordinators, ${agent.nodes.length} nodes, ` +
-      `${Object.keys(agent.proxies).length} proxies`,
+      `agent "${agent.id}", ${counted(agent.coordinators.length, "coordinator")}, ${counted(agent.nodes.length, "node")}, ` +
+      counted(Object.keys(agent.proxies).length, "proxy", "proxies"),
     warnings:
       agent.coordinators.length === 0 ? ["agent.coordinators is empty, so the agent cannot start"] : [],
   }),
   run: async ({ file, config, pidFile, logger }) => {
     if (config === null)
-      throw new ClusterduckError("INVALID_ARGUMENT", "An agent needs a configuration file");
+      throw new ClusterduckError("INVALID_ARGUMENT", "The agent needs a configuration file");
     // A server's keeper needs none of it.
     const { runAgentService } = await import("./service.js");
     await runAgentService({ program: PROGRAM, file, config: config.agent, pidFile, logger });
   },
   runServer: {
     options: [
-      new Option("--cluster <name>", "the server's cluster; default: the only one of the configuration file"),
-      new Option("--name <name>", "finds the server again; default: the command's first word"),
-      new Option("--ports <range>", "where it may listen; default: 7000-7099"),
+      new Option(
+        "--cluster <name>",
+        "cluster that the server joins; default: the only cluster in the configuration file",
+      ),
+      new Option(
+        "--name <name>",
+        "name that identifies the server across restarts; default: the first word of the command",
+      ),
+      new Option("--ports <range>", "port range to pick a free port from; default: 7000-7099"),
       new Option(
         "--host <address>",
-        "where others reach it; default: this host's address towards the coordinators",
+        "address that clients connect to; default: the local address used to reach the coordinators",
       ),
       new Option("--user <name>", "run the server as this user"),
-      new Option("--drain <time>", "how long its clients have to leave before it is stopped").default("10s"),
+      new Option("--drain <time>", "time for clients to finish before the server is stopped").default("10s"),
     ],
     run: async (words, { file, logger, options }) => {
       const { runServer } = await import("./servers/run-server.js");

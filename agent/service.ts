@@ -7,6 +7,7 @@ import { readFileConfig } from "../common/config/load.js";
 import { systemClock } from "../common/clock.js";
 import { enterService } from "../common/daemon/service.js";
 import type { Logger } from "../common/logger.js";
+import { counted } from "../common/plural.js";
 import { systemRandom } from "../common/random.js";
 import { runAgent } from "./main.js";
 import type { RunningAgentProgram } from "./main.js";
@@ -56,7 +57,7 @@ export async function runAgentService(request: ServiceRequest): Promise<void> {
       await started;
     }
     logger.info("config.reloaded", { file, hasChanged });
-    return hasChanged ? [] : ["It says nothing new"];
+    return hasChanged ? [] : ["The configuration is unchanged"];
   };
   const service = enterService({
     program: request.program,
@@ -92,7 +93,9 @@ export async function runAgentService(request: ServiceRequest): Promise<void> {
             running = agent;
             proven = attempted;
             onStart(null);
-            void service.ready(`agent ${attempted.id}, ${attempted.coordinators.length} coordinators`);
+            void service.ready(
+              `agent ${attempted.id}, ${counted(attempted.coordinators.length, "coordinator")}`,
+            );
           },
         });
       } catch (error) {

@@ -142,9 +142,9 @@ export class StateStore {
     try {
       await mkdir(this.#dir, { recursive: true, mode: 0o750 });
     } catch (cause) {
-      throw new ClusterduckError("DISK_FAILED", `Cannot make the state directory "${this.#dir}"`, {
+      throw new ClusterduckError("DISK_FAILED", `Cannot create the state directory "${this.#dir}"`, {
         cause,
-        hint: "Choose a directory that this user may write to (agent: state_dir: …)",
+        hint: "Set agent.state_dir to a directory that this user can write to",
       });
     }
     const work = await this.#read(WORK_FILE, workSchema);
@@ -205,15 +205,15 @@ export class StateStore {
       if (typeof stored?.version === "number" && stored.version > FORMAT) {
         throw new ClusterduckError(
           "VERSION_UNSUPPORTED",
-          `Cannot read "${path}": it has format ${stored.version}, and this agent reads format ${FORMAT}`,
+          `Cannot read "${path}": it has format ${stored.version}, but this agent supports only format ${FORMAT}`,
           {
-            hint: "Start the newer agent that wrote it, or remove the file: the coordinators send the assignment again",
+            hint: "Start the newer agent version that wrote it, or delete the file: the coordinators will resend the agent's checks",
           },
         );
       }
-      throw new ClusterduckError("LOG_CORRUPT", `Cannot understand "${path}"`, {
+      throw new ClusterduckError("LOG_CORRUPT", `Cannot parse "${path}"`, {
         cause,
-        hint: "Remove the file: the coordinators tell the agent again what to check",
+        hint: "Delete the file: the coordinators will resend the agent's checks",
       });
     }
   }

@@ -4,14 +4,15 @@ import { readFileConfig } from "../common/config/load.js";
 import type { CommonFlags, DaemonCommands } from "../common/daemon/command-line.js";
 import { EXIT } from "../common/exit-code.js";
 import { ABSTAIN_LEVEL } from "../common/model/assignment.js";
+import { counted } from "../common/plural.js";
 import { readStatus } from "./status.js";
 import type { AgentStatus } from "./status.js";
 
 /** `duck-agent status`: the streams, checks and self-doubt of the agent that this configuration describes. */
 export function addStatusCommand({ program, io, exit, withFile }: DaemonCommands): void {
   withFile(program.command("status"))
-    .description("show the streams, checks and self-doubt of the agent that runs")
-    .option("--json", "the same as JSON")
+    .description("show the running agent's coordinator connections, health checks, proxies and servers")
+    .option("--json", "print the status as JSON")
     .action(async (flags: CommonFlags & { json?: true }) => {
       const status = await readStatus(readFileConfig(flags.config).agent.stateDir);
       io.out(flags.json === true ? `${JSON.stringify(status, null, 2)}\n` : describeStatus(status));
@@ -31,13 +32,16 @@ function isWell(status: AgentStatus): boolean {
 /** `duck-agent status` for people. */
 function describeStatus(status: AgentStatus): string {
   const { checks, selfDoubt } = status;
+  const effect = selfDoubt.level < ABSTAIN_LEVEL ? "check timeouts extended" : "check timeouts ignored";
   const doubt =
-    selfDoubt.level === 0 ? "none" : `${selfDoubt.level} of ${ABSTAIN_LEVEL} (${selfDoubt.cause})`;
+    selfDoubt.level === 0
+      ? "none"
+      : `level ${selfDoubt.level} of ${ABSTAIN_LEVEL}, ${effect} (${selfDoubt.cause})`;
   return [
-    `agent       ${status.id}, version ${status.version}, up ${prettyMilliseconds(status.uptimeMs, { compact: true })}`,
-    `cluster     ${status.clusterId === "" ? "none yet" : status.clusterId}`,
-    `checks      ${checks.checks} of ${status.nodes} nodes, started at most ${checks.latenessP99Ms.toFixed(1)} ms late (p99)`,
-    `self-doubt  ${doubt}`,
+    `agent         ${status.id}, version ${status.version}, up ${prettyMilliseconds(status.uptimeMs, { compact: true })}`,
+    `installation  ${status.clusterId === "" ? "not connected yet" : status.clusterId}`,
+    `checks        ${counted(checks.checks, "check")} on ${counted(status.nodes, "node")}, p99 start delay ${checks.latenessP99Ms.toFixed(1)} ms`,
+    `overload      ${doubt}`,
     "",
     streams(status),
     ...(status.proxies.length === 0 ? [] : ["", proxies(status)]),
@@ -67,7 +71,7 @@ function proxies(status: AgentStatus): string {
     proxy.observedGeneration === "" ? "-" : proxy.observedGeneration,
     proxy.error,
   ]);
-  return table(["BALANCER", "KIND", "APPLIED", "OBSERVED", "ERROR"], rows);
+  return table(["BALANCER", "TYPE", "APPLIED", "OBSERVED", "ERROR"], rows);
 }
 
 function servers(status: AgentStatus): string {
@@ -75,7 +79,7 @@ function servers(status: AgentStatus): string {
     ...[name, cluster, addr, phase],
     isRegistered ? "yes" : "no",
   ]);
-  return table(["SERVER", "CLUSTER", "ADDR", "PHASE", "IN ITS CLUSTER"], rows);
+  return table(["SERVER", "CLUSTER", "ADDR", "PHASE", "REGISTERED"], rows);
 }
 
 /** Columns without lines, so that other programs can cut them. */

@@ -75,8 +75,8 @@ export async function serveStatus(
 
 /** Two with one state would take each other's streams, and the servers' keepers would ask the wrong one. */
 function alreadyRunning(stateDir: string): ClusterduckError {
-  return new ClusterduckError("ALREADY_RUNNING", `An agent runs already with state_dir "${stateDir}"`, {
-    hint: "To keep a server alive beside it, name its command: duck-agent run -- COMMAND",
+  return new ClusterduckError("ALREADY_RUNNING", `An agent is already running with state_dir "${stateDir}"`, {
+    hint: "To start a supervised server on this host, give its command: duck-agent run -- COMMAND",
   });
 }
 
@@ -105,7 +105,7 @@ export async function readStatus(stateDir: string): Promise<AgentStatus> {
   } catch (cause) {
     throw new ClusterduckError(
       "NOT_RUNNING",
-      `No agent answers at "${join(stateDir, SOCKET)}": ${messageOf(cause)}`,
+      `Cannot reach the agent at "${join(stateDir, SOCKET)}": ${messageOf(cause)}`,
       {
         cause,
         hint: "Start it with: duck-agent -c FILE -d",

@@ -9,6 +9,7 @@ import type {
 } from "../proto/gen/clusterduck/v1/agent_pb.js";
 import type { SelfDoubt } from "../checks/schedule.js";
 import type { Clock } from "../common/clock.js";
+import { formatDuration } from "../common/duration.js";
 import { ClusterduckError } from "../common/errors.js";
 import type { ApplyOutcome, ProxyHealth } from "../common/model/delivery.js";
 import type { ObservationReport } from "../common/model/observation.js";
@@ -97,7 +98,9 @@ export class StreamSession {
     this.#time = new RunningTime(clock, Infinity);
     this.#lastHeardMs = this.#time.nowMs();
     this.#cancelTimer = clock.deadline(WELCOME_TIMEOUT_MS, () =>
-      this.#fail(`No welcome from the coordinator within ${WELCOME_TIMEOUT_MS} ms`),
+      this.#fail(
+        `The coordinator did not complete the handshake within ${formatDuration(WELCOME_TIMEOUT_MS)}`,
+      ),
     );
   }
 
@@ -203,7 +206,7 @@ export class StreamSession {
     this.#cancelTimer = clock.after(intervalMs, () => {
       const silentMs = this.#time.nowMs() - this.#lastHeardMs;
       if (silentMs > Math.max(SILENCE_MIN_MS, HEARTBEATS_MISSED * intervalMs)) {
-        this.#fail(`The coordinator has been silent for ${Math.round(silentMs)} ms`);
+        this.#fail(`No message from the coordinator for ${Math.round(silentMs)} ms`);
       } else {
         this.#beat(intervalMs);
       }

@@ -259,7 +259,7 @@ export class CoordinatorStream {
         // Of a stream that another one takes over only the end is awaited.
         if (session === this.#session) this.#take(session, response);
       }
-      throw new ClusterduckError("UNREACHABLE", `Coordinator at ${address} ended the stream`);
+      throw new ClusterduckError("UNREACHABLE", `The coordinator at ${address} closed the connection`);
     } catch (thrown) {
       const error = this.#endedBy(session, thrown);
       const wasWelcomed = session.isWelcomed;
@@ -340,7 +340,7 @@ export class CoordinatorStream {
   #assign(assignment: Assignment): void {
     const held = applyAssignment(this.held, assignment);
     if (held === null) {
-      const problem = `An assignment from ${this.#options.address} is a difference to revision ${assignment.baseRevision}, not ${this.held.revision}`;
+      const problem = `The check assignment from ${this.#options.address} is based on revision ${assignment.baseRevision}, but this agent has revision ${this.held.revision}`;
       // The next hello says "none", and is answered with all of it.
       this.held = NO_ASSIGNMENT;
       throw new ClusterduckError("UNREACHABLE", problem);
@@ -354,7 +354,7 @@ export class CoordinatorStream {
     if (thrown instanceof ClusterduckError) return thrown;
     const { address, logger } = this.#options;
     logger.error("stream.failed", { coordinator: address, error: thrown });
-    return new ClusterduckError("UNREACHABLE", `Stream to ${address} failed: ${messageOf(thrown)}`, {
+    return new ClusterduckError("UNREACHABLE", `Connection to ${address} failed: ${messageOf(thrown)}`, {
       cause: thrown,
     });
   }

@@ -127,7 +127,7 @@ export class TriggerRuns {
         if (found.kind === "stillRunning") return NOTHING_DONE;
         // Its agent died before the command began, unless the host went down and the note with it.
         if (newest.boot !== this.#boot)
-          return failed("The host went down while it ran; how far it came is not known");
+          return failed("The host restarted while the command was running; its result is unknown");
       } else {
         this.#newest.set(start.trigger, { start, boot: this.#boot, outcome: null });
         await this.#save();
@@ -145,9 +145,7 @@ export class TriggerRuns {
     if (unknown !== undefined) {
       const known = Object.keys(commands).sort().join(", ") || "none";
       return Promise.resolve(
-        failed(
-          `The agent's own configuration has no command "${unknown}" in agent.commands; it has: ${known}`,
-        ),
+        failed(`agent.commands on this host has no command "${unknown}" (available: ${known})`),
       );
     }
     const passed = { ...variablesOf(this.#options.env, ALWAYS_PASSED), ...toldVariables(env) };

@@ -51,18 +51,18 @@ async function answerTo(request: IncomingMessage, { services, clock }: Around): 
   if (!isNamedByAddress(host))
     return problem(
       403,
-      `This agent is not known as ${JSON.stringify(host)}`,
-      "Use its address, or localhost",
+      `Host header ${JSON.stringify(host)} is not allowed`,
+      "Use the agent's IP address, or localhost",
     );
   if (request.method !== "GET" && request.method !== "HEAD")
-    return problem(405, `An agent only answers questions, and ${request.method} is none`, "Use GET");
+    return problem(405, `Method ${request.method} is not allowed: the agent's API is read-only`, "Use GET");
   const [path = "/", query = ""] = (request.url ?? "/").split("?");
   if (path === "/v1/clusters") {
     return services.isTold ? { status: 200, body: [...services.all.keys()].sort() } : notTold();
   }
   const cluster = nameIn(path);
   if (cluster === null)
-    return problem(404, `There is nothing at ${path}`, "Ask for /v1/clusters/NAME/nodes?in=rotation");
+    return problem(404, `Unknown path ${path}`, "Use /v1/clusters/NAME/nodes?in=rotation");
   let question: Question;
   try {
     question = questionOf(new URLSearchParams(query));
@@ -76,7 +76,7 @@ async function answerTo(request: IncomingMessage, { services, clock }: Around): 
   if (request.socket.destroyed) return null;
   if (!services.isTold) return notTold();
   if (!services.all.has(cluster))
-    return problem(404, `No cluster "${cluster}"`, "GET /v1/clusters has those that there are");
+    return problem(404, `Cluster "${cluster}" does not exist`, "GET /v1/clusters lists the clusters");
   const nodes = services.nodesOf(cluster, role).map(({ addr, ip, weight, isBackup }) => ({
     ...{ cluster, addr, weight, backup: isBackup },
     ...(ip === "" ? {} : { ip }),
@@ -93,11 +93,11 @@ function questionOf(query: URLSearchParams): Question {
   const role = query.get("role");
   const index = query.get("index");
   if (place !== "rotation")
-    throw wrong("in", place, "An agent knows the nodes in rotation alone; a coordinator knows all");
+    throw wrong("in", place, "An agent lists only nodes in rotation; query a coordinator for all nodes");
   if (role !== null && role !== "primary" && role !== "replica")
     throw wrong("role", role, "Use primary or replica");
   if (index !== null && !/^\d{1,16}$/.test(index))
-    throw wrong("index", index, `Use the ${INDEX_HEADER} of an answer`);
+    throw wrong("index", index, `Use the ${INDEX_HEADER} header of a previous response`);
   return {
     role,
     index: Number(index ?? 0),
@@ -147,7 +147,11 @@ function send(response: ServerResponse, { status, body, index }: Answer): void {
 }
 
 function notTold(): Answer {
-  return problem(503, "No coordinator has told this agent of any service yet", "duck-agent status");
+  return problem(
+    503,
+    "This agent has not received any service data from a coordinator yet",
+    "duck-agent status",
+  );
 }
 
 function problem(status: number, detail: string, hint: string): Answer {

@@ -60,8 +60,8 @@ async function listen(
   try {
     return await serve(at);
   } catch (cause) {
-    const problem = `Cannot listen on ${place} for programs that ask where services are: ${messageOf(cause)}`;
-    const hint = `Set another address with \`agent: {${kind}: HOST:PORT}\`, or false`;
+    const problem = `Cannot listen on ${place} for service discovery: ${messageOf(cause)}`;
+    const hint = `Set another address with \`agent: {${kind}: HOST:PORT}\`, or disable it with \`${kind}: false\``;
     if (!isDeepStrictEqual(at, CONFIG_DEFAULTS.agent[kind]))
       throw new ClusterduckError("LISTEN_FAILED", problem, { cause, hint });
     logger.warn("discovery.not_served", { kind, reason: problem, hint });

@@ -14,10 +14,14 @@ export async function addressTowards(coordinator: string): Promise<string> {
     await once(socket, "connect");
     return socket.address().address;
   } catch (cause) {
-    throw new ClusterduckError("UNREACHABLE", `No way leads to the coordinator at ${coordinator}`, {
-      cause,
-      hint: "Say where others reach the server: --host ADDRESS",
-    });
+    throw new ClusterduckError(
+      "UNREACHABLE",
+      `Cannot determine this host's address: no route to the coordinator at ${coordinator}`,
+      {
+        cause,
+        hint: "Set the server's address with --host ADDRESS",
+      },
+    );
   } finally {
     socket.close();
   }

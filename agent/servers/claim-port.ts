@@ -22,8 +22,8 @@ export async function claimPort(
     if (await isFree(port)) return { port, claim };
     claim.remove();
   }
-  throw new ClusterduckError("LISTEN_FAILED", `All ports from ${first} to ${last} are taken`, {
-    hint: "Give a wider range: --ports FIRST-LAST, or ports of the command in the agent's file",
+  throw new ClusterduckError("LISTEN_FAILED", `All ports from ${first} to ${last} are in use`, {
+    hint: 'Use a wider range: --ports FIRST-LAST, or "ports" of the command in agent.commands',
   });
 }
 

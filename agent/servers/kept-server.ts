@@ -76,7 +76,7 @@ export class KeptServer {
   static async open(options: KeptServerOptions): Promise<KeptServer> {
     const { name, cluster, pooled, host, notes } = options;
     const keeper = identify(process.pid);
-    if (keeper === null) throw new Error("this process is not there");
+    if (keeper === null) throw new Error("cannot find the current process in the process table");
     const known = notes.read(name);
     if (known !== null && known.cluster === cluster && known.server !== null && isRunning(known.server)) {
       options.logger.info("server.found", { server: name, addr: known.addr, pid: known.server.pid });
@@ -183,7 +183,7 @@ export class KeptServer {
     } catch (thrown) {
       throw new ClusterduckError("COMMAND_FAILED", `Cannot start server "${name}": ${messageOf(thrown)}`, {
         cause: thrown,
-        hint: `Its command is: ${[file, ...words].join(" ")}`,
+        hint: `The command was: ${[file, ...words].join(" ")}`,
       });
     }
     // It keeps nobody from ending.
@@ -194,7 +194,7 @@ export class KeptServer {
 
   async #causeOfEnd(): Promise<string> {
     const child = this.#child;
-    if (child === null) return "unknown, for an earlier keeper had started it";
+    if (child === null) return "unknown (the server was started by an earlier duck-agent process)";
     // Its end may be all that this process waits for.
     child.ref();
     if (child.exitCode === null && child.signalCode === null) await once(child, "exit");

@@ -147,7 +147,7 @@ export class PoolServers {
     if (ports === null && !isThere)
       throw new ClusterduckError(
         "NOT_FOUND",
-        `This agent's file has no command "${order.command}" with ports to start servers on`,
+        `agent.commands on this host has no command "${order.command}" with "ports"`,
       );
     this.#notes.makeFolder();
     return KeptServer.open({
@@ -178,8 +178,8 @@ function assertOwn({ agentId, addr, cluster }: ServerNote, id: string): void {
   if (agentId === undefined || agentId === id) return;
   throw new ClusterduckError(
     "CONFLICT",
-    `Cannot start as agent "${id}": ${addr} runs here for the pool of "${cluster}", and belongs to agent "${agentId}"`,
-    { hint: `Set agent.id to ${agentId}; or end that agent's servers first, if nobody needs their data` },
+    `Cannot start as agent "${id}": pool server ${addr} of cluster "${cluster}" is running on this host and belongs to agent "${agentId}"`,
+    { hint: `Set agent.id to ${agentId}, or stop that agent's servers first if you do not need their data` },
   );
 }
 

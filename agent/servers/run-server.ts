@@ -73,7 +73,7 @@ export async function runServer(words: readonly string[], request: RunServerRequ
   let stopLooking = (): void => undefined;
   const lookWhetherJoined = async (addr: string): Promise<void> => {
     if (await isRegistered(stateDir, addr)) return;
-    const hint = `An agent has to run with ${request.file}, and the coordinators' configuration to have the cluster`;
+    const hint = `Check that an agent is running with ${request.file}, and that the cluster exists in the coordinators' configuration`;
     logger.warn("server.not_joined", { addr, cluster, hint });
   };
   try {
@@ -85,7 +85,7 @@ export async function runServer(words: readonly string[], request: RunServerRequ
       ports: options.ports === undefined ? (command.ports ?? DEFAULT_PORTS) : readPorts(options.ports),
       isRegistered: (addr) => isRegistered(stateDir, addr),
       onServing: (addr) => {
-        void manager.ready(`${addr} serves cluster ${cluster}`);
+        void manager.ready(`${addr} is running for cluster ${cluster}`);
         stopLooking();
         stopLooking = systemClock.after(JOINS_WITHIN_MS, () => void lookWhetherJoined(addr));
       },
@@ -116,11 +116,9 @@ function commandOf(words: readonly string[], agent: AgentConfig): Omit<AgentComm
 function onlyCluster({ replicated }: FileConfig): string {
   const [cluster, ...others] = Object.keys(replicated.clusters);
   if (cluster !== undefined && others.length === 0) return cluster;
-  const known = cluster === undefined ? "" : `; the file has ${[cluster, ...others].join(", ")}`;
-  throw new ClusterduckError(
-    "INVALID_ARGUMENT",
-    `Which cluster is the server for? Give --cluster NAME${known}`,
-  );
+  const known =
+    cluster === undefined ? "" : ` (the configuration file has ${[cluster, ...others].join(", ")})`;
+  throw new ClusterduckError("INVALID_ARGUMENT", `Specify the server's cluster with --cluster NAME${known}`);
 }
 
 /** The same name finds the same server again. Where nobody has chosen it, a second server gets a number behind it. */
@@ -135,7 +133,7 @@ export function claimName(
   if (!/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}$/.test(wish))
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
-      `${JSON.stringify(wish)} is not a name: give --name with letters, digits, _ . and -`,
+      `${JSON.stringify(wish)} is not a valid server name; set --name using letters, digits, _ . and -`,
     );
   for (let number = 1; number <= (mayCount ? NAMES_MAX : 1); number++) {
     const name = number === 1 ? wish : `${wish}-${number}`;
@@ -145,15 +143,18 @@ export function claimName(
     const claim = notes.claim(name);
     if (claim !== null) return { name, claim };
   }
-  throw new ClusterduckError("ALREADY_RUNNING", `Server "${wish}" runs already on this host`, {
-    hint: "Give another --name, or stop it; duck-agent status shows its cluster and address",
+  throw new ClusterduckError("ALREADY_RUNNING", `Server "${wish}" is already running on this host`, {
+    hint: "Use another --name, or stop that server; duck-agent status shows its cluster and address",
   });
 }
 
 function readPorts(text: string): PortRange {
   const { success, data } = portRange.safeParse(text);
   if (success) return data;
-  throw new ClusterduckError("INVALID_ARGUMENT", `--ports ${text} is no range of ports: use 7000-7099`);
+  throw new ClusterduckError(
+    "INVALID_ARGUMENT",
+    `--ports ${text} is not a port range; use for example 7000-7099`,
+  );
 }
 
 /** As far as the agent knows; without one, nobody can say, and nobody is waited for. */

@@ -33,6 +33,6 @@ export async function askEnvoy(address: string): Promise<Running | string> {
     };
   } catch (thrown) {
     const reason = thrown instanceof Error && thrown.cause !== undefined ? thrown.cause : thrown;
-    return `Envoy does not answer at ${address}: ${messageOf(reason)}`;
+    return `Cannot reach Envoy's admin interface at ${address}: ${messageOf(reason)}`;
   }
 }

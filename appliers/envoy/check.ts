@@ -41,16 +41,16 @@ async function judge(program: string, file: string, signal: AbortSignal): Promis
     case "exited": {
       if (outcome.code === 0) return { kind: "valid", warnings: [] };
       const reason = /error initializing configuration '[^']*': (.*)/.exec(outcome.output)?.[1];
-      return invalid(`Envoy refuses the configuration: ${reason ?? outcome.output.trim().slice(-500)}`);
+      return invalid(`Envoy rejected the configuration: ${reason ?? outcome.output.trim().slice(-500)}`);
     }
     case "notStarted": {
-      const warning = `Envoy has not judged this before it got it: "${program}" is not on this host; name it in "program"`;
+      const warning = `The configuration was not validated because "${program}" cannot be run on this host; set "program" to the path of Envoy`;
       return { kind: "valid", warnings: [warning] };
     }
     case "timedOut":
-      return invalid(`"${program} --mode validate" did not end within ${TIMEOUT_MS / 1_000} s`);
+      return invalid(`"${program} --mode validate" timed out after ${TIMEOUT_MS / 1_000} s`);
     case "killed":
-      return invalid(`"${program} --mode validate" was ended by ${outcome.signal}`);
+      return invalid(`"${program} --mode validate" was killed by ${outcome.signal}`);
     case "aborted":
       return invalid("Validation was cancelled");
   }

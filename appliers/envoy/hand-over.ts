@@ -50,13 +50,18 @@ export function createHandOver(place: {
 
   async function look(): Promise<Sight> {
     const wanted = await read();
-    if (wanted === null) return { kind: "unseen", problem: "nothing is written yet", why: "noWay" };
+    if (wanted === null)
+      return { kind: "unseen", problem: "no configuration has been written yet", why: "noWay" };
     const parts = wanted.steps.flat();
     const [changed] = await changedOf(parts);
     if (changed !== undefined)
-      return { kind: "unseen", problem: `"${changed.path}" is not as it was written`, why: "failed" };
+      return {
+        kind: "unseen",
+        problem: `"${changed.path}" was modified or deleted outside clusterduck`,
+        why: "failed",
+      };
     if (wanted.admin === "")
-      return { kind: "unseen", problem: 'Envoy can be asked where it has "admin"', why: "noWay" };
+      return { kind: "unseen", problem: 'set "admin" so that clusterduck can query Envoy', why: "noWay" };
     const running = await askEnvoy(wanted.admin);
     if (typeof running === "string") return { kind: "unseen", problem: running, why: "failed" };
     const [lacking] = lackingIn(running, parts);
@@ -66,7 +71,7 @@ export function createHandOver(place: {
       kind: "seen",
       running: { worker: null, marker, isYoungerThanFile: false },
       isMatched,
-      difference: isMatched ? "" : `Envoy does not run "${lacking.path}"`,
+      difference: isMatched ? "" : `Envoy has not loaded "${lacking.path}"`,
       commands: 0,
       note: "",
     };
@@ -74,7 +79,8 @@ export function createHandOver(place: {
 
   async function reload({ clock }: ReloadContext): Promise<ReloadOutcome> {
     const wanted = await read();
-    if (wanted === null) return { kind: "rejected", problem: `"${rendered}" was changed meanwhile` };
+    if (wanted === null)
+      return { kind: "rejected", problem: `"${rendered}" was modified while it was being applied` };
     const { steps, admin } = wanted;
     const parts = steps.flat();
     const before = admin === "" ? null : await askEnvoy(admin);
@@ -87,7 +93,11 @@ export function createHandOver(place: {
     await removeOthers(path, parts);
 
     if (before === null) return { kind: "reloaded", isProven: true };
-    if (isSilent) return { kind: "notRunning", problem: `${before}; is it started with "envoy -c ${path}"?` };
+    if (isSilent)
+      return {
+        kind: "notRunning",
+        problem: `${before}; check that Envoy was started with "envoy -c ${path}"`,
+      };
     return withDeadline(clock, TAKEN_MS, async (expired) => {
       for (;;) {
         const now = await askEnvoy(admin);
@@ -96,13 +106,16 @@ export function createHandOver(place: {
         if (lacking === undefined) return { kind: "reloaded", isProven: true };
         const refused = [...now.refusals].find(([what, times]) => times > (before.refusals.get(what) ?? 0));
         if (refused !== undefined)
-          return { kind: "rejected", problem: `Envoy refuses its ${refused[0]}: its log says why` };
+          return {
+            kind: "rejected",
+            problem: `Envoy rejected the update of ${refused[0]}; see Envoy's log for the reason`,
+          };
         if (now.unloaded.has(lacking.version)) {
-          const problem = `Envoy cannot load the certificate that "${lacking.path}" names: is it there, and readable for Envoy?`;
+          const problem = `Envoy cannot load the certificate named in "${lacking.path}"; check that the file exists and that Envoy can read it`;
           return { kind: "rejected", problem };
         }
         if (expired.aborted) {
-          const problem = `Envoy has not taken "${lacking.path}" within ${TAKEN_MS / 1_000} s: is it started with "envoy -c ${path}"?`;
+          const problem = `Envoy did not load "${lacking.path}" within ${TAKEN_MS / 1_000} s; check that it was started with "envoy -c ${path}"`;
           return { kind: "rejected", problem };
         }
         await clock.sleep(POLL_MS);

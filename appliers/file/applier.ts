@@ -64,12 +64,12 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
     const memory = { ...(await store.load()), files: bundle.files.flatMap(({ name }) => name ?? []) };
     if (isOlder(bundle.fencing, memory.fencing)) {
       const { term, index } = memory.fencing;
-      const message = `Cannot apply generation ${bundle.generation} of term ${bundle.fencing.term}, index ${bundle.fencing.index}: term ${term}, index ${index} was applied already`;
+      const message = `Cannot apply generation ${bundle.generation} (term ${bundle.fencing.term}, index ${bundle.fencing.index}): a newer update (term ${term}, index ${index}) was already applied`;
       throw new ClusterduckError("CONFLICT", message);
     }
     const misplaced = placeProblem(bundle.files, target);
     if (misplaced !== null) {
-      const message = `Cannot apply generation ${bundle.generation} to balancer "${balancer}": ${misplaced}`;
+      const message = `Cannot apply generation ${bundle.generation} to load balancer "${balancer}": ${misplaced}`;
       throw new ClusterduckError("CONFLICT", message);
     }
     for (const owner of owners) {
@@ -124,7 +124,8 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
         // It cannot be asked, so what we know of it counts: we may have been ended between writing and reloading.
         const isOwed = target.reload.kind !== "none" && memory.loaded?.checksum !== checksumOf(onDisk);
         const error =
-          disk.error || (isOwed ? `"${target.path}" is there, but the reload for it is still owed` : "");
+          disk.error ||
+          (isOwed ? `"${target.path}" was written, but the proxy has not been reloaded yet` : "");
         return { appliedGeneration, observedGeneration: "", error };
       }
       if (sight.kind === "unseen") {

@@ -31,7 +31,9 @@ function tryListen({ host, port }: Endpoint): Promise<string | null> {
     server.once("error", (error: NodeJS.ErrnoException) => {
       const where = formatAddress({ kind: "tcp", host, port });
       if (error.code === "EADDRINUSE") {
-        resolve(`Cannot bind ${where}: another process listens there; choose another port or stop it`);
+        resolve(
+          `Cannot bind ${where}: the port is in use by another process; stop that process or choose another port`,
+        );
       } else if (error.code === "EADDRNOTAVAIL") {
         resolve(`Cannot bind ${where}: this host has no such address`);
       } else {

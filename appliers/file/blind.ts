@@ -6,7 +6,7 @@ import type { ApplierMemory } from "./memory.js";
 import { masterInPidFile } from "./process-table.js";
 
 /** HAProxy passes its stats socket on from worker to worker, so one that was removed stays away over reloads. */
-export const SOCKET_REMEDY = "restart HAProxy, because a reload does not bring its stats socket back";
+export const SOCKET_REMEDY = "restart HAProxy (a reload does not recreate the stats socket)";
 
 /**
  * HAProxy's socket is gone and there is no other to ask over. It may run all the same: then files and
@@ -32,9 +32,9 @@ export async function blindnessOf(
 
 /** HAProxy runs as it should; what an operator should mend all the same. */
 export function blindWarning({ problem }: Blind): string {
-  return `${problem}; HAProxy runs, and until it can be asked every change is a reload: to mend it, ${SOCKET_REMEDY}`;
+  return `${problem}; HAProxy is running, but every change needs a reload until you ${SOCKET_REMEDY}`;
 }
 
 export function unprovenError({ problem }: Blind): string {
-  return `${problem}; HAProxy was told to reload, but nothing can show that it did: if it runs, ${SOCKET_REMEDY}`;
+  return `${problem}; the reload was requested but cannot be verified; if HAProxy is running, ${SOCKET_REMEDY}`;
 }

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { stat } from "node:fs/promises";
 
 import type { ProxyTargetConfig } from "../../common/config/model.js";
+import { counted } from "../../common/plural.js";
 import { underEither } from "../../common/under-either.js";
 import { probeNewBinds } from "./bind-probe.js";
 import { blindnessOf, blindWarning, unprovenError } from "./blind.js";
@@ -157,7 +158,7 @@ async function validate(
   await watching;
   if (!isTooLong.signal.aborted || validation.kind === "valid") return validation;
   const seconds = VALIDATION_PATIENCE_MS / 1_000;
-  const problem = `Checking with "${target.program}" took more than ${seconds} s for generation ${bundle.generation} while a newer one waited: see what keeps it`;
+  const problem = `Validation of generation ${bundle.generation} with "${target.program}" was stopped after more than ${seconds} s because a newer update was waiting; check why that program is slow`;
   return { kind: "invalid", problem };
 }
 
@@ -186,5 +187,7 @@ async function validationKey(structure: string, { program, extraFiles }: ProxyTa
 
 function fenceNote(sight: Sight): readonly string[] {
   if (sight.kind === "unseen" || sight.commands === 0) return [];
-  return [`The file stays as it was; ${sight.commands} server states were changed in the running proxy`];
+  return [
+    `The file was not changed; ${counted(sight.commands, "server change")} went to the running proxy through the runtime API`,
+  ];
 }

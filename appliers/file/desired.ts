@@ -34,19 +34,20 @@ export function compose(
   proxy: Reader,
 ): Desired {
   const [file] = bundle.files;
-  if (file === undefined) return refused(`Cannot apply an order without a file to "${bundle.balancer}"`);
+  if (file === undefined)
+    return refused(`Cannot apply the update to load balancer "${bundle.balancer}": it contains no file`);
   const text = textOf(bundle.files);
   if (generationOf(text) !== bundle.generation) {
-    return refused(`Cannot apply generation ${bundle.generation}: the content has another hash`);
+    return refused(`Cannot apply generation ${bundle.generation}: the content does not match this hash`);
   }
   if (bundle.files.some((each) => CONTROL.test(each.text))) {
-    return refused(`Cannot apply generation ${bundle.generation}: the content holds control characters`);
+    return refused(`Cannot apply generation ${bundle.generation}: the content contains control characters`);
   }
   if (file.role === "config") return composed(proxy.forHost(text), "all", null, proxy);
 
   if (onDisk === null) {
     return refused(
-      `Cannot fill the marker block of "${path}": there is no such file; ${PROXY_RULES[proxy.kind].title}'s own file belongs there`,
+      `Cannot update the marker block in "${path}": the file does not exist; set "path" to your ${PROXY_RULES[proxy.kind].title} configuration file`,
     );
   }
   const replacement = replaceBlocks(onDisk, readBundleBlocks(proxy.forHost(text)), {
@@ -54,7 +55,7 @@ export function compose(
     adopted: memory.adopted,
   });
   if (replacement.kind === "refused") {
-    return refused(`Cannot fill the marker block of "${path}": ${replacement.problem}`);
+    return refused(`Cannot update the marker block in "${path}": ${replacement.problem}`);
   }
   return composed(replacement.text, "markers", replacement.adopted, proxy);
 }

@@ -22,9 +22,12 @@ type Owner = z.infer<typeof ownerSchema>;
  */
 const STALE_MS = 60_000;
 
+/** Protocol constant: coordinators send this error to the leader, and released versions recognize it by this prefix. */
+const MANAGED_ELSEWHERE = "Cannot manage ";
+
 /** Whether a proxy stays as it is only because another process has its file. */
 export function isManagedElsewhere(error: string): boolean {
-  return error.startsWith("Cannot manage ");
+  return error.startsWith(MANAGED_ELSEWHERE);
 }
 
 export interface FileOwner {
@@ -59,7 +62,7 @@ export function fileOwner(path: string, stateDir: string, clock: Pick<Clock, "wa
     const found = await stat(claimPath).catch(() => null);
     const age = clock.wallMs() - (found?.mtimeMs ?? 0);
     if (owner !== null && isRunning(owner) && Math.abs(age) < STALE_MS) {
-      return `Cannot manage "${path}": process ${owner.pid} does already (state directory "${owner.stateDir}"); stop one of the two, or give them different files`;
+      return `${MANAGED_ELSEWHERE}"${path}": process ${owner.pid} (state directory "${owner.stateDir}") already manages it; stop one of the two processes, or give them different files`;
     }
     // One that was not there before is somebody's who was faster.
     const isOld = known !== "" || found?.size === 0;

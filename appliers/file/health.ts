@@ -88,9 +88,11 @@ export function healthWatch(
     const unanswered = running === null ? [] : await (proxy.unanswered?.().catch(() => []) ?? []);
     const leaving = running === null ? null : await (proxy.leaving?.().catch(() => null) ?? null);
     const problems = [
-      lost.length === 0 ? "" : `nobody listens on port ${lost.join(", ")} any more`,
+      lost.length === 0
+        ? ""
+        : `the proxy stopped listening on ${lost.length === 1 ? "port" : "ports"} ${lost.join(", ")}`,
       running === null || former === null ? "" : collapseOf(former, running.traffic),
-      complaint === "" ? "" : `"${target.health}" finds it unwell: ${complaint}`,
+      complaint === "" ? "" : `health command "${target.health}" ${complaint}`,
     ];
     return {
       problem: problems.filter((words) => words !== "").join("; "),
@@ -133,5 +135,5 @@ export function rarely<Seen>(
 export function collapseOf(before: ProxyTraffic, now: ProxyTraffic): string {
   const hadCalm = before.requests > 0 && before.errors <= before.requests * CALM;
   if (!hadCalm || now.requests < REQUESTS_MIN || now.errors < now.requests * COLLAPSED) return "";
-  return `${now.errors} of ${now.requests} requests failed since it took them, and ${before.errors} of ${before.requests} before`;
+  return `${now.errors} of ${now.requests} requests failed after the change, compared with ${before.errors} of ${before.requests} before`;
 }

@@ -30,7 +30,7 @@ export async function load(tools: ChangeTools, change: Change, loading: Loading)
   const { bundle, desired } = change;
   const { title } = PROXY_RULES[proxy.kind];
   if (!(await waitForTurn(tools, change))) {
-    const problem = "A newer generation, or the end, came before its turn to reload";
+    const problem = "The reload was skipped because a newer update arrived or clusterduck is stopping";
     return { ...nothing(problem), appliedGeneration: bundle.generation, warnings: loading.warnings };
   }
   const outcome = await reloadNow(tools, change.signal, loading.blind);
@@ -54,7 +54,7 @@ export async function load(tools: ChangeTools, change: Change, loading: Loading)
     return loadedBlindly(tools, change, { ...loading, blind: loading.blind }, outcome.isProven);
   }
   if (sight.kind === "unseen" && canAsk(sight)) {
-    return restore(tools, change, loading, `${title} does not answer after the reload: ${sight.problem}`);
+    return restore(tools, change, loading, `${title} does not respond after the reload: ${sight.problem}`);
   }
   const isOurs =
     desired.owned === "markers" ||
@@ -68,11 +68,14 @@ export async function load(tools: ChangeTools, change: Change, loading: Loading)
   const warnings = [...loading.warnings, ...(await endStandstill(title, sight))];
   const result = done(bundle, "reload", sight, isCurrent, warnings);
   if (!isOurs) {
-    const error = `${title} reloaded, but not this file: is it started with "-f ${target.path}"? Into a container, mount its folder rather than the file`;
+    const error = `${title} reloaded, but did not load this file; check that it was started with "-f ${target.path}". In a container, mount the directory instead of the file`;
     return { ...result, error };
   }
   if (sight.kind === "seen" && !isCurrent) {
-    return { ...result, error: `${title} reloaded, but differs from the file: ${sight.difference}` };
+    return {
+      ...result,
+      error: `${title} reloaded, but its running configuration differs from the file: ${sight.difference}`,
+    };
   }
   return outcome.isProven || canAsk(sight)
     ? result
@@ -80,7 +83,7 @@ export async function load(tools: ChangeTools, change: Change, loading: Loading)
         ...result,
         warnings: [
           ...result.warnings,
-          `The reload cannot be proven: ${sight.kind === "unseen" ? sight.problem : ""}`,
+          `The reload cannot be verified: ${sight.kind === "unseen" ? sight.problem : ""}`,
         ],
       };
 }
@@ -90,7 +93,7 @@ async function endStandstill(title: string, sight: Sight): Promise<readonly stri
   const stuck = sight.kind === "seen" ? await wakeReplaced(sight.running.worker) : [];
   return stuck.map(
     (pid) =>
-      `Process ${pid} of ${title} stands still and was replaced, but keeps its ports, so some connections wait for ever: kill -CONT ${pid}`,
+      `Old ${title} process ${pid} is suspended and still holds its ports, so some connections hang; resume it with: kill -CONT ${pid}`,
   );
 }
 
@@ -112,8 +115,8 @@ async function bringNewWorker(
 
 /** With `reload: none` only an operator makes a proxy take a file. */
 function notYetLoaded(title: string, sight: Sight, { path }: ChangeTools["target"]): string {
-  const why = sight.kind === "unseen" ? sight.problem : sight.difference || "it runs an older file";
-  return `"${path}" is written, but ${title} does not run it yet (${why}): reload ${title} by hand, because "reload" is none`;
+  const why = sight.kind === "unseen" ? sight.problem : sight.difference || "it is running an older version";
+  return `"${path}" was written, but ${title} has not loaded it (${why}); reload ${title} manually, because "reload" is set to none`;
 }
 
 /** Neither before the reload nor after it could the proxy be asked: its processes are the proof, or there is none. */
@@ -168,7 +171,7 @@ async function restore(
   const warnings = loading.warnings;
   const good = await lastGoodOf(tools, change);
   if (good === null || good === desired.text) {
-    const error = `${problem}; there is no earlier file to put back`;
+    const error = `${problem}; there is no previous file to restore`;
     return { ...nothing(error), appliedGeneration: change.bundle.generation, method: "reload", warnings };
   }
   const staged = await files.stage(good, newFileMode(tools.proxy));
@@ -195,9 +198,9 @@ async function restore(
     adopted: adoptedOf(change),
   });
   const applied = readDisk(good, desired.owned, memory, proxy).generation;
-  const what = good === onDisk ? "the file before it" : "the last good file";
+  const what = good === onDisk ? "the previous file" : "the last working file";
   return {
-    ...nothing(`${problem}; ${what} was put back`),
+    ...nothing(`${problem}; ${what} was restored`),
     appliedGeneration: applied,
     method: "restored",
     warnings,

@@ -30,9 +30,11 @@ export function placeProblem(files: readonly RenderedFile[], target: ProxyTarget
   const names = files.flatMap(({ name }) => name ?? []);
   const places = Object.keys(target.files ?? {});
   if (names.length === 0)
-    return places.length === 0 ? null : `it is one file without a name, and "path" has ${listed(places)}`;
+    return places.length === 0
+      ? null
+      : `the update contains one unnamed file, but "path" lists ${listed(places)}`;
   const missing = names.filter((name) => !places.includes(name));
-  return missing.length === 0 ? null : `"path" does not say where ${listed(missing)} belongs`;
+  return missing.length === 0 ? null : `"path" has no entry for ${listed(missing)}`;
 }
 
 function listed(names: readonly string[]): string {

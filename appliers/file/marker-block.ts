@@ -1,5 +1,7 @@
 import { createHash } from "node:crypto";
 
+import { counted } from "../../common/plural.js";
+
 /*
  * The seed's marker blocks: in the user's own file, only the lines between `#<servers>` (or
  * `#<servers CLUSTER>`) and `#</servers>` are ours. The first of them is a header with a checksum over the
@@ -57,10 +59,12 @@ export function findBlocks(text: string): BlockSearch {
     const marker = readMarker(line.trim());
     if (marker?.kind === "open") {
       if (open !== null)
-        return broken(`line ${number} opens a marker block inside the one of line ${open.number}`);
+        return broken(
+          `line ${number} opens a marker block inside the block that starts at line ${open.number}`,
+        );
       open = { line, number, cluster: marker.cluster, start: position + line.length, body: [] };
     } else if (marker?.kind === "close") {
-      if (open === null) return broken(`line ${number} is "${CLOSE}" without a "#<servers>" before it`);
+      if (open === null) return broken(`line ${number} has "${CLOSE}" without a preceding "#<servers>"`);
       blocks.push(blockOf(open, position));
       open = null;
     } else {
@@ -68,9 +72,12 @@ export function findBlocks(text: string): BlockSearch {
     }
     position += line.length;
   }
-  if (open !== null) return broken(`the marker block that opens at line ${open.number} has no "${CLOSE}"`);
+  if (open !== null)
+    return broken(`the marker block that starts at line ${open.number} has no closing "${CLOSE}"`);
   if (blocks.length === 0) {
-    return broken(`it has no marker block: add the lines "#<servers>" and "${CLOSE}" to a backend`);
+    return broken(
+      `the file has no marker block; add the lines "#<servers>" and "${CLOSE}" to a backend or upstream`,
+    );
   }
   return { kind: "found", blocks };
 }
@@ -154,7 +161,7 @@ export function replaceBlocks(
     if (!filled.has(name)) {
       return {
         kind: "refused",
-        problem: `it has no marker block for cluster "${name}": add "#<servers ${name}>" and "${CLOSE}" to a backend`,
+        problem: `the file has no marker block for cluster "${name}"; add "#<servers ${name}>" and "${CLOSE}" to a backend or upstream`,
       };
     }
   }
@@ -172,11 +179,11 @@ function clusterOf(
   const [only] = names;
   if (block.cluster === null) {
     if (names.length === 1 && only !== undefined) return { kind: "named", name: only };
-    const problem = `the block at line ${block.lineNumber} names no cluster, and the balancer has ${names.length}: write "#<servers CLUSTER>" with one of ${names.join(", ")}`;
+    const problem = `the block at line ${block.lineNumber} names no cluster, but the load balancer has ${counted(names.length, "cluster")}; write "#<servers CLUSTER>" with one of ${names.join(", ")}`;
     return { kind: "refused", problem };
   }
   if (wanted.has(block.cluster)) return { kind: "named", name: block.cluster };
-  const problem = `the block at line ${block.lineNumber} names cluster "${block.cluster}", which the balancer does not serve: use one of ${names.join(", ")}`;
+  const problem = `the block at line ${block.lineNumber} names cluster "${block.cluster}", which this load balancer does not serve; use one of ${names.join(", ")}`;
   return { kind: "refused", problem };
 }
 
@@ -186,8 +193,8 @@ export function editOf(block: FoundBlock, adopted: readonly string[] | null): st
   if (block.header !== null && block.header.checksum === block.checksum) return null;
   if (block.header === null && (adopted === null || adopted.includes(block.checksum))) return null;
   return (
-    `the lines between the markers at line ${block.lineNumber} were edited by hand: move your lines outside ` +
-    "the markers, and empty the block to give it back"
+    `the lines between the markers at line ${block.lineNumber} were edited by hand; move your lines outside ` +
+    "the markers and empty the block, and clusterduck will fill it again"
   );
 }
 

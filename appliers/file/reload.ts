@@ -7,6 +7,7 @@ import { messageOf } from "../../common/errors.js";
 import { runCommand } from "../../common/run-command.js";
 import type { ReloadContext, ReloadOutcome } from "./driver.js";
 import { pidIn } from "./process-table.js";
+import { describeFailure } from "./user-command.js";
 
 const POLL_MS = 5;
 const OUTPUT_BYTES = 4_096;
@@ -34,16 +35,16 @@ async function reloadBySignal(kind: ProxyKind, path: string, context: ReloadCont
   if (typeof text !== "string") {
     return {
       kind: "notRunning",
-      problem: `Cannot read pid file "${path}": ${messageOf(text)}: is ${title} running?`,
+      problem: `Cannot read pid file "${path}": ${messageOf(text)}; check that ${title} is running`,
     };
   }
   const pid = pidIn(text);
-  if (!(pid > 1)) return { kind: "notRunning", problem: `Pid file "${path}" holds no process id` };
+  if (!(pid > 1)) return { kind: "notRunning", problem: `Pid file "${path}" contains no process ID` };
   const before = await context.worker();
   try {
     process.kill(pid, reloadSignal ?? "SIGHUP");
   } catch (thrown) {
-    const problem = `Cannot signal ${title}'s master ${pid} of "${path}": ${messageOf(thrown)}`;
+    const problem = `Cannot signal ${title} master process ${pid} (pid file "${path}"): ${messageOf(thrown)}`;
     return thrown instanceof Error && "code" in thrown && thrown.code === "ESRCH"
       ? { kind: "notRunning", problem }
       : { kind: "rejected", problem };
@@ -67,23 +68,11 @@ async function reloadByCommand(
     timeoutMs: config.timeoutMs,
     outputBytes: OUTPUT_BYTES,
   });
+  if (outcome.kind === "exited" && outcome.code === 0) return proveByWorker(title, before, context);
   const output =
     outcome.output.trim() === "" ? "" : `: ${outcome.output.trim().split("\n").slice(-3).join("; ")}`;
-  const what = `Reload command "${config.command}"`;
-  switch (outcome.kind) {
-    case "exited":
-      if (outcome.code !== 0)
-        return { kind: "rejected", problem: `${what} exited with ${outcome.code}${output}` };
-      return proveByWorker(title, before, context);
-    case "timedOut":
-      return { kind: "rejected", problem: `${what} did not end within ${config.timeoutMs} ms${output}` };
-    case "killed":
-      return { kind: "rejected", problem: `${what} was ended by ${outcome.signal}${output}` };
-    case "aborted":
-      return { kind: "rejected", problem: `${what} was cancelled` };
-    case "notStarted":
-      return { kind: "rejected", problem: `${what} could not be started: ${outcome.error}` };
-  }
+  const failure = describeFailure(outcome, config.timeoutMs);
+  return { kind: "rejected", problem: `Reload command "${config.command}" ${failure}${output}` };
 }
 
 /** How long a worker of a signalled or commanded reload may take to show. */
@@ -108,7 +97,7 @@ async function proveByWorker(
       }
       await context.clock.sleep(POLL_MS);
     }
-    const problem = `${title} still runs its old worker ${WORKER_MS / 1_000} s after the reload: its log says why`;
+    const problem = `${title} did not start a new worker within ${WORKER_MS / 1_000} s of the reload; see its log for the reason`;
     return { kind: "rejected", problem };
   });
 }

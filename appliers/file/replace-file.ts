@@ -20,7 +20,7 @@ export async function readOrNull(path: string): Promise<string | null> {
     const found = await stat(path);
     // Reading from a pipe or a device may never end.
     if (!found.isFile() && !found.isDirectory())
-      throw new Error("it is no ordinary file: remove what stands there, or change the path");
+      throw new Error("it is not a regular file; remove it, or change the path");
     return await readFile(path, "utf8");
   } catch (thrown) {
     if (hasCode(thrown, "ENOENT")) return null;
@@ -139,18 +139,18 @@ export async function syncDirectory(path: string): Promise<void> {
 export function failure(path: string, thrown: unknown): ClusterduckError {
   if (thrown instanceof ClusterduckError) return thrown;
   const problem = ["EACCES", "EPERM", "EROFS"].some((code) => hasCode(thrown, code))
-    ? `${messageOf(thrown)}: the file's directory must be writable for clusterduck`
+    ? `${messageOf(thrown)}; clusterduck needs write permission for the file's directory`
     : `${messageOf(thrown)}${whatHelps(path, thrown)}`;
   return new ClusterduckError("DISK_FAILED", `Cannot write "${path}": ${problem}`, { cause: thrown });
 }
 
 /** To follow the system's words; empty when there is nothing to add. */
 function whatHelps(path: string, thrown: unknown): string {
-  if (hasCode(thrown, "ELOOP")) return ": the symbolic link leads back to itself, make it lead to a file";
-  if (hasCode(thrown, "EISDIR")) return ": give the path of a file, this is a directory";
+  if (hasCode(thrown, "ELOOP")) return "; the symbolic link forms a loop, point it to a file";
+  if (hasCode(thrown, "EISDIR")) return "; the path is a directory, give the path of a file";
   if (hasCode(thrown, "ENOENT") || hasCode(thrown, "ENOTDIR"))
-    return `: make the directory "${dirname(path)}", or change the path`;
-  return hasCode(thrown, "ENOSPC") ? ": free space on the disk" : "";
+    return `; create the directory "${dirname(path)}", or change the path`;
+  return hasCode(thrown, "ENOSPC") ? "; free up disk space" : "";
 }
 
 export function hasCode(thrown: unknown, code: string): boolean {

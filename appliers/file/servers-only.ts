@@ -32,13 +32,13 @@ export async function changeProxyOrServers(tools: ChangeTools, change: Change): 
     desired: composed(withMarker(unmarked, generation), "all", null, proxy),
   });
   if (servers.error !== "") {
-    const error = `${result.error}; nor could its servers go into the file before it: ${servers.error}`;
+    const error = `${result.error}; updating the servers in the last working configuration also failed: ${servers.error}`;
     return servers.error === result.error ? result : { ...result, error };
   }
   return {
     ...result,
     appliedGeneration: servers.appliedGeneration,
-    error: `${result.error}; until that is mended, only servers change, in the file before it`,
+    error: `${result.error}; until this is fixed, the proxy keeps its last working configuration and only its servers are updated`,
     warnings: servers.warnings,
   };
 }

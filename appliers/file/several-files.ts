@@ -73,7 +73,7 @@ export function severalFiles(paths: Readonly<Record<string, string>>, base: stri
       await end(journal);
     } catch (thrown) {
       await putBack(journal).catch((second: unknown) => {
-        const problem = `${messageOf(thrown)}; the files before it come back with the next attempt: ${messageOf(second)}`;
+        const problem = `${messageOf(thrown)}; restoring the previous files also failed and will be retried: ${messageOf(second)}`;
         throw new ClusterduckError("DISK_FAILED", problem, { cause: thrown });
       });
       throw thrown;

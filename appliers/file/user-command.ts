@@ -1,4 +1,6 @@
+import { formatDuration } from "../../common/duration.js";
 import { runCommand } from "../../common/run-command.js";
+import type { CommandOutcome } from "../../common/run-command.js";
 
 const OUTPUT_BYTES = 4_096;
 
@@ -21,8 +23,22 @@ export async function complaintOf({ command, env, timeoutMs, signal }: UserComma
     ...(signal === undefined ? {} : { signal }),
   });
   if (outcome.kind === "exited" && outcome.code === 0) return "";
-  const how =
-    outcome.kind === "exited" ? `exited with ${outcome.code}` : `did not end by itself (${outcome.kind})`;
   const words = outcome.output.trim().split("\n").slice(-3).join("; ");
-  return `it ${how}${words && `: ${words}`}`;
+  return `${describeFailure(outcome, timeoutMs)}${words && `: ${words}`}`;
+}
+
+/** How a command failed, as a predicate to follow its name. */
+export function describeFailure(outcome: CommandOutcome, timeoutMs: number): string {
+  switch (outcome.kind) {
+    case "exited":
+      return `exited with code ${outcome.code}`;
+    case "timedOut":
+      return `timed out after ${formatDuration(timeoutMs)}`;
+    case "killed":
+      return `was killed by ${outcome.signal}`;
+    case "aborted":
+      return "was cancelled";
+    case "notStarted":
+      return `could not be started: ${outcome.error}`;
+  }
 }

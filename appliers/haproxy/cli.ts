@@ -68,7 +68,7 @@ export function ask(socketPath: string, line: string): Promise<string> {
     const chunks: Buffer[] = [];
     const socket = connect(socketPath);
     const expire = (): void => {
-      const message = `HAProxy socket "${socketPath}" did not answer within ${TIMEOUT_MS / 1_000} s`;
+      const message = `HAProxy socket "${socketPath}" did not respond within ${TIMEOUT_MS / 1_000} s`;
       socket.destroy(new ClusterduckError("TIMED_OUT", message));
     };
     let cancel = systemClock.deadline(TIMEOUT_MS, expire);

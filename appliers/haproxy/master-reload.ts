@@ -30,12 +30,15 @@ export async function reloadByMaster(
   try {
     before = await patiently(socket, clock, signal);
   } catch (thrown) {
-    return { kind: "notRunning", problem: `${messageOf(thrown)}: is HAProxy running with -W -S ${socket}?` };
+    return {
+      kind: "notRunning",
+      problem: `${messageOf(thrown)}; check that HAProxy is running with -W -S ${socket}`,
+    };
   }
   const answer = await tellReload(socket, clock, signal);
   if (/^Success=0/m.test(answer)) {
     const words = summaryOf(answer) || answer.replace(/^Success=0\s+--\s+/, "").trim();
-    return { kind: "rejected", problem: `HAProxy refused to reload: ${words}` };
+    return { kind: "rejected", problem: `HAProxy failed to reload: ${words}` };
   }
   return withDeadline(clock, PROOF_MS, async (expired) => {
     // Once told, a reload is seen through: to stop looking now would be to call it failed and undo it.
@@ -47,14 +50,15 @@ export async function reloadByMaster(
       if (now !== null && now.reloads !== before.reloads && now.failed !== 0) {
         return {
           kind: "rejected",
-          problem: "HAProxy failed to reload and runs on as before: its log says why",
+          problem:
+            "HAProxy failed to reload and keeps its previous configuration; see its log for the reason",
         };
       }
       await clock.sleep(POLL_MS);
     }
     return {
       kind: "rejected",
-      problem: `HAProxy showed no new worker within ${PROOF_MS / 1_000} s of a reload`,
+      problem: `HAProxy did not start a new worker within ${PROOF_MS / 1_000} s of the reload`,
     };
   });
 }

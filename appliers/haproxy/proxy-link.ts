@@ -59,7 +59,7 @@ async function cutOffAtFormerWorkers(master: string, servers: readonly OwnedServ
 async function endOf(pidFile: string): Promise<string | null> {
   const pid = pidIn(await readFile(pidFile, "utf8").catch(() => ""));
   if (!(pid > 1) || identify(pid) !== null) return null;
-  return `HAProxy is not running: process ${pid} of "${pidFile}" has ended`;
+  return `HAProxy is not running: process ${pid} (pid file "${pidFile}") has exited`;
 }
 
 type Use = <Result>(
@@ -81,7 +81,7 @@ async function useEither<Result>(
       throw thrown;
     });
     const why = messageOf(thrown);
-    return { result, note: `${why}; the master socket serves instead: to mend it, ${SOCKET_REMEDY}` };
+    return { result, note: `${why}; using the master socket until you ${SOCKET_REMEDY}` };
   }
 }
 
@@ -150,7 +150,7 @@ function compare(
 ): { readonly isMatched: boolean; readonly difference: string } {
   const { commands, obstacles } = planRuntime(wanted, running);
   if (commands.length === 0 && obstacles.length === 0) return { isMatched: true, difference: "" };
-  const differences = [complaint, ...obstacles, ...commands.map((command) => `not done: ${command}`)];
+  const differences = [complaint, ...obstacles, ...commands.map((command) => `not applied: ${command}`)];
   return {
     isMatched: false,
     difference: differences

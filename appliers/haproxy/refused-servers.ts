@@ -6,6 +6,7 @@ import type { Clock } from "../../common/clock.js";
  * the attribute alone could be to leave out TLS.
  */
 
+/** Parsed back from files that released versions wrote, so the text must not change. */
 const WAITING = "# HAProxy refuses it: ";
 const WAITING_LINE = new RegExp(`^([ \\t]*)${WAITING}`, "gm");
 const SERVER_LINE = /^([ \t]*)(server[ \t].*)$/gm;
@@ -39,7 +40,7 @@ export class RefusedServers {
   get warnings(): readonly string[] {
     return [...this.#reasons]
       .filter(([line]) => this.#rendered.has(line))
-      .map(([, { name, why }]) => `server ${name} is left out, as HAProxy refuses it: ${why}`);
+      .map(([, { name, why }]) => `server ${name} is omitted because HAProxy rejected it: ${why}`);
   }
 
   /** A change begins. */

@@ -140,12 +140,12 @@ export function planRuntime(wanted: readonly OwnedServer[], running: RunningProx
     const key = serverKey(server);
     const now = running.servers.get(key);
     if (now === undefined) {
-      obstacles.push(`server ${key} is not in the running HAProxy`);
+      obstacles.push(`server ${key} is missing from the running HAProxy`);
       continue;
     }
     const place = placeOf(server.address);
     if (place !== null && place.port !== now.port) {
-      obstacles.push(`server ${key} has another port in the running HAProxy`);
+      obstacles.push(`server ${key} has a different port in the running HAProxy`);
       continue;
     }
     // As text first: to read twenty thousand addresses takes a tenth of a second.

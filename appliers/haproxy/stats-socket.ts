@@ -4,6 +4,7 @@ import { GENERATION_VARIABLE } from "../../common/model/generation.js";
 /**
  * The stats socket is a thing of the host, and what is rendered for many hosts cannot name it. So the applier
  * adds it to a whole file that has none: without it every change would cost a reload.
+ * The comment is parsed back from files that released versions wrote, so its text must not change.
  */
 const HOST_MARK = "# of this host: proxies.stats_socket";
 const HOST_LINE = new RegExp(`^.* ${HOST_MARK}\\n`, "m");

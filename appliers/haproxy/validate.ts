@@ -62,19 +62,19 @@ export async function validateConfiguration(options: {
       if (outcome.code === NO_LISTENER) {
         return {
           kind: "invalid",
-          problem: `HAProxy would not start with "${path}": it binds no address; add a frontend with a bind`,
+          problem: `HAProxy cannot start with "${path}": it has no listener; add a frontend with a bind`,
         };
       }
       return { kind: "invalid", problem: refusalOf(program, outcome.code, output) };
     case "notStarted":
       return {
         kind: "invalid",
-        problem: `Cannot run "${program}" to validate: ${outcome.error}; install HAProxy or set "program"`,
+        problem: `Cannot run "${program}" to validate the configuration: ${outcome.error}; install HAProxy or set "program"`,
       };
     case "timedOut":
-      return { kind: "invalid", problem: `"${program} -c" did not end within ${TIMEOUT_MS / 1_000} s` };
+      return { kind: "invalid", problem: `"${program} -c" timed out after ${TIMEOUT_MS / 1_000} s` };
     case "killed":
-      return { kind: "invalid", problem: `"${program} -c" was ended by ${outcome.signal}` };
+      return { kind: "invalid", problem: `"${program} -c" was killed by ${outcome.signal}` };
     case "aborted":
       return { kind: "invalid", problem: "Validation was cancelled" };
   }
@@ -89,7 +89,7 @@ async function chrootProblem(files: readonly string[], folder: string): Promise<
     const found = await stat(resolve(folder, place)).catch((thrown: unknown) => thrown);
     const isGone = hasCode(found, "ENOENT") || (found instanceof Stats && !found.isDirectory());
     if (isGone)
-      return `HAProxy would not start: its chroot "${place}" is no folder; make it, or mend the line`;
+      return `HAProxy cannot start: chroot "${place}" is not a directory; create it, or correct the chroot line`;
   }
   return "";
 }
@@ -104,9 +104,9 @@ function linesOf(output: string, level: string): readonly string[] {
 /** Without an alert it was not HAProxy that spoke, or not about the configuration. */
 function refusalOf(program: string, code: number, output: string): string {
   const summary = summaryOf(output);
-  if (summary !== "") return `HAProxy refuses the configuration: ${summary}`;
+  if (summary !== "") return `HAProxy rejected the configuration: ${summary}`;
   const words = output.trim() === "" ? "" : `: ${output.trim().split("\n").slice(-3).join("; ")}`;
-  return `"${program} -c" ended with exit code ${code} and no reason of HAProxy's${words}; is "program" HAProxy?`;
+  return `"${program} -c" exited with code ${code} without an HAProxy error message${words}; check that "program" points to HAProxy`;
 }
 
 /** What HAProxy itself complains of; empty when it does not. */

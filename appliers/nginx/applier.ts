@@ -66,7 +66,10 @@ async function reload(target: ProxyTargetConfig, context: ReloadContext): Promis
   if (check.kind === "invalid") return { kind: "rejected", problem: check.problem };
   // A crash leaves the pid file behind, and SIGHUP would end whoever has that number now.
   if (way.kind === "pidFile" && (await context.worker()) === null)
-    return { kind: "notRunning", problem: `"${way.path}" names no nginx: is nginx running?` };
+    return {
+      kind: "notRunning",
+      problem: `nginx is not running: no nginx process matches pid file "${way.path}"`,
+    };
   return reloadByProcess("nginx", way, context);
 }
 

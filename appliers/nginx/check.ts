@@ -43,7 +43,7 @@ export async function checkInPlace(target: Target): Promise<Validation> {
   const files = [...output.matchAll(/^# configuration file (.*):$/gm)].map(([, file = ""]) => file);
   const real = await realpath(path);
   for (const file of files) if ((await realpath(file).catch(() => "")) === real) return validation;
-  const problem = `nginx does not read "${path}": write "include ${path};" in ${main ?? files[0] ?? "nginx.conf"}, or name nginx's own file in "extra_files"`;
+  const problem = `nginx does not include "${path}"; add "include ${path};" to ${main ?? files[0] ?? "nginx.conf"}, or set "extra_files" to the main configuration file that nginx uses`;
   return { kind: "invalid", problem };
 }
 
@@ -75,18 +75,20 @@ async function check(
         };
       const reasons = messagesOf(outcome.output, "emerg");
       if (reasons.length > 0)
-        return invalid(`nginx refuses the configuration: ${reasons.slice(0, 3).map(withHelp).join("; ")}`);
+        return invalid(`nginx rejected the configuration: ${reasons.slice(0, 3).map(withHelp).join("; ")}`);
       const words = outcome.output.trim().split("\n").slice(-3).join("; ");
       return invalid(
-        `"${program} ${args[0]}" ended with exit code ${outcome.code} and no reason of nginx's${words === "" ? "" : `: ${words}`}; is "program" nginx?`,
+        `"${program} ${args[0]}" exited with code ${outcome.code} without an nginx error message${words === "" ? "" : `: ${words}`}; check that "program" points to nginx`,
       );
     }
     case "notStarted":
-      return invalid(`Cannot run "${program}" to validate: ${outcome.error}; install nginx or set "program"`);
+      return invalid(
+        `Cannot run "${program}" to validate the configuration: ${outcome.error}; install nginx or set "program"`,
+      );
     case "timedOut":
-      return invalid(`"${program} ${args[0]}" did not end within ${TIMEOUT_MS / 1_000} s`);
+      return invalid(`"${program} ${args[0]}" timed out after ${TIMEOUT_MS / 1_000} s`);
     case "killed":
-      return invalid(`"${program} ${args[0]}" was ended by ${outcome.signal}`);
+      return invalid(`"${program} ${args[0]}" was killed by ${outcome.signal}`);
     case "aborted":
       return invalid("Validation was cancelled");
   }
@@ -103,8 +105,8 @@ function messagesOf(output: string, level: "warn" | "emerg"): readonly string[] 
 /** What helps against messages that do not say it. */
 function withHelp(message: string): string {
   if (message.startsWith('unknown directive "stream"'))
-    return `${message}: install nginx's stream module (Debian: libnginx-mod-stream)`;
+    return `${message}; install the nginx stream module (Debian: libnginx-mod-stream)`;
   if (message.includes("(13: Permission denied)"))
-    return `${message}: clusterduck's user may not check this nginx; name a program in "program" that may`;
+    return `${message}; clusterduck's user lacks permission to validate this configuration, so set "program" to a script that runs nginx with sudo`;
   return message;
 }

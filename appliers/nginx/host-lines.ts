@@ -5,6 +5,7 @@ import type { ProxyDriver } from "../file/driver.js";
 
 /* What a whole file needs and only its host knows: it is rendered for many. */
 
+/** Parsed back from files that released versions wrote, so the text must not change. */
 const HOST_MARK = "# of this host";
 const HOST_LINE = new RegExp(`^.* ${HOST_MARK}\\n`, "gm");
 const TEMPORARY = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];

@@ -12,6 +12,7 @@ import { hasCode } from "../file/replace-file.js";
  * counts, and it keeps what it has.
  */
 
+/** Parsed back from files that released versions wrote, so the text must not change. */
 const WAITING = "server 127.0.0.1:1 down; # unknown to this host: ";
 const SERVER = /^([ \t]*)(server ([A-Za-z0-9_][\w.-]*):\d+[ ;].*)$/gm;
 /** No change waits longer for an answer. */
@@ -48,5 +49,5 @@ export async function waitingIn(path: string): Promise<string> {
   const servers = text.split(WAITING).slice(1);
   if (servers.length === 0) return "";
   const names = servers.slice(0, 3).map((rest) => /^server ([^ ;]+)/.exec(rest)?.[1]);
-  return `nginx serves without ${names.join(", ")}${servers.length > 3 ? ", …" : ""}: this host knows no such name`;
+  return `nginx is running without ${names.join(", ")}${servers.length > 3 ? ", …" : ""}: host name not found on this host`;
 }

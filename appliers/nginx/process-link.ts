@@ -31,8 +31,8 @@ export function createProcessLink({ target, mode }: Pick<ApplierOptions, "target
     if (worker === null) {
       const isKnown = target.reload.kind === "pidFile";
       const problem = isKnown
-        ? `"${pidFile}" names no nginx that runs`
-        : `no nginx is seen by "${pidFile}": use reload: { pid_file: FILE }`;
+        ? `nginx is not running: no nginx process matches pid file "${pidFile}"`
+        : `no nginx process matches pid file "${pidFile}"; set reload: { pid_file: FILE }`;
       return { kind: "unseen", problem, why: isKnown ? "failed" : "noWay" };
     }
     const writtenMs = (await stat(target.path).catch(() => null))?.ctimeMs ?? Infinity;
@@ -80,7 +80,10 @@ export async function askAlive(target: PidSource): Promise<null> {
   const pidFile = await pidFileOf(target);
   const master = pidIn(await readFile(pidFile, "utf8").catch(() => ""));
   if (!(await commandOf(master)).startsWith(MASTER))
-    throw new ClusterduckError("UNREACHABLE", `"${pidFile}" names no nginx that runs`);
+    throw new ClusterduckError(
+      "UNREACHABLE",
+      `nginx is not running: no nginx process matches pid file "${pidFile}"`,
+    );
   return (await hasStopped(master)) ? new Promise(() => undefined) : null;
 }
 
@@ -116,7 +119,7 @@ async function otherFileOf(command: string, { path, program }: ApplierOptions["t
   if (given === null || !given.startsWith("/")) return "";
   const real = async (file: string): Promise<string> => realpath(file).catch(() => file);
   if ((await real(given)) === (await real(path))) return "";
-  return `it runs "${given}": start it with "nginx -c ${path}", or use mode: include`;
+  return `nginx was started with "${given}"; start it with "nginx -c ${path}", or use mode: include`;
 }
 
 /** The file that nginx reads when it is told of none. */

@@ -8,7 +8,11 @@ import { complaintOf } from "../file/user-command.js";
 import { writtenByModule } from "./written-by-module.js";
 
 const CHECK_MS = 30_000;
-const UNSEEN: Sight = { kind: "unseen", problem: "nothing says how to ask it", why: "noWay" };
+const UNSEEN: Sight = {
+  kind: "unseen",
+  problem: "clusterduck cannot query the program that reads a template file",
+  why: "noWay",
+};
 
 /** Keeps a file for any program: the user's commands judge it and make the program take it, and exit code 0 is success. */
 export function createTemplateApplier(options: ApplierOptions): Applier {
@@ -45,5 +49,5 @@ async function judge(
   const complaint = await complaintOf({ command: check, env: where, timeoutMs: CHECK_MS, signal });
   return complaint === ""
     ? { kind: "valid", warnings: [] }
-    : { kind: "invalid", problem: `"${check}" refuses the new file: ${complaint}` };
+    : { kind: "invalid", problem: `The new file was rejected: check command "${check}" ${complaint}` };
 }

@@ -40,7 +40,7 @@ export function writtenByModule(
         return {
           ...{ balancer, wantedGeneration: bundle.generation, method: "refused" },
           ...{ appliedGeneration, observedGeneration, warnings: [], fencing: bundle.fencing },
-          error: `Module ${JSON.stringify(module.path)} wrote no files: ${written}`,
+          error: `Module ${JSON.stringify(module.path)} produced no files: ${written}`,
           durationMs: clock.monotonicMs() - startedMs,
         };
       }
@@ -74,7 +74,7 @@ async function write(
   try {
     subject = JSON.parse(json) as JsonValue;
   } catch {
-    return 'it needs JSON, and the balancer\'s "template" gives something else: leave that out';
+    return 'the module needs JSON input, but "template" does not produce JSON; remove the "template" key';
   }
   const { answer } = await callModule(
     { path, env: inheritedEnvironment(), timeoutMs: RENDER_MS, outputBytes: OUTPUT_BYTES, signal },
@@ -88,5 +88,5 @@ async function write(
     typeof text === "string" ? [{ role: "config", name, text } as const] : [],
   );
   const isWhole = files.length > 0 && files.length === texts.length;
-  return isWhole ? files : "it returned neither a text nor texts by name";
+  return isWhole ? files : "it must return a string, or an object that maps file names to strings";
 }

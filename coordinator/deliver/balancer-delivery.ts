@@ -101,7 +101,7 @@ export class BalancerDelivery {
       warnings: [
         ...(this.#waitsFor === "" ? [] : [this.#waitsFor]),
         ...(unclaimed === "" ? [] : [unclaimed]),
-        ...refusals.map((refusal) => `Not rendered: ${refusal}`),
+        ...refusals.map((refusal) => `Cannot render the configuration: ${refusal}`),
         ...(rendered?.warnings ?? []),
         ...proxies.flatMap((line) => line.warnings.map((warning) => `${line.target}: ${warning}`)),
       ],
@@ -336,7 +336,7 @@ export class BalancerDelivery {
 
   #whyUnclaimed(): string {
     const { deliver } = this.#config;
-    if (deliver === "ads") return "No Envoy has asked for it yet";
+    if (deliver === "ads") return "No Envoy has connected yet";
     return deliver === "agents" ? this.#agents().problem : "";
   }
 
@@ -358,7 +358,7 @@ function withHealth(line: LedgerLine, nowMs: number): LedgerLine {
   const sinceMs = line.health?.silentSinceMs ?? null;
   if (sinceMs === null || line.state === "unreachable") return line;
   const lagMs = Math.max(line.lagMs, nowMs - sinceMs);
-  return { ...line, state: "behind", lagMs, error: line.error || "It does not answer when it is asked" };
+  return { ...line, state: "behind", lagMs, error: line.error || "The proxy is not responding" };
 }
 
 /** What stays the same from one attempt to the next; HAProxy names its process before each of its lines. */

@@ -1,4 +1,5 @@
 import type { BalancerConfig } from "../../common/config/model.js";
+import { counted } from "../../common/plural.js";
 import type { AgentSession } from "../observe/fleet.js";
 import type { AgentRecord } from "../state/model.js";
 
@@ -40,7 +41,7 @@ export function chosenAgents(
   const asked = wanted.map(([key, value]) => `${key}: ${value}`).join(", ");
   const problem =
     declaring.length === 0
-      ? `No agent takes it: none has "${name}" in the proxies of its own file`
-      : `No agent takes it: ${declaring.length} declare it, and none of them has the labels {${asked}}`;
+      ? `No agent manages this load balancer: add "${name}" to agent.proxies on the proxy's host`
+      : `No agent manages this load balancer: it is in agent.proxies of ${counted(declaring.length, "agent")}, but none has the labels {${asked}}`;
   return { ids, problem };
 }

@@ -187,7 +187,7 @@ class Deliverer implements Delivery {
     const balancer = this.#deliveryOf(config);
     const unready = config.clusters.filter((cluster) => !this.#isReady(cluster));
     if (unready.length > 0) {
-      balancer.wait(`Waiting for the first round of verdicts on ${unready.join(", ")}`);
+      balancer.wait(`Waiting for the first health check results of ${unready.join(", ")}`);
       this.#pollReady(config.name);
       return;
     }

@@ -98,15 +98,16 @@ function rolloutNotes(rollout: RolloutRecord | undefined): readonly string[] {
   if (rollout === undefined) return [];
   const { balancer, revision, phase, canary, reason } = rollout;
   if (phase === "canary") {
-    const who = canary === "" ? "a proxy that is well is waited for, to take" : `"${canary}" takes`;
+    const who =
+      canary === "" ? "waiting for a healthy proxy to act as the canary" : `"${canary}" is the canary`;
     return [
-      `${who} the settings of revision ${revision} first, and the others when it has been well for a while`,
+      `Canary rollout of revision ${revision}: ${who}; the other proxies follow after the canary period`,
     ];
   }
   if (phase !== "returned") return [];
-  const why = reason === "" ? "as somebody asked for" : `because ${reason}`;
+  const why = reason === "" ? "requested by an operator" : reason;
   return [
-    `Its proxies are to have the settings from before revision ${revision}, ${why}: mend the configuration, or "duckctl balancers rollback ${balancer} --undo"`,
+    `Rolled back to the settings from before revision ${revision} (${why}); fix the configuration, or run "duckctl balancers rollback ${balancer} --undo"`,
   ];
 }
 
@@ -116,7 +117,7 @@ function heldLine(line: LedgerLine, hold: Hold, wantedGeneration: string): Ledge
   if (hold.kind === "returned" && hold.reason === "") return line;
   const isThere = line.state === "converged";
   if (hold.kind === "waits") return { ...line, wantedGeneration, state: isThere ? "pending" : line.state };
-  const error = `It has its settings from before, and follows the nodes with those: ${hold.reason}`;
+  const error = `Rolled back to the previous settings (nodes are still updated): ${hold.reason}`;
   return isThere ? { ...line, wantedGeneration, state: "failed", error } : line;
 }
 
@@ -155,7 +156,8 @@ export function committedLine(
     appliedGeneration,
     observedGeneration: "",
     state: isConverged ? "converged" : isGone ? "unreachable" : isFailed ? "failed" : waitingState(lagMs),
-    error: isFailed ? error : "",
+    // The stored text is a protocol constant that released versions compare.
+    error: isGone ? "The proxy is not connected to any coordinator" : isFailed ? error : "",
     // One that is gone may have all the same what is wanted.
     lagMs: isConverged || (isGone && hasWanted) ? 0 : lagMs,
     ageMs: Math.max(0, nowMs - known.atMs),

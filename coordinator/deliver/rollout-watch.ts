@@ -62,7 +62,9 @@ export class RolloutWatch {
       return problem;
     }
     this.#silentSinceMs ??= nowMs;
-    return nowMs - this.#silentSinceMs < SILENCE_MS ? "" : "nothing was heard of it since it took them";
+    return nowMs - this.#silentSinceMs < SILENCE_MS
+      ? ""
+      : `unreachable for ${SILENCE_MS / 1_000} s during the canary rollout`;
   }
 
   #nextEverywhere(standings: readonly Standing[], nowMs: number): RolloutStep | null {

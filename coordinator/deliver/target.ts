@@ -21,7 +21,7 @@ const ANSWER_MS = 60_000;
 /** Before that it is told to be late: most take a fraction of a second. */
 const LATE_MS = 10_000;
 
-const UNHEARD = "Its agent is not heard from; the proxy keeps what it has";
+const UNHEARD = "The agent is disconnected; the proxy keeps its current configuration";
 
 /** One proxy of one balancer: sends what is wanted, and again until it is there. */
 export class Target {
@@ -121,7 +121,8 @@ export class Target {
     if (outcome.error === "" && this.#holds(this.#wanted.generation)) this.#converge();
     else
       this.#fail(
-        outcome.error || `It holds generation ${outcome.appliedGeneration || "none"} after the order`,
+        outcome.error ||
+          `The update did not take effect (applied generation: ${outcome.appliedGeneration || "none"})`,
       );
   }
 
@@ -132,7 +133,7 @@ export class Target {
     this.#isDrifted = true;
     this.#hasConverged = false;
     this.#lagSinceMs = this.#options.clock.monotonicMs();
-    this.#error = seen.error || "The proxy differs from what it had taken";
+    this.#error = seen.error || "The proxy's configuration differs from the one that was applied";
     this.#settled();
     this.#dispatch();
   }
@@ -199,7 +200,7 @@ export class Target {
       if (this.#error === "") this.#settled();
       this.#cancelTimer = clock.deadline(ANSWER_MS - LATE_MS, () => {
         this.#isInFlight = false;
-        this.#fail(`No answer within ${ANSWER_MS / 1_000} s`);
+        this.#fail(`The update was not confirmed within ${ANSWER_MS / 1_000} s`);
       });
     });
   }

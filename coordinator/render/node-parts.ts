@@ -61,7 +61,7 @@ function makePart<Part>(cluster: string, node: NodeSlice, { variant, make }: Par
   try {
     return { variant, key, part: make(node, parseAddress(addr), warn), warnings };
   } catch (thrown) {
-    warn(`${messageOf(thrown)}; the node is left out`);
+    warn(`${messageOf(thrown)}; the node is omitted`);
     return { variant, key, part: null, warnings };
   }
 }

@@ -11,25 +11,27 @@ export function problemsOf(view: BalancerView): readonly string[] {
   const { balancer, clusters, missing } = view;
   const problems: string[] = [];
   for (const name of missing) problems.push(`cluster "${name}" does not exist`);
-  if (clusters.length + missing.length === 0) problems.push("it has no clusters");
+  if (clusters.length + missing.length === 0) problems.push("the load balancer has no clusters");
   // One that is empty yet keeps no other from its proxies.
   const isEmpty = clusters.every(({ nodes }) => nodes.length === 0);
   for (const cluster of clusters) {
     if (!isName(cluster.name)) {
       problems.push(
-        `cluster name ${JSON.stringify(cluster.name)} cannot name a backend: use letters, digits, "_", ".", ":" and "-"`,
+        `cluster name ${JSON.stringify(cluster.name)} is not a valid backend name; use letters, digits, "_", ".", ":" and "-"`,
       );
     }
     if (isEmpty && !balancer.mayBeEmpty) {
       problems.push(
-        `cluster "${cluster.name}" has no nodes and an empty backend would refuse every request: ` +
-          "add a node, or set may_be_empty on the balancer",
+        `cluster "${cluster.name}" has no nodes, and an empty backend would reject every request; ` +
+          "add a node, or set may_be_empty on the load balancer",
       );
     }
   }
   for (const [place, line] of linesOf(view)) {
     if (hasControlCharacter(line)) {
-      problems.push(`${place} ${JSON.stringify(line)} holds a control character: write one line per entry`);
+      problems.push(
+        `${place} ${JSON.stringify(line)} contains a control character; write one line per entry`,
+      );
     }
   }
   return problems;
@@ -44,13 +46,13 @@ function linesOf({ balancer, clusters }: BalancerView): readonly (readonly [stri
     case "marker":
       return [];
     case "file":
-      add("global option", balancer.globalOptions);
-      add("defaults option", balancer.defaultsOptions);
-      add("stats socket", balancer.target?.statsSocket == null ? [] : [balancer.target.statsSocket]);
+      add('"global" line', balancer.globalOptions);
+      add('"defaults" line', balancer.defaultsOptions);
+      add("stats_socket", balancer.target?.statsSocket == null ? [] : [balancer.target.statsSocket]);
       for (const { name } of clusters) {
         const frontend = frontendOf(balancer, name);
         add(`bind of frontend "${name}"`, frontend?.bind ?? []);
-        add(`option of frontend "${name}"`, frontend?.options ?? []);
+        add(`"options" line of frontend "${name}"`, frontend?.options ?? []);
       }
       break;
     case "include":
@@ -59,6 +61,6 @@ function linesOf({ balancer, clusters }: BalancerView): readonly (readonly [stri
       return assertNever(balancer.mode);
   }
   add("algorithm", [balancer.algorithm]);
-  add("backend option", balancer.backendOptions);
+  add('"options" line', balancer.backendOptions);
   return lines;
 }

@@ -57,12 +57,18 @@ export class EnvoyLoadReports {
     let key = "";
     for await (const { node, clusterStats } of requests) {
       if (!this.#log.leadership().isLeader)
-        throw new ClusterduckError("NOT_LEADER", "Only the leader counts: tell another coordinator");
+        throw new ClusterduckError(
+          "NOT_LEADER",
+          "Only the leader accepts load reports; try another coordinator",
+        );
       if (key === "") {
         const { id = "", cluster = "" } = node ?? {};
         assertIsNamed(id, cluster);
         if (identity !== null && identity.name !== cluster)
-          throw new ClusterduckError("PERMISSION_DENIED", `The certificate is for "${identity.name}"`);
+          throw new ClusterduckError(
+            "PERMISSION_DENIED",
+            `The certificate is for load balancer "${identity.name}", not "${cluster}"`,
+          );
         key = `${cluster}@${id}`;
         const nowMs = this.#clock.monotonicMs();
         this.#forgetSilent(nowMs);

@@ -6,7 +6,7 @@ export function assertIsNamed(id: string, cluster: string): void {
   if (isTlsName(id) && isTlsName(cluster)) return;
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
-    `This Envoy says not who it is: its node has id ${JSON.stringify(id)} and cluster ${JSON.stringify(cluster)}, expected its own name and that of its balancer`,
-    { hint: "duckctl balancers bootstrap BALANCER prints a file to start it with" },
+    `Invalid Envoy node (id ${JSON.stringify(id)}, cluster ${JSON.stringify(cluster)}): node.id must be the name of this Envoy, and node.cluster the name of its load balancer`,
+    { hint: "Generate a bootstrap file with: duckctl balancers bootstrap BALANCER" },
   );
 }

@@ -204,7 +204,7 @@ export class EnvoyService {
         stream.end(
           thrown instanceof ClusterduckError
             ? thrown
-            : new ClusterduckError("INVALID_ARGUMENT", "Cannot read the stream", { cause: thrown }),
+            : new ClusterduckError("INVALID_ARGUMENT", "Cannot read the xDS stream", { cause: thrown }),
         );
       }
     };
@@ -230,7 +230,7 @@ export class EnvoyService {
       if (identity !== null && identity.name !== cluster) {
         throw new ClusterduckError(
           "PERMISSION_DENIED",
-          `The certificate is for balancer "${identity.name}", and "${id}" asks for "${cluster}"`,
+          `The certificate is for load balancer "${identity.name}", but Envoy "${id}" requested "${cluster}"`,
           { hint: `duckctl tls issue balancer ${cluster}` },
         );
       }
@@ -281,9 +281,13 @@ export class EnvoyService {
     let known = 0;
     for (const delivery of deliveries.values()) if (delivery.balancer === balancer) known++;
     if (known >= KNOWN_MAX)
-      throw new ClusterduckError("OVERLOADED", `Balancer "${balancer}" has ${known} Envoys already`, {
-        hint: "Give an Envoy that is started anew the name that it had: those that are gone are forgotten after an hour",
-      });
+      throw new ClusterduckError(
+        "OVERLOADED",
+        `Load balancer "${balancer}" has reached its limit of ${known} Envoys`,
+        {
+          hint: "Reuse the same node ID when an Envoy restarts. Disconnected Envoys are removed after one hour",
+        },
+      );
   }
 
   #settled({ balancer, isClient }: EnvoyStream, line: LedgerLine, isFirst: boolean): void {
@@ -362,15 +366,19 @@ function tell(stream: EnvoyStream, wanted: Wanted): void {
 }
 
 function unknownBalancer(name: string): ClusterduckError {
-  return new ClusterduckError("NOT_FOUND", `There is no balancer "${name}" of type envoy with mode ads`, {
-    hint: "duckctl balancers list",
-  });
+  return new ClusterduckError(
+    "NOT_FOUND",
+    `No load balancer "${name}" with type: envoy and mode: ads exists`,
+    {
+      hint: "duckctl balancers list",
+    },
+  );
 }
 
 function leaderless(): ClusterduckError {
   return new ClusterduckError(
     "UNREACHABLE",
-    "This coordinator has no leader and may not know the newest: ask another",
+    "This coordinator cannot reach a leader, so its data may be stale; try another coordinator",
   );
 }
 

@@ -3,6 +3,7 @@ import { dirname } from "node:path";
 import type { JsonObject } from "../../../common/config/model.js";
 import { KINDS } from "../../../common/model/envoy-resources.js";
 import type { Kind } from "../../../common/model/envoy-resources.js";
+import { counted } from "../../../common/plural.js";
 import { invalid } from "../../../common/wire/values.js";
 import type { Resource, Snapshot } from "./snapshot.js";
 
@@ -87,7 +88,7 @@ export class Subscriptions {
     for (const [kind, { refused }] of this.#subscriptions) {
       // What is wanted no longer is no trouble any more.
       for (const [name, why] of refused)
-        if (this.#wanted?.resources[kind].has(name) === true) return `Envoy refuses its ${kind}: ${why}`;
+        if (this.#wanted?.resources[kind].has(name) === true) return `Envoy rejected its ${kind}: ${why}`;
     }
     return "";
   }
@@ -111,7 +112,9 @@ export class Subscriptions {
       0,
     );
     if (size > NAMES_SIZE_MAX)
-      throw invalid(`a stream asks for ${names.length} names, more than any Envoy needs`);
+      throw invalid(
+        `the stream requests ${counted(names.length, "resource name")}, which exceeds the size limit`,
+      );
   }
 
   #take(request: SubscriptionRequest): void {

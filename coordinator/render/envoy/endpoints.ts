@@ -68,7 +68,7 @@ export function endpointsOf(
     sockets.set(part.tag, part.socket);
     for (const file of part.certificates) certificates.add(file);
     for (const name of part.beyond) {
-      if (!beyond.has(name)) warn(`Envoy has nothing for the attribute "${name}" of ${part.addr}: left out`);
+      if (!beyond.has(name)) warn(`attribute "${name}" of ${part.addr} is ignored: Envoy has no equivalent`);
       beyond.add(name);
     }
   }
@@ -107,7 +107,7 @@ function partOf(isHttp2: boolean, node: NodeSlice, address: Address, warn: Warn)
   const reach = reachOf(node, address);
   const hasName = isName(reach);
   if (address.kind === "tcp" && address.host.includes("%")) {
-    warn("Envoy knows no IPv6 zones: use an address without %; the node is left out");
+    warn("Envoy does not support IPv6 zones, so the node is omitted; use an address without %");
     return null;
   }
   // Nobody has found it yet, and a name that Envoy has to look up makes another cluster of it.
@@ -138,7 +138,7 @@ function endpointOf({ attributes, place }: NodeSlice, address: Address, warn: Wa
   const isWeight = weight !== null && weight >= 0 && weight <= WEIGHT_MAX;
   if (!isWeight) {
     const value = JSON.stringify(attributes["weight"]);
-    warn(`attribute "weight" is ${value}, expected a whole number from 0 to ${WEIGHT_MAX}: left out`);
+    warn(`attribute "weight" is ignored: got ${value}, expected an integer from 0 to ${WEIGHT_MAX}`);
   }
   // Weight 0 is HAProxy's word for: finish what you have, take nothing new. Envoy refuses the number.
   const isDrained = weight === 0 && place === "in";
@@ -163,7 +163,6 @@ function isName(address: Address): boolean {
 /** Envoy has one limit for each node of a cluster, and the same for all. */
 function maxConnectionsOf(parts: readonly Part[], warn: Warn): number | null {
   const [first = 0, ...others] = new Set(parts.map(({ maxConnections }) => maxConnections));
-  if (others.length > 0)
-    warn("Envoy has one maxconn for all nodes of a cluster, and theirs differ: none is used");
+  if (others.length > 0) warn("maxconn is ignored: Envoy needs the same value for all nodes of a cluster");
   return others.length === 0 && first > 0 ? first : null;
 }

@@ -31,7 +31,9 @@ export function renderEnvoy(view: BalancerView): Rendering {
       const hasClients = plan.protocol === "grpc" && balancer.deliver === "ads" && !endpoints.hasNames;
       const binds = frontendOf(balancer, cluster.name)?.bind ?? [];
       if (binds.length === 0 && !hasClients)
-        warnings.push(`cluster "${cluster.name}" has no bind: only listeners in Envoy's own file lead to it`);
+        warnings.push(
+          `cluster "${cluster.name}" has no bind, so only listeners in your own Envoy configuration can route to it`,
+        );
       return {
         cluster: clusterOf(plan, endpoints, { balancer, envoy }),
         endpoints: endpoints.hasNames ? [] : [endpoints.assignment],

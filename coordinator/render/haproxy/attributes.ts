@@ -105,13 +105,13 @@ export function writeParameter(name: string, value: string | number | boolean): 
     case "integer": {
       const number = integerOf(value);
       if (number === null || number < parameter.min || number > parameter.max) {
-        return { kind: "refused", expected: `a whole number from ${parameter.min} to ${parameter.max}` };
+        return { kind: "refused", expected: `an integer from ${parameter.min} to ${parameter.max}` };
       }
       return { kind: "written", text: `${name} ${number}` };
     }
     case "time":
       if (!TIME_PATTERN.test(String(value))) {
-        return { kind: "refused", expected: 'a time such as "500ms" or "2s"' };
+        return { kind: "refused", expected: 'a duration such as "500ms" or "2s"' };
       }
       return { kind: "written", text: `${name} ${value}` };
     case "word":
@@ -123,7 +123,7 @@ export function writeParameter(name: string, value: string | number | boolean): 
       // `cookie: true` and the like: a key that is only switched off is not a value.
       if (value === false) return { kind: "absent" };
       if (value === true || !isToken(String(value))) {
-        return { kind: "refused", expected: "text without blanks, quotes, # or $" };
+        return { kind: "refused", expected: "text without spaces, quotes, # or $" };
       }
       return { kind: "written", text: `${name} ${value}` };
   }

@@ -53,7 +53,7 @@ function serverLines(balancer: BalancerConfig, cluster: ClusterSlice, found: Fou
       make: (node, address, warn) => {
         const problem = addressProblem(address, balancer);
         if (problem === null) return serverLine(node, address, context, warn);
-        warn(`${problem}; the node is left out`);
+        warn(`${problem}; the node is omitted`);
         return null;
       },
     },

@@ -41,7 +41,7 @@ export function serverLine(
   const parameters = parametersOf(node, reach, context, warn);
   if (parameters.length > PARAMETERS_MAX)
     throw new Error(
-      `its attributes are ${parameters.length} parameters, and HAProxy takes ${PARAMETERS_MAX}`,
+      `its attributes produce ${parameters.length} server parameters, but HAProxy accepts at most ${PARAMETERS_MAX}`,
     );
   const weight = place === "draining" ? 0 : weightOf(node, warn);
   const parts = ["server", serverName(address), serverAddress(reach)];
@@ -50,7 +50,7 @@ export function serverLine(
   parts.push(...parameters);
   const comment = attributes["comment"];
   if (typeof comment === "string" && comment !== "") {
-    if (hasControlCharacter(comment)) warn(`attribute "comment" holds a control character: left out`);
+    if (hasControlCharacter(comment)) warn(`attribute "comment" is ignored: it contains a control character`);
     else parts.push(`# ${comment}`);
   }
   return parts.join(" ");
@@ -80,12 +80,12 @@ function weightOf(node: NodeSlice, warn: (problem: string) => void): number | nu
   if (value === undefined) return null;
   const weight = integerOf(value);
   if (weight !== null && weight > WEIGHT_MAX) {
-    warn(`attribute "weight" is ${weight}, and HAProxy's largest is ${WEIGHT_MAX}: it gets that`);
+    warn(`attribute "weight" is ${weight}; using HAProxy's maximum of ${WEIGHT_MAX}`);
     return WEIGHT_MAX;
   }
   if (weight !== null && weight >= 0) return weight;
   warn(
-    `attribute "weight" is ${JSON.stringify(value)}, expected a whole number from 0 to ${WEIGHT_MAX}: left out`,
+    `attribute "weight" is ignored: got ${JSON.stringify(value)}, expected an integer from 0 to ${WEIGHT_MAX}`,
   );
   return null;
 }
@@ -113,7 +113,7 @@ function parametersOf(
     const parameter = writeParameter(name, value);
     if (parameter.kind === "written") written.push(parameter.text);
     if (parameter.kind === "refused") {
-      warn(`attribute "${name}" is ${JSON.stringify(value)}, expected ${parameter.expected}: left out`);
+      warn(`attribute "${name}" is ignored: got ${JSON.stringify(value)}, expected ${parameter.expected}`);
     }
   }
   // The newline ends the question; HAProxy makes it of these two characters.
@@ -177,7 +177,7 @@ export function addressProblem(address: Address, { mode, globalOptions }: Balanc
     // To choose an interface takes rights that HAProxy will not give up, and with a user to become it does not start.
     const keepsRights = mode === "file" && !globalOptions.some((line) => /^\s*(user|uid)\s/.test(line));
     if (!keepsRights)
-      return 'HAProxy reaches an address with an IPv6 zone only as the user that it is started as, in a file (mode: file) without "user": use an address without %';
+      return 'an IPv6 zone requires mode: file without a "user" line, so that HAProxy keeps its privileges; use an address without %';
   }
   return isName(serverName(address)) ? null : "its server name would be longer than 200 characters";
 }

@@ -33,12 +33,15 @@ function problemsOfNames({ mode }: BalancerConfig, upstreams: readonly Upstream[
   const problems = upstreams
     .filter(({ name }) => name.includes(":"))
     .map(
-      ({ name }) => `cluster name "${name}" cannot name an upstream: nginx takes what follows ":" for a port`,
+      ({ name }) =>
+        `cluster name "${name}" is not a valid upstream name: nginx reads the part after ":" as a port`,
     );
   const isStream = new Set(upstreams.map(({ protocol }) => protocol === "tcp"));
   // The same file cannot be included in both blocks.
   if (mode === "include" && isStream.size > 1)
-    problems.push("an include file stands in nginx's http or in its stream: make a balancer for each");
+    problems.push(
+      "one nginx include file cannot contain both HTTP and TCP clusters; use a separate load balancer for each",
+    );
   return problems;
 }
 

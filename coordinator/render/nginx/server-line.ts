@@ -35,7 +35,9 @@ export function serverLine(
     place !== "in" ||
     weight === 0;
   if (isBackup && !backups.mayBe)
-    warn('attribute "backup" is left out: nginx has no backups with this algorithm, or where all are');
+    warn(
+      'attribute "backup" is ignored: nginx does not support it with this algorithm, or when all nodes are backups',
+    );
   for (const name in attributes) {
     const lacked = Object.hasOwn(LACKED, name) ? LACKED[name] : undefined;
     if (lacked !== undefined && attributes[name] !== false) warn(`attribute "${name}" ${lacked.words}`);
@@ -52,7 +54,7 @@ export function serverLine(
   const comment = attributes["comment"];
   if (typeof comment !== "string" || comment === "") return `${parts.join(" ")};`;
   if (!hasControlCharacter(comment)) return `${parts.join(" ")}; # ${comment}`;
-  warn(`attribute "comment" holds a control character: left out`);
+  warn(`attribute "comment" is ignored: it contains a control character`);
   return `${parts.join(" ")};`;
 }
 
@@ -67,14 +69,14 @@ function countOf(attributes: NodeAttributes, name: string, warn: Warn, max = COU
   if (value === undefined) return null;
   const count = integerOf(value);
   if (count !== null && count >= 0 && count <= max) return count;
-  return refuse(name, value, `a whole number from 0 to ${max}`, warn);
+  return refuse(name, value, `an integer from 0 to ${max}`, warn);
 }
 
 function timeOf(attributes: NodeAttributes, name: string, warn: Warn): string | null {
   const value = attributes[name];
   if (value === undefined) return null;
   if (TIME.test(String(value))) return String(value);
-  return refuse(name, value, 'a time in whole seconds or more, such as "10s"', warn);
+  return refuse(name, value, 'a duration in whole seconds, minutes, hours or days, such as "10s"', warn);
 }
 
 function flagOf(attributes: NodeAttributes, name: string, warn: Warn): boolean {
@@ -84,6 +86,6 @@ function flagOf(attributes: NodeAttributes, name: string, warn: Warn): boolean {
 }
 
 function refuse(name: string, value: string | number | boolean, expected: string, warn: Warn): null {
-  warn(`attribute "${name}" is ${JSON.stringify(value)}, expected ${expected}: left out`);
+  warn(`attribute "${name}" is ignored: got ${JSON.stringify(value)}, expected ${expected}`);
   return null;
 }

@@ -27,7 +27,7 @@ export function upstreamOf(balancer: BalancerConfig, cluster: ClusterSlice, foun
   const method = methodOf(balancer.algorithm, protocol);
   if (method === undefined)
     found.warnings.push(
-      `cluster "${cluster.name}": algorithm ${balancer.algorithm} needs HTTP: its nodes take turns instead`,
+      `cluster "${cluster.name}": algorithm ${balancer.algorithm} requires HTTP; using round robin instead`,
     );
   // nginx refuses backups beside these, and where it has nothing else.
   const mayBackUp = !/^(hash|random)/.test(method ?? "") && !cluster.nodes.every(isBackup);
@@ -41,7 +41,7 @@ export function upstreamOf(balancer: BalancerConfig, cluster: ClusterSlice, foun
       make: (node, address, warn) => {
         const reach = reachOf(node, address);
         if (reach.kind === "unix" || !reach.host.includes("%")) return serverLine(node, reach, backups, warn);
-        warn("nginx knows no IPv6 zones: use an address without %; the node is left out");
+        warn("nginx does not support IPv6 zones, so the node is omitted; use an address without %");
         return null;
       },
     },

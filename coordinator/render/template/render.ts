@@ -33,7 +33,7 @@ const liquid = new Liquid({
   outputEscape: (value: string | number | boolean | object | null) => {
     const text = typeof value === "object" ? JSON.stringify(value) : String(value);
     // An attribute with a newline in it could add a line of its own to the file.
-    if (hasControlCharacter(text)) throw new Error(`${JSON.stringify(text)} holds a control character`);
+    if (hasControlCharacter(text)) throw new Error(`${JSON.stringify(text)} contains a control character`);
     return text;
   },
 });
@@ -71,7 +71,7 @@ export function renderTemplate(view: BalancerView): Rendering {
       files.push({ role: "config", ...(isOne ? {} : { name: file }), text });
     } catch (thrown) {
       const problem = thrown instanceof LiquidError ? thrown.message : messageOf(thrown);
-      problems.push(`its template${isOne ? "" : ` "${file}"`}: ${problem}`);
+      problems.push(`error in template${isOne ? "" : ` "${file}"`}: ${problem}`);
     }
   }
   if (problems.length > 0) return { kind: "refused", balancer: name, problems };
@@ -100,7 +100,7 @@ function valueOf({ name, type, nodes }: ClusterSlice, warnings: string[]) {
     try {
       return [nodeValue(node)];
     } catch (thrown) {
-      warnings.push(`cluster "${name}": ${messageOf(thrown)}; the node is left out`);
+      warnings.push(`cluster "${name}": ${messageOf(thrown)}; the node is omitted`);
       return [];
     }
   });
