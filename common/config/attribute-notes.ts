@@ -32,6 +32,6 @@ function notesOf(
     const [first] = asking;
     if (first === undefined) return [];
     const more = asking.length === 1 ? "" : ` and ${asking.length - 1} more`;
-    return [`balancer ${name}: "${attribute}" of ${first.addr}${more}: ${words}`];
+    return [`load balancer ${name}: attribute "${attribute}" of ${first.addr}${more}: ${words}`];
   });
 }

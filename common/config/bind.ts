@@ -42,24 +42,24 @@ export function parseBind(text: string): BindReading {
     else if (word === "v6only") options.isIpv6Only = true;
     else if (word === "accept-proxy") options.isBehindProxy = true;
     else if (word === "crt" && options.certificate !== "")
-      return refused("names two certificates: give each a bind of its own, or one file with both");
+      return refused("has two certificates: use a separate bind for each, or one file with both");
     else if (word === "crt") options.certificate = words.shift() ?? "";
     else if (word === "alpn" || word === "proto")
       options.hasHttp2 = (words.shift() ?? "").split(",").includes("h2");
     else if (MEANINGLESS.has(word)) words.splice(0, MEANINGLESS.get(word));
-    else return refused(`has the parameter "${word}", which only HAProxy knows`);
+    else return refused(`has the parameter "${word}", which only HAProxy supports`);
   }
   const { isTls, certificate, hasHttp2, isBehindProxy, isIpv6Only } = options;
   if (isTls !== (certificate !== "")) return refused('needs both "ssl" and "crt FILE" for TLS');
   if (isTls && !CERTIFICATE.test(certificate))
     return refused(
-      "names a certificate that is no plain absolute path: use letters, digits, _ . @ + - and /",
+      "has an invalid certificate path: use an absolute path with letters, digits, _ . @ + - and /",
     );
   const places: ListeningPlace[] = [];
   for (const address of addresses.split(",")) {
     const place = placeOf(address, isIpv6Only);
     if (place === null)
-      return refused("is no place to listen: use :80, 127.0.0.1:80, [::1]:80 or unix@/run/x.sock");
+      return refused("is not a valid listen address: use :80, 127.0.0.1:80, [::1]:80 or unix@/run/x.sock");
     places.push(place);
   }
   return { kind: "read", bind: { places, tls: isTls ? { certificate } : null, hasHttp2, isBehindProxy } };

@@ -44,10 +44,9 @@ export function crossCheck(data: JsonObject, report: Report): void {
 
 function checkFailover(cluster: JsonObject, path: Path, report: Report): void {
   const isTold = listOf(cluster["health_checks"]).some((check) => objectOf(check)["type"] === "info");
-  if (cluster["type"] !== "redis")
-    report(path, "auto belongs to clusters of type redis: no others have a primary");
+  if (cluster["type"] !== "redis") report(path, "auto applies only to clusters of type redis: remove it");
   else if (!isTold)
-    report(path, "auto needs to be told who is the primary: add { type: info } to health_checks");
+    report(path, "auto needs an info check to identify the primary: add { type: info } to health_checks");
 }
 
 function checkNodes(nodes: readonly JsonValue[], path: Path, report: Report): void {
@@ -63,7 +62,7 @@ function checkNodes(nodes: readonly JsonValue[], path: Path, report: Report): vo
     else {
       report(
         [...path, index, ...(isObject(node) ? ["addr"] : [])],
-        `node ${address} stands here a second time: first as ${formatPath([...path, first])}`,
+        `duplicate node ${address}: it is already listed at ${formatPath([...path, first])}`,
         {
           value: written,
         },
@@ -78,7 +77,9 @@ function checkNames(entries: readonly JsonValue[], path: Path, report: Report): 
     const name = isObject(entry) ? entry["name"] : undefined;
     if (typeof name !== "string") continue;
     if (seen.has(name))
-      report([...path, index, "name"], `the name "${name}" is taken by an earlier entry`, { value: name });
+      report([...path, index, "name"], `duplicate name "${name}": an earlier entry already uses it`, {
+        value: name,
+      });
     seen.add(name);
   }
 }
@@ -89,7 +90,7 @@ function checkBalancers(data: JsonObject, report: Report): void {
   for (const { name, namePath, balancer, path, isListedBy } of findBalancers(data)) {
     const first = name === null ? undefined : firstPlaces.get(name);
     if (name !== null && first !== undefined) {
-      report(namePath, `the balancer name "${name}" is taken: ${formatPath(first)}`, {
+      report(namePath, `duplicate load balancer name "${name}": it is already used at ${formatPath(first)}`, {
         value: name,
         isAboutKey: true,
       });
@@ -98,7 +99,7 @@ function checkBalancers(data: JsonObject, report: Report): void {
     const served = typeof balancer["clusters"] === "string" ? [balancer["clusters"]] : balancer["clusters"];
     const names = served === undefined && isListedBy !== null ? [isListedBy] : listOf(served);
     if (names.length === 0 && isListedBy === null) {
-      report([...path, "clusters"], "is missing: name the clusters it serves", {
+      report([...path, "clusters"], "is missing: list the clusters that this load balancer routes to", {
         allowed: Object.keys(clusters).slice(0, 20),
       });
     }
@@ -110,7 +111,7 @@ function checkBalancers(data: JsonObject, report: Report): void {
         report,
       );
       if (names.indexOf(cluster) < index)
-        report([...path, "clusters", index], "stands in the list twice", { value: cluster });
+        report([...path, "clusters", index], "is listed twice", { value: cluster });
     }
     for (const [frontend, value] of Object.entries(objectOf(balancer["frontends"]))) {
       const { cluster: given, role } = objectOf(value);
@@ -119,26 +120,36 @@ function checkBalancers(data: JsonObject, report: Report): void {
       if (!names.includes(cluster)) {
         const candidates = names.filter((served) => typeof served === "string");
         const isNamed = cluster !== frontend;
-        report(isNamed ? [...place, "cluster"] : place, `"${cluster}" is not a cluster of this balancer`, {
-          allowed: candidates,
-          suggestion: nearest(cluster, candidates),
-          isAboutKey: !isNamed,
-        });
+        report(
+          isNamed ? [...place, "cluster"] : place,
+          `"${cluster}" is not one of this load balancer's clusters`,
+          {
+            allowed: candidates,
+            suggestion: nearest(cluster, candidates),
+            isAboutKey: !isNamed,
+          },
+        );
       } else if (role !== undefined && objectOf(clusters[cluster])["type"] !== "redis") {
-        report([...place, "role"], "belongs to clusters of type redis: no others have roles");
+        report([...place, "role"], "applies only to clusters of type redis: remove it");
       } else if (cluster !== frontend && names.includes(frontend)) {
-        report(place, `is called after a cluster and leads to "${cluster}": give it another name`, {
+        report(place, `has the name of one cluster but routes to "${cluster}": rename the frontend`, {
           isAboutKey: true,
         });
       }
     }
     if (balancer["bind"] !== undefined && names.length > 1) {
-      report([...path, "bind"], "says not for which cluster: use frontends, with one bind for each", {
-        isAboutKey: true,
-      });
+      report(
+        [...path, "bind"],
+        "is ambiguous with more than one cluster: use frontends, with a bind for each cluster",
+        {
+          isAboutKey: true,
+        },
+      );
     }
     if (balancer["bind"] !== undefined && balancer["frontends"] !== undefined) {
-      report([...path, "bind"], "stands beside frontends: use one of them", { isAboutKey: true });
+      report([...path, "bind"], "cannot be combined with frontends: remove one of them", {
+        isAboutKey: true,
+      });
     }
   }
 }
@@ -174,7 +185,7 @@ function* findBalancers(data: JsonObject): Iterable<FoundBalancer> {
 function checkCluster(name: JsonValue | undefined, clusters: JsonObject, path: Path, report: Report): void {
   if (typeof name !== "string" || Object.hasOwn(clusters, name)) return;
   const names = Object.keys(clusters);
-  report(path, `there is no cluster "${name}"`, {
+  report(path, `unknown cluster "${name}"`, {
     value: name,
     allowed: names.slice(0, 20),
     suggestion: nearest(name, names),
@@ -192,14 +203,19 @@ function checkTransports(data: JsonObject, report: Report): void {
       transport["passphrase"] !== undefined &&
       transport["passphrase_file"] !== undefined
     )
-      report(["transports", index, "passphrase_file"], "stands beside passphrase: use one of them", {
-        isAboutKey: true,
-      });
-    if (seen.has(type)) report(["transports", index], `a second transport of type ${type}: one is enough`);
+      report(
+        ["transports", index, "passphrase_file"],
+        "cannot be combined with passphrase: remove one of them",
+        {
+          isAboutKey: true,
+        },
+      );
+    if (seen.has(type))
+      report(["transports", index], `duplicate transport of type ${type}: only one is allowed`);
     seen.add(type);
   }
   if (seen.has("http") && objectOf(data["coordinator"])["http"] !== undefined) {
-    report(["coordinator", "http"], "stands beside a transport of type http: use one of them", {
+    report(["coordinator", "http"], "cannot be combined with a transport of type http: remove one of them", {
       isAboutKey: true,
     });
   }
@@ -222,7 +238,7 @@ function checkTiming(transport: JsonObject, path: Path, report: Report): void {
   const key = transport["election_timeout"] === undefined ? "heartbeat_interval" : "election_timeout";
   report(
     [...path, key],
-    `leaves ${formatDuration(electionMs)} for an election and ${formatDuration(heartbeatMs)} between heartbeats: make election_timeout at least ${formatDuration(leastMs)}`,
+    `election_timeout (${formatDuration(electionMs)}) must be at least ${HEARTBEATS_PER_ELECTION} times heartbeat_interval (${formatDuration(heartbeatMs)}): set it to ${formatDuration(leastMs)} or more`,
     { value: transport[key] ?? null },
   );
 }
@@ -250,7 +266,7 @@ function checkListening(data: JsonObject, report: Report): void {
     if (place === undefined || isLoopbackHost(place.host)) continue;
     report(
       path,
-      `would listen beyond this host without TLS: make certificates with \`duckctl tls init\` and name them as coordinator.tls, or use 127.0.0.1:${place.port}`,
+      `a non-loopback address requires TLS: create certificates with \`duckctl tls init\` and set coordinator.tls, or use 127.0.0.1:${place.port}`,
       { value },
     );
   }

@@ -19,7 +19,7 @@ export function expandVariables(text: string, env: Environment): Expansion {
       if (whole === "$$") return "$";
       if (name === undefined) {
         problems.push(
-          `"${whole}" is not a variable: use \${NAME} or \${NAME:-default}, or $$ for a dollar sign`,
+          `"${whole}" is not a valid variable reference: use \${NAME} or \${NAME:-default}, or $$ for a literal dollar sign`,
         );
         return whole;
       }
@@ -27,7 +27,7 @@ export function expandVariables(text: string, env: Environment): Expansion {
       if (value !== undefined && (value !== "" || operator !== ":-")) return value;
       if (operator !== undefined) return fallback ?? "";
       problems.push(
-        `environment variable ${name} is not set: set it, or give a default with \${${name}:-default}`,
+        `environment variable ${name} is not set: set it, or add a default with \${${name}:-default}`,
       );
       return whole;
     },

@@ -87,7 +87,7 @@ export class FileTroubleKeeper {
 
 /** One sentence where the error itself has a page. */
 function describeRefusal(error: unknown, path: string | null): Pick<FileTrouble, "message" | "hint"> {
-  const hint = "mend the file and reload; `validate` tells everything that is wrong with it";
+  const hint = "fix the file and reload; `duckctl config validate FILE` lists all problems";
   if (!(error instanceof ConfigError)) {
     const message = messageOf(error);
     const isNamed = path === null || message.includes(path);

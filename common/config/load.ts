@@ -56,7 +56,7 @@ export function readOwnSections(path: string, env: Environment = process.env): F
 export function readConfigText(path: string): string {
   try {
     const stat = statSync(path);
-    if (stat.isDirectory()) throw unreadable(path, "it is a directory", "Name the file inside it.");
+    if (stat.isDirectory()) throw unreadable(path, "it is a directory", "Specify a file in that directory.");
     if (stat.size > CONFIG_LIMITS.fileBytes) throw tooLarge(path, stat.size);
     const bytes = readFileSync(path);
     if (bytes.length > CONFIG_LIMITS.fileBytes) throw tooLarge(path, bytes.length);
@@ -67,13 +67,13 @@ export function readConfigText(path: string): string {
     if (code === "ENOENT" || code === "ENOTDIR") {
       throw unreadable(
         path,
-        "there is no such file",
-        "Name another with -c FILE, or write one: `clusters:` is enough to begin with.",
+        "no such file",
+        "Specify another file with -c FILE, or create this one. A file with only `clusters:` is valid.",
         thrown,
       );
     }
     if (code === "EACCES")
-      throw unreadable(path, "permission denied", "Run as a user that may read it.", thrown);
+      throw unreadable(path, "permission denied", "Run as a user that can read the file.", thrown);
     if (code === "ERR_ENCODING_INVALID_ENCODED_DATA") {
       throw unreadable(
         path,
@@ -109,7 +109,10 @@ function check(
   env: Environment,
 ): FileConfig | undefined {
   if (!isObject(data)) {
-    source.report([], "expected a mapping with clusters, balancers, transports, coordinator or agent");
+    source.report(
+      [],
+      "expected a mapping with clusters, balancers, notifications, transports, coordinator or agent",
+    );
     return undefined;
   }
   // What could not even be read as a value stands as null by now; judging it again would only repeat that.
@@ -131,8 +134,7 @@ function check(
   return normalise(parsed.data, { baseDirectory, hostName: hostname(), stateDirs }, report);
 }
 
-const STRAY_CLUSTER_KEY =
-  "belongs inside a cluster: put it below clusters, and there below the cluster's name";
+const STRAY_CLUSTER_KEY = "is a cluster setting: move it under clusters.NAME";
 
 function isStrayClusterKey(path: readonly PathSegment[]): boolean {
   const [key] = path;
@@ -148,5 +150,9 @@ function unreadable(path: string, why: string, hint?: string, cause?: unknown): 
 
 function tooLarge(path: string, bytes: number): ClusterduckError {
   const limit = CONFIG_LIMITS.fileBytes / 1024 / 1024;
-  return unreadable(path, `it has ${bytes} bytes, at most ${limit} MiB are read`, "Is it the right file?");
+  return unreadable(
+    path,
+    `the file has ${bytes} bytes, the limit is ${limit} MiB`,
+    "Check that this is the right file.",
+  );
 }

@@ -17,7 +17,7 @@ export function readNodeAttributes(given: Readonly<Record<string, unknown>>): No
   if (Object.hasOwn(given, "addr")) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
-      'Invalid attribute "addr": the address is given before the attributes and cannot be one of them',
+      'Invalid attribute "addr": specify the address separately, not as an attribute',
     );
   }
   const size = Object.entries(given).reduce(
@@ -27,14 +27,14 @@ export function readNodeAttributes(given: Readonly<Record<string, unknown>>): No
   if (size > SIZE_MAX) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
-      `The attributes of a node have ${size} characters, expected at most ${SIZE_MAX}`,
+      `The node's attributes have ${size} characters in total, the limit is ${SIZE_MAX}`,
     );
   }
   // The schema would pass over it, and no message could carry it: it must not vanish without a word.
   if (Object.hasOwn(given, UNUSABLE_KEY)) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
-      `Invalid attribute "${UNUSABLE_KEY}": is a word of the language: use another name`,
+      `Invalid attribute "${UNUSABLE_KEY}": is a reserved name: use another name`,
     );
   }
   const parsed = nodeAttributes.safeParse(given, { error: noteAllowed });

@@ -129,7 +129,7 @@ function toBalancers(file: FileEntries, paths: Paths, report: Report): BalancerC
       if (isTcp.size > 1)
         report(
           path,
-          "mixes HTTP and TCP in one file, which nginx includes in different blocks: make two balancers",
+          "mixes HTTP and TCP clusters, which nginx includes in different blocks: define one load balancer for each protocol",
         );
     }
     return {
@@ -173,7 +173,7 @@ function reportLongSockets(target: ProxyTargetConfig, place: readonly PathSegmen
     if (bytes <= SOCKET_PATH_BYTES_MAX) continue;
     report(
       [...place, ...key],
-      `the path ${JSON.stringify(path)} has ${bytes} bytes, and a socket of HAProxy at most ${SOCKET_PATH_BYTES_MAX}: choose a shorter one, such as /run/haproxy/admin.sock`,
+      `the path ${JSON.stringify(path)} has ${bytes} bytes, the limit for an HAProxy socket is ${SOCKET_PATH_BYTES_MAX}: use a shorter one, such as /run/haproxy/admin.sock`,
     );
   }
 }
@@ -360,7 +360,7 @@ class Paths {
     if (isAbsolute(path) || this.#base !== null) return this.local(path);
     this.#report(
       place,
-      `the path ${JSON.stringify(path)} is relative to a file that is not here: use an absolute path`,
+      `the relative path ${JSON.stringify(path)} cannot be resolved in a configuration sent through the API: use an absolute path`,
     );
     return path;
   }

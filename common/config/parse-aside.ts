@@ -72,8 +72,11 @@ async function askReader(question: ParseQuestion): Promise<ParseAnswer> {
   try {
     const { signal } = over;
     const ended = once(child, "exit", { signal }).then(([code, by]) => {
-      const how = code === null ? `was ended by ${by}` : `ended with exit code ${code}`;
-      throw new ClusterduckError("COMMAND_FAILED", `Cannot read "${question.fileName}": its reader ${how}`);
+      const how = code === null ? `was killed by ${by}` : `exited with code ${code}`;
+      throw new ClusterduckError(
+        "COMMAND_FAILED",
+        `Cannot read "${question.fileName}": the parser process ${how}`,
+      );
     });
     const said = once(child, "message", { signal }) as Promise<[ParseAnswer]>;
     child.send(question);

@@ -1,4 +1,5 @@
 import { ClusterduckError } from "../errors.js";
+import { counted } from "../plural.js";
 import type { JsonValue } from "./model.js";
 
 export type PathSegment = string | number;
@@ -31,10 +32,9 @@ export class ConfigError extends ClusterduckError {
   readonly problems: readonly ConfigProblem[];
 
   constructor(fileName: string, problems: readonly ConfigProblem[]) {
-    const count = problems.length === 1 ? "1 problem" : `${problems.length} problems`;
     super(
       "CONFIG_INVALID",
-      `Cannot use configuration "${printable(fileName)}": ${count}\n\n${formatProblems(problems)}`,
+      `Cannot use configuration "${printable(fileName)}": ${counted(problems.length, "problem")}\n\n${formatProblems(problems)}`,
     );
     this.problems = problems;
   }

@@ -36,9 +36,9 @@ export const PROXY_RULES: Readonly<Record<ProxyKind, ProxyRules>> = {
       ...["static-rr", "first", "hash", "rdp-cookie", "sticky"],
     ],
     lacks: {},
-    attributes: { weight: { over: 256, words: "HAProxy's largest is 256: it gets that" } },
+    attributes: { weight: { over: 256, words: "reduced to 256, the maximum in HAProxy" } },
     lineProblem: (line) =>
-      /;\s*$/.test(line) ? `is a line of nginx's: HAProxy's have no ";" at their end` : null,
+      /;\s*$/.test(line) ? `is nginx syntax: HAProxy directives do not end with ";"` : null,
   },
   nginx: {
     title: "nginx",
@@ -47,27 +47,29 @@ export const PROXY_RULES: Readonly<Record<ProxyKind, ProxyRules>> = {
     reloadSignal: "SIGHUP",
     algorithms: ["roundrobin", "leastconn", "random", ...HASHES],
     lacks: {
-      check:
-        'is nothing that nginx can do: what comes nearest are the node attributes "max_fails" and "fail_timeout"',
+      check: 'is not supported by nginx: use the node attributes "max_fails" and "fail_timeout" instead',
       agent_check:
-        'is nothing that nginx can do: what comes nearest are the node attributes "max_fails" and "fail_timeout"',
-      slow_start: "would cost nginx a reload for every step: use 0s, or leave it out",
-      stats_socket: "is nothing that nginx has: leave it out, its processes show what it runs",
+        'is not supported by nginx: use the node attributes "max_fails" and "fail_timeout" instead',
+      slow_start:
+        "is not supported by nginx, which would need a reload for each weight step: use 0s, or remove it",
+      stats_socket: "is not supported by nginx: remove it",
     },
     attributes: {
       maxconn: {
         words:
-          'nginx has no queue: left out, so that nobody who comes beyond is answered 502; "max_conns" would do that',
+          'ignored, because nginx has no request queue; "max_conns" sets a limit, but excess requests get status 502',
       },
-      route: { words: "needs nginx Plus: left out" },
-      slow_start: { words: "needs nginx Plus: left out" },
-      service: { words: "needs nginx 1.27.3 and a resolver: left out" },
-      resolve: { words: "needs nginx 1.27.3 and a resolver: left out" },
-      ssl: { words: `is none of nginx's servers: write "proxy_pass https://…" in a file of your own` },
+      route: { words: "ignored, because it requires nginx Plus" },
+      slow_start: { words: "ignored, because it requires nginx Plus" },
+      service: { words: "ignored, because it requires nginx 1.27.3 and a resolver" },
+      resolve: { words: "ignored, because it requires nginx 1.27.3 and a resolver" },
+      ssl: {
+        words: `ignored, because nginx has no such server parameter: use "proxy_pass https://…" in your own nginx configuration`,
+      },
     },
     lineProblem: (line) => {
       if (/[;{}]\s*(#.*)?$/.test(line) || /^\s*(#|$)/.test(line)) return null;
-      return `is no line of nginx's, which end in ";"${equivalentOf(line, "nginx")}`;
+      return `is not an nginx directive, which must end with ";"${equivalentOf(line, "nginx")}`;
     },
   },
   envoy: {
@@ -77,30 +79,31 @@ export const PROXY_RULES: Readonly<Record<ProxyKind, ProxyRules>> = {
     reloadSignal: null,
     algorithms: ["roundrobin", "leastconn", "random", ...HASHES],
     lacks: {
-      agent_check: "is nothing that Envoy can do: what comes nearest is check: true",
-      stats_socket: 'is nothing that Envoy has: give it "admin", where it can be asked',
+      agent_check: "is not supported by Envoy: use check: true instead",
+      stats_socket: 'is not supported by Envoy: use "admin" instead',
     },
     attributes: Object.fromEntries(
       ["cookie", "send-proxy", "send-proxy-v2", "minconn", "source"].map((name) => [
         name,
-        { words: "Envoy has nothing for it: left out" },
+        { words: "ignored, because Envoy does not support it" },
       ]),
     ),
-    lineProblem: (line) => `cannot be given to Envoy, which has no lines${equivalentOf(line, "envoy")}`,
+    lineProblem: (line) =>
+      `cannot be used, because Envoy does not accept raw directives${equivalentOf(line, "envoy")}`,
   },
   template: {
-    title: "the template's program",
+    title: "the templated proxy",
     program: "",
     modes: ["file"],
     reloadSignal: "SIGHUP",
     algorithms: ["roundrobin"],
     lacks: {
-      agent_check: "means nothing to a template: leave it out",
-      slow_start: "means nothing to a template: leave it out",
-      stats_socket: "means nothing to a template: leave it out",
+      agent_check: "is not supported by type: template: remove it",
+      slow_start: "is not supported by type: template: remove it",
+      stats_socket: "is not supported by type: template: remove it",
     },
     attributes: {},
-    lineProblem: () => 'belongs into "template"',
+    lineProblem: () => 'cannot be used with type: template: write it in "template"',
   },
 };
 
@@ -110,31 +113,43 @@ export function isProxyKind(word: string): word is ProxyKind {
 
 /** Lines of HAProxy's that people have, and what says the same elsewhere. */
 const EQUIVALENTS: readonly (readonly [RegExp, Readonly<Record<"nginx" | "envoy", string>>])[] = [
-  [/^option\s+httpchk\b/, both('"health_checks" of the cluster')],
-  [/^balance\b/, both('"algorithm"')],
-  [/^mode\b/, both('"protocol"')],
-  [/^bind\b/, both('"bind" or "frontends"')],
-  [/^server\b/, both('"nodes" of the cluster')],
+  [/^option\s+httpchk\b/, both(`use the cluster's "health_checks" instead`)],
+  [/^balance\b/, both('use "algorithm" instead')],
+  [/^mode\b/, both('use "protocol" instead')],
+  [/^bind\b/, both('use "bind" or "frontends" instead')],
+  [/^server\b/, both(`use the cluster's "nodes" instead`)],
   [
     /^retries\b/,
     {
-      nginx: '"proxy_next_upstream_tries N;"',
-      envoy: "nothing: a failed connection is tried again elsewhere",
+      nginx: 'use "proxy_next_upstream_tries N;" instead',
+      envoy: "remove it: failed connections are retried on another node",
     },
   ],
-  [/^timeout\s+connect\b/, { nginx: '"proxy_connect_timeout TIME;"', envoy: '"connect_timeout"' }],
+  [
+    /^timeout\s+connect\b/,
+    { nginx: 'use "proxy_connect_timeout TIME;" instead', envoy: 'use "connect_timeout" instead' },
+  ],
   [
     /^timeout\s+server\b/,
-    { nginx: '"proxy_read_timeout TIME;"', envoy: "nothing: an answer may take its time" },
+    { nginx: 'use "proxy_read_timeout TIME;" instead', envoy: "remove it: responses have no timeout" },
   ],
   [
     /^timeout\s+client\b/,
-    { nginx: '"client_body_timeout TIME;"', envoy: "nothing: a client may take its time" },
+    { nginx: 'use "client_body_timeout TIME;" instead', envoy: "remove it: clients have no timeout" },
   ],
-  [/^maxconn\b/, { nginx: '"worker_connections N;" in "events"', envoy: 'the node attribute "maxconn"' }],
-  [/^nbthread\b/, { nginx: '"worker_processes N;"', envoy: 'Envoy\'s own option "--concurrency N"' }],
-  [/^http-reuse\b/, both("nothing: connections to nodes are kept and shared")],
-  [/^option\s+forwardfor\b/, both("nothing: X-Forwarded-For is always sent")],
+  [
+    /^maxconn\b/,
+    {
+      nginx: 'use "worker_connections N;" in "events" instead',
+      envoy: 'use the node attribute "maxconn" instead',
+    },
+  ],
+  [
+    /^nbthread\b/,
+    { nginx: 'use "worker_processes N;" instead', envoy: 'start Envoy with "--concurrency N" instead' },
+  ],
+  [/^http-reuse\b/, both("remove it: connections to nodes are always reused")],
+  [/^option\s+forwardfor\b/, both("remove it: X-Forwarded-For is always sent")],
 ];
 
 function both(words: string): Readonly<Record<"nginx" | "envoy", string>> {
@@ -143,5 +158,5 @@ function both(words: string): Readonly<Record<"nginx" | "envoy", string>> {
 
 function equivalentOf(line: string, kind: "nginx" | "envoy"): string {
   const found = EQUIVALENTS.find(([pattern]) => pattern.test(line.trim()));
-  return found === undefined ? "" : `; what comes nearest is ${found[1][kind]}`;
+  return found === undefined ? "" : `; ${found[1][kind]}`;
 }

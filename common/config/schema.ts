@@ -6,11 +6,19 @@ import { name } from "./schema/values.js";
 
 /** The whole file. Clusters at the top level have been moved below `clusters` before this sees them. */
 export const fileSchema = z.strictObject({
-  clusters: z.record(name, cluster).prefault({}).describe("What is watched, by name"),
-  balancers: z.record(name, namedBalancer).prefault({}).describe("Proxies over several clusters, by name"),
-  transports: z.array(transport).prefault([]).describe("Where coordinators meet and where HTTP is served"),
-  coordinator: coordinator.prefault({}).describe("This host's duck-coordinator"),
-  agent: agent.prefault({}).describe("This host's duck-agent"),
+  clusters: z.record(name, cluster).prefault({}).describe("Groups of nodes to check, by name"),
+  balancers: z
+    .record(name, namedBalancer)
+    .prefault({})
+    .describe("Load balancers that route to one or more clusters, by name"),
+  transports: z
+    .array(transport)
+    .prefault([])
+    .describe(
+      "Raft connections between coordinators (type raft), and an alternative to coordinator.http (type http)",
+    ),
+  coordinator: coordinator.prefault({}).describe("Settings for duck-coordinator on this host"),
+  agent: agent.prefault({}).describe("Settings for duck-agent on this host"),
 });
 export type FileEntries = z.output<typeof fileSchema>;
 

@@ -50,8 +50,8 @@ export function unmaskSecrets(text: string, texts: readonly string[], key: strin
     if (value === undefined) {
       throw new ClusterduckError(
         "CONFIG_INVALID",
-        `Cannot use the configuration: ${node.value} stands for a secret that no known one has`,
-        { hint: "write the secret itself there, or take a new text: duckctl config show" },
+        `Cannot use the configuration: ${node.value} does not match a secret in any stored revision`,
+        { hint: "replace it with the real secret, or start again from the output of: duckctl config show" },
       );
     }
     return [{ start: node.range[0], end: node.range[1], word: JSON.stringify(value) }];

@@ -64,8 +64,8 @@ export function plainValue(text: string): JsonValue {
 }
 
 export function yamlHint(code: string, at: string): string {
-  if (code === "TAB_AS_INDENT" || at.startsWith("\t")) return " (indent with spaces, not with tabs)";
-  if (code === "MULTIPLE_DOCS") return " (one file holds one document: remove the --- line)";
+  if (code === "TAB_AS_INDENT" || at.startsWith("\t")) return " (indent with spaces, not tabs)";
+  if (code === "MULTIPLE_DOCS") return " (only one YAML document is allowed: remove the --- line)";
   return "";
 }
 

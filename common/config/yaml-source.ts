@@ -106,14 +106,14 @@ export class YamlSource {
         return this.#abort(
           node,
           path,
-          `aliases (*name) add up to more than ${CONFIG_LIMITS.aliasedValues} values`,
+          `aliases (*name) expand to more than ${CONFIG_LIMITS.aliasedValues} values`,
         );
       }
     }
     if (isAlias(node)) {
       const target = node.resolve(this.#document as Document);
       if (target === undefined)
-        return this.#reject(node, path, `there is no anchor &${node.source} before this alias`);
+        return this.#reject(node, path, `anchor &${node.source} is not defined before this alias`);
       if (aliases.includes(target)) return this.#abort(node, path, `alias *${node.source} contains itself`);
       return this.#read(target, path, depth + 1, [...aliases, target]);
     }
@@ -147,7 +147,7 @@ export class YamlSource {
         this.#reject(
           pair.key,
           keyPath,
-          `the key "${name}" stands here a second time: first in line ${first.line}`,
+          `duplicate key "${name}": it is already set on line ${first.line}`,
           true,
         );
       } else {
@@ -165,18 +165,18 @@ export class YamlSource {
     const { value } = node;
     if (value === null || typeof value === "boolean") return value;
     if (typeof value === "number") {
-      if (!Number.isFinite(value)) return this.#reject(node, path, "is not a number that can be used here");
+      if (!Number.isFinite(value)) return this.#reject(node, path, "must be a finite number");
       if (Number.isInteger(value) && !Number.isSafeInteger(value)) {
         return this.#reject(
           node,
           path,
-          `is too large for an exact number: write it in quotes if it is a text`,
+          `is too large to store exactly as a number: put it in quotes if it is text`,
         );
       }
       return value;
     }
     if (typeof value !== "string")
-      return this.#reject(node, path, "is neither text, number, true, false nor null");
+      return this.#reject(node, path, "must be text, a number, true, false or null");
     if (!value.includes("$") || belongsToShell(path)) return value;
     const { text, problems } = expandVariables(value, this.#env);
     for (const problem of problems) {
@@ -184,7 +184,7 @@ export class YamlSource {
       this.#reject(
         node,
         path,
-        isHidden ? "holds a dollar sign that begins no variable: write it as $$" : problem,
+        isHidden ? "contains an invalid variable reference: write $$ for a literal dollar sign" : problem,
       );
     }
     // What an unquoted variable brings in is read as if it had been written there.

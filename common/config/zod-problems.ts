@@ -1,4 +1,5 @@
 import type { z } from "zod";
+import { counted } from "../plural.js";
 import type { JsonValue } from "./model.js";
 import { isSecret } from "./problem.js";
 import type { PathSegment } from "./problem.js";
@@ -67,9 +68,7 @@ function reportIssue(issue: Issue, path: readonly PathSegment[], data: JsonValue
       const [inner] = issue.issues;
       report(
         path,
-        inner === undefined || inner.message.startsWith(MARK)
-          ? "is not a name that can be used here"
-          : inner.message,
+        inner === undefined || inner.message.startsWith(MARK) ? "is not a valid name" : inner.message,
         {
           isAboutKey: true,
         },
@@ -80,7 +79,7 @@ function reportIssue(issue: Issue, path: readonly PathSegment[], data: JsonValue
       const values = issue.values.map(String);
       if (value === undefined) report(path, "is missing", { allowed: values });
       else
-        report(path, own ?? `${show(value)} is not one of the values`, {
+        report(path, own ?? `${show(value)} is not an allowed value`, {
           value,
           allowed: values,
           suggestion: nearestTo(value, values),
@@ -104,10 +103,10 @@ function reportUnion(
     if (typeof value !== "string")
       return report(
         path,
-        value === undefined ? "is missing" : (words.own ?? `${show(value)} is not one of the values`),
+        value === undefined ? "is missing" : (words.own ?? `${show(value)} is not an allowed value`),
         { value, allowed: words.allowed },
       );
-    return report(path, words.own ?? `${show(value)} is not one of the values`, {
+    return report(path, words.own ?? `${show(value)} is not an allowed value`, {
       value,
       allowed: words.allowed,
       suggestion: nearest(value, words.allowed),
@@ -144,12 +143,12 @@ function isOutsideMismatch(issue: Issue): boolean {
 
 function expectations(issue: Issue | undefined): string[] {
   if (issue === undefined) return [];
-  if (issue.path.length > 0 || issue.code === "unrecognized_keys") return ["a mapping of another form"];
+  if (issue.path.length > 0 || issue.code === "unrecognized_keys") return ["a mapping with different keys"];
   if (issue.code === "invalid_union") return issue.errors.flatMap(([first]) => expectations(first));
   if (issue.code === "invalid_type") return [typeName(issue.expected)];
   if (issue.code === "invalid_value")
     return [issue.values.map((value) => show(value as JsonValue)).join(", ")];
-  return [issue.message.startsWith(MARK) ? "another form" : `a value that fits (${issue.message})`];
+  return [issue.message.startsWith(MARK) ? "a different format" : `a valid value (${issue.message})`];
 }
 
 function describe(issue: Issue, value: JsonValue | undefined): string {
@@ -169,17 +168,17 @@ function describe(issue: Issue, value: JsonValue | undefined): string {
     case "too_big":
       return `${measured(issue.origin, value)} must be at most ${String(issue.maximum)}`;
     case "invalid_format":
-      return `${show(value)} does not have the form that is needed`;
+      return `${show(value)} has an invalid format`;
     case "not_multiple_of":
       return `must be a multiple of ${issue.divisor}`;
     default:
-      return `${show(value)} cannot be used here`;
+      return `${show(value)} is not allowed here`;
   }
 }
 
 function measured(origin: string, value: JsonValue | undefined): string {
-  if (origin === "string" && typeof value === "string") return `has ${value.length} characters,`;
-  if (Array.isArray(value)) return `has ${value.length} entries,`;
+  if (origin === "string" && typeof value === "string") return `has ${counted(value.length, "character")},`;
+  if (Array.isArray(value)) return `has ${counted(value.length, "entry", "entries")},`;
   return `is ${show(value)},`;
 }
 
@@ -199,7 +198,7 @@ function typeName(expected: string): string {
 
 function kindOf(value: JsonValue): string {
   if (value === null) return "nothing";
-  if (value === HIDDEN) return "something else";
+  if (value === HIDDEN) return "another type (value hidden)";
   if (Array.isArray(value)) return "a list";
   if (typeof value === "object") return "a mapping";
   return typeof value === "string" ? `the text ${show(value)}` : show(value);

@@ -1,10 +1,10 @@
-/** A proxy kind: Caddy's configuration, in which /NAME/ leads to the nodes of the cluster NAME. */
+/** A custom load balancer type: renders a Caddy configuration that routes /NAME/ to the nodes of cluster NAME. */
 export const apiVersion = 1;
 
 /** @type {import("clusterduck/extension").ProxyKind<{ listen: string }>} */
 export const proxyKind = {
   options({ listen = ":8080" }) {
-    if (typeof listen !== "string") throw new Error('listen is no address: use for example ":8080"');
+    if (typeof listen !== "string") throw new Error('listen must be an address, such as ":8080"');
     return { listen };
   },
 

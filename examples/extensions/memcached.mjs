@@ -1,4 +1,4 @@
-/** A check: is this memcached, and does it have room for more clients? */
+/** A custom health check: the node is memcached, and is below its connection limit. */
 import { connect } from "node:net";
 
 export const apiVersion = 1;
@@ -6,15 +6,14 @@ export const apiVersion = 1;
 /** @type {import("clusterduck/extension").Check<{ full: number }>} */
 export const check = {
   options({ full = 0.9 }) {
-    if (typeof full !== "number")
-      throw new Error("full is no number: use a share of its connections, such as 0.9");
+    if (typeof full !== "number") throw new Error("full must be a fraction of max_connections, such as 0.9");
     return { full };
   },
 
   async run({ host, port }, { options, signal }) {
     const { curr_connections: taken, max_connections: most } = await statsOf(host, port, signal);
-    if (taken === undefined || most === undefined) throw new Error("what answers there is no memcached");
-    if (taken / most > options.full) return { degraded: `${taken} of its ${most} connections are taken` };
+    if (taken === undefined || most === undefined) throw new Error("the response is not from memcached");
+    if (taken / most > options.full) return { degraded: `${taken} of ${most} connections are in use` };
   },
 };
 

@@ -12,27 +12,30 @@ const REFUSED_COMMANDS: Readonly<Record<string, string>> = {
   PSUBSCRIBE: "use PUBLISH",
   SSUBSCRIBE: "use SPUBLISH",
   MONITOR: "use PING",
-  QUIT: "leave it out",
-  RESET: "leave it out",
+  QUIT: "remove it",
+  RESET: "remove it",
   SYNC: "use type: info",
   PSYNC: "use type: info",
 };
 
 const words = z
   .union([
-    z.array(word).min(1, "is empty: give the command's name and its arguments"),
+    z.array(word).min(1, "is empty: list the command name and its arguments"),
     z
       .string()
       .regex(
         /^[^\s"']+( +[^\s"']+)*$/,
-        "is not a plain command: write it as a list of words, such as [SET, key, value]",
+        "contains quotes or extra whitespace: write the command as a list, such as [SET, key, value]",
       )
       .transform((text) => text.split(/ +/)),
   ])
   .superRefine(([name = ""], context) => {
     const advice = REFUSED_COMMANDS[name.toUpperCase()];
     if (advice === undefined) return;
-    context.addIssue({ code: "custom", message: `${name} would end the check's own connection: ${advice}` });
+    context.addIssue({
+      code: "custom",
+      message: `${name} would disrupt the health check's connection: ${advice}`,
+    });
   });
 
 /** The kinds of reply that can be told apart: `nil` is an absent value, `status` is a text as well. */
@@ -52,7 +55,7 @@ export const basicOptions = z.strictObject({
   ...redisConnectionShape,
   commands: z
     .array(z.union([words, z.strictObject({ command: words, expect: expectation.optional() })]))
-    .min(1, "is empty: give at least one command, such as [PING]")
+    .min(1, "is empty: list at least one command, such as [PING]")
     .max(64)
     .default(() => [["PING"]]),
 });

@@ -10,6 +10,6 @@ export const execOptions = z.strictObject({
     .string()
     .regex(
       /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/,
-      "is not a name of an entry in exec_checks: use letters, digits, _ . and -",
+      "must be the name of an entry in exec_checks: use letters, digits, _ . and -",
     ),
 });

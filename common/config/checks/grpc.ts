@@ -11,7 +11,9 @@ export const grpcOptions = z.strictObject({
   /** Sent with every request, for example an authorization header. */
   metadata: z
     .record(
-      z.string().regex(/^[0-9a-z_.-]+$/, "is not a metadata key: use lower case letters, digits, _ . and -"),
+      z
+        .string()
+        .regex(/^[0-9a-z_.-]+$/, "is not a valid metadata key: use lowercase letters, digits, _ . and -"),
       wordText,
     )
     .default({}),

@@ -9,7 +9,7 @@ import { absolutePath } from "./parts.js";
 export const byteCount = byteSize({
   minBytes: 1,
   maxBytes: 64 * 2 ** 20,
-  advice: "use 64KiB or 1MiB, at least 1 byte and at most 64MiB",
+  advice: "use a value such as 64KiB, from 1 byte to 64MiB",
 });
 
 /** A path, or a whole URL of one of the schemes. The connection goes to the node; host and SNI are the URL's. */
@@ -23,14 +23,14 @@ export function targetUrl(schemes: readonly string[]) {
 function problemOfUrl(text: string, schemes: readonly string[]): string | null {
   const advice = `use a path such as /health, or ${schemes.map((scheme) => `${scheme}://`).join(" or ")} with host and path`;
   if (text !== text.trim() || /[\s\u0000-\u001f\u007f]/.test(text))
-    return `holds spaces or control characters: ${advice}`;
-  if (!URL.canParse(text, "http://node/")) return `cannot be read as a URL: ${advice}`;
+    return `contains spaces or control characters: ${advice}`;
+  if (!URL.canParse(text, "http://node/")) return `is not a valid URL: ${advice}`;
   if (text.startsWith("/") && !text.startsWith("//")) return null;
   if (!URL.canParse(text)) return `is neither a path nor a URL: ${advice}`;
   const url = new URL(text);
   if (!schemes.includes(url.protocol.slice(0, -1)) || url.hostname === "")
-    return `is not a URL to check: ${advice}`;
-  if (url.username !== "" || url.password !== "") return "holds credentials: use basic_auth";
+    return `has an unsupported scheme or no host: ${advice}`;
+  if (url.username !== "" || url.password !== "") return "must not contain credentials: use basic_auth";
   return null;
 }
 
@@ -51,24 +51,22 @@ export const requestHeaders = z
   });
 
 function problemOfHeader(name: string, value: string): string | null {
-  if (!HEADER_NAME.test(name)) return "is not a header name: use letters, digits and -";
-  if (FRAMING.test(name)) return "frames the message and cannot be set: leave it out";
+  if (!HEADER_NAME.test(name)) return "is not a valid header name: use letters, digits and -";
+  if (FRAMING.test(name)) return "is a reserved header that clusterduck controls: remove it";
   return HEADER_VALUE.test(value)
     ? null
-    : "holds characters that no header can carry: use printable Latin text";
+    : "contains characters that are not allowed in a header: use printable Latin-1 text";
 }
 
 export const basicAuth = z
   .strictObject({
-    username: z
-      .string()
-      .regex(/^[^:\u0000-\u001f]*$/, "holds a colon or control characters: HTTP cannot carry those"),
+    username: z.string().regex(/^[^:\u0000-\u001f]*$/, "must not contain a colon or control characters"),
     password: z.string().optional(),
     /** Read again when it changes. */
     password_file: absolutePath.optional(),
   })
   .refine((auth) => (auth.password === undefined) !== (auth.password_file === undefined), {
-    message: "needs either password or password_file: give one of them",
+    message: "needs exactly one of password and password_file",
   });
 export type BasicAuth = z.infer<typeof basicAuth>;
 

@@ -12,11 +12,11 @@ import {
 const code = z.int().min(100).max(599);
 const range = z
   .string()
-  .regex(/^[1-5](\d\d(-[1-5]\d\d)?|xx)$/, "is not a status: use 200, 200-299 or 2xx")
+  .regex(/^[1-5](\d\d(-[1-5]\d\d)?|xx)$/, "is not an HTTP status: use 200, 200-299 or 2xx")
   .refine((text) => Number(text.slice(0, 3)) <= Number(text.slice(4) || "599") || text.endsWith("xx"), {
     message: "is an empty range: put the lower status first",
   });
-const STATUS_ADVICE = { error: "is not a status: use 200, 200-299, 2xx or a list of them" };
+const STATUS_ADVICE = { error: "is not an HTTP status: use 200, 200-299, 2xx or a list of them" };
 const statuses = z
   .union([code, range, z.array(z.union([code, range], STATUS_ADVICE)).min(1)], STATUS_ADVICE)
   .transform((value) => (Array.isArray(value) ? value : [value]));
@@ -35,19 +35,18 @@ const bodyExpectation = z.union(
         json: jsonMatches.optional(),
       })
       .refine((expectation) => Object.values(expectation).some((value) => value !== undefined), {
-        message: "asks for nothing: use contains, not_contains, equals, regex or json",
+        message: "is empty: set contains, not_contains, equals, regex or json",
       }),
   ],
   {
-    error:
-      "is not an expectation: use text, or one or more of contains, not_contains, equals, regex and json",
+    error: "expected text, or a mapping with contains, not_contains, equals, regex or json",
   },
 );
 
 /** YAML reads `1.1` and `2` as numbers. */
 const version = z
   .union([z.literal(1.1), z.literal(2), z.literal("1.1"), z.literal("2"), z.literal("auto")], {
-    error: "is not a version: use 1.1, 2 or auto",
+    error: "is not a supported HTTP version: use 1.1, 2 or auto",
   })
   .transform((value) => String(value) as "1.1" | "2" | "auto");
 
@@ -60,9 +59,9 @@ export const httpOptions = z
     url: targetUrl(["http", "https"]).default("/"),
     method: z
       .string()
-      .regex(/^[A-Za-z]{1,20}$/, "is not a method: use GET, HEAD, POST or another word")
+      .regex(/^[A-Za-z]{1,20}$/, "is not an HTTP method: use one such as GET, HEAD or POST")
       .transform((text) => text.toUpperCase())
-      .refine((text) => text !== "CONNECT", { message: "cannot be checked: use GET or HEAD" })
+      .refine((text) => text !== "CONNECT", { message: "CONNECT is not supported: use GET or HEAD" })
       .default("GET"),
     headers: requestHeaders.default({}),
     body: z.string().optional(),
@@ -91,23 +90,23 @@ export const httpOptions = z
     (options) => options.tls === undefined || options.tls === false || !options.url.startsWith("http:"),
     {
       path: ["tls"],
-      message: "is set for an http:// URL: use https:// or a path",
+      message: "cannot be used with an http:// URL: use https:// or a path",
     },
   )
   .refine((options) => options.tls !== false || !options.url.startsWith("https:"), {
     path: ["tls"],
-    message: "is false for an https:// URL: use http:// or leave tls out",
+    message: "cannot be false with an https:// URL: use http:// or remove tls",
   })
   .refine((options) => options.basic_auth === undefined || options.bearer_token_file === undefined, {
     path: ["bearer_token_file"],
-    message: "is set beside basic_auth: only one of them can be sent",
+    message: "cannot be combined with basic_auth: remove one of them",
   })
   .refine((options) => options.body === undefined || !["GET", "HEAD"].includes(options.method), {
     path: ["body"],
-    message: "is set for a GET or HEAD: use method: POST",
+    message: "cannot be sent with GET or HEAD: use method: POST",
   })
   .refine((options) => options.method !== "HEAD" || options.expect_body === undefined, {
     path: ["expect_body"],
-    message: "is set for HEAD, whose answers have no body: use GET",
+    message: "cannot be used with HEAD, because the response has no body: use method: GET",
   });
 export type HttpOptions = z.infer<typeof httpOptions>;

@@ -26,31 +26,33 @@ export const CHECK_OPTIONS = {
 } as const satisfies Readonly<Record<CheckType, z.ZodObject>>;
 
 const common = {
-  name: name.optional().describe("Unique in its cluster; default: the type, numbered when it repeats"),
+  name: name
+    .optional()
+    .describe("Unique name in the cluster. Default: the type, with a number if it repeats"),
   every: duration({ ...TIMER, minMs: 10 })
     .optional()
-    .describe("Time between two looks; default 1s"),
+    .describe("Interval between checks. Default: 1s"),
   interval: duration({ ...TIMER, minMs: 10 })
     .optional()
-    .describe("Another word for every"),
+    .describe("Alias of every"),
   interval_after_fail: duration({ ...TIMER, minMs: 10 })
     .optional()
     .describe(
-      "Time between two looks while the check fails, to see a return sooner; one longer than every changes nothing",
+      "Interval while the check is failing, to detect recovery sooner. Ignored unless shorter than every",
     ),
-  timeout: durationOr(DEFAULTS.timeoutMs, TIMER).describe("A check that takes longer has failed"),
+  timeout: durationOr(DEFAULTS.timeoutMs, TIMER).describe("The check fails if it takes longer than this"),
   fall: z
     .int()
     .min(1)
     .max(1000)
     .default(DEFAULTS.fall)
-    .describe("Failures in a row before the check counts as failed"),
+    .describe("Consecutive failures before the check counts as failed"),
   rise: z
     .int()
     .min(1)
     .max(1000)
     .default(DEFAULTS.rise)
-    .describe("Passes in a row before it counts as passed"),
+    .describe("Consecutive successes before the check counts as passed"),
 };
 
 const COMMON_KEYS: ReadonlySet<string> = new Set(["type", ...Object.keys(common)]);
@@ -75,7 +77,7 @@ export const check = z.discriminatedUnion("type", typed).transform((value, conte
     context.addIssue({
       code: "custom",
       path: ["interval"],
-      message: "says the same as every: use one of them",
+      message: "is an alias of every: remove one of them",
     });
   }
   const everyMs = value.every ?? value.interval ?? DEFAULTS.everyMs;

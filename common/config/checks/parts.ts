@@ -32,12 +32,10 @@ export const regexText = z.string().superRefine((source, context) => {
 /** An absolute path on the host that runs the check. */
 export const absolutePath = z
   .string()
-  .regex(/^\/[^\0]*$/, "is not an absolute path: use one that starts with / on the host that runs the check");
+  .regex(/^\/[^\0]*$/, "must be an absolute path (starting with /) on the host that uses it");
 
 /** Text that becomes a header or a protocol word: no control characters. */
-export const wordText = z
-  .string()
-  .regex(/^[^\u0000-\u001f\u007f]*$/, "holds control characters: use printable text");
+export const wordText = z.string().regex(/^[^\u0000-\u001f\u007f]*$/, "must not contain control characters");
 
 /** TLS towards the node. `true`: the system's authorities, verified against the node's host name. */
 export const tlsOption = z.union([
@@ -55,7 +53,7 @@ export const tlsOption = z.union([
       skip_verify: z.boolean().optional(),
     })
     .refine((tls) => (tls.cert_file === undefined) === (tls.key_file === undefined), {
-      message: "has only one of cert_file and key_file: give both or neither",
+      message: "has only one of cert_file and key_file: set both or neither",
     }),
 ]);
 export type TlsOption = z.infer<typeof tlsOption>;
@@ -67,7 +65,7 @@ export const redisConnectionShape = {
   /** The newest first: while it is rotated, servers may know any of them. */
   password: z
     .union([z.string().min(1), z.array(z.string().min(1)).min(1).max(8)], {
-      error: "expected a password, or a list with the newest first",
+      error: "expected a password, or a list of passwords with the newest first",
     })
     .optional(),
   /**

@@ -11,7 +11,7 @@ const escapedText = z
   .min(1)
   .regex(
     /^([^\\]|\\[rnt0\\]|\\x[0-9A-Fa-f]{2})*$/,
-    "has an unknown escape: use \\r \\n \\t \\0 \\xNN or \\\\",
+    "has an unknown escape sequence: use \\r \\n \\t \\0 \\xNN or \\\\",
   );
 
 const payload = z.union([escapedText, z.strictObject({ hex: hexText })]);
@@ -43,16 +43,15 @@ export const tcpOptions = z
   .refine(
     (options) => options.flow === undefined || (options.send === undefined && options.expect === undefined),
     {
-      message: "has flow as well as send or expect: use one of the two forms",
+      message: "flow cannot be combined with send or expect: use one of the two forms",
     },
   )
   .refine((options) => !options.persistent || (options.expect ?? options.flow) !== undefined, {
-    message:
-      "has persistent without expect: an open connection proves nothing, so say what the service must answer",
+    message: "persistent requires expect: an open connection alone does not show that the service responds",
   })
   .refine((options) => !options.persistent || !isBegunByService(options), {
     message:
-      "has persistent, but the service speaks first: it greets once for each connection, so begin with send or leave persistent out",
+      "persistent requires send before expect, because a service sends its greeting only once per connection: start with send, or remove persistent",
   });
 
 function isBegunByService(options: {

@@ -22,7 +22,7 @@ const textExpectation = z.union([
       skip_forward: skipForward,
     })
     .refine((step) => (step.contains ?? step.equals ?? step.regex) !== undefined, {
-      message: "asks for nothing: use contains, equals or regex",
+      message: "is empty: set contains, equals or regex",
     }),
 ]);
 
@@ -35,11 +35,13 @@ const step = z.union(
     /** A protocol ping that must be answered. */
     z.strictObject({ ping: z.literal(true) }),
   ],
-  { error: "is not a step: use one of send, send_json, expect, expect_json and ping" },
+  { error: "is not a valid step: use send, send_json, expect, expect_json or ping" },
 );
 
 /** A subprotocol is a token (RFC 6455, section 4.1). */
-const subprotocol = z.string().regex(/^[A-Za-z0-9!#$%&'*+.^_`|~-]+$/, "is not a subprotocol: use one word");
+const subprotocol = z
+  .string()
+  .regex(/^[A-Za-z0-9!#$%&'*+.^_`|~-]+$/, "is not a valid subprotocol: use a single word");
 
 /** Options of the check `websocket`. Without a flow, the handshake and one ping are the check. */
 export const websocketOptions = z
@@ -75,15 +77,15 @@ export const websocketOptions = z
     (options) => options.tls === undefined || options.tls === false || !/^(ws|http):/.test(options.url),
     {
       path: ["tls"],
-      message: "is set for a ws:// URL: use wss:// or a path",
+      message: "cannot be used with a ws:// URL: use wss:// or a path",
     },
   )
   .refine((options) => options.tls !== false || !/^(wss|https):/.test(options.url), {
     path: ["tls"],
-    message: "is false for a wss:// URL: use ws:// or leave tls out",
+    message: "cannot be false with a wss:// URL: use ws:// or remove tls",
   })
   .refine((options) => options.basic_auth === undefined || options.bearer_token_file === undefined, {
     path: ["bearer_token_file"],
-    message: "is set beside basic_auth: only one of them can be sent",
+    message: "cannot be combined with basic_auth: remove one of them",
   });
 export type WebsocketOptions = z.infer<typeof websocketOptions>;

@@ -20,20 +20,22 @@ import {
 } from "./values.js";
 
 const DEFAULTS = CONFIG_DEFAULTS.balancer;
-const RELOAD_WAYS = "master: /socket, pid_file: /file, command: text, or none";
+const RELOAD_WAYS = "master: SOCKET, pid_file: FILE, command: COMMAND, or none";
 
 const reload = z
   .union(
     [
       z.literal("none"),
-      z.strictObject({ master: path.describe("HAProxy's master socket (haproxy -W -S /path)") }),
-      z.strictObject({ pid_file: path.describe("Signal the master process named in this file to take it") }),
+      z.strictObject({ master: path.describe("HAProxy master socket (haproxy -W -S /path)") }),
       z.strictObject({
-        command: line.min(1).describe("Your own command; exit code 0 is success"),
+        pid_file: path.describe("PID file of the master process, which receives the reload signal"),
+      }),
+      z.strictObject({
+        command: line.min(1).describe("Shell command that reloads the proxy. Exit code 0 means success"),
         timeout: durationOr(DEFAULTS.reloadCommandTimeoutMs, TIMER),
       }),
     ],
-    { error: `is not a way to reload: use ${RELOAD_WAYS}` },
+    { error: `is not a valid reload method: use ${RELOAD_WAYS}` },
   )
   .transform((value): ReloadConfig => {
     if (value === "none") return { kind: "none" };
@@ -50,35 +52,41 @@ const targetShape = {
     ])
     .optional()
     .describe(
-      "With type template: a JavaScript module that writes the file instead; its path, or path and options",
+      "With type template: a JavaScript module that renders the file. A path, or a mapping with path and options",
     ),
-  program: path.optional().describe("The proxy's program, to check a file before it is used"),
-  extra_files: oneOrMore(path).prefault([]).describe("Further files that the proxy is started with"),
+  program: path.optional().describe("The proxy executable, used to validate a file before it is installed"),
+  extra_files: oneOrMore(path)
+    .prefault([])
+    .describe("Other configuration files that the proxy is started with"),
   quiet: durationOr(DEFAULTS.quietMs, { maxMs: TIMER.maxMs }).describe(
-    "Wait this long for further changes; removals do not wait",
+    "Wait this long to batch further changes. Removals are applied immediately",
   ),
-  quiet_max: durationOr(DEFAULTS.quietMaxMs, { maxMs: TIMER.maxMs }).describe("But never longer than this"),
+  quiet_max: durationOr(DEFAULTS.quietMaxMs, { maxMs: TIMER.maxMs }).describe(
+    "Maximum delay that quiet can add to a change",
+  ),
   reload_every: durationOr(DEFAULTS.reloadEveryMs, { maxMs: TIMER.maxMs }).describe(
-    "At most one reload in this time, except for a new Redis primary",
+    "Minimum interval between reloads, except for a new Redis primary",
   ),
-  stats_socket: path.optional().describe("Where the proxy can be asked what it runs: HAProxy's stats socket"),
+  stats_socket: path
+    .optional()
+    .describe("HAProxy stats socket, for runtime changes and for verifying the running configuration"),
   health: line
     .min(1)
     .optional()
     .describe(
-      "Your own command whose exit code 0 says that the proxy serves; where it does not any more, changed settings are taken back",
+      "Shell command that exits with 0 while the proxy works. If it starts failing after a settings change, the change is rolled back",
     ),
 };
 
 const filePath = oneOrNamed(path).refine(
   (value) => typeof value === "string" || new Set(Object.values(value)).size === Object.keys(value).length,
-  { message: "has one path twice: each file needs its own" },
+  { message: "lists the same path twice: each file needs its own path" },
 );
 
 const fileCheck = line
   .min(1)
   .describe(
-    "With type template: a command that judges the new file, $FILE, or the folder of several, $FILES",
+    "With type template: a command that validates the new file ($FILE) or the directory of new files ($FILES)",
   );
 
 const KINDS = Object.keys(PROXY_RULES) as [ProxyKind, ...ProxyKind[]];
@@ -88,9 +96,9 @@ export const proxyTarget = z
   .strictObject({
     type: z.enum(KINDS).default("haproxy"),
     path: filePath.describe(
-      "The file that is ours (or holds our marked lines); with type template, also several by name",
+      "The file to write, or the file with the marker lines. With type template, also a mapping of names to paths",
     ),
-    reload: reload.optional().describe(`How the proxy takes a new file: ${RELOAD_WAYS}`),
+    reload: reload.optional().describe(`How to reload the proxy: ${RELOAD_WAYS}`),
     ...targetShape,
     check: fileCheck.optional(),
   })
@@ -110,70 +118,79 @@ export const proxyTarget = z
 const frontend = z.strictObject({
   bind: oneOrMore(
     z.union([line.min(1), z.int().min(1).max(65_535)], {
-      error: "expected a port, or an address as HAProxy's bind takes it",
+      error: "expected a port, or an address in HAProxy bind syntax",
     }),
   )
     .transform((binds) => binds.map((bind) => (typeof bind === "number" ? `:${bind}` : bind)))
-    .describe("Where the proxy listens, such as :80 or 127.0.0.1:8080"),
-  options: lines.prefault([]).describe("Further lines of the frontend"),
+    .describe("Listen address of the proxy, such as :80 or 127.0.0.1:8080"),
+  options: lines.prefault([]).describe("Extra directives for the frontend"),
   cluster: z
     .string()
     .optional()
-    .describe("The cluster it leads to; default: the one that it is called after"),
+    .describe("The cluster to route to. Default: the cluster with the frontend's name"),
   role: z
     .enum(["primary", "replica"])
     .optional()
-    .describe("Redis: only nodes that have this role get its traffic, and follow changes of it"),
+    .describe("Redis: route only to nodes that currently have this role"),
 });
 
 const ALGORITHM =
   /^(roundrobin|static-rr|leastconn|first|hash|source|uri|url_param|hdr|random|rdp-cookie|sticky)(\([^()\s]+\))?( [^\s].*)?$/;
 
 const shape = {
-  type: z.enum(KINDS).describe("The proxy; all else means the same for each"),
-  clusters: oneOrMore(z.string()).optional().describe("Clusters it serves, in order"),
+  type: z.enum(KINDS).describe("Load balancer type"),
+  clusters: oneOrMore(z.string()).optional().describe("Clusters to route to, in order"),
   mode: z
     .enum(["file", "include", "marker", "ads"])
     .optional()
     .describe(
-      "file: the whole file is ours; include: a file beside yours; marker: the lines between #<servers> and #</servers>; ads: Envoy asks a coordinator. Default: include, for Envoy ads",
+      "What clusterduck manages. file: the whole file; include: a separate file next to yours; marker: the lines between #<servers> and #</servers>; ads: no file, Envoy uses xDS. Default: include, or ads for Envoy",
     ),
   deliver: z
     .enum(["local", "agents"])
     .optional()
     .describe(
-      "Who writes it: this coordinator's host, or every agent that declares the proxy; default: local when path is given",
+      "Where the file is written: on the coordinator's host (local), or by every agent that declares the proxy (agents). Default: local if path is set",
     ),
   agents: labels
     .refine((value) => Object.keys(value).length > 0, {
-      message: "names no label: leave it out for every agent",
+      message: "is empty: add a label, or remove the key to select all agents",
     })
     .optional()
-    .describe("Only agents with these labels write it, of those that declare the proxy"),
-  path: filePath.optional().describe("The file to write; with type template, also several by name"),
-  reload: reload.optional().describe(`How the proxy takes a new file: ${RELOAD_WAYS}`),
+    .describe("Label selector: only matching agents that declare the proxy write the file"),
+  path: filePath
+    .optional()
+    .describe("The file to write. With type template, also a mapping of names to paths"),
+  reload: reload.optional().describe(`How to reload the proxy: ${RELOAD_WAYS}`),
   ...targetShape,
-  bind: frontend.shape.bind.optional().describe("Frontend of the only cluster, short for frontends"),
+  bind: frontend.shape.bind
+    .optional()
+    .describe("Listen address if there is only one cluster. Shorthand for frontends"),
   frontends: z
     .record(z.string(), frontend)
     .prefault({})
-    .describe("With mode file or ads: where the proxy listens, by cluster"),
+    .describe("With mode file or ads: listen addresses, by cluster"),
   algorithm: line
     .regex(
       ALGORITHM,
-      "is not an algorithm of HAProxy's balance: use roundrobin, leastconn, source, random, uri, …",
+      "is not an HAProxy balance algorithm: use roundrobin, leastconn, source, random, uri, …",
     )
     .default(DEFAULTS.algorithm)
-    .describe("In the words of HAProxy's balance, for every proxy"),
-  protocol: z.enum(["http", "tcp"]).optional().describe("Default: what the cluster's type says"),
-  global: lines.prefault([]).describe("Further lines of the whole process, in the proxy's own language"),
-  defaults: lines.prefault([]).describe("Further lines of HAProxy's defaults, or nginx's http"),
-  options: lines.prefault([]).describe("Further lines of every backend or upstream"),
+    .describe("Load balancing algorithm, in HAProxy balance syntax for every type"),
+  protocol: z
+    .enum(["http", "tcp"])
+    .optional()
+    .describe("Proxy in HTTP or TCP mode. Default: derived from the cluster type"),
+  global: lines.prefault([]).describe("Extra process-wide directives, in the proxy's own syntax"),
+  defaults: lines
+    .prefault([])
+    .describe("Extra directives for HAProxy's defaults section or nginx's http block"),
+  options: lines.prefault([]).describe("Extra directives for every backend or upstream"),
   check: z
     .union([z.boolean(), fileCheck])
     .default(DEFAULTS.isCheckedByProxy)
     .describe(
-      "Let the proxy check the servers as well; with type template, a command that judges the new file, $FILE",
+      "Enable the proxy's own health checks as well. With type template: a command that validates the new file ($FILE)",
     ),
   agent_check: z
     .int()
@@ -181,45 +198,47 @@ const shape = {
     .max(65_535)
     .optional()
     .describe(
-      "HAProxy: the port where it asks the agent on each node's host, for when no coordinator decides",
+      "HAProxy: port of the agent check on each node's host, a fallback for when the coordinators are unavailable",
     ),
   template: oneOrNamed(z.string().min(1).max(1_000_000))
     .optional()
-    .describe("With type template: the text of the file, in Liquid, or of several by name"),
+    .describe("With type template: the Liquid template, or a mapping of names to templates"),
   may_be_empty: z
     .boolean()
     .default(DEFAULTS.mayBeEmpty)
-    .describe("Render it though none of its clusters has a node"),
+    .describe("Render the file even if none of its clusters has a node"),
   slow_start: durationOr(DEFAULTS.slowStartMs, { maxMs: TIMER.maxMs }).describe(
-    "Time over which a returning node's weight grows back",
+    "Time over which a recovered node's weight ramps up",
   ),
   canary: duration(TIMER)
     .optional()
     .describe(
-      "One proxy takes changed settings first, the others once it has been well for this time; default: all at once",
+      "Canary rollout: one proxy gets changed settings first, the others after it has been healthy for this long. Default: all proxies together",
     ),
-  admin: listen.optional().describe("Envoy: where it answers people, such as 127.0.0.1:9901"),
+  admin: listen.optional().describe("Envoy: address of the admin interface, such as 127.0.0.1:9901"),
   connect_timeout: duration(TIMER)
     .optional()
-    .describe("Envoy: how long a connection to a node may take before another one is tried; default: 1s"),
+    .describe("Envoy: connection timeout, after which another node is tried. Default: 1s"),
   op_timeout: duration(TIMER)
     .optional()
-    .describe("Envoy with lb_policy: how long a Redis command may take; default: 5s"),
+    .describe("Envoy with lb_policy: timeout of a Redis command. Default: 5s"),
   dns_type: z
     .enum(["STRICT_DNS", "LOGICAL_DNS"])
     .optional()
-    .describe("Envoy: how names that no check has found are looked up; default: STRICT_DNS"),
+    .describe(
+      "Envoy: DNS discovery type for host names that no health check has resolved. Default: STRICT_DNS",
+    ),
   lb_policy: z
     .enum(["MAGLEV", "RING_HASH"])
     .optional()
-    .describe("Envoy: spread a Redis cluster's keys over all of its nodes, each of which has a part of them"),
+    .describe("Envoy: shard the keys of a Redis cluster across its nodes with this hash policy"),
 };
 
 /** A balancer, before its name and clusters are known. */
 export const namedBalancer = z.strictObject(shape).superRefine(agrees).transform(toBalancer);
 export const listedBalancer = z
   .strictObject({
-    name: name.optional().describe("Unique in the whole file; default: CLUSTER-TYPE"),
+    name: name.optional().describe("Unique name in the file. Default: CLUSTER-TYPE"),
     ...shape,
   })
   .superRefine(agrees)
@@ -237,29 +256,34 @@ function agrees(value: BalancerInput, context: z.RefinementCtx): void {
   const { title, modes, algorithms } = rules;
   const mode = value.mode ?? modes[0];
   if (!modes.includes(mode)) {
-    problem("mode", `${mode} is nothing that ${title} can do: use ${modes.join(" or ")}`);
+    problem("mode", `${title} does not support mode ${mode}: use ${modes.join(" or ")}`);
   }
   const algorithm = /^[^( ]*/.exec(value.algorithm)?.[0] ?? "";
   if (!algorithms.includes(algorithm)) {
-    problem("algorithm", `${title} has no ${algorithm}: use ${algorithms.join(", ")}`);
+    problem("algorithm", `${title} does not support ${algorithm}: use ${algorithms.join(", ")}`);
   } else if (value.type !== "haproxy" && parseAlgorithm(value.algorithm) === null) {
-    problem("algorithm", `${title} knows it in these forms only: source, uri, hdr(NAME), url_param NAME`);
+    problem(
+      "algorithm",
+      `${title} supports only these forms of hashing: source, uri, hdr(NAME), url_param NAME`,
+    );
   }
   if (typeof value.check === "string" && value.type !== "template") problem("check", CHECK_PROBLEM);
   if (value.type !== "template" && value.template !== undefined)
-    problem("template", `belongs to type: template; ${title} has a renderer of its own`);
+    problem("template", `applies only to type: template, not to ${title}: remove it`);
   if (value.type !== "template" && typeof value.path === "object") problem("path", FILES_PROBLEM);
   if (value.type !== "template" && value.module !== undefined) problem("module", MODULE_PROBLEM);
   if (value.type === "template") {
     const [places, texts] = [namesOf(value.path), namesOf(value.template)];
     const isWritten = value.module !== undefined;
     if (value.path !== undefined && value.template !== undefined && !isWritten && places !== texts)
-      problem("path", `names ${places}, and "template" ${texts}: give both the same names`);
+      problem("path", `defines ${places}, but "template" defines ${texts}: use the same names in both`);
     if (value.template === undefined && !isWritten)
-      problem("template", "is missing: the text of the file, in Liquid");
+      problem("template", "is missing: set it to the Liquid template of the file");
     for (const key of ["bind", "protocol"] as const)
-      if (value[key] !== undefined) problem(key, "means nothing to a template: write it into the text");
-    if (value.check === true) problem("check", "is a command here, such as jq . $FILE");
+      if (value[key] !== undefined)
+        problem(key, 'is not supported by type: template: write it in "template"');
+    if (value.check === true)
+      problem("check", "must be a validation command with type: template, such as jq . $FILE");
   }
   const lines = { global: value.global, defaults: value.defaults, options: value.options };
   for (const [key, each] of Object.entries(lines)) {
@@ -269,7 +293,7 @@ function agrees(value: BalancerInput, context: z.RefinementCtx): void {
     }
   }
   for (const key of value.type === "envoy" ? [] : ENVOY_KEYS)
-    if (value[key] !== undefined) problem(key, `is a word of Envoy's, and this is ${title}`);
+    if (value[key] !== undefined) problem(key, `applies only to Envoy, not to ${title}: remove it`);
   const isAsked = {
     check: value.check === true,
     agent_check: value.agent_check !== undefined,
@@ -290,26 +314,29 @@ function agrees(value: BalancerInput, context: z.RefinementCtx): void {
   }
   if (mode === "ads") {
     for (const key of [...hostKeysOf(value), ...AGENT_KEYS.filter((each) => value[each] !== undefined)])
-      problem(key, "belongs to a file; with mode: ads there is none");
+      problem(key, "cannot be used with mode: ads, which writes no file: remove it");
     return;
   }
   const isLocal = (value.deliver ?? (value.path === undefined ? "agents" : "local")) === "local";
   if (isLocal && value.path === undefined)
-    problem("path", "is missing: with deliver: local it names the file to write");
+    problem("path", "is missing: deliver: local needs the path of the file to write");
   if (value.reload !== undefined || (isLocal && value.path !== undefined))
     reloadAgrees(value.type, value.reload, context);
   if (isLocal && value.agents !== undefined)
     problem(
       "agents",
-      "belongs to deliver: agents; with deliver: local this coordinator's host writes the file",
+      "applies only to deliver: agents; with deliver: local, the coordinator writes the file on its own host",
     );
   for (const key of isLocal ? [] : hostKeysOf(value))
-    problem(key, "belongs to deliver: local; agents have it in their own proxies section");
-  if (value.quiet_max < value.quiet) problem("quiet_max", "is shorter than quiet");
+    problem(
+      key,
+      "applies only to deliver: local; with deliver: agents, set it under agent.proxies on each agent",
+    );
+  if (value.quiet_max < value.quiet) problem("quiet_max", "must not be shorter than quiet");
   if (mode !== "file" && (value.bind !== undefined || Object.keys(value.frontends).length > 0)) {
     problem(
       value.bind === undefined ? "frontends" : "bind",
-      "needs mode: file; with the other modes frontends stand in your own file",
+      "requires mode: file; in the other modes, define frontends in your own proxy configuration",
     );
   }
 }
@@ -331,11 +358,11 @@ function reloadAgrees(type: ProxyKind, reload: ReloadConfig | undefined, context
   const problem = (message: string): void =>
     void context.addIssue({ code: "custom", path: ["reload"], message });
   const kind = reloadOf(type, reload)?.kind;
-  if (kind === undefined) problem(`is missing: say how ${title} takes a new file (${RELOAD_WAYS})`);
+  if (kind === undefined) problem(`is missing: set a reload method for ${title} (${RELOAD_WAYS})`);
   else if (reloadSignal === null && kind !== "none")
-    problem(`is nothing that ${title} needs, which reads its files by itself: leave it out`);
+    problem(`is not needed, because ${title} watches its files: remove it`);
   else if (kind === "master" && type !== "haproxy")
-    problem(`${title} has no master socket: use pid_file: /file, command: text, or none`);
+    problem(`${title} has no master socket: use pid_file: FILE, command: COMMAND, or none`);
 }
 
 /** Undefined: somebody has to say it. */
@@ -345,14 +372,14 @@ function reloadOf(type: ProxyKind, reload: ReloadConfig | undefined): ReloadConf
 
 /** Of several files, their names; in words, so that they can be compared and told. */
 function namesOf(value: BalancerInput["path"]): string {
-  return typeof value === "object" ? Object.keys(value).sort().join(", ") : "one file without a name";
+  return typeof value === "object" ? Object.keys(value).sort().join(", ") : "one unnamed file";
 }
 
-const FILES_PROBLEM = "is one file here: several by name belong to type: template";
-const MODULE_PROBLEM = "belongs to type: template: this proxy has a renderer of its own";
+const FILES_PROBLEM = "must be a single path: multiple files require type: template";
+const MODULE_PROBLEM = "applies only to type: template: remove it";
 /** What a module gets. */
 const MODULE_TEMPLATE = "{{ clusters | json }}";
-const CHECK_PROBLEM = "is a command with type: template only: this proxy's own program judges its file";
+const CHECK_PROBLEM = "must be true or false: a validation command applies only to type: template";
 
 /** Keys that only Envoy has a use for. */
 const ENVOY_KEYS = ["admin", "connect_timeout", "op_timeout", "dns_type", "lb_policy"] as const;

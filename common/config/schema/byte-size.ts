@@ -27,7 +27,7 @@ export function byteSize({ minBytes, maxBytes, advice }: ByteLimits) {
     const unit = UNITS[(match?.[2] || "b").toLowerCase()];
     const bytes = match === null || unit === undefined ? Number.NaN : Math.floor(Number(match[1]) * unit);
     if (bytes >= minBytes && bytes <= maxBytes) return bytes;
-    context.addIssue({ code: "custom", message: `${JSON.stringify(value)} is not a size: ${advice}` });
+    context.addIssue({ code: "custom", message: `${JSON.stringify(value)} is not a valid size: ${advice}` });
     return z.NEVER;
   });
 }

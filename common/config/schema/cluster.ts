@@ -28,20 +28,22 @@ const policy = z
   .strictObject({
     quorum: z
       .union([z.enum(["majority", "any", "all"]), z.int().min(1).max(99)], {
-        error: "is not a quorum: use majority, any, all or a number of coordinators",
+        error: "is not a valid quorum: use majority, any, all or a number of coordinators",
       })
       .default(DEFAULTS.quorum)
-      .describe("Votes that must say down, over the configured coordinators"),
+      .describe("How many of the configured coordinators must vote down to mark a node down"),
     damping: z
       .boolean()
       .default(DEFAULTS.isDampingEnabled)
-      .describe("Hold a flapping node back before it returns"),
+      .describe("Flap damping: delay the return of a flapping node to rotation"),
     removal_budget: share
       .prefault(DEFAULTS.removalBudget)
-      .describe("Share of the nodes that timeouts alone may remove"),
+      .describe("Maximum fraction of nodes that timeouts alone can take out of rotation"),
     panic_threshold: share
       .prefault(DEFAULTS.panicThreshold)
-      .describe("Over this share of bad nodes, all that are not certainly dead are used"),
+      .describe(
+        "If more than this fraction of nodes is unhealthy, route to all nodes that are not confirmed dead",
+      ),
   })
   .transform((value): PolicyConfig => ({
     quorum: value.quorum,
@@ -55,9 +57,11 @@ const TIMES = CONFIG_DEFAULTS.incidents;
 const incidents = z
   .strictObject({
     wait: durationOr(TIMES.waitMs, TIMER).describe(
-      "Tell of what lasts so long, and of all until then at once",
+      "Send the first notification after a problem has lasted this long. It covers all failures until then",
     ),
-    settle: durationOr(TIMES.settleMs, TIMER).describe("It is over once all has been well for so long"),
+    settle: durationOr(TIMES.settleMs, TIMER).describe(
+      "Resolve the incident after all nodes have been healthy for this long",
+    ),
   })
   .transform(({ wait, settle }) => ({ waitMs: wait, settleMs: settle }));
 
@@ -65,7 +69,7 @@ const agentPattern = z
   .string()
   .regex(
     /^[A-Za-z0-9*][A-Za-z0-9._:@*-]{0,127}$/,
-    "is no agent's name: use letters, digits, . _ : @ - and *",
+    "is not a valid agent name or pattern: use letters, digits, . _ : @ - and *",
   );
 
 const count = z.int().min(0).max(100_000);
@@ -73,46 +77,49 @@ const count = z.int().min(0).max(100_000);
 /** One cluster, before its name is known. */
 export const cluster = z
   .strictObject({
-    type: clusterType.describe("What the nodes speak"),
-    nodes: z.array(node).prefault([]).describe("May be left out: nodes can be added later"),
+    type: clusterType.describe("Protocol of the nodes"),
+    nodes: z.array(node).prefault([]).describe("Nodes of the cluster. Nodes can also be added at runtime"),
     agents: z
-      .union([agentPattern, z.array(agentPattern)], { error: "expected the name of an agent, or a list" })
+      .union([agentPattern, z.array(agentPattern)], { error: "expected an agent name, or a list of names" })
       .optional()
-      .describe("Agents that may declare more nodes; * stands for any characters"),
-    health_checks: z.array(check).prefault([]).describe("A node is healthy when all of them pass"),
-    triggers: z.array(trigger).prefault([]).describe("What to run when something changes"),
+      .describe("Agents that may register additional nodes. * is a wildcard"),
+    health_checks: z
+      .array(check)
+      .prefault([])
+      .describe("Health checks. A node is healthy when all of them pass"),
+    triggers: z.array(trigger).prefault([]).describe("Actions to run on events of this cluster"),
     balancers: z
       .union([z.array(listedBalancer), z.record(name, namedBalancer)], {
-        error: "expected a list of balancers, or a mapping by name",
+        error: "expected a list of load balancers, or a mapping by name",
       })
       .prefault([])
-      .describe("Proxies that send traffic to this cluster"),
+      .describe("Load balancers that route to this cluster"),
     min_active_nodes: count
       .default(CONFIG_DEFAULTS.cluster.minActiveNodes)
-      .describe("Activate spares below this number"),
+      .describe("Put spare nodes in rotation when fewer nodes than this are healthy"),
     min_spare_nodes: count
       .default(CONFIG_DEFAULTS.cluster.minSpareNodes)
-      .describe("Say so when fewer are in reserve"),
+      .describe("Warn when fewer spare nodes than this are left"),
     pool: z
       .strictObject({
-        start: name.describe("A command of the agents' own files, with `ports`, that starts a node"),
+        start: name.describe("Name of a command in agent.commands, with `ports`, that starts a node"),
         max_per_agent: z
           .int()
           .min(1)
           .max(1_000)
           .default(CONFIG_DEFAULTS.cluster.maxPerAgent)
-          .describe("So many of this cluster's nodes an agent starts at most"),
+          .describe("Maximum number of nodes that one agent starts for this cluster"),
       })
       .optional()
-      .describe("Have agents start nodes below min_active_nodes and min_spare_nodes"),
+      .describe("Let agents start nodes to reach min_active_nodes and min_spare_nodes"),
     purge_unavailable: duration({ minMs: 1000 })
       .optional()
-      .describe("Remove nodes that stayed down this long"),
+      .describe("Remove nodes that have been down for this long"),
     failover: z
       .enum(["auto", "manual", "off"])
       .default("manual")
       .describe(
-        "Redis: who replaces a primary: we when it died (auto), we when asked (manual), or others (off)",
+        "Redis: replace a failed primary automatically (auto), only on request (manual), or never (off)",
       ),
     failover_policy: failoverPolicy
       .optional()
@@ -120,17 +127,15 @@ export const cluster = z
     failsafe: z
       .boolean()
       .default(true)
-      .describe("Redis: without any coordinator, the primary goes on while all others follow it"),
+      .describe(
+        "Redis: if no coordinator is reachable, the primary keeps accepting writes while all other nodes replicate from it",
+      ),
     pass_without_checks: z
       .boolean()
       .default(CONFIG_DEFAULTS.cluster.passWithoutChecks)
-      .describe("Without checks, count the nodes as healthy"),
-    policy: policy
-      .prefault({})
-      .describe("How votes become decisions, and what protects the cluster from them"),
-    incidents: incidents
-      .optional()
-      .describe("When people are told that something broke, and that it is over"),
+      .describe("Treat nodes as healthy if the cluster has no health checks"),
+    policy: policy.prefault({}).describe("Quorum, flap damping and limits on how many nodes leave rotation"),
+    incidents: incidents.optional().describe("When an incident is reported, and when it is resolved"),
   })
   .transform((value) => ({
     type: value.type,

@@ -40,86 +40,94 @@ const listenOrOff = z.union([z.literal(false), z.literal("off"), listen], {
 });
 
 const SENTINEL_MEANS =
-  "Answers clients of Redis Sentinel: port, or host:port, usually 0.0.0.0:26379, or a mapping; default: off";
+  "Redis Sentinel endpoint: a port, host:port (usually 0.0.0.0:26379), or a mapping. Default: off";
 
 /** The `coordinator` section. */
 export const coordinator = z.strictObject({
-  id: name.optional().describe("Unique among the coordinators; default: the host's name"),
+  id: name.optional().describe("Unique ID of this coordinator. Default: the host name"),
   data_dir: path
     .optional()
     .describe(
-      `Holds the log; must survive restarts; default: ${COORDINATOR.dataDir}, or below ~/.local/state for an ordinary user`,
+      `Persistent directory for the replicated log. Default: ${COORDINATOR.dataDir}, or under ~/.local/state for a regular user`,
     ),
   listen: listen
     .prefault(`${COORDINATOR.grpc.host}:${COORDINATOR.grpc.port}`)
-    .describe("gRPC for agents and duckctl: port, or host:port"),
+    .describe("gRPC listen address for agents and duckctl: a port, or host:port"),
   http: listenOrOff
     .optional()
-    .describe("REST and the dashboard: port, host:port, or false; default 127.0.0.1:8484"),
+    .describe(
+      "Listen address of the HTTP API and web UI: a port, host:port, or false. Default: 127.0.0.1:8484",
+    ),
   http_tls: httpTls
     .optional()
-    .describe("A certificate that browsers trust, for `http` beyond loopback; default: that of `tls`"),
+    .describe(
+      "Certificate for `http` on a non-loopback address, such as one that browsers trust. Default: the `tls` certificate",
+    ),
   sentinel: sentinel.optional().describe(SENTINEL_MEANS),
   control_group: z
     .string()
-    .regex(/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/, { error: "expected the name of a group, or its number" })
+    .regex(/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/, { error: "expected a group name or GID" })
     .optional()
-    .describe("Group that may control this coordinator on its host; default: only the user that runs it"),
-  advertise: peer
-    .optional()
-    .describe("host:port where agents reach this coordinator; default: where it listens"),
-  tls: tls.optional().describe("Certificates, for listening beyond loopback"),
-  log_dir: path.optional().describe("Directory of log files; default: standard error"),
-  pid_file: path.optional().describe("Written when ready, removed when stopped; default: none"),
+    .describe("Unix group that may control this coordinator locally. Default: only the user that runs it"),
+  advertise: peer.optional().describe("host:port that agents connect to. Default: the listen address"),
+  tls: tls.optional().describe("mTLS certificates. Required to listen on a non-loopback address"),
+  log_dir: path.optional().describe("Directory for log files. Default: standard error"),
+  pid_file: path.optional().describe("PID file, written when ready and removed on exit. Default: none"),
   snapshot_entries: z
     .int()
     .min(100)
     .max(10_000_000)
     .default(COORDINATOR.snapshotEntries)
-    .describe("Log entries kept before a snapshot replaces them"),
+    .describe("Number of log entries after which a snapshot is taken"),
   agent_heartbeat: duration({ minMs: 1_000, maxMs: 60_000 })
     .optional()
-    .describe("Between two signs of life of an agent; default: 1s up to 200 agents, 10s from 2000"),
+    .describe("Heartbeat interval of agents. Default: 1s up to 200 agents, rising to 10s at 2000"),
   stream_workers: z
     .int()
     .min(0)
     .max(64)
     .optional()
-    .describe("Processes that hold agents' TLS connections; default: beyond 2000 agents, one for every 2000"),
-  store: store.optional().describe("Where the tier keeps its state; default: in `data_dir`, by itself"),
+    .describe("Worker processes for agent TLS connections. Default: one per 2000 agents, above 2000 agents"),
+  store: store
+    .optional()
+    .describe("External store for the coordinators' state. Default: the built-in Raft log in `data_dir`"),
 });
 
 const raftTransport = z.strictObject({
   type: z.literal("raft"),
-  address: secureListen.optional().describe("Where the other coordinators connect; default 127.0.0.1:9910"),
-  tls: tlsPattern.optional().describe("Path pattern of the certificates; default clusterduck.%s"),
+  address: secureListen
+    .optional()
+    .describe("Listen address for the other coordinators. Default: 127.0.0.1:9910"),
+  tls: tlsPattern.optional().describe("Path pattern of the certificates. Default: clusterduck.%s"),
   passphrase: z
     .string()
     .min(PASSPHRASE_LENGTH_MIN, {
-      message: `is too short: use at least ${PASSPHRASE_LENGTH_MIN} characters, as \`openssl rand -base64 24\` gives`,
+      message: `is too short: use at least ${PASSPHRASE_LENGTH_MIN} characters, for example from \`openssl rand -base64 24\``,
     })
     .max(1_000)
     .optional()
-    .describe("What all coordinators of the tier know; better in a file, or as ${VAR}"),
-  passphrase_file: path.optional().describe("The file with the passphrase"),
-  bootstrap: oneOrMore(peer).prefault([]).describe("The other coordinators, or some of them"),
-  advertise: peer.optional().describe("host:port where the others reach it; default: where it listens"),
+    .describe("Secret shared by all coordinators. Prefer passphrase_file or ${VAR}"),
+  passphrase_file: path.optional().describe("File that contains the passphrase"),
+  bootstrap: oneOrMore(peer).prefault([]).describe("Addresses of some or all of the other coordinators"),
+  advertise: peer
+    .optional()
+    .describe("host:port that the other coordinators connect to. Default: the listen address"),
   heartbeat_interval: durationOr(RAFT.heartbeatMs, { minMs: 5, maxMs: 10_000 }).describe(
-    "Between two signs of life of the leader; the same on all coordinators",
+    "Heartbeat interval of the leader. Use the same value on all coordinators",
   ),
   election_timeout: durationOr(RAFT.electionMs, { minMs: 50, maxMs: 50_000 }).describe(
-    "Silence of the leader before another is elected: at least 5 heartbeats",
+    "Time without a heartbeat before a leader election starts. At least 5 heartbeat intervals",
   ),
   replace_dead_after: duration({ minMs: 5_000, maxMs: 365 * 86_400_000 })
     .optional()
     .describe(
-      "Silence after which a coordinator is removed once another has taken its place; default: never",
+      "Remove a coordinator that has been unreachable for this long, once a replacement has joined. Default: never",
     ),
 });
 
 const httpTransport = z.strictObject({
   type: z.literal("http"),
-  listen: listen.describe("Port, or host:port"),
+  listen: listen.describe("Listen address: a port, or host:port"),
 });
 
 /** An entry of `transports`, the seed's form of what `coordinator` says as well. */
@@ -127,11 +135,13 @@ export const transport = z.discriminatedUnion("type", [raftTransport, httpTransp
 
 /** Arguments may be empty: `redis-server --save ""` saves nothing. */
 const commandWords = oneOrMore(z.string())
-  .refine(([program = ""]) => program !== "", { message: "is empty: give the program and its arguments" })
-  .refine((words) => !words.some((word) => word.includes("\0")), { message: "holds a NUL character" });
+  .refine(([program = ""]) => program !== "", { message: "is empty: list the program and its arguments" })
+  .refine((words) => !words.some((word) => word.includes("\0")), {
+    message: "must not contain a NUL character",
+  });
 
 const commandObject = z.strictObject({
-  command: commandWords.describe("Program and arguments; no shell unless you name one"),
+  command: commandWords.describe("Program and arguments, run without a shell"),
   cwd: path.optional(),
   env: environment.prefault({}),
   user: userName.optional().describe("Run as this user"),
@@ -147,9 +157,11 @@ const agentCommand = z
     commandWords,
     commandObject.extend({
       timeout: durationOr(CONFIG_DEFAULTS.action.timeoutMs, TIMER).describe(
-        "A trigger's run that takes longer is ended",
+        "A trigger run is killed after this time",
       ),
-      ports: portRange.optional().describe("Where servers that are started with it may listen: 7000-7099"),
+      ports: portRange
+        .optional()
+        .describe("Port range for servers started with this command, such as 7000-7099"),
     }),
   ])
   .transform((value) =>
@@ -162,57 +174,61 @@ function toCommand({ command, cwd, env, user }: z.output<typeof commandObject>):
 }
 
 const agentNode = nodeObject
-  .safeExtend({ cluster: z.string().describe("The cluster it joins") })
+  .safeExtend({ cluster: z.string().describe("The cluster to register the node in") })
   .transform(({ cluster, ...rest }) => ({ ...toNode(rest), cluster }));
 
 /** The `agent` section. */
 export const agent = z.strictObject({
-  id: name.optional().describe("Unique among the agents; default: the host's name"),
+  id: name.optional().describe("Unique ID of this agent. Default: the host name"),
   coordinators: oneOrMore(peer)
-    .refine((list) => list.length > 0, { message: "is empty: give at least one coordinator, host:port" })
+    .refine((list) => list.length > 0, { message: "is empty: list at least one coordinator as host:port" })
     .prefault([...CONFIG_DEFAULTS.agent.coordinators])
     .describe("gRPC addresses of all coordinators"),
-  tls: tls.optional().describe("Certificates, for coordinators that listen with TLS"),
+  tls: tls.optional().describe("mTLS certificates. Required if the coordinators use TLS"),
   zone: line
     .min(1)
     .max(100)
     .default(CONFIG_DEFAULTS.agent.zone)
-    .describe("What fails together: a rack, a data centre"),
-  labels: labels.prefault({}).describe("Words of your own, to choose agents by"),
-  nodes: z
-    .array(agentNode)
-    .prefault([])
-    .describe("Nodes beside this agent that join their clusters through it"),
-  proxies: z.record(name, proxyTarget).prefault({}).describe("Proxies this agent may write to, by balancer"),
+    .describe("Failure domain, such as a rack or data center"),
+  labels: labels.prefault({}).describe("Labels for selecting this agent in triggers and load balancers"),
+  nodes: z.array(agentNode).prefault([]).describe("Local nodes that this agent registers in their clusters"),
+  proxies: z
+    .record(name, proxyTarget)
+    .prefault({})
+    .describe("Local proxies that this agent configures, by load balancer name"),
   exec_checks: z
     .record(name, execCommand)
     .prefault({})
-    .describe("Commands that exec checks may run here, by name"),
+    .describe("Commands that exec checks may run on this host, by name"),
   commands: z
     .record(name, agentCommand)
     .prefault({})
-    .describe("Commands that the clusters' configuration may name to have them run here"),
+    .describe("Commands that triggers and pools may run on this host, by name"),
   extensions: z
     .record(name, path)
     .prefault({})
-    .describe("Modules that module checks may load here, by name: a file, or the folder of an npm package"),
+    .describe(
+      "Modules that module checks may load on this host, by name: a file, or an npm package directory",
+    ),
   dns: listenOrOff
     .optional()
     .describe(
-      "Answers programs that ask by DNS where services are: port, host:port, or false; default 127.0.0.1:8600",
+      "Listen address for DNS service discovery: a port, host:port, or false. Default: 127.0.0.1:8600",
     ),
   http: listenOrOff
     .optional()
-    .describe("The same by HTTP: port, host:port, or false; default 127.0.0.1:8601"),
+    .describe(
+      "Listen address for HTTP service discovery: a port, host:port, or false. Default: 127.0.0.1:8601",
+    ),
   agent_check: listen
     .optional()
-    .describe("Where HAProxies ask about the nodes beside this agent: port, or host:port; default: nowhere"),
+    .describe("Listen address for HAProxy agent checks of local nodes: a port, or host:port. Default: off"),
   sentinel: sentinel.optional().describe(SENTINEL_MEANS),
   state_dir: path
     .optional()
     .describe(
-      `What the agent remembers across restarts; default: ${CONFIG_DEFAULTS.agent.stateDir}, or below ~/.local/state for an ordinary user`,
+      `Persistent directory for the agent's state. Default: ${CONFIG_DEFAULTS.agent.stateDir}, or under ~/.local/state for a regular user`,
     ),
-  log_dir: path.optional().describe("Directory of log files; default: standard error"),
-  pid_file: path.optional().describe("Written when ready, removed when stopped; default: none"),
+  log_dir: path.optional().describe("Directory for log files. Default: standard error"),
+  pid_file: path.optional().describe("PID file, written when ready and removed on exit. Default: none"),
 });

@@ -9,7 +9,11 @@ const DEFAULTS = CONFIG_DEFAULTS.failover;
 const timeout = { ...TIMER, minMs: 100 };
 /** Replication is sampled once per second, so a smaller bound could not be verified. */
 const replicationBound = { ...TIMER, minMs: 2_000 };
-const size = byteSize({ minBytes: 0, maxBytes: 2 ** 40, advice: "use 0, 64KiB or 2GiB, at most 1024GiB" });
+const size = byteSize({
+  minBytes: 0,
+  maxBytes: 2 ** 40,
+  advice: "use a value such as 0, 64KiB or 2GiB, up to 1024GiB",
+});
 
 /** When a Redis primary is replaced, which replica may replace it, and what happens to diverged data. */
 export const failoverPolicy = z
@@ -21,7 +25,7 @@ export const failoverPolicy = z
       "Wait this long for a primary that is working but does not respond, such as during a Lua script",
     ),
     max_lag: durationOr(DEFAULTS.maxLagMs, replicationBound).describe(
-      "A replica that lacks older writes is not promoted automatically",
+      "A replica that lags by more than this is not promoted automatically",
     ),
     max_disconnect: durationOr(DEFAULTS.maxDisconnectMs, replicationBound).describe(
       "A replica that was disconnected for longer is not promoted automatically",
@@ -34,10 +38,12 @@ export const failoverPolicy = z
       .min(0)
       .max(100)
       .default(DEFAULTS.backups)
-      .describe("How many backups of diverged datasets each coordinator keeps; 0: always ask the operator"),
+      .describe(
+        "Number of backups of diverged datasets that each coordinator keeps. With 0, an operator must confirm each resync",
+      ),
     max_backup_size: size
       .prefault(`${DEFAULTS.maxBackupBytes / 2 ** 30}GiB`)
-      .describe("A larger diverged dataset waits for the operator"),
+      .describe("A larger diverged dataset stays fenced until an operator resyncs the node"),
   })
   .transform((value): FailoverPolicy => ({
     downAfterMs: value.down_after,

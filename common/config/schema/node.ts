@@ -5,32 +5,34 @@ import { line, nodePlace } from "./values.js";
 const flag = z.boolean();
 const count = z.int().min(0);
 /** Kept as written: it goes into a proxy's file in the proxy's own spelling. */
-const proxyTime = z.union([line, z.int().min(0)], { error: "expected a time such as 10s" });
+const proxyTime = z.union([line, z.int().min(0)], { error: "expected a duration such as 10s" });
 const free = z.union([line, z.number(), z.boolean()], { error: "expected text, a number, true or false" });
 
 const attributeShape = {
-  disabled: flag.optional().describe("Take the node out until somebody enables it"),
-  spare: flag.optional().describe("Keep the node in reserve for min_active_nodes"),
-  comment: line.optional().describe("For people"),
+  disabled: flag.optional().describe("Keep the node out of rotation until an operator enables it"),
+  spare: flag.optional().describe("Keep the node in reserve until min_active_nodes needs it"),
+  comment: line.optional().describe("Free-form note"),
   weight: z
     .int()
     .min(0)
     .max(65_535)
     .optional()
-    .describe("Share of the traffic, relative to the other nodes; HAProxy takes up to 256"),
-  maxconn: count.optional().describe("HAProxy: connections at once"),
-  cookie: free.optional().describe("HAProxy: value of the cookie that leads to this node"),
-  check: flag.optional().describe("HAProxy: check this server as well"),
-  backup: flag.optional().describe("Use only when the others are gone"),
-  max_conns: count.optional().describe("nginx: connections at once"),
-  max_fails: count.optional().describe("nginx: failures within fail_timeout before it is passed over"),
-  fail_timeout: proxyTime.optional().describe("nginx"),
+    .describe("Share of the traffic relative to the other nodes. HAProxy's maximum is 256"),
+  maxconn: count.optional().describe("HAProxy: maximum concurrent connections"),
+  cookie: free.optional().describe("HAProxy: cookie value that routes to this node"),
+  check: flag.optional().describe("HAProxy: enable its own health check for this server"),
+  backup: flag.optional().describe("Use the node only when all other nodes are unavailable"),
+  max_conns: count.optional().describe("nginx: maximum concurrent connections"),
+  max_fails: count.optional().describe("nginx: failures within fail_timeout before the server is skipped"),
+  fail_timeout: proxyTime
+    .optional()
+    .describe("nginx: how long failures count, and how long the server is skipped"),
   route: line.optional().describe("nginx: route name"),
   service: line.optional().describe("nginx: SRV service name"),
-  slow_start: proxyTime.optional().describe("nginx: time over which the weight grows back"),
+  slow_start: proxyTime.optional().describe("nginx: time over which the weight ramps up"),
   down: flag.optional().describe("nginx: mark as permanently down"),
-  resolve: flag.optional().describe("nginx: follow changes of the name's addresses"),
-  drain: flag.optional().describe("nginx: only bound requests"),
+  resolve: flag.optional().describe("nginx: re-resolve the host name when its addresses change"),
+  drain: flag.optional().describe("nginx: drain the server; rendered as down"),
 };
 
 /** Attributes alone, as a command gives them: the same rules as in a file. */
@@ -50,7 +52,7 @@ function haveNames(attributes: Readonly<Record<string, unknown>>, context: z.Ref
     context.addIssue({
       code: "custom",
       path: [key],
-      message: "is not a name of an attribute: use letters, digits, _ . and -",
+      message: "is not a valid attribute name: use letters, digits, _ . and -",
     });
   }
 }

@@ -9,30 +9,45 @@ import { TIMER, durationOr, line, oneOrMore, scalarText } from "./values.js";
 const DEFAULTS = CONFIG_DEFAULTS.notify;
 
 const common = {
-  type: z.literal("notify").describe("Tell people, or a program that tells them"),
-  timeout: durationOr(DEFAULTS.timeoutMs, TIMER).describe("For one attempt"),
-  retries: z.int().min(0).max(100).default(DEFAULTS.retries).describe("Further attempts after a failed one"),
+  type: z.literal("notify").describe("Send a notification"),
+  timeout: durationOr(DEFAULTS.timeoutMs, TIMER).describe("Timeout of one attempt"),
+  retries: z
+    .int()
+    .min(0)
+    .max(100)
+    .default(DEFAULTS.retries)
+    .describe("Number of retries after a failed attempt"),
 };
 
-const httpUrl = z.string().refine(isHttpUrl, { message: "is not a URL: use https://HOST/PATH" });
+const httpUrl = z.string().refine(isHttpUrl, { message: "is not a valid URL: use https://HOST/PATH" });
 const url = {
-  url: httpUrl.optional().describe("Where to post to; a secret, as whoever knows it may post there"),
-  url_file: absolutePath.optional().describe("File that holds the URL, on every coordinator's host"),
+  url: httpUrl.optional().describe("URL to post to. Treated as a secret"),
+  url_file: absolutePath.optional().describe("File that contains the URL. Must exist on every coordinator"),
 };
 const mailAddress = line.regex(
   /^[^\s@<>]+@[^\s@<>]+$|^[^<>]*<[^\s@<>]+@[^\s@<>]+>$/,
-  "is not a mail address",
+  "is not a valid email address",
 );
 
-const slack = z.strictObject({ ...common, via: z.literal("slack").describe("An incoming webhook"), ...url });
-const teams = z.strictObject({ ...common, via: z.literal("teams").describe("A workflow's webhook"), ...url });
-const plain = z.strictObject({ ...common, via: z.literal("url").describe("JSON, to any URL"), ...url });
+const slack = z.strictObject({
+  ...common,
+  via: z.literal("slack").describe("Slack incoming webhook"),
+  ...url,
+});
+const teams = z.strictObject({
+  ...common,
+  via: z.literal("teams").describe("Microsoft Teams workflow webhook"),
+  ...url,
+});
+const plain = z.strictObject({ ...common, via: z.literal("url").describe("JSON POST to any URL"), ...url });
 const pagerduty = z.strictObject({
   ...common,
-  via: z.literal("pagerduty").describe("Events API v2"),
-  routing_key: line.min(1).optional().describe("The integration's key; a secret"),
-  routing_key_file: absolutePath.optional().describe("File that holds the key"),
-  url: httpUrl.default(DEFAULTS.pagerdutyUrl).describe("Another one in the EU"),
+  via: z.literal("pagerduty").describe("PagerDuty Events API v2"),
+  routing_key: line.min(1).optional().describe("Integration key. Treated as a secret"),
+  routing_key_file: absolutePath.optional().describe("File that contains the integration key"),
+  url: httpUrl
+    .default(DEFAULTS.pagerdutyUrl)
+    .describe("Events API endpoint. Change it for the EU service region"),
 });
 const alertmanager = z.strictObject({
   ...common,
@@ -40,30 +55,32 @@ const alertmanager = z.strictObject({
   ...url,
   labels: z
     .record(
-      z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/, "is not a label's name: use letters, digits and _"),
+      z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/, "is not a valid label name: use letters, digits and _"),
       scalarText,
     )
     .prefault({})
-    .describe("Beside alertname, cluster and incident"),
+    .describe("Labels in addition to alertname, cluster and incident"),
 });
 const mail = z.strictObject({
   ...common,
   via: z.literal("mail").describe("SMTP"),
-  timeout: durationOr(DEFAULTS.mailTimeoutMs, TIMER).describe("For one attempt"),
+  timeout: durationOr(DEFAULTS.mailTimeoutMs, TIMER).describe("Timeout of one attempt"),
   server: z
     .string()
     .regex(/^smtps?:\/\/[^\s/:@]+(:\d{1,5})?$|^smtps?:\/\/\[[0-9a-f:]+\](:\d{1,5})?$/i, {
-      message: "is not a mail server: use smtp://HOST:587, or smtps://HOST",
+      message: "is not a valid SMTP server URL: use smtp://HOST:587 or smtps://HOST",
     })
     .default(DEFAULTS.mailServer)
-    .describe("smtps: TLS from the beginning; smtp: STARTTLS where the server can, port 25 unless given"),
-  username: line.min(1).optional().describe("To log in with"),
-  password: line.min(1).optional().describe("To log in with; a secret"),
-  password_file: absolutePath.optional().describe("File that holds the password"),
-  from: mailAddress.describe("The sender"),
+    .describe(
+      "SMTP server. smtps:// uses implicit TLS; smtp:// uses STARTTLS if offered, and port 25 by default",
+    ),
+  username: line.min(1).optional().describe("SMTP user name"),
+  password: line.min(1).optional().describe("SMTP password. Treated as a secret"),
+  password_file: absolutePath.optional().describe("File that contains the password"),
+  from: mailAddress.describe("Sender address"),
   to: oneOrMore(mailAddress)
-    .refine((addresses) => addresses.length > 0, { message: "is empty: give at least one address" })
-    .describe("Who gets it"),
+    .refine((addresses) => addresses.length > 0, { message: "is empty: list at least one address" })
+    .describe("Recipient addresses"),
 });
 
 export const notifyAction = z
@@ -75,8 +92,8 @@ export const notifyAction = z
     const isNeeded = action.via !== "mail" || action.username !== undefined;
     if (count === (isNeeded ? 1 : 0)) return;
     const message = isNeeded
-      ? `needs either ${name} or ${name}_file: give one of them`
-      : "has a password and no username: give both or neither";
+      ? `needs exactly one of ${name} and ${name}_file`
+      : "has a password but no username: set both or neither";
     context.addIssue({ code: "custom", message });
   })
   .transform(({ timeout, ...action }): NotifyAction => ({ ...action, timeoutMs: timeout }));

@@ -8,16 +8,20 @@ export const sentinel = z.union([
     ...{ listen: at, username: undefined, password_file: undefined, tls: undefined },
   })),
   z.strictObject({
-    listen: listen.describe("Port, or host:port, usually 0.0.0.0:26379"),
+    listen: listen.describe("Listen address: a port, or host:port (usually 0.0.0.0:26379)"),
     username: line
       .min(1)
       .max(200)
       .optional()
-      .describe("Clients log in by this name; default: `default`, as those do that send a password alone"),
+      .describe(
+        "User name that clients authenticate with. Default: `default`, which matches clients that send only a password",
+      ),
     password_file: path
       .optional()
-      .describe("The file with the password, or several, one in a line; default: everybody may ask"),
-    tls: httpTls.optional().describe("A certificate that the clients trust; default: no TLS"),
+      .describe(
+        "File with the accepted passwords, one per line. Default: read-only access without authentication",
+      ),
+    tls: httpTls.optional().describe("Server certificate that the clients trust. Default: no TLS"),
   }),
 ]);
 

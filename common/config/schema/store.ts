@@ -7,7 +7,9 @@ const ENDPOINT = /^(?:(https?):\/\/)?([A-Za-z0-9_.-]+|\[[0-9A-Fa-f:.]+\]):(\d{1,
 
 /** As etcd's own tools take it: `https://` stands for TLS. Produces host:port. */
 const endpoint = line
-  .refine((text) => ENDPOINT.test(text), { message: "is no endpoint: use host:port, or https://host:port" })
+  .refine((text) => ENDPOINT.test(text), {
+    message: "is not a valid endpoint: use host:port or https://host:port",
+  })
   .transform((text) => {
     const [, scheme, host = "", port = ""] = ENDPOINT.exec(text) ?? [];
     return { address: `${host}:${port}`, isTls: scheme === "https" };
@@ -16,35 +18,35 @@ const endpoint = line
 const etcd = z
   .strictObject({
     endpoints: oneOrMore(endpoint)
-      .refine((list) => list.length > 0, { message: "is empty: name the members of etcd, host:port" })
-      .describe("Where etcd's members answer clients: host:port, or https://host:port"),
+      .refine((list) => list.length > 0, { message: "is empty: list the etcd endpoints as host:port" })
+      .describe("etcd client endpoints: host:port or https://host:port"),
     tls: z
       .strictObject({
-        ca: certificate
-          .optional()
-          .describe("Who signed etcd's certificates; default: the system's authorities"),
-        cert: certificate.optional().describe("The certificate that etcd knows us by; default: none"),
-        key: key.optional().describe("The path of its private key"),
+        ca: certificate.optional().describe("CA of etcd's certificates. Default: the system CAs"),
+        cert: certificate.optional().describe("Client certificate for etcd. Default: none"),
+        key: key.optional().describe("Path of the private key"),
       })
       .refine(({ cert, key: own }) => (cert === undefined) === (own === undefined), {
-        message: "has one of cert and key: they belong together",
+        message: "has only one of cert and key: set both or neither",
       })
       .optional()
-      .describe("For an etcd that speaks TLS"),
-    user: line.min(1).max(200).optional().describe("Who we are, where etcd asks for it"),
-    password_file: path.optional().describe("The file with the password of `user`"),
+      .describe("TLS settings for the connection to etcd"),
+    user: line.min(1).max(200).optional().describe("User name, if etcd requires authentication"),
+    password_file: path.optional().describe("File that contains the password of `user`"),
     prefix: line
-      .regex(/^\/[A-Za-z0-9_./-]*[A-Za-z0-9_-]$/, { message: "is no prefix: use one like /clusterduck" })
+      .regex(/^\/[A-Za-z0-9_./-]*[A-Za-z0-9_-]$/, {
+        message: "is not a valid key prefix: use one such as /clusterduck",
+      })
       .default(CONFIG_DEFAULTS.etcd.prefix)
-      .describe("What our keys begin with: one for each tier"),
+      .describe("Key prefix. Each clusterduck installation needs its own"),
   })
   .refine((given) => (given.user === undefined) === (given.password_file === undefined), {
-    message: "has one of user and password_file: they belong together",
+    message: "has only one of user and password_file: set both or neither",
   });
 
 /** Where the tier's state is kept. */
 export const store = z.strictObject({
-  etcd: etcd.describe("In an etcd that runs already, version 3.4 or later"),
+  etcd: etcd.describe("Store the state in an existing etcd, version 3.4 or later"),
 });
 
 export type StoreEntry = z.infer<typeof store>;

@@ -15,20 +15,21 @@ export const certificate = z
   .string()
   .max(1024 * 1024)
   .refine((text) => isPem(text) || file.safeParse(text).success, {
-    message: "is neither a path nor a certificate in PEM form",
+    message: "must be a path or a PEM certificate",
   });
 
 /** The configuration's text is replicated and shown by `duckctl config show`: no place for a key. */
 export const key = z
   .string()
   .refine((text) => !isPem(text), {
-    message: "holds the key itself: put it in a file that only the program may read",
+    message:
+      "must be a path, not the private key itself: put the key in a file that only clusterduck can read",
   })
   .pipe(path);
 
 /** `%s` stands for `key`, `crt` and `ca`, as the original had it. */
 export const tlsPattern = path.refine((text) => text.includes("%s"), {
-  message: 'is no pattern: use one like clusterduck.%s, or a mapping with "ca", "cert" and "key"',
+  message: 'must contain %s, as in clusterduck.%s, or be a mapping with "ca", "cert" and "key"',
 });
 
 export function filesOfPattern(pattern: string): TlsConfig {
@@ -40,8 +41,8 @@ const PARTS = ["ca", "cert", "key"] as const;
 
 /** A public authority's certificate: whom to trust is the other side's matter. */
 export const httpTls = z.strictObject({
-  cert: path.describe("The path of the certificate, with those between it and the authority"),
-  key: path.describe("The path of its private key"),
+  cert: path.describe("Path of the certificate, including intermediate certificates"),
+  key: path.describe("Path of the private key"),
 });
 
 /** Produces `ca`, `cert` and `key`, whichever words were used. */
@@ -49,12 +50,12 @@ export const tls = z.union([
   tlsPattern.transform(filesOfPattern),
   z
     .strictObject({
-      ca: certificate.optional().describe("Authorities to trust: a path, or the PEM text"),
-      cert: certificate.optional().describe("This program's certificate: a path, or the PEM text"),
-      key: key.optional().describe("The path of its private key"),
-      ca_file: file.optional().describe("The same as ca"),
-      cert_file: file.optional().describe("The same as cert"),
-      key_file: file.optional().describe("The same as key"),
+      ca: certificate.optional().describe("Trusted CA certificates: a path, or PEM text"),
+      cert: certificate.optional().describe("Certificate of this coordinator or agent: a path, or PEM text"),
+      key: key.optional().describe("Path of the private key"),
+      ca_file: file.optional().describe("Alias of ca"),
+      cert_file: file.optional().describe("Alias of cert"),
+      key_file: file.optional().describe("Alias of key"),
     })
     .transform((given, context): TlsConfig => {
       const found = PARTS.map((part) => {
@@ -65,8 +66,8 @@ export const tls = z.union([
             path: values.length === 0 ? [] : [`${part}_file`],
             message:
               values.length === 0
-                ? `lacks ${part}: ca, cert and key belong together`
-                : `stands beside ${part}: use one of them`,
+                ? `${part} is missing: ca, cert and key are all required`
+                : `is an alias of ${part}: remove one of them`,
           });
         }
         return values[0] ?? "";

@@ -23,15 +23,18 @@ const DEFAULTS = CONFIG_DEFAULTS.action;
 
 const event = z.enum(["nodes", "changed", "active", "state", "primary", "incident"]);
 
-const retries = z.int().min(0).max(100).describe("Further attempts after a failed one");
+const retries = z.int().min(0).max(100).describe("Number of retries after a failed attempt");
 
 /** How an action's process runs. */
 const processShape = {
-  cwd: path.optional().describe("Directory to run in"),
-  env: environment.prefault({}).describe("Variables beside those of the event"),
-  inherit_env: z.boolean().default(DEFAULTS.inheritEnv).describe("Pass on the coordinator's own environment"),
-  timeout: durationOr(DEFAULTS.timeoutMs, TIMER).describe("Commands that run longer are killed"),
-  user: userName.optional().describe("Run as this user; needs a coordinator that may change users"),
+  cwd: path.optional().describe("Working directory"),
+  env: environment.prefault({}).describe("Environment variables in addition to those of the event"),
+  inherit_env: z
+    .boolean()
+    .default(DEFAULTS.inheritEnv)
+    .describe("Pass the coordinator's environment to the process"),
+  timeout: durationOr(DEFAULTS.timeoutMs, TIMER).describe("The process is killed after this time"),
+  user: userName.optional().describe("Run as this user. The coordinator needs permission to switch users"),
   retries: retries.default(DEFAULTS.retries),
 };
 
@@ -50,11 +53,11 @@ const shellAction = z
   .strictObject({
     type: z.literal("shell").describe("Run commands in a shell"),
     commands: oneOrMore(z.string().min(1).max(65_536))
-      .refine((commands) => commands.length > 0, { message: "is empty: give at least one command" })
+      .refine((commands) => commands.length > 0, { message: "is empty: list at least one command" })
       .refine((commands) => !commands.some((command) => command.includes("\0")), {
-        message: "holds a NUL character",
+        message: "must not contain a NUL character",
       })
-      .describe("Run in order; $NAME is the shell's. The first that fails ends the run"),
+      .describe("Commands to run in order, until one fails. The shell expands $NAME"),
     ...processShape,
   })
   .transform((action): ActionConfig => ({
@@ -66,19 +69,21 @@ const shellAction = z
 const webhookAction = z
   .strictObject({
     type: z.literal("webhook").describe("Post the event to a URL"),
-    url: webUrl.describe("Where to; it may hold a secret, and is shown to nobody"),
+    url: webUrl.describe("URL to post to. Treated as a secret"),
     secret: oneOrMore(line.min(1))
-      .refine((secrets) => secrets.length > 0 && secrets.length <= 8, { message: "is not 1 to 8 secrets" })
+      .refine((secrets) => secrets.length > 0 && secrets.length <= 8, { message: "must have 1 to 8 secrets" })
       .optional()
-      .describe("Signs the event as Standard Webhooks says; several while they are replaced"),
-    secret_file: absolutePath.optional().describe("The same in a file of every coordinator, one on a line"),
-    headers: requestHeaders.prefault({}).describe("Further headers, such as Authorization"),
-    tls: tlsOption.optional().describe("Whom to trust, and who we are"),
-    timeout: durationOr(CONFIG_DEFAULTS.webhook.timeoutMs, TIMER).describe("For one attempt"),
+      .describe("Secret for signing requests (Standard Webhooks). Use a list during rotation"),
+    secret_file: absolutePath
+      .optional()
+      .describe("File with the secrets, one per line. Must exist on every coordinator"),
+    headers: requestHeaders.prefault({}).describe("Additional headers, such as Authorization"),
+    tls: tlsOption.optional().describe("CA to trust, and client certificate"),
+    timeout: durationOr(CONFIG_DEFAULTS.webhook.timeoutMs, TIMER).describe("Timeout of one attempt"),
     retries: retries.default(CONFIG_DEFAULTS.webhook.retries),
   })
   .refine((action) => action.secret === undefined || action.secret_file === undefined, {
-    message: "has both secret and secret_file: give one of them",
+    message: "has both secret and secret_file: remove one of them",
   })
   .transform((action): ActionConfig => ({
     type: "webhook",
@@ -93,8 +98,8 @@ const webhookAction = z
 
 const moduleAction = z
   .strictObject({
-    type: z.literal("module").describe("Have a JavaScript module of yours act on the event"),
-    path: path.describe("Its file, or the folder of an npm package, on every coordinator"),
+    type: z.literal("module").describe("Run a JavaScript module"),
+    path: path.describe("Module file or npm package directory. Must exist on every coordinator"),
     options: givenOptions,
     ...processShape,
   })
@@ -106,8 +111,10 @@ const moduleAction = z
   }));
 
 const commandAction = z.strictObject({
-  type: z.literal("command").describe("With run_on agents: run a command of the agent's own file"),
-  name: name.describe("The name that it has in the agent's `commands`"),
+  type: z
+    .literal("command")
+    .describe("With run_on: agents, run a command defined in the agent's configuration"),
+  name: name.describe("Name of the command in agent.commands"),
   retries: retries.default(DEFAULTS.retries),
 });
 
@@ -128,31 +135,33 @@ const runOn = z
 /** One entry of `triggers`; its id is found when the whole list is known. */
 export const trigger = z
   .strictObject({
-    name: name.optional().describe("Unique in its cluster; default: the events joined by +"),
+    name: name.optional().describe("Unique name in the cluster. Default: the events, joined with +"),
     on: oneOrMore(event)
       .refine((events) => events.length > 0, {
         message: "is empty: use incident, nodes, changed, active, state or primary",
       })
       .refine((events) => events.length < 2 || !events.includes("incident"), {
-        message: "has incident beside others: make a trigger of its own for it",
+        message: "incident cannot be combined with other events: use a separate trigger for it",
       })
       .optional()
       .describe(
-        "incident: something broke, got worse or is over, the default where all actions are notify; nodes (or changed): the set of nodes changed; active: the set of active nodes; state: one node's state; primary: another Redis leads",
+        "Events. incident: an incident opens, gets worse or is resolved (the default if all actions are notify); nodes (or changed): the node list changes; active: the nodes in rotation change; state: a node changes state; primary: the Redis primary changes",
       ),
     escalate_after: duration({ minMs: 1_000, maxMs: TIMER.maxMs })
       .optional()
-      .describe("incident: only when nobody has acknowledged it for so long"),
+      .describe("With on: incident, run only if the incident is still unacknowledged after this time"),
     throttle: duration({ maxMs: TIMER.maxMs })
       .optional()
-      .describe("At most one run in this time; events in between are joined"),
-    env: environment.prefault({}).describe("Variables for every action"),
+      .describe("Minimum interval between runs. Events in between are combined into one run"),
+    env: environment.prefault({}).describe("Environment variables for every action"),
     run_on: runOn
       .prefault("leader")
-      .describe("leader: once; coordinators: on each; agents: on each, or on those with some labels"),
+      .describe(
+        "Where to run. leader: once; coordinators: on every coordinator; agents: on every agent, or on those with matching labels",
+      ),
     do: oneOrMore(action)
-      .refine((actions) => actions.length > 0, { message: "is empty: give at least one action" })
-      .describe("Actions, in order"),
+      .refine((actions) => actions.length > 0, { message: "is empty: list at least one action" })
+      .describe("Actions to run, in order"),
   })
   .superRefine((value, context) => {
     const report = (path: readonly (string | number)[], message: string): void =>
@@ -161,21 +170,27 @@ export const trigger = z
     if (value.on === undefined && !value.do.every(({ type }) => type === "notify"))
       report(["on"], "is missing: use incident, nodes, changed, active, state or primary");
     else if (isOnIncident && value.throttle !== undefined)
-      report(["throttle"], "does not go with incident: that is one message for all that happens");
+      report(["throttle"], "cannot be used with on: incident, which already groups events: remove it");
     else if (!isOnIncident && value.escalate_after !== undefined)
-      report(["escalate_after"], "goes with on: incident alone: nothing else can be acknowledged");
+      report(["escalate_after"], "applies only to on: incident, because only incidents can be acknowledged");
     const isOnAgents = typeof value.run_on === "object";
     for (const [index, { type }] of value.do.entries()) {
       if (isOnAgents && type !== "command") {
-        const message = `is "${type}", and agents run only what their own files name: use type command, and name it there`;
+        const message = `"${type}" cannot run on agents: use type: command, and define the command under agent.commands on each agent`;
         report(["do", index, "type"], message);
       } else if (!isOnAgents && type === "command")
-        report(["do", index, "type"], "is a command of an agent's file: add run_on: agents");
+        report(["do", index, "type"], "command runs only on agents: add run_on: agents");
       else if (value.run_on === "coordinators" && type === "notify")
-        report(["run_on"], "does not go with notify: each coordinator would send the same message");
+        report(
+          ["run_on"],
+          "coordinators cannot be used with notify, because every coordinator would send the same message",
+        );
     }
     if (isOnAgents && Object.keys(value.env).length > 0)
-      report(["env"], "is not for agents: a command's variables stand in the agent's own file");
+      report(
+        ["env"],
+        "cannot be used with run_on: agents; set the variables under agent.commands on each agent",
+      );
   })
   .transform((value) => ({
     name: value.name,

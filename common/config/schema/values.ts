@@ -39,12 +39,14 @@ const CONTROL = /[\u0000-\u001f\u007f-\u009f\u2028\u2029]/;
 export const line = z
   .string()
   .max(4096)
-  .refine((text) => !CONTROL.test(text), { message: "holds a line break or another control character" });
+  .refine((text) => !CONTROL.test(text), {
+    message: "must not contain a line break or another control character",
+  });
 
 /** Where something is posted to. */
 export const webUrl = line.refine(
   (text) => /^https?:\/\/[^\s]+$/.test(text) && URL.canParse(text) && new URL(text).hostname !== "",
-  { message: "is not a URL: use https://HOST/PATH" },
+  { message: "is not a valid URL: use https://HOST/PATH" },
 );
 
 /** A path of the file system. A relative one counts from the configuration file's directory. */
@@ -55,18 +57,18 @@ export const name = z
   .string()
   .regex(
     /^[A-Za-z0-9_][A-Za-z0-9_.:-]{0,99}$/,
-    "is not a name: use up to 100 letters, digits, _ . : and -, and begin with a letter, digit or _",
+    "is not a valid name: use up to 100 letters, digits, _ . : and -, starting with a letter, digit or _",
   )
-  .refine((text) => !(text in Object.prototype), { message: "is a word of the language: use another name" });
+  .refine((text) => !(text in Object.prototype), { message: "is a reserved name: use another name" });
 
 /** `0.34` or `34%`. Produces a number from 0 to 1. */
 export const share = z
-  .union([z.string(), z.number()], { error: "expected a share such as 0.34 or 34%" })
+  .union([z.string(), z.number()], { error: "expected a fraction such as 0.34 or 34%" })
   .transform((value, context) => {
     const match = /^(\d+(?:\.\d+)?) ?(%?)$/.exec(String(value).trim());
     const number = match === null ? Number.NaN : Number(match[1]) / (match[2] === "%" ? 100 : 1);
     if (number >= 0 && number <= 1) return number;
-    context.addIssue({ code: "custom", message: "is not a share: use 0 to 1, or 0% to 100%" });
+    context.addIssue({ code: "custom", message: "must be a fraction from 0 to 1, or from 0% to 100%" });
     return z.NEVER;
   });
 
@@ -81,7 +83,7 @@ export function oneOrMore<Item extends z.ZodType>(item: Item) {
 export const lines = oneOrMore(z.string()).transform((texts, context) => {
   const split = texts.flatMap((text) => text.split(/\r?\n/)).map((text) => text.trimEnd());
   if (split.some((text) => CONTROL.test(text.replaceAll("\t", " ")))) {
-    context.addIssue({ code: "custom", message: "holds a control character" });
+    context.addIssue({ code: "custom", message: "must not contain control characters" });
     return z.NEVER;
   }
   return split.filter((text) => text !== "");
@@ -96,7 +98,9 @@ export const scalarText = z
 export function oneOrNamed<Value extends z.ZodType>(value: Value) {
   const named = z
     .record(name, value)
-    .refine((values) => Object.keys(values).length > 0, { message: "is empty: give at least one, by name" });
+    .refine((values) => Object.keys(values).length > 0, {
+      message: "is empty: add at least one named entry",
+    });
   return z.union([value, named]);
 }
 
@@ -109,11 +113,11 @@ export const MAX_VARIABLE_BYTES = 120 * 1024;
 export const environment = z.record(
   z
     .string()
-    .regex(/^[A-Za-z_][A-Za-z0-9_]*$/, "is not a name of an environment variable: use letters, digits and _"),
+    .regex(/^[A-Za-z_][A-Za-z0-9_]*$/, "is not a valid environment variable name: use letters, digits and _"),
   scalarText
-    .refine((text) => !text.includes("\0"), { message: "holds a NUL character" })
+    .refine((text) => !text.includes("\0"), { message: "must not contain a NUL character" })
     .refine((text) => Buffer.byteLength(text) <= MAX_VARIABLE_BYTES, {
-      message: `is longer than ${MAX_VARIABLE_BYTES} bytes: put it into a file, and the file's name here`,
+      message: `is longer than ${MAX_VARIABLE_BYTES} bytes: put the value in a file and pass its path instead`,
     }),
 );
 
@@ -121,13 +125,13 @@ export const environment = z.record(
 export const givenOptions = z
   .record(z.string().max(200), z.json())
   .default({})
-  .describe("What the module is told; it judges them itself");
+  .describe("Options passed to the module, which validates them");
 
 export const userName = z
-  .union([z.string(), z.number()], { error: "expected a user's name or number" })
+  .union([z.string(), z.number()], { error: "expected a user name or UID" })
   .transform(String)
   .refine((text) => /^([a-z_][a-z0-9_.-]{0,31}\$?|\d{1,10})$/i.test(text), {
-    message: "is not a user: use a name or a number",
+    message: "is not a valid user name or UID",
   });
 
 /** A port alone, or host and port. Port 0: any free one. Whether it may be more than loopback, others judge. */
@@ -152,7 +156,7 @@ function toListen(value: string | number, context: z.RefinementCtx): ListenConfi
   if (match === null || port > 65_535) {
     context.addIssue({
       code: "custom",
-      message: "is not an address to listen on: use a port up to 65535, or 127.0.0.1:PORT",
+      message: "is not a valid listen address: use a port up to 65535, or 127.0.0.1:PORT",
     });
     return z.NEVER;
   }
@@ -161,7 +165,7 @@ function toListen(value: string | number, context: z.RefinementCtx): ListenConfi
 
 /** `7000-7099`, or one port. */
 export const portRange = z
-  .union([z.string(), z.number()], { error: "expected ports such as 7000-7099" })
+  .union([z.string(), z.number()], { error: "expected a port range such as 7000-7099" })
   .transform((value, context): PortRange => {
     const match = /^(\d{1,5})(?: ?- ?(\d{1,5}))?$/.exec(String(value).trim());
     const first = Number(match?.[1]);
@@ -169,7 +173,7 @@ export const portRange = z
     if (first >= 1 && first <= last && last <= 65_535) return { first, last };
     context.addIssue({
       code: "custom",
-      message: "is no range of ports: use FIRST-LAST such as 7000-7099, up to 65535",
+      message: "is not a valid port range: use FIRST-LAST, such as 7000-7099, with ports up to 65535",
     });
     return z.NEVER;
   });
