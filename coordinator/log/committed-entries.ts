@@ -62,6 +62,6 @@ function replaced(wanted: number, baseIndex: number): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
     `Cannot read log entry ${wanted}: a snapshot has replaced the entries up to ${baseIndex}`,
-    { hint: "Load the snapshot, then read on from its index" },
+    { hint: "Load the snapshot, then continue reading from its index" },
   );
 }

@@ -143,14 +143,14 @@ export class DiskWatch {
     return {
       kind: "disk-slow",
       sinceMs,
-      message: `Its disk hangs or is slow since ${timeOf(sinceMs)}: a write to the log in "${directory}" has not ended for ${Math.round(runsMs / 1000)} s`,
-      hint: "Look at that disk, and at what else uses it (dmesg, iostat): once writes end again, it takes part by itself",
+      message: `Disk slow or stalled since ${timeOf(sinceMs)}: a write to the log in "${directory}" has been pending for ${Math.round(runsMs / 1000)} s`,
+      hint: "Check the disk and what else uses it (dmesg, iostat). The coordinator recovers automatically when writes complete",
     };
   }
 }
 
 function fullness({ sinceMs, error }: { readonly sinceMs: number; readonly error: ClusterduckError }) {
-  const message = `Its disk is full since ${timeOf(sinceMs)}: ${error.message}`;
+  const message = `Disk full since ${timeOf(sinceMs)}: ${error.message}`;
   return { kind: "disk-full", sinceMs, message, hint: error.hint ?? "Free space on that file system" };
 }
 

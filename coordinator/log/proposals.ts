@@ -1,4 +1,6 @@
+import { formatDuration } from "../../common/duration.js";
 import type { ClusterduckError } from "../../common/errors.js";
+import { formatBytes } from "../../common/failover-text.js";
 import type { RaftCore } from "./raft/core.js";
 import { entryBytes } from "./raft/entry.js";
 import type { Position } from "./raft/entry.js";
@@ -6,7 +8,7 @@ import type { ForwardResult } from "./raft/ready.js";
 import { noLeader, outcomeUnknown, overloaded } from "./log-errors.js";
 import type { LogPosition } from "./replicated-log.js";
 
-const ACTION = "Cannot propose";
+const ACTION = "Cannot commit the change";
 /** Proposals that go into the core at once: as many as one write takes well. */
 const HANDED_BYTES = 4 * 1024 * 1024;
 
@@ -61,7 +63,7 @@ export class Proposals {
   add(payload: Uint8Array, nowMs: number): Promise<LogPosition> {
     const bytes = entryBytes({ payload });
     if (this.#pendingBytes > 0 && this.#pendingBytes + bytes > this.#limits.maxPendingBytes) {
-      return Promise.reject(overloaded(ACTION, `${this.#pendingBytes} bytes of changes`));
+      return Promise.reject(overloaded(ACTION, `${formatBytes(this.#pendingBytes)} of changes`));
     }
     this.#pendingBytes += bytes;
     return new Promise((resolve, reject) => {
@@ -89,7 +91,7 @@ export class Proposals {
         this.#isHeld = true;
         return;
       case "unknown":
-        this.#reject(proposal, outcomeUnknown(ACTION, "the leader did not answer"));
+        this.#reject(proposal, outcomeUnknown(ACTION, "the leader did not respond"));
     }
   }
 
@@ -107,7 +109,7 @@ export class Proposals {
       } else if (term !== null) {
         lost.push(proposal);
       } else {
-        this.#reject(proposal, outcomeUnknown(ACTION, "a snapshot has taken the place of its log entry"));
+        this.#reject(proposal, outcomeUnknown(ACTION, "its log entry was replaced by a snapshot"));
       }
     }
     if (lost.length > 0) this.#queue = [...lost, ...this.#queue];
@@ -130,7 +132,7 @@ export class Proposals {
     if (this.#waiting.some(({ proposal }) => isOver(proposal))) {
       const over = this.#waiting.filter(({ proposal }) => isOver(proposal));
       this.#waiting = this.#waiting.filter(({ proposal }) => !isOver(proposal));
-      const why = `no majority of the members had it on its disk within ${Math.round(timeoutMs)} ms`;
+      const why = `a quorum of coordinators did not store it within ${formatDuration(timeoutMs)}`;
       for (const { proposal } of over) this.#reject(proposal, outcomeUnknown(ACTION, why));
     }
   }

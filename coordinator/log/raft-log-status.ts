@@ -109,8 +109,8 @@ function problemOf(
   if (progress?.hasForgotten === true) {
     return {
       problem: {
-        message: `Coordinator "${id}" denies what it has acknowledged: its data directory was lost, or is an older copy. It may have forgotten votes too, and must not go on under this id`,
-        hint: `Stop ${id}; duckctl coordinators remove ${id}; then move its data directory away, give it another coordinator.id and let it join: duckctl coordinators add ID`,
+        message: `Coordinator "${id}" has lost log entries that it acknowledged: its data directory was wiped or restored from an older copy. It may also have lost its election votes, so it must not keep running under this ID`,
+        hint: `Stop ${id} and run duckctl coordinators remove ${id}. Then move its data directory away, give it a new coordinator.id and add it: duckctl coordinators add NEW_ID`,
       },
     };
   }

@@ -122,11 +122,11 @@ export class LogOverRaft implements RaftLog {
   }
 
   async propose(payload: Uint8Array): Promise<LogPosition> {
-    this.#refuseWhenStopped("Cannot propose");
+    this.#refuseWhenStopped("Cannot commit the change");
     if (payload.length > MAX_ENTRY_BYTES) {
       throw new ClusterduckError(
         "INVALID_ARGUMENT",
-        `Cannot propose ${payload.length} bytes: one entry may have at most ${MAX_ENTRY_BYTES}`,
+        `Cannot commit a change of ${payload.length} bytes: the limit for one log entry is ${MAX_ENTRY_BYTES} bytes`,
       );
     }
     const proposal = this.#proposals.add(payload, this.#runner.time.nowMs());
@@ -141,7 +141,7 @@ export class LogOverRaft implements RaftLog {
   }
 
   async readBarrier(): Promise<number> {
-    this.#refuseWhenStopped("Cannot read what is newest");
+    this.#refuseWhenStopped("Cannot read the latest state");
     const barrier = this.#reads.add(this.#runner.time.nowMs());
     this.#runner.wake();
     return barrier;
@@ -221,13 +221,13 @@ export class LogOverRaft implements RaftLog {
   async #close(): Promise<void> {
     const { transport, storage } = this.#parts;
     this.#isStopping = true;
-    this.#proposals.rejectQueued(stopping("Cannot propose"));
+    this.#proposals.rejectQueued(stopping("Cannot commit the change"));
     if (this.#failure === null) await this.#leave();
     transport.follow([]);
     await this.#runner.stop();
-    this.#proposals.rejectQueued(stopping("Cannot propose"));
-    this.#proposals.rejectHanded(stopping("Cannot say whether the proposal happened"));
-    this.#reads.rejectAll(stopping("Cannot read what is newest"));
+    this.#proposals.rejectQueued(stopping("Cannot commit the change"));
+    this.#proposals.rejectHanded(stopping("Cannot confirm whether the change was committed"));
+    this.#reads.rejectAll(stopping("Cannot read the latest state"));
     await transport.close();
     await storage.close();
     this.#announce();
@@ -243,10 +243,10 @@ export class LogOverRaft implements RaftLog {
   #onFailure(failure: unknown): void {
     if (this.#failure !== null) return;
     this.#failure = failure;
-    const error = failed("Cannot propose", failure);
+    const error = failed("Cannot commit the change", failure);
     this.#proposals.rejectQueued(error);
     this.#proposals.rejectHanded(error);
-    this.#reads.rejectAll(failed("Cannot read what is newest", failure));
+    this.#reads.rejectAll(failed("Cannot read the latest state", failure));
     this.#committed.close(error);
     void this.#runner.stop();
     void this.#parts.transport.close();

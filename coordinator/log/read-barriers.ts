@@ -1,3 +1,4 @@
+import { formatDuration } from "../../common/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { overloaded } from "./log-errors.js";
 import type { RaftCore } from "./raft/core.js";
@@ -9,7 +10,7 @@ type Barrier = {
   readonly reject: (error: ClusterduckError) => void;
 };
 
-const ACTION = "Cannot read what is newest";
+const ACTION = "Cannot read the latest state";
 /** Reads that have no answer yet; beyond this new ones are refused. */
 const MAX_PENDING = 100_000;
 
@@ -100,7 +101,9 @@ export class ReadBarriers {
 function unconfirmed(timeoutMs: number): ClusterduckError {
   return new ClusterduckError(
     "UNREACHABLE",
-    `${ACTION}: no leader confirmed within ${Math.round(timeoutMs)} ms that it still leads`,
-    { hint: "A majority of the coordinators must run and reach each other: duckctl coordinators list" },
+    `${ACTION}: no leader was confirmed by a quorum within ${formatDuration(timeoutMs)}`,
+    {
+      hint: "A majority of the coordinators must be running and able to reach each other. Check: duckctl coordinators list",
+    },
   );
 }

@@ -89,7 +89,7 @@ export class SnapshotArrivals {
     const arrival = this.#arrivals.find(
       ({ draft }) => draft.last.index === last.index && draft.last.term === last.term,
     );
-    if (arrival === undefined) throw new Error(`The data of snapshot ${last.index} is not there`);
+    if (arrival === undefined) throw new Error(`The data of snapshot ${last.index} is missing`);
     return arrival.draft;
   }
 
@@ -135,14 +135,17 @@ export function assertReplaceable(
   if (last.index <= newest || last.index <= core.base.index) {
     throw new ClusterduckError(
       "CONFLICT",
-      `Cannot save a snapshot of index ${last.index}: there is one of index ${newest}`,
+      `Cannot save a snapshot at index ${last.index}: one at index ${newest} already exists`,
     );
   }
   const term = core.termAt(last.index);
   if (last.index <= delivered && term === last.term) return;
-  const found = last.index > delivered ? `only ${delivered} is committed` : `it has term ${term}`;
+  const found =
+    last.index > delivered
+      ? `the log is only committed up to index ${delivered}`
+      : `that log entry has term ${term}`;
   throw new ClusterduckError(
     "CONFLICT",
-    `Cannot save a snapshot of index ${last.index} and term ${last.term}: in the log, ${found}`,
+    `Cannot save a snapshot at index ${last.index} and term ${last.term}: ${found}`,
   );
 }

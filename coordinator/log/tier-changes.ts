@@ -46,16 +46,19 @@ export class TierChanges {
     runner.wake();
     const isDecided = await runner.until(() => core.commit >= index, timeoutMs);
     refuseWhenStopped(action);
-    if (!isDecided) throw outcomeUnknown(action, "no majority has it on its disk yet");
+    if (!isDecided) throw outcomeUnknown(action, "a quorum of coordinators has not stored the change yet");
     if (core.termAt(index) !== term && core.termAt(index) !== null) {
-      throw new ClusterduckError("NOT_LEADER", `${action}: another member has taken over; nothing happened`);
+      throw new ClusterduckError(
+        "NOT_LEADER",
+        `${action}: the leader changed, and the change was not applied`,
+      );
     }
   }
 
   /** As `ReplicatedLog.transferLeadership`. */
   async transferLeadership(to: string | null): Promise<void> {
     const { core, electionMs, refuseWhenStopped } = this.#parts;
-    const action = "Cannot hand leadership over";
+    const action = "Cannot transfer leadership";
     refuseWhenStopped(action);
     const result = core.transferLeadership(to ?? undefined);
     if (!result.isAccepted) throw transferRefused(action, result.reason, to, core.leaderId);
@@ -63,8 +66,8 @@ export class TierChanges {
     const isDone = await this.#untilAnotherLeads(electionMs * 2);
     refuseWhenStopped(action);
     if (isDone) return;
-    throw new ClusterduckError("CONFLICT", `${action}: "${result.to}" did not take it in time`, {
-      hint: "Ask again, or name another member",
+    throw new ClusterduckError("CONFLICT", `${action}: "${result.to}" did not take over in time`, {
+      hint: "Try again, or choose another coordinator",
     });
   }
 
@@ -112,26 +115,29 @@ export class TierChanges {
 type Words = readonly [problem: string, hint?: string];
 
 const MEMBERSHIP: Readonly<Record<Exclude<MembershipRefusal, "notLeader">, Words>> = {
-  transferring: ["leadership is being handed over", "Ask again in a moment"],
-  tooManyUncommitted: ["too many changes wait for a majority", "Ask again when the tier has caught up"],
-  termNotCommitted: ["the leader has only just taken over", "Ask again in a moment"],
-  changeInProgress: ["another change of the members is not committed yet", "Ask again in a moment"],
-  alreadyMember: ["it is a member already", "Give the new coordinator another id"],
-  notMember: ["it is no member", "The members are listed by: duckctl coordinators list"],
-  alreadyVoter: ["it votes already"],
-  notVoter: ["it does not vote"],
-  lastVoter: ["it is the only one that votes", "Add another member first"],
-  learnerLags: ["it has not caught up yet", "Ask again when it has"],
+  transferring: ["a leadership transfer is in progress", "Try again in a moment"],
+  tooManyUncommitted: [
+    "too many changes are waiting for a quorum",
+    "Try again when the coordinators have caught up",
+  ],
+  termNotCommitted: ["the leader was only just elected", "Try again in a moment"],
+  changeInProgress: ["another membership change is in progress", "Try again in a moment"],
+  alreadyMember: ["it is already a member", "Give the new coordinator a different ID"],
+  notMember: ["it is not a member", "List the members: duckctl coordinators list"],
+  alreadyVoter: ["it is already a voter"],
+  notVoter: ["it is not a voter"],
+  lastVoter: ["it is the only voter", "Add another coordinator first"],
+  learnerLags: ["it has not caught up with the leader yet", "Try again when it has caught up"],
   quorumAway: [
-    "of the members that would vote then, too few answer",
-    "Start those that are down, or remove one of them first",
+    "too few voters would be reachable for a quorum",
+    "Start the coordinators that are down, or remove one of them first",
   ],
 };
 
 const TRANSFER: Readonly<Record<Exclude<TransferRefusal, "notLeader">, Words>> = {
-  alreadyLeader: ["it leads already"],
-  notVoter: ["it does not vote", "Name a voting member: duckctl coordinators list"],
-  notInContact: ["it does not answer", "Start it, or name another member"],
+  alreadyLeader: ["it is already the leader"],
+  notVoter: ["it is not a voter", "Choose a voter from duckctl coordinators list"],
+  notInContact: ["it is unreachable", "Start it, or choose another coordinator"],
 };
 
 /** Nothing of the change has happened. */
@@ -148,14 +154,16 @@ function transferRefused(
   leaderId: string | null,
 ): ClusterduckError {
   if (reason === "notLeader") return notLeader(action, leaderId);
-  if (to === null) return conflict(action, ["no other voting member answers", "Start one, or add one first"]);
+  if (to === null)
+    return conflict(action, ["no other voter is reachable", "Start or add another coordinator first"]);
   return conflict(`${action} to "${to}"`, TRANSFER[reason]);
 }
 
 function notLeader(action: string, leaderId: string | null): ClusterduckError {
-  const leader = leaderId === null ? "nobody leads at the moment" : `"${leaderId}" leads`;
-  return new ClusterduckError("NOT_LEADER", `${action} here: ${leader}`, {
-    hint: leaderId === null ? "Ask again in a moment" : `Ask "${leaderId}"`,
+  const leader =
+    leaderId === null ? "no leader is elected" : `the leader is "${leaderId}", not this coordinator`;
+  return new ClusterduckError("NOT_LEADER", `${action}: ${leader}`, {
+    hint: leaderId === null ? "Try again in a moment" : `Send the request to "${leaderId}"`,
   });
 }
 

@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/clock.js";
+import { formatDuration } from "../../common/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { RAFT_DEFAULTS } from "./raft/config.js";
 import type { RaftConfig } from "./raft/config.js";
@@ -29,23 +30,27 @@ export type Ticks = Pick<RaftConfig, "heartbeatTicks" | "electionTicks"> & { rea
 /** @throws ClusterduckError CONFIG_INVALID when the two do not fit each other. */
 export function ticksOf({ heartbeatMs, electionMs }: RaftTiming): Ticks {
   if (!(heartbeatMs >= HEARTBEAT_MIN_MS)) {
-    throw invalid(`heartbeatMs is ${heartbeatMs}, must be at least ${HEARTBEAT_MIN_MS}`);
+    throw invalid(
+      `heartbeat_interval is ${formatDuration(heartbeatMs)}, must be at least ${formatDuration(HEARTBEAT_MIN_MS)}`,
+    );
   }
   if (!(electionMs >= heartbeatMs * HEARTBEATS_PER_ELECTION_MIN)) {
     const least = heartbeatMs * HEARTBEATS_PER_ELECTION_MIN;
     throw invalid(
-      `electionMs is ${electionMs}, must be at least ${least}, which is ${HEARTBEATS_PER_ELECTION_MIN} times heartbeatMs`,
+      `election_timeout is ${formatDuration(electionMs)}, must be at least ${formatDuration(least)} (${HEARTBEATS_PER_ELECTION_MIN} times heartbeat_interval)`,
     );
   }
   if (electionMs > ELECTION_MAX_MS)
-    throw invalid(`electionMs is ${electionMs}, must be at most ${ELECTION_MAX_MS}`);
+    throw invalid(
+      `election_timeout is ${formatDuration(electionMs)}, must be at most ${formatDuration(ELECTION_MAX_MS)}`,
+    );
   const { heartbeatTicks } = RAFT_DEFAULTS;
   const tickMs = heartbeatMs / heartbeatTicks;
   return { tickMs, heartbeatTicks, electionTicks: Math.round(electionMs / tickMs) };
 }
 
 function invalid(problem: string): ClusterduckError {
-  return new ClusterduckError("CONFIG_INVALID", `Cannot time the coordinators' log: ${problem}`);
+  return new ClusterduckError("CONFIG_INVALID", `Invalid Raft timing: ${problem}`);
 }
 
 type TickerOptions = {

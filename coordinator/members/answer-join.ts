@@ -57,13 +57,17 @@ export async function answerJoin(
   const caller = request.isForwarded ? request.forwardedBy : member.id;
   assertSpeaksForItself(caller, context.identity);
   if (request.isForwarded && !log.status().members.some((each) => each.id === caller)) {
-    throw new ClusterduckError("PERMISSION_DENIED", `Coordinator "${caller}" is no member of this tier`);
+    throw new ClusterduckError(
+      "PERMISSION_DENIED",
+      `Coordinator "${caller}" is not a member of this coordinator tier`,
+    );
   }
   const confirmation = passphrase.admit(request.proof, { id: caller, subject }, context);
   const answer = await withLeader(leaderCalls(options), {
     local: () => letIn(options, member, request.token),
     remote: async (leader, signal) => {
-      if (request.isForwarded) throw new ClusterduckError("NOT_LEADER", `Coordinator "${id}" does not lead`);
+      if (request.isForwarded)
+        throw new ClusterduckError("NOT_LEADER", `Coordinator "${id}" is not the leader`);
       const where = log.leadership().leaderId ?? "the leader";
       const proved = await passphrase.prove(leader, where, { id, subject }, { signal });
       const { $typeName: _, proof: _proof, ...passedOn } = request;
@@ -100,9 +104,13 @@ async function letIn(
   if (log.status().storeSilentMs !== undefined) throw addsItself(member.id);
   const token = tokenText === "" ? null : tokenFor(options, member, tokenText);
   if (token === null && !options.passphrase.isSet) {
-    throw new ClusterduckError("NOT_ADMITTED", "A join token is needed: this tier has no passphrase", {
-      hint: `On a host with duckctl: duckctl tokens create ${member.id}`,
-    });
+    throw new ClusterduckError(
+      "NOT_ADMITTED",
+      "A join token is required, because the coordinators have no passphrase",
+      {
+        hint: `Create one: duckctl tokens create ${member.id}`,
+      },
+    );
   }
   await keeper.record(member, token === null ? undefined : { id: token.id });
   const isMember = (): boolean => log.status().members.some((each) => each.id === member.id);
@@ -140,18 +148,18 @@ function tokenFor(
   if (token.coordinatorId !== member.id) {
     throw new ClusterduckError(
       "NOT_ADMITTED",
-      `The join token is for coordinator "${token.coordinatorId}", and this one calls itself "${member.id}"`,
+      `The join token is for coordinator "${token.coordinatorId}", not for "${member.id}"`,
       {
-        hint: `Set coordinator.id to "${token.coordinatorId}", or make another token: duckctl tokens create ${member.id}`,
+        hint: `Set coordinator.id to "${token.coordinatorId}", or create another token: duckctl tokens create ${member.id}`,
       },
     );
   }
   if (token.authority !== authorityOf(tls)) {
     throw new ClusterduckError(
       "NOT_ADMITTED",
-      "The join token was made under another certificate authority",
+      "The join token was created for a different certificate authority (CA)",
       {
-        hint: `Make another one: duckctl tokens create ${member.id}`,
+        hint: `Create a new token: duckctl tokens create ${member.id}`,
       },
     );
   }

@@ -96,10 +96,10 @@ export class Chronicle {
     const { log, clock } = this.#options;
     const peer = log.status().members.find(({ id }) => id === before);
     if (peer === undefined) return "";
-    if (peer.hasHandedOver === true) return "it handed over";
+    if (peer.hasHandedOver === true) return "the previous leader transferred leadership";
     if (peer.awayMs === undefined) return "";
     const nowMs = clock.wallMs();
-    return `it has not answered since ${timeWords(nowMs - peer.awayMs, nowMs)}`;
+    return `the previous leader has been unreachable since ${timeWords(nowMs - peer.awayMs, nowMs)}`;
   }
 
   /** Never rejects. */

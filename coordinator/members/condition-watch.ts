@@ -125,6 +125,7 @@ function endingOf(sight: Sight): readonly ConditionRecord[] {
   );
   const ofTier = [
     ...newest(authorities).map((each) => named(each, "")),
+    // `whose` is stored as the key of the condition, so all versions must spell it the same way.
     ...shown({ agents }).map((each) => ({ ...each, coordinator: "", whose: `agent "${each.agent}"` })),
   ];
   return [...(own === null ? [] : [named(own, id)]), ...(isLeader ? ofTier : [])]

@@ -107,7 +107,7 @@ class Founding {
           throw refusalOf(step);
       }
     }
-    throw new ClusterduckError("STOPPING", "Stopped before a tier was founded");
+    throw new ClusterduckError("STOPPING", "Stopped before bootstrap finished");
   }
 
   close(): void {
@@ -128,7 +128,7 @@ class Founding {
   #tell(missing: number): void {
     const words =
       missing === 0
-        ? "all founders are here; waiting until each has promised"
+        ? "all coordinators found; waiting for each to confirm the member list"
         : `waiting for ${missing} more of ${this.#options.expect} coordinators; ${this.#whoIsHere()}`;
     if (words === this.#progress) return;
     this.#progress = words;
@@ -139,8 +139,8 @@ class Founding {
     const { views, silent, refusals } = this.#others;
     const here = [this.#self, ...views.map(({ self }) => self)].map(({ id }) => id).sort();
     return [
-      `here: ${here.join(", ")}`,
-      ...(silent.length === 0 ? [] : [`no answer from ${silent.join(", ")}`]),
+      `found: ${here.join(", ")}`,
+      ...(silent.length === 0 ? [] : [`no response from ${silent.join(", ")}`]),
       ...refusals.map(([address, why]) => `${address}: ${why}`),
     ].join("; ");
   }

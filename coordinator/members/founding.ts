@@ -4,6 +4,7 @@
  * can therefore not both be founded. Pure.
  */
 import { createHash } from "node:crypto";
+import { counted } from "../../common/plural.js";
 
 export type Founder = {
   readonly id: string;
@@ -54,8 +55,8 @@ export function nextStep(own: FoundingView, heard: readonly FoundingView[]): Fou
   if (present.length < own.expect) return { kind: "wait", known, missing: own.expect - present.length };
   if (present.length > own.expect) {
     return refuse(
-      `${present.length} coordinators found each other (${names(present)}), expected ${own.expect}`,
-      `Bootstrap with --expect ${present.length}, or stop those that do not belong to it`,
+      `Found ${present.length} coordinators (${names(present)}), but expected ${own.expect}`,
+      `Bootstrap with --expect ${present.length}, or stop the coordinators that should not be members`,
     );
   }
   return { kind: "promise", founders: sorted(present) };
@@ -86,8 +87,8 @@ function afterPromise(
 
 function broken(id: string): FoundingStep {
   return refuse(
-    `Coordinator "${id}" has promised another list of founders, or has lost its data directory since`,
-    "Nothing was founded: stop all of them, remove their data directories, and begin again",
+    `Cannot bootstrap: coordinator "${id}" confirmed a different member list, or lost its data directory during bootstrap`,
+    "No data was stored yet. Stop these coordinators, remove their data directories, and bootstrap again",
   );
 }
 
@@ -101,13 +102,13 @@ function tierProblem(own: FoundingView, heard: readonly FoundingView[]): Foundin
     return { kind: "found", clusterId, founders: own.promised };
   if (place !== undefined && place.diskId !== own.self.diskId) {
     return refuse(
-      `Coordinator "${own.self.id}" was a member of tier ${clusterId} and has lost its data directory: it forgot which votes it gave, so it may not come back under its old id`,
-      `On another member: duckctl coordinators remove ${own.self.id}; then give this one another id and let it join: duckctl tokens create NEW_ID`,
+      `Coordinator "${own.self.id}" was a member of coordinator tier ${clusterId} and has lost its data directory, including its election votes. It cannot rejoin under the same ID`,
+      `Run duckctl coordinators remove ${own.self.id}. Then give this coordinator a new coordinator.id and add it: duckctl coordinators add NEW_ID`,
     );
   }
   const refusal = refuse(
-    `Coordinator "${self.id}" at ${self.address} belongs to tier ${clusterId} already`,
-    "Let this one join that tier: `duckctl coordinators add ID` on a member tells how; or by the passphrase that both have",
+    `Coordinator "${self.id}" at ${self.address} already belongs to coordinator tier ${clusterId}`,
+    "Join the existing coordinators instead: `duckctl coordinators add ID` prints the command. Or give this coordinator their passphrase",
   );
   if (own.promised !== null) return refusal;
   const addresses = [...new Set([self, ...members].map(({ address }) => address))];
@@ -118,14 +119,14 @@ function listProblem(own: FoundingView, heard: readonly FoundingView[]): Foundin
   for (const { self, expect } of heard) {
     if (self.id === own.self.id && self.diskId !== own.self.diskId) {
       return refuse(
-        `Two coordinators call themselves "${self.id}": at ${own.self.address} and at ${self.address}`,
-        "Give each its own id (coordinator: id: …)",
+        `Two coordinators have the ID "${self.id}": at ${own.self.address} and at ${self.address}`,
+        "Give each coordinator a unique coordinator.id",
       );
     }
     if (expect !== own.expect) {
       return refuse(
-        `Coordinator "${self.id}" at ${self.address} expects ${expect} founders, this one ${own.expect}`,
-        "Bootstrap all of them with the same --expect, or with the same list in transports",
+        `Coordinator "${self.id}" at ${self.address} expects ${counted(expect, "coordinator")}, but this one expects ${own.expect}`,
+        "Bootstrap all coordinators with the same --expect, or with the same list in transports",
       );
     }
   }

@@ -38,19 +38,19 @@ export function encodeMember(member: LivingMember): MessageInitShape<typeof Coor
 
 /** @throws ClusterduckError INVALID_ARGUMENT that names the field and what would work. */
 export function decodeMember(wire: CoordinatorIdentity | undefined): LivingMember {
-  if (wire === undefined) throw invalid("a coordinator does not say who it is");
+  if (wire === undefined) throw invalid("the coordinator's identity is missing");
   const { id, raftAddress, agentAddress, httpAddress, version, networkIdentity, diskId, bootId } = wire;
   const { featureLevel, sentinelAddress } = wire;
-  assertCoordinatorId(id, "coordinator id");
+  assertCoordinatorId(id, "coordinator ID");
   return {
     id,
-    raftAddress: canonicalAddress(fromName(raftAddress, "the coordinator's raft address")),
+    raftAddress: canonicalAddress(fromName(raftAddress, "the coordinator's Raft address")),
     agentAddress,
     httpAddress,
     ...(sentinelAddress === "" ? {} : { sentinelAddress }),
     version,
     networkIdentity,
-    diskId: fromName(diskId, "the coordinator's disk id"),
+    diskId: fromName(diskId, "the coordinator's disk ID"),
     featureLevel,
     bootId,
   };
@@ -107,8 +107,10 @@ export function assertSpeaksForItself(id: string, identity: TlsIdentity | null):
   if (identity === null || identity.name === id) return;
   throw new ClusterduckError(
     "PERMISSION_DENIED",
-    `The certificate is for ${describeIdentity(identity)}, and the coordinator calls itself "${id}"`,
-    { hint: `Make another with ${issueCommand("member", id)}, or set coordinator.id to ${identity.name}` },
+    `The certificate was issued to ${describeIdentity(identity)}, but the coordinator's ID is "${id}"`,
+    {
+      hint: `Issue a new certificate with ${issueCommand("member", id)}, or set coordinator.id to ${identity.name}`,
+    },
   );
 }
 
@@ -120,7 +122,7 @@ export function assertIsMember(log: Pick<ReplicatedLog, "status">, identity: Tls
   if (identity === null || log.status().members.some(({ id }) => id === identity.name)) return;
   throw new ClusterduckError(
     "PERMISSION_DENIED",
-    `${describeIdentity(identity)} is no member of this tier, and passes on no calls`,
-    { hint: "duckctl coordinators list" },
+    `Cannot accept a forwarded request from ${describeIdentity(identity)}: it is not a member of this coordinator tier`,
+    { hint: "List the members: duckctl coordinators list" },
   );
 }

@@ -45,7 +45,7 @@ export function introductions(
 ) => Promise<MessageInitShape<typeof IntroduceResponseSchema>> {
   const { view, onView, version, passphrase } = options;
   return async (request, context) => {
-    if (request.view === undefined) throw invalid("a coordinator does not say who it is");
+    if (request.view === undefined) throw invalid("the coordinator's identity is missing");
     const told = decodeView(request.view);
     assertSpeaksForItself(told.self.id, context.identity);
     const confirmation = passphrase.admit(request.proof, callerOf(told), context);
@@ -78,7 +78,7 @@ export function encodeView(view: FoundingView, version: string): MessageInitShap
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
 export function decodeView(wire: WireView): FoundingView {
-  if (wire.self === undefined) throw invalid("a coordinator does not say who it is");
+  if (wire.self === undefined) throw invalid("the coordinator's identity is missing");
   return {
     self: decodeFounder(wire.self),
     expect: wire.expect,
@@ -91,9 +91,9 @@ export function decodeView(wire: WireView): FoundingView {
 
 function decodeFounder({ id, address, diskId }: WireFounder): Founder {
   return {
-    id: fromName(id, "a coordinator's id"),
+    id: fromName(id, "a coordinator's ID"),
     // One spelling, as what was heard is kept by address, and an address that is none must get into no log.
     address: canonicalAddress(fromName(address, "a coordinator's address")),
-    diskId: fromName(diskId, "a coordinator's disk id"),
+    diskId: fromName(diskId, "a coordinator's disk ID"),
   };
 }

@@ -85,7 +85,7 @@ async function askToJoin(
   if (token !== null) assertFits(token, member, tls);
   const clients = new MemberClients(() => null, tls);
   const problems: string[] = [];
-  let hint = "Name the raft address of a member that runs: duckctl coordinators list -o wide";
+  let hint = "Use the Raft address of a running coordinator from duckctl coordinators list -o wide";
   try {
     for (const address of addresses) {
       try {
@@ -114,7 +114,7 @@ async function askToJoin(
         if (!(thrown instanceof ClusterduckError) || !MAY_BE_BETTER_ELSEWHERE.has(thrown.code)) throw thrown;
         // It runs, so naming another one is not what helps.
         const runs = isAnswer(thrown);
-        problems.push(runs ? `${address} answers: ${thrown.message}` : thrown.message);
+        problems.push(runs ? `${address} responded: ${thrown.message}` : thrown.message);
         hint = thrown.hint ?? hint;
       }
     }
@@ -129,22 +129,22 @@ function assertFits(token: string, member: LivingMember, tls: TlsSource | null):
   const { coordinatorId, authority } = peekJoinToken(token);
   if (coordinatorId === "") {
     throw new ClusterduckError("INVALID_ARGUMENT", "The join token is for agents, not for a coordinator", {
-      hint: `Make another one: duckctl tokens create ${member.id}`,
+      hint: `Create a token for this coordinator: duckctl tokens create ${member.id}`,
     });
   }
   if (coordinatorId !== member.id) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
-      `The join token is for coordinator "${coordinatorId}", and this one is "${member.id}"`,
+      `The join token is for coordinator "${coordinatorId}", not for "${member.id}"`,
       { hint: `Set coordinator.id to "${coordinatorId}"` },
     );
   }
   if (authority === authorityOf(tls)) return;
   throw new ClusterduckError(
     "CONFIG_INVALID",
-    "The tier's certificate authority is not the one configured here",
+    "This coordinator trusts a different certificate authority (CA) than the coordinators it is joining",
     {
-      hint: "Issue this coordinator's certificate with the tier's authority: duckctl tls issue member NAME --host HOST",
+      hint: "Issue this coordinator's certificate from their CA: duckctl tls issue member NAME --host HOST",
     },
   );
 }

@@ -25,7 +25,7 @@ export class MemberClients {
   to(id: string): TierCalls {
     const address = this.#addressOf(id);
     if (address === null)
-      throw new ClusterduckError("UNREACHABLE", `The address of coordinator "${id}" is not known`);
+      throw new ClusterduckError("UNREACHABLE", `The address of coordinator "${id}" is unknown`);
     return this.#client(address, id);
   }
 

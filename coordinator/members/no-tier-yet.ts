@@ -64,7 +64,7 @@ export async function assertUnknown(options: {
   }
   const [caller] = heard;
   if (caller !== undefined) throw wiped(id, caller);
-  if (signal.aborted) throw new ClusterduckError("STOPPING", "Stopped before a tier was begun");
+  if (signal.aborted) throw new ClusterduckError("STOPPING", "Stopped before bootstrap finished");
 }
 
 function wiped(
@@ -73,9 +73,9 @@ function wiped(
 ): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
-    `Coordinator "${id}" was a member of tier ${clusterId}, says coordinator "${from}", and has lost its data directory: it forgot which votes it gave, so it may not come back under its old id`,
+    `Coordinator "${id}" was a member of coordinator tier ${clusterId} (according to "${from}") and has lost its data directory, including its election votes. It cannot rejoin under the same ID`,
     {
-      hint: `On another member: duckctl coordinators remove ${id}; then give this one another id and let it join: duckctl tokens create NEW_ID`,
+      hint: `Run duckctl coordinators remove ${id}. Then give this coordinator a new coordinator.id and add it: duckctl coordinators add NEW_ID`,
     },
   );
 }
@@ -101,5 +101,8 @@ export function tierlessService(id: string, answered: Answered = {}): BoundServi
 }
 
 function belongsToNoTier(id: string): ClusterduckError {
-  return new ClusterduckError("UNREACHABLE", `Coordinator "${id}" belongs to no tier yet`);
+  return new ClusterduckError(
+    "UNREACHABLE",
+    `Coordinator "${id}" has not finished bootstrapping or joining yet`,
+  );
 }

@@ -78,9 +78,9 @@ export async function hasSegments(directory: string): Promise<boolean> {
 function notMoved(id: string, directory: string): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
-    `Cannot start coordinator "${id}" with its state in etcd: there is none yet, and "${directory}" has a log with what it knows`,
+    `Cannot start coordinator "${id}": etcd has no clusterduck state yet, and the existing state is in "${directory}"`,
     {
-      hint: `Take that along: start it as it was, duckctl snapshot save FILE, stop all coordinators, then duck-coordinator snapshot restore FILE with the new configuration. Or, to begin anew, move "${directory}" away`,
+      hint: `To migrate it, start with the old configuration, run duckctl snapshot save FILE, stop all coordinators, then run duck-coordinator snapshot restore FILE with the new configuration. To start empty instead, move "${directory}" away`,
     },
   );
 }
@@ -88,9 +88,9 @@ function notMoved(id: string, directory: string): ClusterduckError {
 function stateGone(id: string, known: TierFile, etcd: EtcdConfig): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
-    `Cannot start coordinator "${id}": the state of its tier ${known.clusterId} is no longer in etcd at ${etcd.prefix}`,
+    `Cannot start coordinator "${id}": the state of coordinator tier ${known.clusterId} is missing from etcd at ${etcd.prefix}`,
     {
-      hint: "Correct coordinator.store.etcd (endpoints, prefix); or restore a snapshot: duck-coordinator snapshot restore FILE; or, to begin anew, give it an empty coordinator.data_dir",
+      hint: "Check endpoints and prefix in coordinator.store.etcd, or restore a snapshot: duck-coordinator snapshot restore FILE. To start empty instead, use an empty coordinator.data_dir",
     },
   );
 }
@@ -98,7 +98,7 @@ function stateGone(id: string, known: TierFile, etcd: EtcdConfig): ClusterduckEr
 function ofAnotherTier(id: string, known: TierFile, clusterId: string, etcd: EtcdConfig): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
-    `Cannot start coordinator "${id}": its data directory belongs to tier ${known.clusterId}, and etcd has tier ${clusterId} at ${etcd.prefix}`,
-    { hint: "Correct coordinator.store.etcd (endpoints, prefix), or give it another coordinator.data_dir" },
+    `Cannot start coordinator "${id}": its data directory belongs to coordinator tier ${known.clusterId}, but etcd holds ${clusterId} at ${etcd.prefix}`,
+    { hint: "Check endpoints and prefix in coordinator.store.etcd, or use another coordinator.data_dir" },
   );
 }

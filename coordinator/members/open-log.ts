@@ -89,8 +89,8 @@ export function raftAddressOf({ raft, id }: CoordinatorConfig): string {
   if (raft.address.port === 0) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
-      `Cannot start coordinator "${id}": the raft transport's address has port 0, and the others must know where it is`,
-      { hint: "Give it a port: transports: [{type: raft, address: HOST:9910}]" },
+      `Cannot start coordinator "${id}": the raft transport has port 0, but the other coordinators need a fixed port`,
+      { hint: "Set a port: transports: [{type: raft, address: HOST:9910}]" },
     );
   }
   return advertisedAddress({
@@ -231,17 +231,19 @@ async function joinTier(
 function transportMissing(id: string, file: TierFile): ClusterduckError {
   return new ClusterduckError(
     "CONFIG_INVALID",
-    `Cannot start coordinator "${id}" alone: its data directory belongs to tier ${file.clusterId}`,
-    { hint: "Name where the others reach it: transports: [{type: raft, address: HOST:PORT}]" },
+    `Cannot start coordinator "${id}" without a raft transport: its data directory belongs to coordinator tier ${file.clusterId}`,
+    {
+      hint: "Set the address where the other coordinators reach it: transports: [{type: raft, address: HOST:PORT}]",
+    },
   );
 }
 
 function stateInEtcd(id: string): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
-    `Cannot start coordinator "${id}" with a log of its own: its tier's state is in etcd`,
+    `Cannot start coordinator "${id}" without coordinator.store.etcd: its state is stored in etcd`,
     {
-      hint: "Name that again (coordinator: {store: {etcd: …}}); or bring it here: duckctl snapshot save FILE while the tier runs, then duck-coordinator snapshot restore FILE",
+      hint: "Set coordinator.store.etcd again. To migrate from etcd, run duckctl snapshot save FILE while the coordinators still use it, then duck-coordinator snapshot restore FILE",
     },
   );
 }
@@ -249,9 +251,9 @@ function stateInEtcd(id: string): ClusterduckError {
 function joinUnfinished(id: string, directory: string): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
-    `Cannot start coordinator "${id}": it began to join a tier, and was not let in yet`,
+    `Cannot start coordinator "${id}": an earlier attempt to join other coordinators did not finish`,
     {
-      hint: `Repeat \`duck-coordinator join\`; or, to begin a tier of its own, remove "${join(directory, "tier.json")}"`,
+      hint: `Repeat \`duck-coordinator join\`. To start without joining, remove "${join(directory, "tier.json")}"`,
     },
   );
 }
@@ -259,9 +261,9 @@ function joinUnfinished(id: string, directory: string): ClusterduckError {
 function logLost(id: string, file: TierFile, directory: string): ClusterduckError {
   return new ClusterduckError(
     "LOG_CORRUPT",
-    `Cannot start coordinator "${id}": its log in "${directory}" is gone, and with it which votes it gave in tier ${file.clusterId}`,
+    `Cannot start coordinator "${id}": its log in "${directory}" is missing, including its election votes in coordinator tier ${file.clusterId}`,
     {
-      hint: `On another member: duckctl coordinators remove ${id}; then remove "${join(directory, "tier.json")}", give this one another id and let it join`,
+      hint: `Run duckctl coordinators remove ${id}. Then remove "${join(directory, "tier.json")}", set a new coordinator.id and add it: duckctl coordinators add NEW_ID`,
     },
   );
 }

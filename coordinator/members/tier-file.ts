@@ -125,7 +125,7 @@ export async function writeTierFile(directory: string, file: TierFile): Promise<
 function parse(text: string, path: string): TierFile {
   const fail = (problem: string): ClusterduckError =>
     new ClusterduckError("LOG_CORRUPT", `Cannot read "${path}": ${problem}`, {
-      hint: "If the other coordinators are well, remove this one and let a new one join: docs/how-to/high-availability.md",
+      hint: "If the other coordinators are healthy, remove this one and add a new one: see docs/how-to/high-availability.md",
     });
   let read: Partial<TierFile> & { readonly format?: unknown; readonly version?: unknown };
   try {
@@ -137,14 +137,14 @@ function parse(text: string, path: string): TierFile {
   if (read.version !== VERSION) {
     throw new ClusterduckError(
       "VERSION_UNSUPPORTED",
-      `Cannot read "${path}": it has version ${JSON.stringify(read.version)}, this program reads ${VERSION}`,
-      { hint: "A newer version of clusterduck wrote it: start that version here" },
+      `Cannot read "${path}": it has format version ${JSON.stringify(read.version)}, and this program supports version ${VERSION}`,
+      { hint: "A newer version of clusterduck wrote it. Upgrade this coordinator" },
     );
   }
   const { coordinatorId, diskId, promised, clusterId, incarnation, founders, hasLog } = read;
   const { introducedTo = [], membershipKey = "", isInEtcd = false } = read;
   if (typeof coordinatorId !== "string" || typeof diskId !== "string" || diskId === "")
-    throw fail("it does not say whose it is");
+    throw fail("coordinatorId or diskId is missing");
   return {
     coordinatorId,
     diskId,
@@ -203,17 +203,17 @@ function tierFileLost(
   { clusterId, others }: Extract<Standing, { kind: "member" }>,
 ): ClusterduckError {
   const path = join(directory, TIER_FILE);
-  const tier = clusterId === "" ? "a tier" : `tier ${clusterId}`;
+  const tier = clusterId === "" ? "a coordinator tier" : `coordinator tier ${clusterId}`;
   const members = others.length === 0 ? "" : ` with ${listed(others)}`;
   return new ClusterduckError(
     "LOG_CORRUPT",
-    `Cannot start coordinator "${id}": "${path}" is missing, which says in which incarnation of ${tier} it is a member, ` +
-      `and by its log it is one${members}`,
+    `Cannot start coordinator "${id}": "${path}" is missing, ` +
+      `but the log shows that it is a member of ${tier}${members}`,
     {
       hint:
-        `Put "${TIER_FILE}" of this coordinator back from a backup. Or, on another member: duckctl coordinators remove ${id}; ` +
-        `then move "${directory}" away, give this one another coordinator.id and let it join: duckctl coordinators add ID. ` +
-        "Only when the others are lost for good: duck-coordinator recover-quorum",
+        `Restore this coordinator's "${TIER_FILE}" from a backup. Or replace the coordinator: run duckctl coordinators remove ${id}, ` +
+        `move "${directory}" away, set a new coordinator.id, and run duckctl coordinators add NEW_ID. ` +
+        "Only if the others are permanently lost: duck-coordinator recover-quorum",
     },
   );
 }

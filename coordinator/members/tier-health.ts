@@ -1,5 +1,6 @@
 /** Who of the tier answers, and what that means, in words. Pure: times are arguments. */
 import { majorityOf } from "../../common/majority.js";
+import { counted } from "../../common/plural.js";
 import { timeWords } from "../../common/time-words.js";
 import type { Leadership, MemberTrouble, MemberProblem, MemberStatus } from "../log/replicated-log.js";
 
@@ -105,7 +106,7 @@ export function lacksEtcd({ trouble }: MemberHealth): boolean {
   return trouble?.kind === "etcd-away";
 }
 
-/** `c2 (10.0.0.2:9910) has not answered since 19:24:05 UTC`. `nowMs`: Unix milliseconds. */
+/** `c2 (10.0.0.2:9910) has been unreachable since 19:24:05 UTC`. `nowMs`: Unix milliseconds. */
 export function describeMissing(members: readonly MemberHealth[], nowMs: number): string {
   return describeSilent(
     members.filter(({ state }) => state === "missing"),
@@ -113,21 +114,26 @@ export function describeMissing(members: readonly MemberHealth[], nowMs: number)
   );
 }
 
+const TROUBLE_WORDS: ReadonlyMap<string, string> = new Map([
+  ["disk-full", "disk full"],
+  ["disk-slow", "disk slow or stalled"],
+  ["etcd-away", "cannot use etcd"],
+]);
+
 function describeSilent(members: readonly MemberHealth[], nowMs: number): string {
   return members
     .map(({ id, address, silentMs, trouble }) => {
       const since = timeWords(nowMs - (silentMs ?? 0), nowMs);
       const name = `${id}${address === "" ? "" : ` (${address})`}`;
       return trouble === undefined
-        ? `${name} has not answered since ${since}`
-        : `${name} is there, but does not take part since ${since} (${trouble.kind})`;
+        ? `${name} has been unreachable since ${since}`
+        : `${name} is running but has been unavailable since ${since} (${TROUBLE_WORDS.get(trouble.kind) ?? trouble.kind})`;
     })
     .join(", ");
 }
 
 /** Without a leader nobody hears from those whose disks are full: each knows only of its own. */
-const LOOK_AT_EACH =
-  "one that runs all the same says what is wrong when it is asked itself (duckctl --server ADDRESS status)";
+const LOOK_AT_EACH = "If one of them is running, it reports its own problem: duckctl --server ADDRESS status";
 
 /**
  * Whether so many are certain to be away that the others cannot elect anybody: waiting does not help. Those that a
@@ -141,9 +147,10 @@ export function isMajorityAway(members: readonly MemberHealth[]): boolean {
 /** What it means for now that this coordinator knows no leader. */
 export function describeConsequence(members: readonly MemberHealth[], selfId: string): string {
   const { answering, needed } = quorumOf(members);
-  if (answering >= needed) return "Until then nothing is decided; proxies stay as they are";
-  const whom = members.some(lacksEtcd) ? "be able to use etcd" : "reach each other";
-  return `Until then ${selfId} decides nothing and takes no change, and proxies stay as they are; should the others ${whom}, they go on without it`;
+  if (answering >= needed)
+    return "Until a leader is elected, no decisions are made and load balancers keep their configuration";
+  const whom = members.some(lacksEtcd) ? "use etcd" : "reach each other";
+  return `Without a leader, ${selfId} makes no decisions and accepts no changes, and load balancers keep their configuration. If the other coordinators can ${whom}, they continue without ${selfId}`;
 }
 
 /** Why nobody leads, and what is to be done. `nowMs`: Unix milliseconds. */
@@ -154,8 +161,8 @@ export function describeNoLeader(
   const { voters, answering, needed } = quorumOf(members);
   if (members.length === 0) {
     return {
-      message: `Coordinator "${selfId}" waits for the tier to make it a member`,
-      hint: "Look at the tier's own view from another member: duckctl coordinators list",
+      message: `Coordinator "${selfId}" is waiting for the leader to add it as a member`,
+      hint: "Run duckctl coordinators list against another coordinator",
     };
   }
   const refusing = members.filter(({ problem }) => problem !== undefined);
@@ -164,13 +171,13 @@ export function describeNoLeader(
   if (problem !== undefined && quorumOf(willing).answering < needed) {
     const { message, hint } = problem;
     const names = refusing.map(({ id }) => id).join(", ");
-    return { message: `No leader in term ${term}: not with ${names}: ${message}`, hint };
+    return { message: `No leader in term ${term}: no quorum without ${names}. ${message}`, hint };
   }
   if (!members.some(({ isSelf }) => isSelf)) {
     const names = members.map(({ id }) => id).join(", ");
     return {
-      message: `No leader in term ${term}: Coordinator "${selfId}" is not among the members that its log names (${names}): it was removed from this tier, or was just let in and has yet to hear of it`,
-      hint: `Ask another one: duckctl coordinators list; where ${selfId} is not there, stop it; or give it another id and an empty data directory, and let it join: duckctl tokens create NEW_ID`,
+      message: `No leader in term ${term}: coordinator "${selfId}" is not in its own member list (${names}). It was removed, or it has just joined and is not up to date yet`,
+      hint: `Run duckctl coordinators list against another coordinator. If ${selfId} is not listed, stop it. To add it again, give it a new coordinator.id and an empty data directory, and run: duckctl coordinators add NEW_ID`,
     };
   }
   const own = members.find(({ isSelf }) => isSelf)?.trouble;
@@ -178,24 +185,26 @@ export function describeNoLeader(
     const others = describeMissing(members, nowMs);
     const more = others === "" ? "" : `; ${others}`;
     return {
-      message: `No leader in term ${term}: Coordinator "${selfId}" itself takes no part. ${own.message}${more}`,
-      hint: others === "" ? own.hint : `${own.hint}; of the others, ${LOOK_AT_EACH}`,
+      message: `No leader in term ${term}: coordinator "${selfId}" cannot take part in elections. ${own.message}${more}`,
+      hint:
+        others === "" ? own.hint : `${own.hint}. Also check the unreachable coordinators. ${LOOK_AT_EACH}`,
     };
   }
   const silent = describeSilent(
     members.filter(({ state }) => state !== "answers"),
     nowMs,
   );
+  const reachable = `${answering} of ${counted(voters, "voting coordinator")} ${answering === 1 ? "is" : "are"} reachable`;
   if (answering >= needed) {
     return {
-      message: `No leader in term ${term}: an election is under way, ${answering} of ${voters} voting coordinators answer${silent === "" ? "" : `; ${silent}`}`,
-      hint: "Ask again in a moment",
+      message: `No leader in term ${term}: an election is in progress, ${reachable}${silent === "" ? "" : `; ${silent}`}`,
+      hint: "Try again in a moment",
     };
   }
   return {
-    message: `No leader in term ${term}: ${silent}; ${answering} of ${voters} voting coordinators ${answering === 1 ? "answers" : "answer"}, ${needed} are needed`,
+    message: `No leader in term ${term}: ${silent}; ${reachable}, a quorum needs ${needed}`,
     hint: isMajorityAway(members)
-      ? `Start those that are missing; ${LOOK_AT_EACH}; if their disks are lost for good: duck-coordinator recover-quorum`
-      : "Ask again in a moment: those that run answer soon",
+      ? `Start the unreachable coordinators. ${LOOK_AT_EACH}. Only if their data is permanently lost: duck-coordinator recover-quorum`
+      : "Try again in a moment: coordinators that are running should respond soon",
   };
 }

@@ -52,8 +52,7 @@ export type Caller = {
   readonly subject: string;
 };
 
-const HINT =
-  "Give all coordinators of the tier the same one: transports: [{type: raft, passphrase_file: PATH}]";
+const HINT = "Give all coordinators the same passphrase: transports: [{type: raft, passphrase_file: PATH}]";
 
 /**
  * What all coordinators of a tier know, and both ends of a join or of the founding prove to each other without
@@ -118,7 +117,7 @@ export class TierPassphrase {
       throw this.#refusal(
         caller,
         context,
-        `Too many wrong passphrases from ${source}: none is looked at for ${wait}`,
+        `Too many wrong passphrases from ${source}: further attempts are blocked for ${wait}`,
         { hint: HINT, code: "OVERLOADED" },
       );
     }
@@ -126,11 +125,11 @@ export class TierPassphrase {
       throw this.#refusal(
         caller,
         context,
-        `This tier has a passphrase, and coordinator "${caller.id}" has none`,
+        `A passphrase is required, but coordinator "${caller.id}" has none`,
       );
     }
     if (!this.#challenges.spend(proof.nonce, nowMs)) {
-      const words = `The proof of coordinator "${caller.id}" is of no use: its challenge was answered already, or is too old`;
+      const words = `Cannot verify the passphrase of coordinator "${caller.id}": the challenge has expired or was already used`;
       throw this.#refusal(caller, context, words, { hint: "Try again" });
     }
     const handshake = (serverFingerprint: string): Handshake => ({
@@ -158,7 +157,7 @@ export class TierPassphrase {
     if (nonce.length === 0) {
       throw new ClusterduckError(
         "NOT_ADMITTED",
-        `The coordinator at ${address} has no passphrase, and this one has`,
+        `This coordinator has a passphrase, but the coordinator at ${address} has none`,
         { hint: HINT },
       );
     }
@@ -176,8 +175,8 @@ export class TierPassphrase {
         if (isProof(key, "coordinator", handshake, confirmation?.proof ?? new Uint8Array())) return;
         throw new ClusterduckError(
           "NOT_ADMITTED",
-          `The coordinator at ${address} did not prove that it knows the passphrase: it is none of this tier, or somebody stands between`,
-          { hint: "Check the address, and what forwards connections there" },
+          `The coordinator at ${address} did not prove that it knows the passphrase: it is not a member, or the connection is intercepted`,
+          { hint: "Check the address, and any proxy that forwards connections to it" },
         );
       },
     };
@@ -197,16 +196,12 @@ export class TierPassphrase {
     context: Pick<CallContext, "caller" | "identity">,
   ): ClusterduckError {
     if (this.#ownFingerprints.has(seenFingerprint)) {
-      return this.#refusal(
-        caller,
-        context,
-        `The passphrase of coordinator "${caller.id}" is not this tier's`,
-      );
+      return this.#refusal(caller, context, `Coordinator "${caller.id}" has the wrong passphrase`);
     }
     const [own = ""] = this.#ownFingerprints;
-    const words = `Coordinator "${caller.id}" was shown another certificate (SHA-256 ${briefly(seenFingerprint)}) than this coordinator's (${briefly(own)}): somebody stands between the two`;
+    const words = `Coordinator "${caller.id}" saw a certificate (SHA-256 ${briefly(seenFingerprint)}) that is not this coordinator's (${briefly(own)}): the connection is intercepted`;
     return this.#refusal(caller, context, words, {
-      hint: "Find out what answers at the address that it called, and let TLS end at the coordinator itself",
+      hint: "Check what listens at the address that it connected to. TLS must terminate at the coordinator, not at a proxy",
     });
   }
 

@@ -135,7 +135,7 @@ async function whileItLeads<Result>(
   );
   const giveUp = (): void =>
     superseded.abort(
-      new ClusterduckError("STOPPING", `Coordinator "${leaderId}" no longer leads, and has not answered`),
+      new ClusterduckError("STOPPING", `Coordinator "${leaderId}" lost leadership before it responded`),
     );
   const stay = (): void => undefined;
   let cancel = stay;
@@ -170,8 +170,8 @@ function wordsFor(thrown: unknown, leaderId: string): unknown {
   if (thrown.code !== "UNREACHABLE" && thrown.code !== "STOPPING") return thrown;
   return new ClusterduckError(
     "OUTCOME_UNKNOWN",
-    `The leader, coordinator "${leaderId}", went away in the middle of this change (${thrown.message}): it may or may not have happened`,
-    { cause: thrown, hint: "Look how things stand before you repeat it" },
+    `The leader, coordinator "${leaderId}", became unavailable during this change (${thrown.message}). The change may or may not have been applied`,
+    { cause: thrown, hint: "Check the current state before you try again" },
   );
 }
 

@@ -38,9 +38,9 @@ export async function bringIntoEtcd({
     confirm: (before) =>
       confirm({
         answer: etcd.prefix,
-        stake: `etcd has tier ${before} at ${etcd.prefix}. The snapshot takes the place of all that it knows`,
+        stake: `etcd already holds the state of coordinator tier ${before} at ${etcd.prefix}. The snapshot will replace all of it`,
         isAgreed,
-        hint: "Save what is there first (duckctl snapshot save FILE), or name another prefix; then repeat it with --yes",
+        hint: "Back up the current state first (duckctl snapshot save FILE) and repeat with --yes, or use another prefix",
       }),
   });
   await beginTierOf(clusterId, dataDir);

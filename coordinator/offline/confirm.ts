@@ -18,13 +18,17 @@ export async function confirm(question: {
   const { answer, stake, isAgreed, hint } = question;
   if (isAgreed) return;
   if (!process.stdin.isTTY)
-    throw new ClusterduckError("INVALID_ARGUMENT", "Nothing was done: nobody can be asked here", { hint });
+    throw new ClusterduckError(
+      "INVALID_ARGUMENT",
+      "Nothing was changed: this command needs confirmation, and standard input is not a terminal",
+      { hint },
+    );
   const lines = createInterface({ input: process.stdin, output: process.stderr });
   try {
-    const given = await lines.question(`${stake}. Type ${answer} to go on: `);
+    const given = await lines.question(`${stake}. Type ${answer} to continue: `);
     if (given.trim() === answer) return;
   } finally {
     lines.close();
   }
-  throw new ClusterduckError("COMMAND_FAILED", `Nothing was done: the answer was not "${answer}"`);
+  throw new ClusterduckError("COMMAND_FAILED", `Nothing was changed: you did not type "${answer}"`);
 }

@@ -6,6 +6,8 @@ import { readFileConfig } from "../../common/config/load.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
 import { configOf } from "../../common/daemon/command-line.js";
 import { EXIT } from "../../common/exit-code.js";
+import { formatBytes } from "../../common/failover-text.js";
+import { counted } from "../../common/plural.js";
 import { bringIntoEtcd } from "./bring-into-etcd.js";
 import { confirm } from "./confirm.js";
 import { readNewestMembers } from "../log/storage/read-directory.js";
@@ -22,7 +24,7 @@ export function addMaintenanceCommands({ program, io, exit, withFile }: DaemonCo
   const log = program.commands.find((command) => command.name() === "log");
   if (log !== undefined) {
     withFile(log.command("verify"))
-      .description("read every byte of the replicated log and say whether it is intact; changes nothing")
+      .description("check the replicated log on disk for damage (read-only)")
       .action(async (_flags: CommonFlags, command: Command) => {
         const { dataDir } = readFileConfig(configOf(command)).coordinator;
         const report = await verifyLog(dataDir);
@@ -31,32 +33,32 @@ export function addMaintenanceCommands({ program, io, exit, withFile }: DaemonCo
         if (report.damages.length > 0) exit(EXIT.failed);
       });
     withFile(log.command("skip"))
-      .argument("<index>", "of the entry, as the coordinator's last message has it", readIndex)
-      .option("--yes", "do it without asking")
-      .description("leave out an entry that keeps the coordinator from starting, as no version can read it")
+      .argument("<index>", "entry number, from the error that stopped the coordinator", readIndex)
+      .option("--yes", "do not ask for confirmation")
+      .description(
+        "skip a log entry that no version can read and that prevents the coordinator from starting",
+      )
       .action(async (index: number, flags: CommonFlags & { yes?: true }, command: Command) => {
         const { dataDir } = readFileConfig(configOf(command)).coordinator;
         const entry = await readCommandEntry(dataDir, index);
         io.out(`Entry ${index} (term ${entry.term}): ${firstWords(entry.payload)}\n`);
         await confirm({
           answer: String(index),
-          stake: `What entry ${index} was to change will not have happened here. Leave it out on every coordinator of the tier, or their states differ`,
+          stake: `The change in entry ${index} will not be applied on this coordinator. Skip it on every coordinator, or their states will diverge`,
           isAgreed: flags.yes === true,
-          hint: "Repeat it with --yes, on every coordinator of the tier",
+          hint: "Repeat the command with --yes, on every coordinator",
         });
         await skipEntry(dataDir, entry);
-        io.out(`Entry ${index} is left out from the next start on\n`);
+        io.out(`Entry ${index} will be skipped when the coordinator starts\n`);
       });
   }
 
-  const snapshot = program
-    .command("snapshot")
-    .description("look at a snapshot file, or begin again from one");
+  const snapshot = program.command("snapshot").description("inspect or restore a snapshot file (backup)");
   snapshot
     .command("inspect")
     .alias("verify")
     .argument("<file>")
-    .description("check every checksum and print what the snapshot holds")
+    .description("verify the checksums of a snapshot file and print its metadata")
     .action(async (file: string) => {
       const header = await inspectSnapshot(file);
       io.out(
@@ -65,9 +67,9 @@ export function addMaintenanceCommands({ program, io, exit, withFile }: DaemonCo
     });
   withFile(snapshot.command("restore"))
     .argument("<file>")
-    .option("--yes", "do it without asking")
+    .option("--yes", "do not ask for confirmation")
     .description(
-      "make the stopped coordinator begin with this snapshot, alone; the old log is kept beside it. With its state in etcd: all of the tier",
+      "restore a stopped coordinator from a snapshot, as the only member, and keep the old log. With etcd, restore the state of all coordinators",
     )
     .action(async (file: string, flags: CommonFlags & { yes?: true }, command: Command) => {
       const { id, dataDir, store } = readFileConfig(configOf(command)).coordinator;
@@ -90,7 +92,7 @@ export function addMaintenanceCommands({ program, io, exit, withFile }: DaemonCo
         clock: systemClock,
         beforeReplacing: () => beginTierOf(clusterId, dataDir),
       });
-      io.err(movedTo === null ? "" : `The old log is kept in ${movedTo}\n`);
+      io.err(movedTo === null ? "" : `The old log was moved to ${movedTo}\n`);
       io.out(`Restored up to index ${last.index} (term ${last.term})\n`);
     });
 }
@@ -98,7 +100,7 @@ export function addMaintenanceCommands({ program, io, exit, withFile }: DaemonCo
 function readIndex(text: string): number {
   const index = Number(text);
   if (Number.isSafeInteger(index) && index > 0) return index;
-  throw new InvalidArgumentError("Expected the number of an entry, from 1 on.");
+  throw new InvalidArgumentError("Expected an entry number, 1 or greater.");
 }
 
 /** Of a command, as far as it can be shown. */
@@ -119,11 +121,11 @@ async function confirmRestore(id: string, directory: string, isAgreed: boolean):
   await confirm({
     answer: id,
     stake:
-      `"${directory}" is that of coordinator "${id}" of tier ${tier.clusterId}. Restored, it begins anew without ${others}: they refuse it, ` +
-      "it refuses them, and proxies follow it rather than them. While a majority of them works, replace this one instead " +
-      `(duckctl coordinators remove ${id}, then add another); when they are lost, they may never come back as they were`,
+      `"${directory}" belongs to coordinator "${id}" of coordinator tier ${tier.clusterId}. After the restore it runs without ${others}: the two sides reject each other, ` +
+      "and load balancers follow the restored coordinator. If the others still have a quorum, replace this coordinator instead " +
+      `(duckctl coordinators remove ${id}, then add a new one). If they are lost, never start them with their old data again`,
     isAgreed,
-    hint: `Only when ${others} are lost for good: repeat it with --yes. While a majority of them works, replace this one: docs/how-to/high-availability.md`,
+    hint: `Repeat the command with --yes only if you have permanently lost ${others}. If the others still have a quorum, replace this coordinator instead: see docs/how-to/high-availability.md`,
   });
 }
 
@@ -144,18 +146,19 @@ async function tierIn(
 
 function describeLog(report: LogReport, isOfTier: boolean): string {
   const lines = [
-    `Log in ${report.directory}: member ${report.memberId}, term ${report.term}, last index ${report.last.index}`,
+    `Log in ${report.directory}: coordinator ${report.memberId}, term ${report.term}, last index ${report.last.index}`,
     ...report.segments.map(
       ({ file, entries, firstIndex, lastIndex, usedBytes, end }) =>
-        `  ${file}: ${entries} entries${entries === 0 ? "" : ` (${firstIndex} to ${lastIndex})`}, ${usedBytes} bytes, ${end}`,
+        `  ${file}: ${counted(entries, "entry", "entries")}${entries === 0 ? "" : ` (${firstIndex} to ${lastIndex})`}, ${formatBytes(usedBytes)}, ${end}`,
     ),
     ...report.snapshots.map(
-      ({ file, last, isIntact }) => `  ${file}: up to ${last.index}, ${isIntact ? "intact" : "damaged"}`,
+      ({ file, last, isIntact }) =>
+        `  ${file}: up to index ${last.index}, ${isIntact ? "intact" : "damaged"}`,
     ),
     ...(report.torn === null
       ? []
       : [
-          `Torn write at ${report.torn.file}:${report.torn.offset} (never acknowledged; the next start cuts it off)`,
+          `Torn write at ${report.torn.file}:${report.torn.offset} (never acknowledged; discarded at the next start)`,
         ]),
     ...report.damages.map((damage) => `DAMAGED: ${damage.file} at offset ${damage.offset}: ${damage.found}`),
     report.damages.length === 0 ? "Intact" : isOfTier ? replaceMember(report) : RESTORE,

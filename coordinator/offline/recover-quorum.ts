@@ -6,6 +6,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { Logger } from "../../common/logger.js";
 import { majorityOf } from "../../common/majority.js";
+import { counted } from "../../common/plural.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { RaftService } from "../../proto/gen/clusterduck/v1/raft_pb.js";
 import { isAtLeastAsRecent } from "../log/raft/entry.js";
@@ -117,9 +118,9 @@ export function assertOneTier(survivors: readonly Survivor[]): void {
   if (ids.length <= 1) return;
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
-    `The directories belong to ${ids.length} tiers: ${ids.join(", ")}`,
+    `The directories belong to ${ids.length} different coordinator tiers: ${ids.join(", ")}`,
     {
-      hint: "Name the data directories of one tier's coordinators",
+      hint: "Pass only data directories from the same coordinator tier",
     },
   );
 }
@@ -171,9 +172,9 @@ export function assertNotRefuted(
   if (removing.length > 0) {
     throw new ClusterduckError(
       "CONFLICT",
-      `Cannot begin again from "${selfId}": ${namesOf(removing)} ${removing.length === 1 ? "says" : "say"} that it was removed from the tier`,
+      `Cannot recover from "${selfId}": ${namesOf(removing)} ${removing.length === 1 ? "reports" : "report"} that it was removed`,
       {
-        hint: `Nothing is lost there. Give this coordinator another id and an empty data directory, and let it join: duckctl tokens create NEW_ID; only to make a second tier beside theirs: --despite-answers`,
+        hint: "No recovery is needed. Give this coordinator a new coordinator.id and an empty data directory, and run: duckctl coordinators add NEW_ID. To create a second, separate coordinator tier anyway, use --despite-answers",
       },
     );
   }
@@ -184,9 +185,9 @@ export function assertNotRefuted(
   if (answering.length === 0 || present < majorityOf(voters.length)) return;
   throw new ClusterduckError(
     "CONFLICT",
-    `Cannot begin again from "${selfId}": ${namesOf(answering)} ${answering.length === 1 ? "answers" : "answer"}, so no majority of ${voters.length} voting coordinators is lost`,
+    `Cannot recover from "${selfId}": ${namesOf(answering)} ${answering.length === 1 ? "is" : "are"} reachable, so the ${counted(voters.length, "voting coordinator")} can still form a quorum`,
     {
-      hint: `Nothing is lost: start "${selfId}" again, and the tier goes on; only to make a second tier beside theirs: --despite-answers`,
+      hint: `No recovery is needed: start "${selfId}" again. To create a second, separate coordinator tier anyway, use --despite-answers`,
     },
   );
 }

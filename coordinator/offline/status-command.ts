@@ -4,6 +4,7 @@ import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-li
 import { EXIT } from "../../common/exit-code.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { silentLogger } from "../../common/logger.js";
+import { counted } from "../../common/plural.js";
 import { readTlsOnce } from "../../common/tls/source.js";
 import { toPlain } from "../../common/wire/plain.js";
 import { ControlService, GetStatusResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -14,8 +15,8 @@ const TIMEOUT_MS = 5_000;
 /** `duck-coordinator status`: whether the one that the configuration describes runs, and how it is. */
 export function addStatusCommand({ program, io, exit, withFile }: DaemonCommands): void {
   withFile(program.command("status"))
-    .description("show whether the one that this configuration describes runs, and how it is")
-    .option("--json", "everything, as JSON")
+    .description("show the status of the coordinator that uses this configuration file")
+    .option("--json", "print the full status as JSON")
     .action(async (flags: CommonFlags & { json?: true }) => {
       const { grpc, tls: tlsConfig, id } = readFileConfig(flags.config).coordinator;
       const address = ownAddress(grpc, grpc.port);
@@ -34,11 +35,10 @@ export function addStatusCommand({ program, io, exit, withFile }: DaemonCommands
         if (flags.json === true) {
           io.out(`${JSON.stringify(toPlain(GetStatusResponseSchema, status), null, 2)}\n`);
         } else {
-          const role =
-            status.leaderId === status.coordinatorId ? "leads" : `follows ${status.leaderId || "nobody"}`;
+          const role = describeRole(status.coordinatorId, status.leaderId);
           io.out(
-            `${status.coordinatorId} runs at ${address} and ${role}: term ${status.term}, index ${status.appliedIndex}, ` +
-              `${status.clusters.length} clusters, ${status.agents.length} agents, ${status.problems.length} problems\n`,
+            `${status.coordinatorId} is running at ${address} (${role}): term ${status.term}, index ${status.appliedIndex}, ` +
+              `${counted(status.clusters.length, "cluster")}, ${counted(status.agents.length, "agent")}, ${counted(status.problems.length, "problem")}\n`,
           );
           for (const { severity, subject, message } of status.problems)
             io.out(`  ${severity}: ${subject}: ${message}\n`);
@@ -48,4 +48,9 @@ export function addStatusCommand({ program, io, exit, withFile }: DaemonCommands
         client.close();
       }
     });
+}
+
+function describeRole(id: string, leaderId: string): string {
+  if (leaderId === "") return "no leader is elected";
+  return leaderId === id ? "leader" : `follower of ${leaderId}`;
 }

@@ -46,16 +46,18 @@ export function addTierCommands(context: DaemonCommands): void {
   addRecoverCommand(context);
   withFile(program.command("bootstrap"))
     .description(
-      "found a tier together with the other coordinators of the list, then stop; start them after it",
+      "form a new coordinator tier with the other coordinators listed in transports, then exit; start each one afterwards",
     )
     .addOption(
-      new Option("--expect <count>", "how many coordinators found it, this one too").argParser(parseExpect),
+      new Option("--expect <count>", "number of initial coordinators, including this one").argParser(
+        parseExpect,
+      ),
     )
     .action(async (flags: CommonFlags & { expect?: number }, command: Command) => {
       const config = readFileConfig(configOf(command)).coordinator;
       const { file, address, tls, passphrase } = await fresh(config);
       if (file.clusterId !== "") {
-        io.out(`Coordinator "${config.id}" belongs to tier ${file.clusterId}\n`);
+        io.out(`Coordinator "${config.id}" already belongs to coordinator tier ${file.clusterId}\n`);
         return;
       }
       const bootstrap = config.raft.bootstrap.filter((place) => place !== address);
@@ -78,18 +80,18 @@ export function addTierCommands(context: DaemonCommands): void {
         onProgress: (words) => io.err(`${words}\n`),
       });
       const names = founded.founders.map(({ id, address: place }) => `  ${id} at ${place}\n`).join("");
-      io.out(`Tier ${founded.clusterId} is founded:\n${names}`);
+      io.out(`Bootstrapped coordinator tier ${founded.clusterId}:\n${names}`);
       io.err(`Start this coordinator now: duck-coordinator -d -c ${configOf(command)}\n`);
     });
 
   withJoinToken(withFile(program.command("join")), "duckctl tokens create")
-    .argument("<address...>", "where members are reached by other coordinators, host:port; one suffices")
-    .description("make this coordinator a member of a tier; start it after it")
+    .argument("<address...>", "Raft address (host:port) of an existing coordinator; one is enough")
+    .description("add this coordinator to the existing coordinators; start it afterwards")
     .action(async (addresses: readonly string[], flags: CommonFlags & TokenFlags, command: Command) => {
       const config = readFileConfig(configOf(command)).coordinator;
       const { file, address, tls, passphrase } = await fresh(config);
       if (file.clusterId !== "") {
-        io.out(`Coordinator "${config.id}" belongs to tier ${file.clusterId}\n`);
+        io.out(`Coordinator "${config.id}" already belongs to coordinator tier ${file.clusterId}\n`);
         return;
       }
       const token = await readToken(flags);
@@ -109,9 +111,11 @@ export function addTierCommands(context: DaemonCommands): void {
         .map(({ id }) => id)
         .filter((id) => id !== config.id)
         .sort();
-      io.out(`Coordinator "${config.id}" joins tier ${joined.clusterId} of ${others.join(", ")}\n`);
+      io.out(
+        `Coordinator "${config.id}" joined ${others.join(", ")} in coordinator tier ${joined.clusterId}\n`,
+      );
       io.err(
-        `Start it now, and it votes once it has caught up: duck-coordinator -d -c ${configOf(command)}\n`,
+        `Start it now. It becomes a voter when it has caught up: duck-coordinator -d -c ${configOf(command)}\n`,
       );
     });
 }
@@ -119,13 +123,15 @@ export function addTierCommands(context: DaemonCommands): void {
 /** The last resort, for a majority that is lost for good. */
 function addRecoverCommand({ program, io, withFile }: DaemonCommands): void {
   withFile(program.command("recover-quorum"))
-    .argument("[directory...]", "data directories of the other survivors, or copies of them")
-    .option("--yes", "do it without asking")
+    .argument("[directory...]", "data directories of the other surviving coordinators, or copies of them")
+    .option("--yes", "do not ask for confirmation")
     .option(
       "--despite-answers",
-      "do it though the others are there, or removed this one: makes a second tier beside theirs",
+      "recover even if the other coordinators are reachable or have removed this one; creates a second, separate coordinator tier",
     )
-    .description("a majority is lost for good: go on as a tier of one from the survivor that has the most")
+    .description(
+      "recover from permanent quorum loss: make the survivor with the newest log the only coordinator",
+    )
     .action(async (others: readonly string[], flags: RecoverFlags, command: Command) => {
       const config = readFileConfig(configOf(command)).coordinator;
       const address = raftAddressOf(config);
@@ -135,16 +141,16 @@ function addRecoverCommand({ program, io, withFile }: DaemonCommands): void {
       const best = bestOf(survivors);
       const own = survivors[0];
       if (best === null || own === undefined) {
-        throw new ClusterduckError("LOG_CORRUPT", "None of these logs can be used", {
-          hint: "Restore a snapshot on an empty data directory: duck-coordinator snapshot restore FILE",
+        throw new ClusterduckError("LOG_CORRUPT", "None of these logs is usable", {
+          hint: "Restore a snapshot into an empty data directory: duck-coordinator snapshot restore FILE",
         });
       }
       if (best.directory !== own.directory) {
         throw new ClusterduckError(
           "CONFLICT",
-          `Coordinator "${best.coordinatorId}" has more than "${own.coordinatorId}": beginning from here would lose it`,
+          `Coordinator "${best.coordinatorId}" has a newer log than "${own.coordinatorId}": recovering here would lose changes`,
           {
-            hint: `Run this with the configuration of "${best.coordinatorId}", where ${best.directory} comes from`,
+            hint: `Run this command with the configuration of "${best.coordinatorId}", on the host that ${best.directory} comes from`,
           },
         );
       }
@@ -152,9 +158,9 @@ function addRecoverCommand({ program, io, withFile }: DaemonCommands): void {
       await confirm({
         answer: best.coordinatorId,
         stake:
-          "What only the lost coordinators had acknowledged is gone then, and they may never come back as they were",
+          "Changes stored only on the lost coordinators will be lost, and those coordinators must never start with their old data again",
         isAgreed: flags.yes === true,
-        hint: "Look at the survivors above, and repeat it with --yes",
+        hint: "Check the list of survivors above, then repeat the command with --yes",
       });
       const { last, lost } = await beginAgain(best, {
         address,
@@ -162,11 +168,11 @@ function addRecoverCommand({ program, io, withFile }: DaemonCommands): void {
         logger: createLogger({ program: "duck-coordinator", level: "error" }),
       });
       io.out(
-        `Coordinator "${best.coordinatorId}" is the only member now, from index ${last.index} (term ${last.term})\n`,
+        `Coordinator "${best.coordinatorId}" is now the only member, starting from index ${last.index} (term ${last.term})\n`,
       );
       const names = lost.join(" and ") || "the others";
       io.err(
-        `Start it, remove the data directories of ${names} so that they never come back as they were, and let new ones join: duckctl tokens create NEW_ID\n`,
+        `Start it. Remove the data directories of ${names} so that the old data is never used again. Then add new coordinators: duckctl coordinators add NEW_ID\n`,
       );
     });
 }
@@ -186,10 +192,10 @@ function describeSurvivors(survivors: readonly Survivor[]): string {
   const lines = survivors.map((each) => {
     const { coordinatorId, directory, term, last, problem } = each;
     const mark = each === best ? "*" : " ";
-    const found = problem ?? `last entry ${last.index} of term ${last.term}, took part in term ${term}`;
+    const found = problem ?? `last entry ${last.index} (term ${last.term}), current term ${term}`;
     return `${mark} ${coordinatorId || "?"} in ${directory}: ${found}\n`;
   });
-  return `Survivors (* has the most):\n${lines.join("")}`;
+  return `Survivors (* has the newest log):\n${lines.join("")}`;
 }
 
 /** @throws ClusterduckError when the directory or the configuration is not that of a coordinator to be. */
@@ -202,8 +208,8 @@ async function fresh(
   if (!raft.isEnabled) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
-      `Coordinator "${id}" has no address for other coordinators`,
-      { hint: "Give it one: transports: [{type: raft, address: HOST:9910}]" },
+      `Coordinator "${id}" has no raft transport, so other coordinators cannot reach it`,
+      { hint: "Add one: transports: [{type: raft, address: HOST:9910}]" },
     );
   }
   await assertNoUnfinishedRestore(realDisk, dataDir);
@@ -211,8 +217,8 @@ async function fresh(
   if (known === null) await assertTierFileNotLost(id, dataDir);
   const hasLog = (await realDisk.list(dataDir)).some((file) => parseSegmentFile(file) !== null);
   if (hasLog && (known === null || known.clusterId === "")) {
-    throw new ClusterduckError("CONFLICT", `"${dataDir}" holds the log of a coordinator that stood alone`, {
-      hint: "Start it as it is: with a raft transport it becomes the first of a tier, which others then join; or name an empty data_dir",
+    throw new ClusterduckError("CONFLICT", `"${dataDir}" already holds the log of a standalone coordinator`, {
+      hint: "To keep that data, start this coordinator with a raft transport and let the others join it. Otherwise use an empty coordinator.data_dir",
     });
   }
   const tls = await tlsOnce(config);
@@ -232,13 +238,9 @@ async function tlsOnce({ tls, id }: CoordinatorConfig): Promise<TlsSource | null
 }
 
 function nothingToShow(id: string): ClusterduckError {
-  return new ClusterduckError(
-    "INVALID_ARGUMENT",
-    "Cannot join: there is neither a token nor a passphrase to be let in by",
-    {
-      hint: `Name the token that \`duckctl tokens create ${id}\` prints with --token-file or DUCK_JOIN_TOKEN; or the tier's passphrase, if it has one: transports: [{type: raft, passphrase_file: PATH}]`,
-    },
-  );
+  return new ClusterduckError("INVALID_ARGUMENT", "Cannot join: a join token or a passphrase is required", {
+    hint: `Pass the token from \`duckctl tokens create ${id}\` with --token-file or DUCK_JOIN_TOKEN. If the coordinators use a passphrase, set it instead: transports: [{type: raft, passphrase_file: PATH}]`,
+  });
 }
 
 function readAddress(text: string): string {
@@ -256,5 +258,5 @@ function interruption(): AbortSignal {
 function parseExpect(text: string): number {
   const count = Number(text);
   if (/^\d{1,2}$/.test(text) && count >= 1 && count <= 9) return count;
-  throw new InvalidArgumentError("expected a number from 1 to 9: 3 or 5 is usual");
+  throw new InvalidArgumentError("expected a number from 1 to 9, usually 3 or 5");
 }

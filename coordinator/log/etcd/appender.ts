@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import type { Clock } from "../../../common/clock.js";
 import type { ClusterduckError } from "../../../common/errors.js";
+import { formatBytes } from "../../../common/failover-text.js";
 import { Wakeup } from "../../../common/wakeup.js";
 import type { StoredEntry } from "../../../proto/gen/clusterduck/v1/store_pb.js";
 import { noLeader, outcomeUnknown, overloaded } from "../log-errors.js";
@@ -39,7 +40,7 @@ type Proposal = {
   readonly reject: (error: ClusterduckError) => void;
 };
 
-const ACTION = "Cannot propose";
+const ACTION = "Cannot commit the change";
 const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 /** etcd takes 128 operations at once, and 1.5 MiB, unless it was told otherwise. */
 const BATCH_ENTRIES = 100;
@@ -69,7 +70,7 @@ export class Appender {
   add(payload: Uint8Array): Promise<LogPosition> {
     const bytes = payload.length;
     if (this.#pendingBytes > 0 && this.#pendingBytes + bytes > MAX_PENDING_BYTES)
-      return Promise.reject(overloaded(ACTION, `${this.#pendingBytes} bytes of changes`));
+      return Promise.reject(overloaded(ACTION, `${formatBytes(this.#pendingBytes)} of changes`));
     this.#pendingBytes += bytes;
     return new Promise((resolve, reject) => {
       const { clock, timeoutMs } = this.#options;
@@ -89,7 +90,7 @@ export class Appender {
   /** A snapshot has taken the place of entries that were not seen. */
   onSkipped(): void {
     for (const { reject } of this.#remove(({ isSent }) => isSent))
-      reject(outcomeUnknown(ACTION, "a snapshot has taken the place of its log entry"));
+      reject(outcomeUnknown(ACTION, "its log entry was replaced by a snapshot"));
   }
 
   /** A leader may be known by now. */
@@ -100,7 +101,7 @@ export class Appender {
   #expire(sequence: bigint): void {
     const { timeoutMs } = this.#options;
     for (const { isSent, reject } of this.#remove((proposal) => proposal.sequence === sequence))
-      reject(isSent ? outcomeUnknown(ACTION, "etcd has not confirmed it") : noLeader(ACTION, timeoutMs));
+      reject(isSent ? outcomeUnknown(ACTION, "etcd did not confirm it") : noLeader(ACTION, timeoutMs));
   }
 
   rejectAll(ofUnsent: ClusterduckError, ofSent: ClusterduckError): void {

@@ -103,7 +103,7 @@ export class EtcdClient {
     return this.#call(async ({ lease }) => {
       for await (const { TTL } of lease.call.leaseKeepAlive(once({ ID: id }), { timeoutMs }))
         return Number(TTL);
-      throw new ClusterduckError("UNREACHABLE", "etcd did not say whether the lease goes on");
+      throw new ClusterduckError("UNREACHABLE", "etcd did not respond to the lease keep-alive");
     });
   }
 
@@ -138,12 +138,12 @@ export class EtcdClient {
         if (canceled && compactRevision > 0n)
           throw new ClusterduckError(
             "CONFLICT",
-            `etcd has forgotten what was before revision ${compactRevision}`,
+            `etcd has compacted the revisions before ${compactRevision}`,
           );
-        if (canceled) throw new ClusterduckError("UNREACHABLE", `etcd ended the watch: ${cancelReason}`);
+        if (canceled) throw new ClusterduckError("UNREACHABLE", `etcd canceled the watch: ${cancelReason}`);
         if (events.length > 0) yield events.filter((event): event is EtcdEvent => event.kv !== undefined);
       }
-      throw new ClusterduckError("UNREACHABLE", "etcd ended the watch");
+      throw new ClusterduckError("UNREACHABLE", "etcd closed the watch");
     } catch (thrown) {
       if (!signal.aborted) await this.#failed(member, thrown);
       throw thrown;
@@ -159,7 +159,7 @@ export class EtcdClient {
 
   get #member(): Member {
     const member = this.#members[this.#at];
-    if (member === undefined) throw new Error("etcd has no endpoints");
+    if (member === undefined) throw new Error("No etcd endpoints are configured");
     return member;
   }
 
@@ -213,22 +213,22 @@ const REMEDIES: readonly (readonly [RegExp, ClusterduckError["code"], string])[]
   [
     /database space exceeded/,
     "DISK_FULL",
-    "Let etcd forget its history and give the space back: etcdctl compact, defrag, and then alarm disarm",
+    "Free space in etcd: run etcdctl compact, etcdctl defrag, then etcdctl alarm disarm",
   ],
   [
     /user name is empty/,
     "UNAUTHENTICATED",
-    "etcd asks who comes: name coordinator.store.etcd.user and password_file",
+    "etcd requires authentication: set coordinator.store.etcd.user and password_file",
   ],
   [
     /authentication failed|invalid user/,
     "UNAUTHENTICATED",
-    "Correct coordinator.store.etcd.user, or its password",
+    "Check coordinator.store.etcd.user and its password",
   ],
   [
     /etcdserver: permission denied/,
     "PERMISSION_DENIED",
-    "Let the user read and write the prefix: etcdctl role grant-permission ROLE readwrite --prefix=true PREFIX",
+    "Give the etcd user read and write access to the prefix: etcdctl role grant-permission ROLE readwrite --prefix=true PREFIX",
   ],
 ];
 

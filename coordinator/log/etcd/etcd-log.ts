@@ -130,11 +130,11 @@ export class LogInEtcd implements ReplicatedLog {
   }
 
   propose(payload: Uint8Array): Promise<LogPosition> {
-    this.#refuseWhenStopped("Cannot propose");
+    this.#refuseWhenStopped("Cannot commit the change");
     if (payload.length > MAX_ENTRY_BYTES) {
       throw new ClusterduckError(
         "INVALID_ARGUMENT",
-        `Cannot propose ${payload.length} bytes: one entry may have at most ${MAX_ENTRY_BYTES}`,
+        `Cannot commit a change of ${payload.length} bytes: the limit for one log entry is ${MAX_ENTRY_BYTES} bytes`,
       );
     }
     return this.#appender.add(payload);
@@ -155,7 +155,7 @@ export class LogInEtcd implements ReplicatedLog {
         await this.#surely(() => this.#look());
         throw new ClusterduckError(
           "CONFLICT",
-          `Log entry ${entry.index} is gone: a snapshot has replaced it`,
+          `Cannot read log entry ${entry.index}: a snapshot has replaced it`,
         );
       }
       yield { ...entry, payload };
@@ -163,11 +163,13 @@ export class LogInEtcd implements ReplicatedLog {
   }
 
   async readBarrier(): Promise<number> {
-    this.#refuseWhenStopped("Cannot read what is newest");
+    this.#refuseWhenStopped("Cannot read the latest state");
     try {
       await this.#look();
     } catch (cause) {
-      throw new ClusterduckError("UNREACHABLE", `Cannot read what is newest: ${messageOf(cause)}`, { cause });
+      throw new ClusterduckError("UNREACHABLE", `Cannot read the latest state: ${messageOf(cause)}`, {
+        cause,
+      });
     }
     return this.#entries.last.index;
   }
@@ -252,7 +254,7 @@ export class LogInEtcd implements ReplicatedLog {
   }
 
   async transferLeadership(to: string | null): Promise<void> {
-    this.#refuseWhenStopped("Cannot hand leadership over");
+    this.#refuseWhenStopped("Cannot transfer leadership");
     await this.#look();
     await transferLeadership({ ...this.#parts, leader: this.#leaderHere() }, to);
     await this.#look();
@@ -265,7 +267,7 @@ export class LogInEtcd implements ReplicatedLog {
     await client
       .transact({ compare: [isUnchanged(key, addedAt)], success: [remove(key)] })
       .catch((thrown: unknown) => {
-        const hint = `It counts as a voter until it runs, or: duckctl coordinators remove ${memberId}`;
+        const hint = `This coordinator stays registered as a voter. Start it again, or remove it: duckctl coordinators remove ${memberId}`;
         logger.warn("etcd.not_withdrawn", { message: messageOf(thrown), hint });
       });
   }
@@ -277,8 +279,8 @@ export class LogInEtcd implements ReplicatedLog {
     await this.#changed.until(() => this.#appender.isEmpty, FAREWELL_MS);
     this.#stopping.abort();
     this.#appender.rejectAll(
-      stopping("Cannot propose"),
-      stopping("Cannot say whether the proposal happened"),
+      stopping("Cannot commit the change"),
+      stopping("Cannot confirm whether the change was committed"),
     );
     await Promise.all(this.#running);
     await this.#session.end().catch(() => undefined);
@@ -359,8 +361,8 @@ export class LogInEtcd implements ReplicatedLog {
     if (found.kvs.length > 0) return found;
     const lost = new ClusterduckError(
       "LOG_CORRUPT",
-      `etcd has lost log entry ${index}: the tier's state there was removed, or set back to a backup`,
-      { hint: "Stop all coordinators, and restore a snapshot: duck-coordinator snapshot restore FILE" },
+      `etcd has lost log entry ${index}: clusterduck's keys were deleted, or etcd was restored from a backup`,
+      { hint: "Stop all coordinators, then restore a snapshot: duck-coordinator snapshot restore FILE" },
     );
     this.#committed.close(lost);
     throw lost;
@@ -461,8 +463,8 @@ export class LogInEtcd implements ReplicatedLog {
   #endIfReplaced(): void {
     const { record, keys } = this.#parts;
     if (record.revisionOf(keys.identity) === this.#identityRevision) return;
-    const message = "The tier's state in etcd was replaced, or removed, while this coordinator ran";
-    this.#committed.close(new ClusterduckError("LOG_CORRUPT", message, { hint: "Start it again" }));
+    const message = "The state in etcd was replaced or deleted while this coordinator was running";
+    this.#committed.close(new ClusterduckError("LOG_CORRUPT", message, { hint: "Restart this coordinator" }));
   }
 
   /** Takes leadership where nobody has it; whoever has got it first learns all that was committed before. */
@@ -531,10 +533,10 @@ export class LogInEtcd implements ReplicatedLog {
     const { error, sinceMs } = this.#trouble;
     return {
       kind: "etcd-away",
-      message: `etcd, which keeps the tier's state, ${isRefusal(error) ? "takes no change" : "does not answer"}: ${messageOf(error)}`,
+      message: `etcd, which stores the coordinators' state, ${isRefusal(error) ? "rejects changes" : "is unreachable"}: ${messageOf(error)}`,
       hint:
         (error instanceof ClusterduckError ? error.hint : undefined) ??
-        "Look at etcd itself: etcdctl endpoint status --cluster",
+        "Check etcd: etcdctl endpoint status --cluster",
       sinceMs,
     };
   }

@@ -24,13 +24,13 @@ export async function changeMembership(tier: TierParts, change: MembershipChange
   if (kind === "promote" || kind === "demote")
     throw new ClusterduckError(
       "CONFLICT",
-      `${action}: with its state in etcd, all coordinators of a tier vote`,
+      `${action}: when the state is in etcd, every coordinator is a voter`,
     );
   const known = record.member(id);
-  if (known === null) throw new ClusterduckError("CONFLICT", `${action}: it is no member`);
+  if (known === null) throw new ClusterduckError("CONFLICT", `${action}: it is not a member`);
   if (kind === "remove" && record.members().length === 1)
-    throw new ClusterduckError("CONFLICT", `${action}: it is the only one`, {
-      hint: "Add another one first",
+    throw new ClusterduckError("CONFLICT", `${action}: it is the only coordinator`, {
+      hint: "Add another coordinator first",
     });
   const moved = (address: string): Registration => ({ ...known, address });
   const { succeeded } = await client.transact({
@@ -46,16 +46,20 @@ export async function changeMembership(tier: TierParts, change: MembershipChange
 /** As `ReplicatedLog.transferLeadership`: it hangs on the other one's life from then on. */
 export async function transferLeadership(tier: TierParts, to: string | null): Promise<void> {
   const { client, keys, record, memberId } = tier;
-  const action = "Cannot hand leadership over";
+  const action = "Cannot transfer leadership";
   const leader = leading(tier, action);
-  if (to === memberId) throw new ClusterduckError("CONFLICT", `${action} to "${to}": it leads already`);
+  if (to === memberId)
+    throw new ClusterduckError("CONFLICT", `${action} to "${to}": it is already the leader`);
   const others = record.members().filter(({ id }) => id !== memberId && record.presence(id) !== null);
   const next = others.find(({ id }) => to === null || id === to);
   if (next === undefined) {
     throw new ClusterduckError(
       "CONFLICT",
-      to === null ? `${action}: no other coordinator is there` : `${action} to "${to}": it is not there`,
-      { hint: to === null ? "Start one, or add one first" : "Start it, or name another coordinator" },
+      to === null ? `${action}: no other coordinator is running` : `${action} to "${to}": it is not running`,
+      {
+        hint:
+          to === null ? "Start or add another coordinator first" : "Start it, or choose another coordinator",
+      },
     );
   }
   const presence = record.presence(next.id);
@@ -73,8 +77,8 @@ export async function transferLeadership(tier: TierParts, to: string | null): Pr
 export function addsItself(id: string): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
-    `Cannot add coordinator "${id}": where the tier's state is in etcd, it adds itself`,
-    { hint: "Give it the same `coordinator: {store: {etcd: …}}` as the others have, and start it" },
+    `Cannot add coordinator "${id}": when the state is in etcd, a coordinator registers itself at startup`,
+    { hint: "Give it the same coordinator.store.etcd settings as the other coordinators, then start it" },
   );
 }
 
@@ -84,7 +88,7 @@ function leading({ leader }: TierParts, action: string): Leader {
 }
 
 function notLeader(action: string): ClusterduckError {
-  return new ClusterduckError("NOT_LEADER", `${action} here: another coordinator leads, or none`, {
-    hint: "Ask again in a moment",
+  return new ClusterduckError("NOT_LEADER", `${action}: this coordinator is not the leader`, {
+    hint: "Try again in a moment",
   });
 }

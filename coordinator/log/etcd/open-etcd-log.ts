@@ -122,9 +122,9 @@ async function register(
   if (record.isRemoved(memberId)) {
     throw new ClusterduckError(
       "CONFLICT",
-      `Coordinator "${memberId}" was removed from this tier, and no id is used twice`,
+      `Coordinator "${memberId}" was removed, and its ID cannot be reused`,
       {
-        hint: "Give this one another id (coordinator: id: …)",
+        hint: "Set coordinator.id to a new ID",
       },
     );
   }
@@ -138,9 +138,13 @@ async function register(
     if (Buffer.from(there.value).toString() === presenceOf(options, options.diskId ?? "")) {
       await client.revokeLease(there.lease).catch(() => undefined);
     } else if (clock.monotonicMs() >= waitUntilMs) {
-      throw new ClusterduckError("CONFLICT", `Another coordinator runs as "${memberId}"`, {
-        hint: "Give each its own id (coordinator: id: …)",
-      });
+      throw new ClusterduckError(
+        "CONFLICT",
+        `Another coordinator is already running with the ID "${memberId}"`,
+        {
+          hint: "Give each coordinator a unique coordinator.id",
+        },
+      );
     } else {
       await clock.sleep(RETRY_MS, signal);
       signal.throwIfAborted();
@@ -169,8 +173,8 @@ function assertReadable(identity: TierIdentity | null): void {
   if (identity === null || identity.format <= ETCD_FORMAT) return;
   throw new ClusterduckError(
     "VERSION_UNSUPPORTED",
-    `Cannot read the tier in etcd: it has format ${identity.format}, this version reads up to ${ETCD_FORMAT}`,
-    { hint: "A newer version wrote it: start that version here" },
+    `Cannot read the state in etcd: it has format ${identity.format}, and this version supports formats up to ${ETCD_FORMAT}`,
+    { hint: "A newer version of clusterduck wrote it. Upgrade this coordinator" },
   );
 }
 

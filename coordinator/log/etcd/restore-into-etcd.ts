@@ -39,8 +39,8 @@ export async function restoreIntoEtcd(options: RestoreOptions): Promise<void> {
     const running = record.members().filter(({ id }) => record.presence(id) !== null);
     if (running.length > 0) {
       const names = running.map(({ id }) => id).join(", ");
-      throw new ClusterduckError("CONFLICT", `Cannot replace the tier's state in etcd: ${names} use it`, {
-        hint: "Stop all coordinators first; one that was killed counts for some seconds more",
+      throw new ClusterduckError("CONFLICT", `Cannot replace the state in etcd: it is in use by ${names}`, {
+        hint: "Stop all coordinators first. A killed coordinator counts as running for a few seconds, until its etcd lease expires",
       });
     }
     if (before !== null) await confirm(before.clusterId);
@@ -68,7 +68,7 @@ export async function restoreIntoEtcd(options: RestoreOptions): Promise<void> {
     if (!succeeded)
       throw new ClusterduckError(
         "CONFLICT",
-        "Cannot replace the tier's state in etcd: somebody else just did",
+        "Cannot replace the state in etcd: another process replaced it at the same time",
       );
     await client.transact({ success: keys.partsBeside("snapshots", last.index, place.name).map(removeAll) });
   } finally {

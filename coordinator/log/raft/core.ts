@@ -146,7 +146,7 @@ export class RaftCore {
   applied(index: number): void {
     invariant(
       index >= this.#applied && index <= this.#handedOut,
-      `Entry ${index} is reported applied, after ${this.#applied} and of ${this.#handedOut} handed out`,
+      `Entry ${index} was reported as applied, expected an index from ${this.#applied} to ${this.#handedOut}`,
     );
     this.#applied = index;
   }

@@ -100,7 +100,10 @@ export class Durability {
 
   /** The write is durable. */
   finish(id: number): void {
-    invariant(this.#inFlight?.id === id, `Write ${id} is reported durable, but is not the one that runs`);
+    invariant(
+      this.#inFlight?.id === id,
+      `Write ${id} was reported as durable, but it is not the write in progress`,
+    );
     this.#persisted = Math.max(this.#persisted, this.#inFlight.last);
     this.#hardState = this.#inFlight.hardState;
     this.#inFlight = null;

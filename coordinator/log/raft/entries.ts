@@ -175,7 +175,7 @@ export class RaftLog {
   #truncateAfter(index: number): void {
     invariant(
       index >= this.#commit,
-      `Entry ${index + 1} is committed, but a leader has another in its place`,
+      `Entry ${index + 1} is committed, but the leader sent a conflicting entry`,
     );
     for (let at = index + 1; at <= this.last.index; at++) this.#uncommittedBytes -= this.#bytesAt(at);
     this.#entries.length = index - this.#base.index;

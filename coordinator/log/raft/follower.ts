@@ -42,7 +42,7 @@ function assertCommitted({ log }: Self, { index, term }: Position): void {
   const own = log.termAt(index);
   invariant(
     own === null || own === term,
-    `Entry ${index} is committed here with term ${own}, and the leader has it with term ${term}: two different logs`,
+    `Entry ${index} is committed here with term ${own}, but the leader has it with term ${term}: the logs have diverged`,
   );
 }
 

@@ -40,7 +40,7 @@ export class MembershipHistory {
 
   truncateAfter(index: number): void {
     const kept = this.#changes.filter((change) => change.index <= index);
-    invariant(kept.length > 0, `Cannot void entry ${index + 1}: it is before the log's base`);
+    invariant(kept.length > 0, `Cannot truncate entry ${index + 1}: it is before the start of the log`);
     this.#changes = kept;
   }
 
@@ -51,7 +51,7 @@ export class MembershipHistory {
 
   get #newest(): Change {
     const change = this.#changes.at(-1);
-    invariant(change !== undefined, "There is always a membership, if only an empty one");
+    invariant(change !== undefined, "The membership history is empty");
     return change;
   }
 }

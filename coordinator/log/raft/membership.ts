@@ -110,7 +110,10 @@ export function decodeMembership(payload: Uint8Array): Membership {
   } catch {
     members = undefined;
   }
-  invariant(Array.isArray(members) && members.every(isMember), `A members entry holds no members: ${text}`);
+  invariant(
+    Array.isArray(members) && members.every(isMember),
+    `A membership entry has no valid member list: ${text}`,
+  );
   return sortMembers(members.map(({ id, role, address }) => ({ id, role, address })));
 }
 

@@ -17,8 +17,8 @@ export type Receiver = {
 /** Takes a message: first its term is compared with ours (Raft paper, section 5.1), then it is handled. */
 export function receive(receiver: Receiver, message: Message): void {
   const { self, roles } = receiver;
-  invariant(message.to === self.id, `"${self.id}" was given a message to "${message.to}"`);
-  invariant(message.from !== self.id, `"${self.id}" was given a message of its own`);
+  invariant(message.to === self.id, `"${self.id}" received a message addressed to "${message.to}"`);
+  invariant(message.from !== self.id, `"${self.id}" received a message from itself`);
   if (message.kind === "preVote") onPreVote(receiver, message);
   else if (message.kind === "preVoteReply") onPreVoteReply(receiver, message);
   else if (message.term < self.term) answerLate(receiver, message);

@@ -77,7 +77,10 @@ export class Replication {
     if (progress === undefined) return;
     const { log } = this.#self;
     if (reply.isAccepted) {
-      invariant(reply.match <= log.last.index, `"${from}" has ${reply.match}, the leader ${log.last.index}`);
+      invariant(
+        reply.match <= log.last.index,
+        `"${from}" acknowledged entry ${reply.match}, but the leader's log ends at ${log.last.index}`,
+      );
       progress.accepted(reply.match, log.base.index);
     } else {
       progress.rejected(reply.rejected, log.lastAgreeing(reply.hint) + 1);

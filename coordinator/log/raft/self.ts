@@ -28,7 +28,7 @@ export class Self {
     const isSane = heartbeatTicks >= 1 && electionTicks > heartbeatTicks;
     invariant(
       isSane,
-      `electionTicks is ${electionTicks}, heartbeatTicks ${heartbeatTicks}: it must be longer`,
+      `electionTicks (${electionTicks}) must be greater than heartbeatTicks (${heartbeatTicks}), which must be at least 1`,
     );
     this.config = config;
     this.id = config.id;

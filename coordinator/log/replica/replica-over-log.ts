@@ -65,7 +65,14 @@ export async function raiseFeatureLevel(replica: Replica, version: string, logge
   if (level <= featureLevel.level) return;
   await replica.propose({ type: "raiseFeatureLevel", level, version }, "leader");
   const [before, after] = [featureLevel.level, replica.state.featureLevel.level];
-  if (after > before) logger.info("tier.feature_level", { level: after, before });
+  if (after <= before) return;
+  logger.info("tier.feature_level", {
+    message: `Feature level raised from ${before} to ${after}. Coordinators that support only an older level cannot rejoin`,
+    feature_level: after,
+    before,
+    // Logged as `level_`, because `level` is the severity. Kept for existing log consumers.
+    level: after,
+  });
 }
 
 class LogReplica implements OpenReplica {
@@ -123,7 +130,7 @@ class LogReplica implements OpenReplica {
         // A snapshot of another member has brought the state past this entry.
         throw new ClusterduckError(
           "STOPPING",
-          `Entry ${position.index} is committed, but its result is not known here`,
+          `Log entry ${position.index} is committed, but this coordinator does not know its result`,
         );
       }
       return { result, position };

@@ -108,7 +108,7 @@ export async function* exportSnapshot(
     if (!isDiskFull(thrown)) throw thrown;
   });
   const { clusterId, index, term } = replica.state;
-  if (index === 0) throw new ClusterduckError("NOT_FOUND", "There is nothing to save yet: the log is empty");
+  if (index === 0) throw new ClusterduckError("NOT_FOUND", "Cannot save a snapshot: the log is empty");
   yield* encodeSnapshot(
     { clusterId, memberId, last: { index, term }, members: log.members(), createdAtMs: clock.wallMs() },
     inTurns(capture({ ...replica.state, joinSecret: "" })),

@@ -47,23 +47,23 @@ export async function readCommandEntry(directory: string, index: number): Promis
   throw new ClusterduckError(
     "NOT_FOUND",
     entry === undefined
-      ? `There is no entry ${index} in "${directory}", which has ${first} to ${last}`
-      : `Entry ${index} is the log's own, and every version can read it`,
-    { hint: "Name the entry that the coordinator cannot apply: its last message says which" },
+      ? `The log in "${directory}" has no entry ${index}: it holds entries ${first} to ${last}`
+      : `Cannot skip entry ${index}: it is an internal Raft entry that every version can read`,
+    { hint: "Use the entry number from the error that stopped the coordinator" },
   );
 }
 
 /** What a start ends with that cannot apply an entry. */
 export function cannotApply(index: number, thrown: unknown): ClusterduckError {
-  const skip = `when no version can read it, leave it out on every coordinator: duck-coordinator log skip ${index}`;
+  const skip = `Only if no version can read the entry, skip it on every coordinator: duck-coordinator log skip ${index}`;
   const isNewer = thrown instanceof ClusterduckError && thrown.code === "VERSION_UNSUPPORTED";
   if (isNewer)
     return new ClusterduckError(thrown.code, thrown.message, {
       cause: thrown,
-      hint: `${thrown.hint}; ${skip}`,
+      hint: `${thrown.hint}. ${skip}`,
     });
   return new ClusterduckError("LOG_CORRUPT", `Cannot apply log entry ${index}: ${messageOf(thrown)}`, {
     cause: thrown,
-    hint: `Start another version of clusterduck here; ${skip}`,
+    hint: `Start the version of clusterduck that wrote the entry. ${skip}`,
   });
 }

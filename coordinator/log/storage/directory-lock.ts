@@ -87,8 +87,8 @@ async function createExclusively(path: string, text: string): Promise<boolean> {
       {
         cause: thrown,
         hint: isFull
-          ? "Free space on that file system, then start again"
-          : "The directory must exist and this user must be able to write to it",
+          ? "Free space on that file system, then start the coordinator again"
+          : "The directory must exist and be writable by this user",
       },
     );
   }
@@ -164,7 +164,7 @@ function bootId(): string {
 function locked(directory: string, pid: number): ClusterduckError {
   return new ClusterduckError(
     "LOG_LOCKED",
-    `Cannot open log "${directory}": the process with pid ${pid} is using it`,
-    { hint: `Stop that process, or give this one another data directory (coordinator.data_dir)` },
+    `Cannot open log "${directory}": it is locked by process ${pid}`,
+    { hint: "Stop that process, or set coordinator.data_dir to another directory" },
   );
 }

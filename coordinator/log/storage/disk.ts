@@ -101,7 +101,7 @@ export const realDisk: Disk = {
     }
   },
   freeBytes: async (path) => {
-    const { bavail, bsize } = await attempt("ask for the free space of", path, () => statfs(path));
+    const { bavail, bsize } = await attempt("check the free space in", path, () => statfs(path));
     return bavail * bsize;
   },
   lock: lockDirectory,
@@ -163,9 +163,9 @@ async function attempt<T>(action: string, path: string, work: () => Promise<T>):
 function wrap(action: string, path: string, cause: unknown): ClusterduckError {
   const code = codeOf(cause);
   if (code === "ENOSPC" || code === "EDQUOT") {
-    return new ClusterduckError("DISK_FULL", `Cannot ${action} "${path}": no space is left`, {
+    return new ClusterduckError("DISK_FULL", `Cannot ${action} "${path}": no space left on the disk`, {
       cause,
-      hint: "Free space on that file system; what was refused can then be tried again",
+      hint: "Free space on that file system, then try again",
     });
   }
   const hint = hintOf(code);
@@ -177,10 +177,10 @@ function wrap(action: string, path: string, cause: unknown): ClusterduckError {
 
 function hintOf(code: unknown): string | undefined {
   if (code === "EEXIST" || code === "ENOTDIR")
-    return "A file stands where a directory is needed: set coordinator.data_dir to another path";
+    return "Part of the path is a file, not a directory. Set coordinator.data_dir to another path";
   // A directory that cannot be made in a read-only file system is reported as missing.
   if (code === "EACCES" || code === "EPERM" || code === "EROFS" || code === "ENOENT")
-    return "Set coordinator.data_dir to a directory that this user may write to";
+    return "Set coordinator.data_dir to a directory that this user can write to";
   return undefined;
 }
 

@@ -93,7 +93,7 @@ function judge(bytes: Buffer, at: number, chain: number): Seen {
   if (headerEnd > bytes.length)
     return { kind: "corrupt", found: "a record header beyond the end of the file" };
   if (!isHeader(bytes, at)) {
-    if (hasUnwrittenPart(bytes, at, headerEnd)) return { kind: "torn", found: "half of a record header" };
+    if (hasUnwrittenPart(bytes, at, headerEnd)) return { kind: "torn", found: "an incomplete record header" };
     return { kind: "corrupt", found: "a damaged record header" };
   }
   const length = bytes.readUInt32BE(at + 4);
@@ -105,7 +105,10 @@ function judge(bytes: Buffer, at: number, chain: number): Seen {
   }
   const follows = bytes.readUInt32BE(at + 12);
   if (follows !== chain) {
-    return { kind: "corrupt", found: `a record that follows ${hex(follows)}, not ${hex(chain)}` };
+    return {
+      kind: "corrupt",
+      found: `a record that expects the previous checksum to be ${hex(follows)} instead of ${hex(chain)}`,
+    };
   }
   const stored = bytes.readUInt32BE(at + 8);
   const actual = crc32(bytes.subarray(headerEnd, at + length));
@@ -115,7 +118,7 @@ function judge(bytes: Buffer, at: number, chain: number): Seen {
     }
     return {
       kind: "corrupt",
-      found: `a record of ${length} bytes with checksum ${hex(actual)}, not ${hex(stored)}`,
+      found: `a record of ${length} bytes with checksum ${hex(actual)} instead of ${hex(stored)}`,
     };
   }
   return { kind: "frame", length, chain: bytes.readUInt32BE(at + 16) };
@@ -126,7 +129,7 @@ function confirm(bytes: Buffer, at: number, seen: Exclude<Seen, { kind: "frame" 
   if (seen.kind !== "torn") return seen;
   for (let next = at + 8; next + FRAME_HEADER_BYTES <= bytes.length; next += 8) {
     if (bytes.readUInt32BE(next) === MAGIC && isHeader(bytes, next)) {
-      return { kind: "corrupt", found: `${seen.found}, though another record follows at offset ${next}` };
+      return { kind: "corrupt", found: `${seen.found}, followed by another record at offset ${next}` };
     }
   }
   return seen;

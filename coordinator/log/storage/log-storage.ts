@@ -238,7 +238,7 @@ export class LogStorage {
   async #publish({ last, membership, file }: SnapshotDraft, replacesLog: boolean): Promise<void> {
     this.#refuseUnlessOpen("save a snapshot");
     if (last.index <= this.#base.index) {
-      const message = `Cannot save a snapshot of index ${last.index}: there is one of index ${this.#base.index}`;
+      const message = `Cannot save a snapshot at index ${last.index}: one at index ${this.#base.index} already exists`;
       throw new ClusterduckError("CONFLICT", message);
     }
     try {
@@ -283,7 +283,7 @@ function assertFollows(change: LogChange, end: LogEnd): void {
     if (entry.payload.length > MAX_ENTRY_BYTES) {
       throw new ClusterduckError(
         "INVALID_ARGUMENT",
-        `Cannot append an entry of ${entry.payload.length} bytes: at most ${MAX_ENTRY_BYTES} are allowed`,
+        `Cannot append an entry of ${entry.payload.length} bytes: the limit is ${MAX_ENTRY_BYTES} bytes`,
       );
     }
   }

@@ -110,7 +110,7 @@ function replay(directory: string, segments: readonly SegmentContent[]): Replay 
   for (const [position, segment] of segments.entries()) {
     const file = join(directory, segment.name.file);
     if (sequence !== null && segment.name.sequence !== sequence + 1) {
-      const found = `segment ${segment.name.sequence} after segment ${sequence}: those between are missing`;
+      const found = `segment ${segment.name.sequence} directly after segment ${sequence} (segments are missing)`;
       return result({ file, offset: 0, found });
     }
     sequence = segment.name.sequence;
@@ -129,7 +129,7 @@ function replay(directory: string, segments: readonly SegmentContent[]): Replay 
     const isLast = position === segments.length - 1;
     if (end.kind === "corrupt") return result({ file, offset: end.offset, found: end.found });
     if (end.kind === "torn" && !isLast) {
-      return result({ file, offset: end.offset, found: `${end.found}, though another segment follows` });
+      return result({ file, offset: end.offset, found: `${end.found}, followed by another segment` });
     }
   }
   return result(null);

@@ -77,7 +77,7 @@ export function decodeRecords(body: Uint8Array): readonly LogRecord[] {
     const type = bytes.readUInt8(at);
     const from = at + RECORD_HEADER_BYTES;
     const to = from + bytes.readUInt32BE(at + 1);
-    if (to >= bytes.length) throw new Error(`record type ${type} reaches beyond its frame`);
+    if (to >= bytes.length) throw new Error(`a record of type ${type} extends beyond its frame`);
     records.push(decodeRecord(type, bytes.subarray(from, to)));
     at = to;
   }

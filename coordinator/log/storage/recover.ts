@@ -49,9 +49,9 @@ export function replaceMember({
   directory,
 }: Pick<RecoverOptions, "memberId" | "directory">): string {
   return (
-    `While a majority of the other coordinators works, replace this one. On one of them: duckctl coordinators remove ${memberId}; ` +
-    `then move "${directory}" away, give this one another coordinator.id and let it join: duckctl coordinators add ID. ` +
-    "Only when the others are lost too: duck-coordinator snapshot restore FILE"
+    `If the other coordinators have a quorum, replace this one: run duckctl coordinators remove ${memberId}, ` +
+    `move "${directory}" away, set a new coordinator.id, and run duckctl coordinators add NEW_ID. ` +
+    "Only if the others are lost too, restore a snapshot: duck-coordinator snapshot restore FILE"
   );
 }
 
@@ -125,14 +125,14 @@ function checkIdentity(options: RecoverOptions, content: DirectoryContent): void
   if (identity.memberId !== memberId) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
-      `Cannot open log "${directory}": it belongs to coordinator "${identity.memberId}", this is "${memberId}"`,
+      `Cannot open log "${directory}": it belongs to coordinator "${identity.memberId}", not to "${memberId}"`,
       { hint: `Set coordinator.id to "${identity.memberId}", or coordinator.data_dir to another directory` },
     );
   }
   if (identity.clusterId !== "" && clusterId !== "" && identity.clusterId !== clusterId) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
-      `Cannot open log "${directory}": it belongs to cluster ${identity.clusterId}, not ${clusterId}`,
+      `Cannot open log "${directory}": it belongs to coordinator tier ${identity.clusterId}, not to ${clusterId}`,
       { hint: "Set coordinator.data_dir to another directory" },
     );
   }
@@ -152,7 +152,11 @@ async function joinSnapshot(
     const [first] = content.segments;
     const file = join(directory, first?.name.file ?? "");
     throw corrupt(
-      { file, offset: 0, found: `entry ${base.index + 1} as the first, and no snapshot of those before` },
+      {
+        file,
+        offset: 0,
+        found: `a log that starts at entry ${base.index + 1}, with no snapshot of the earlier entries`,
+      },
       content,
       options,
     );
@@ -162,7 +166,7 @@ async function joinSnapshot(
   if (!checked.isIntact) throw snapshotCorrupt(path, checked, await wayAround(options, content, path));
   const { last, membership = null } = checked.header;
   if (base.index > last.index) {
-    const found = `a snapshot up to entry ${last.index}, though the log begins with entry ${base.index + 1}`;
+    const found = `a snapshot that ends at entry ${last.index}, while the log starts at entry ${base.index + 1}`;
     throw corrupt({ file: path, offset: 0, found }, content, options);
   }
   const position = last.index - base.index;
@@ -175,12 +179,12 @@ async function joinSnapshot(
 /** What helps when the newest snapshot is damaged: often the one before, and the log since, are whole. */
 async function wayAround(options: RecoverOptions, content: DirectoryContent, path: string): Promise<string> {
   const { base } = content.replay;
-  const away = `Move "${path}" away and start again:`;
-  if (base.index === 0) return `${away} the log still holds every entry, nothing is lost`;
+  const away = `Move "${path}" away and start the coordinator again.`;
+  if (base.index === 0) return `${away} Nothing is lost: the log still holds every entry`;
   for (const older of content.snapshots.slice(0, -1).reverse()) {
     const checked = await checkSnapshotFile(options.disk, join(options.directory, older.file));
     if (checked.isIntact && base.index <= checked.header.last.index) {
-      return `${away} the snapshot of entry ${checked.header.last.index} and the log after it are whole, nothing is lost`;
+      return `${away} Nothing is lost: the snapshot at entry ${checked.header.last.index} and the log after it are intact`;
     }
   }
   return isOfTier(options) ? replaceMember(options) : RESTORE;
@@ -215,11 +219,11 @@ function corrupt(damage: Damage, content: DirectoryContent, options: RecoverOpti
     ? replaceMember(options)
     : newest === undefined
       ? RESTORE
-      : `Restore a newer snapshot if you have one, or the last of this directory, which ends with entry ${newest.last.index}: ` +
+      : `Restore a newer snapshot if you have one. Otherwise restore the latest in this directory, which ends at entry ${newest.last.index}: ` +
         `duck-coordinator snapshot restore "${join(directory, newest.file)}"`;
   return new ClusterduckError(
     "LOG_CORRUPT",
-    `Log "${directory}" is damaged: "${damage.file}" holds ${damage.found} at offset ${damage.offset}`,
+    `Log "${directory}" is damaged at offset ${damage.offset} of "${damage.file}": found ${damage.found}`,
     { hint },
   );
 }

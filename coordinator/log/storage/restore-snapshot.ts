@@ -98,7 +98,10 @@ export async function moveAside(disk: Disk, directory: string, nowMs: number): P
   if (files.length === 0) return null;
   const target = join(directory, `replaced-${nowMs}`);
   if ((await disk.list(target)).length > 0) {
-    throw new ClusterduckError("CONFLICT", `Cannot move the old log to "${target}": there is one already`);
+    throw new ClusterduckError(
+      "CONFLICT",
+      `Cannot move the old log to "${target}": that directory is not empty`,
+    );
   }
   await disk.makeDirectory(target);
   for (const file of files) await disk.rename(join(directory, file), join(target, file));
@@ -137,9 +140,9 @@ export async function assertNoUnfinishedRestore(disk: Disk, directory: string): 
   if (!(await disk.list(directory)).includes(UNFINISHED_RESTORE)) return;
   throw new ClusterduckError(
     "LOG_CORRUPT",
-    `Cannot use the log in "${directory}": a restore of a snapshot was interrupted there, and what it holds may be a part only`,
+    `Cannot use the log in "${directory}": a snapshot restore was interrupted, so the log may be incomplete`,
     {
-      hint: `Repeat it: duck-coordinator snapshot restore FILE. What was there before is in "${join(directory, "replaced-*")}"`,
+      hint: `Repeat the restore: duck-coordinator snapshot restore FILE. The previous log is in "${join(directory, "replaced-*")}"`,
     },
   );
 }

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import type { Clock } from "../../../common/clock.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
+import { formatBytes } from "../../../common/failover-text.js";
 import type { Logger } from "../../../common/logger.js";
 import type { HardState } from "../raft/entry.js";
 import { isDiskFull } from "./disk.js";
@@ -140,8 +141,10 @@ export class SegmentWriter {
     if (free >= bytes + reserve) return;
     throw new ClusterduckError(
       "DISK_FULL",
-      `Cannot extend the log in "${directory}": ${free} bytes are free, ${bytes + reserve} are needed (${reserve} of them stay free for snapshots)`,
-      { hint: "Free space on that file system: changes are accepted again at once" },
+      `Cannot extend the log in "${directory}": ${formatBytes(free)} free, ${formatBytes(bytes + reserve)} needed (including ${formatBytes(reserve)} reserved for snapshots)`,
+      {
+        hint: "Free space on that file system. The coordinator then accepts changes again without a restart",
+      },
     );
   }
 }
@@ -168,7 +171,7 @@ export class FailStop {
   fail(thrown: unknown): ClusterduckError {
     const failure = new ClusterduckError("DISK_FAILED", messageOf(thrown), {
       cause: thrown,
-      hint: "Mend the disk or free space on it, then start again: nothing that was acknowledged is lost",
+      hint: "Repair the disk or free space on it, then restart the coordinator. No acknowledged change is lost",
     });
     this.#failure ??= failure;
     this.#logger.error("log.failed", { directory: this.#directory, error: failure });

@@ -127,7 +127,11 @@ export function readSegment(
   const first = records[0];
   const header = first?.kind === "header" ? first.header : null;
   if (header !== null && header.version > SEGMENT_VERSION) {
-    throw unsupported(path, 0, `format ${header.version}; this version reads up to ${SEGMENT_VERSION}`);
+    throw unsupported(
+      path,
+      0,
+      `it has format ${header.version}, and this version supports formats up to ${SEGMENT_VERSION}`,
+    );
   }
   return { name, bytes: bytes.length, header, records, end };
 }
@@ -136,6 +140,6 @@ function unsupported(path: string, offset: number, found: string): ClusterduckEr
   return new ClusterduckError(
     "VERSION_UNSUPPORTED",
     `Cannot read log segment "${path}" at offset ${offset}: ${found}`,
-    { hint: "A newer version wrote it: start that version again" },
+    { hint: "A newer version of clusterduck wrote it. Upgrade this coordinator" },
   );
 }

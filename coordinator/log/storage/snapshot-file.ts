@@ -110,7 +110,8 @@ export async function readSnapshotFile(disk: Disk, path: string): Promise<Snapsh
   async function* read(): AsyncGenerator<Uint8Array> {
     const end = yield* scan(disk, path);
     if (!end.isIntact) throw snapshotCorrupt(path, end);
-    if (end.checksum !== checksum) throw snapshotCorrupt(path, damaged(0, "other data than a moment ago"));
+    if (end.checksum !== checksum)
+      throw snapshotCorrupt(path, damaged(0, "data that changed while it was being read"));
   }
   return { last: header.last, header, checksum, data: { [Symbol.asyncIterator]: read } };
 }
@@ -127,7 +128,7 @@ export async function checkSnapshotFile(disk: Disk, path: string): Promise<Intac
 export function snapshotCorrupt(
   path: string,
   damage: { readonly offset: number; readonly found: string },
-  hint = `Use another snapshot: duck-coordinator snapshot restore FILE`,
+  hint = "Restore another snapshot: duck-coordinator snapshot restore FILE",
 ): ClusterduckError {
   return new ClusterduckError(
     "LOG_CORRUPT",
@@ -158,8 +159,8 @@ function decodeHeader(text: Buffer): SnapshotHeader {
   if (header.version <= VERSION) return header;
   throw new ClusterduckError(
     "VERSION_UNSUPPORTED",
-    `Cannot read the snapshot: it has format ${header.version}, this version reads up to ${VERSION}`,
-    { hint: "A newer version wrote it: start that version again" },
+    `Cannot read the snapshot: it has format ${header.version}, and this version supports formats up to ${VERSION}`,
+    { hint: "A newer version of clusterduck wrote it. Upgrade this coordinator" },
   );
 }
 
@@ -174,15 +175,14 @@ async function* scanChunks(
     if (lead.length < 8) return damaged(at, "the end of the file in the middle of the data");
     const [length, crc] = [lead.readUInt32BE(0), lead.readUInt32BE(4)];
     if (length === 0) {
-      if (bytes !== header.bytes) return damaged(at, `${bytes} bytes of data, not ${header.bytes}`);
-      if (checksum !== crc) return damaged(at, "a wrong checksum of the whole");
-      if ((await file.read(1)).length > 0) return damaged(at + 8, "bytes after the end");
+      if (bytes !== header.bytes) return damaged(at, `${bytes} bytes of data instead of ${header.bytes}`);
+      if (checksum !== crc) return damaged(at, "a wrong checksum for the whole file");
+      if ((await file.read(1)).length > 0) return damaged(at + 8, "extra bytes after the end");
       return { isIntact: true, header, checksum };
     }
     if (length > CHUNK_BYTES) return damaged(at, `a chunk of ${length} bytes, which is too long`);
     const chunk = await file.read(length);
-    if (chunk.length < length)
-      return damaged(at, `a chunk of ${length} bytes, of which ${chunk.length} are there`);
+    if (chunk.length < length) return damaged(at, `only ${chunk.length} of a chunk's ${length} bytes`);
     if (crc32(chunk) !== crc) return damaged(at, `a chunk of ${length} bytes with a wrong checksum`);
     [at, bytes, checksum] = [at + 8 + length, bytes + length, crc32(chunk, checksum)];
     yield chunk;

@@ -49,12 +49,12 @@ export async function verifyLog(directory: string, disk: Disk = realDisk): Promi
   const lastSegment = content.segments.at(-1);
   const damages = [...(replay.damage === null ? [] : [replay.damage]), ...snapshotDamages];
   if ((await disk.list(directory)).includes(UNFINISHED_RESTORE)) {
-    const found = "the mark of a restore that was interrupted: what stands beside it may be a part only";
+    const found = "the marker of an interrupted restore, so the log may be incomplete";
     damages.push({ file: join(directory, UNFINISHED_RESTORE), offset: 0, found });
   }
   const newest = snapshots.filter((snapshot) => snapshot.isIntact).at(-1)?.last ?? { index: 0, term: 0 };
   if (replay.base.index > newest.index && content.segments.length > 0) {
-    const found = `entry ${replay.base.index + 1} as the first, and no intact snapshot of those before`;
+    const found = `a log that starts at entry ${replay.base.index + 1}, with no intact snapshot of the earlier entries`;
     damages.push({ file: join(directory, content.segments[0]?.name.file ?? ""), offset: 0, found });
   }
   const lastEntry = replay.entries.at(-1);

@@ -41,11 +41,11 @@ export class OtherIncarnation extends ClusterduckError {
     const { from } = sender;
     super(
       "CONFLICT",
-      `Cannot take messages of coordinator "${from}": it belongs to ${described(sender)}, "${own.memberId}" to ${described(own)}`,
+      `Rejected coordinator "${from}": it belongs to ${described(sender)}, but "${own.memberId}" belongs to ${described(own)}`,
       {
         hint:
-          "recover-quorum or snapshot restore began the tier anew on one side. Keep one side: on the other, stop each coordinator, " +
-          "move its data directory away, give it another coordinator.id and let it join: duckctl coordinators add ID",
+          "recover-quorum or snapshot restore has split the coordinators into two groups. Keep one group. In the other, stop each coordinator, " +
+          "move its data directory away, give it a new coordinator.id and add it: duckctl coordinators add NEW_ID",
       },
     );
     this.from = from;
@@ -62,15 +62,15 @@ export function admit(own: OwnName, sender: Sender, identity: TlsIdentity | null
   if (identity !== null && identity.name !== from) {
     throw new ClusterduckError(
       "PERMISSION_DENIED",
-      `Cannot take messages of coordinator "${from}": the certificate is that of "${identity.name}"`,
-      { hint: `Give coordinator "${from}" a certificate of its own` },
+      `Rejected coordinator "${from}": its certificate was issued to "${identity.name}"`,
+      { hint: `Give coordinator "${from}" its own certificate` },
     );
   }
   if (own.clusterId !== "" && clusterId !== "" && clusterId !== own.clusterId) {
     throw new ClusterduckError(
       "CONFLICT",
-      `Cannot take messages of coordinator "${from}": it belongs to cluster ${clusterId}, "${own.memberId}" to ${own.clusterId}`,
-      { hint: `Check the address under which "${from}" looks for "${to}", or its data directory` },
+      `Rejected coordinator "${from}": it belongs to coordinator tier ${clusterId}, but "${own.memberId}" belongs to ${own.clusterId}`,
+      { hint: `Check the address that "${from}" uses for "${to}", and the data directory of "${from}"` },
     );
   }
   const [theirs, ours] = [incarnationOf(sender), incarnationOf(own)];
@@ -78,19 +78,20 @@ export function admit(own: OwnName, sender: Sender, identity: TlsIdentity | null
   if (to !== own.memberId) {
     throw new ClusterduckError(
       "CONFLICT",
-      `Cannot take messages for coordinator "${to}": this is "${own.memberId}"`,
-      { hint: `Correct the address of "${to}" among the members` },
+      `Rejected messages for coordinator "${to}": this is coordinator "${own.memberId}"`,
+      { hint: `Check the Raft address of "${to}": duckctl coordinators list -o wide` },
     );
   }
   if (from === own.memberId) {
     throw new ClusterduckError(
       "CONFLICT",
-      `Cannot take messages of coordinator "${from}": this one has the same id`,
-      { hint: "Give each coordinator an id of its own (coordinator.id)" },
+      `Rejected coordinator "${from}": this coordinator has the same ID`,
+      { hint: "Give each coordinator a unique coordinator.id" },
     );
   }
 }
 
+/** Protocol constant: `recover-quorum` of every released version recognises a removal by this message suffix. */
 const REMOVED = "was removed from this tier";
 
 /**
@@ -105,9 +106,13 @@ export function refuseOutsider(id: string, proof: Uint8Array, roll: Roll): void 
   const isProved =
     expected.length > 0 && proof.length === expected.length && timingSafeEqual(expected, proof);
   if (isProved) return;
-  throw new ClusterduckError("PERMISSION_DENIED", `Coordinator "${id}" is no member of this tier`, {
-    hint: `Let it join: duckctl coordinators add ${id}`,
-  });
+  throw new ClusterduckError(
+    "PERMISSION_DENIED",
+    `Coordinator "${id}" is not a member of this coordinator tier`,
+    {
+      hint: `Add it: duckctl coordinators add ${id}`,
+    },
+  );
 }
 
 /** @throws ClusterduckError PERMISSION_DENIED */
@@ -118,7 +123,7 @@ export function refuseRemoved(id: string, { isRemoved }: Pick<Roll, "isRemoved">
 /** What `refuseRemoved` throws. */
 export function removed(id: string): ClusterduckError {
   return new ClusterduckError("PERMISSION_DENIED", `Coordinator "${id}" ${REMOVED}`, {
-    hint: "Stop it; or give it another id and an empty data directory, and let it join: duckctl tokens create NEW_ID",
+    hint: "Stop it. To add it again, give it a new coordinator.id and an empty data directory, and run: duckctl coordinators add NEW_ID",
   });
 }
 
@@ -137,8 +142,8 @@ function incarnationOf({ clusterId, incarnation = "" }: Beginning): string {
 function described(beginning: Beginning): string {
   const { clusterId } = beginning;
   const incarnation = incarnationOf(beginning);
-  if (incarnation === clusterId) return `tier ${clusterId} as it was founded`;
-  return `incarnation ${incarnation} of ${clusterId === "" ? "its tier" : `tier ${clusterId}`}`;
+  if (incarnation === clusterId) return `the original coordinator tier ${clusterId}`;
+  return `a restored copy (incarnation ${incarnation}) of ${clusterId === "" ? "its coordinator tier" : `coordinator tier ${clusterId}`}`;
 }
 
 /** Members try again every second at least; whoever has not for this long has gone. Milliseconds. */

@@ -57,8 +57,8 @@ export function encodeEnvelope(envelope: Envelope): MessageInitShape<typeof Raft
 /** @throws ClusterduckError INVALID_ARGUMENT naming what does not fit. */
 export function decodeEnvelope(wire: RaftEnvelope | undefined): Received {
   if (wire === undefined) throw invalid("a frame without an envelope");
-  const from = fromName(wire.from, "the sender's id");
-  const to = fromName(wire.to, "the receiver's id");
+  const from = fromName(wire.from, "the sender's ID");
+  const to = fromName(wire.to, "the receiver's ID");
   if (from === to) throw invalid(`"${from}" is both its sender and its receiver`);
   const unknownKinds: number[] = [];
   const messages: Message[] = [];
@@ -82,9 +82,9 @@ export function decodeEnvelopeBytes(bytes: Uint8Array): Received {
   try {
     wire = fromBinary(RaftEnvelopeSchema, bytes);
   } catch (cause) {
-    throw new ClusterduckError("INVALID_ARGUMENT", "Cannot read a raft envelope: the bytes are malformed", {
+    throw new ClusterduckError("INVALID_ARGUMENT", "Cannot decode a Raft envelope: the bytes are malformed", {
       cause,
-      hint: "Check that both members have the same version",
+      hint: "Check that both coordinators run the same version",
     });
   }
   return decodeEnvelope(wire);

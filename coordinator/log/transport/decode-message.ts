@@ -38,7 +38,7 @@ const REFUSALS = {
 export function unknownKind({ body, $unknown = [] }: WireMessage): number | null {
   if (body.case !== undefined) return null;
   const [field] = $unknown;
-  if (field === undefined) throw invalid("a message of no kind");
+  if (field === undefined) throw invalid("the message has no type");
   return field.no;
 }
 
@@ -58,7 +58,7 @@ function decodeBody({ body }: WireMessage): MessageBody {
       return { kind, last: decodePosition(body.value.last, "the last entry of a pre-vote") };
     case "preVoteReply": {
       const { askedTerm, isGranted } = body.value;
-      return { kind, askedTerm: fromUint64(askedTerm, "the asked term"), isGranted };
+      return { kind, askedTerm: fromUint64(askedTerm, "the requested term"), isGranted };
     }
     case "vote": {
       const { last, isTransfer } = body.value;
@@ -76,7 +76,7 @@ function decodeBody({ body }: WireMessage): MessageBody {
       const { round, commit } = body.value;
       return {
         kind,
-        round: fromUint64(round, "the answered round"),
+        round: fromUint64(round, "the round of a heartbeat response"),
         commit: decodeIndex(commit, "a commit"),
       };
     }
@@ -96,14 +96,14 @@ function decodeBody({ body }: WireMessage): MessageBody {
     case "proposeReply":
       return { kind, request: decodeRequest(body.value.request), outcome: decodeOutcome(body.value) };
     case undefined:
-      throw invalid("a message of no kind");
+      throw invalid("the message has no type");
   }
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
 export function decodeMark(wire: WireSnapshotMark): SnapshotMark {
   const last = decodePosition(wire.last, "the last entry of a snapshot");
-  if (last.index === 0) throw invalid("a snapshot of no entries");
+  if (last.index === 0) throw invalid("the snapshot contains no entries");
   return { last, membership: decodeMembers(wire.members) };
 }
 
@@ -155,7 +155,7 @@ function decodeAppendReply({ outcome }: WireAppendReply): Extract<MessageBody, {
       };
     }
     case undefined:
-      throw invalid("an answer to an append that neither accepts nor rejects it");
+      throw invalid("an append response neither accepts nor rejects the entries");
   }
 }
 
@@ -171,7 +171,7 @@ function decodeOutcome({ outcome }: WireProposeReply): ForwardOutcome {
       return { kind: "refused", reason: REFUSALS[refusal] };
     }
     case undefined:
-      throw invalid("an answer to a proposal that neither takes nor refuses it");
+      throw invalid("a proposal response neither accepts nor rejects the proposal");
   }
 }
 
@@ -180,7 +180,7 @@ function decodePosition(wire: WirePosition | undefined, what: string): Position 
   const index = decodeIndex(wire.index, what);
   const term = fromUint64(wire.term, `the term of ${what}`);
   if ((index === 0) !== (term === 0)) {
-    throw invalid(`${what} has index ${index} and term ${term}, expected both or none to be 0`);
+    throw invalid(`${what} has index ${index} and term ${term}, expected both or neither to be 0`);
   }
   return { index, term };
 }
@@ -196,10 +196,10 @@ function decodeIndex(index: bigint, what: string): number {
 }
 
 function decodeRequest(wire: WireRequestId | undefined): RequestId {
-  if (wire === undefined) throw invalid("a request's name is missing");
+  if (wire === undefined) throw invalid("the request ID is missing");
   return {
     client: fromName(wire.client, "a request's client"),
-    sequence: fromUint64(wire.sequence, "a request's number"),
+    sequence: fromUint64(wire.sequence, "a request's sequence number"),
   };
 }
 
@@ -208,9 +208,9 @@ function decodeMembers(wire: WireSnapshotMark["members"]): Membership {
   const members = wire.map(({ id, role, address }): Member => {
     const known = ROLES[role];
     if (known === undefined) throw invalid(`member "${id}" has role ${role}, expected 1 or 2`);
-    if (ids.has(id)) throw invalid(`member "${id}" is named twice`);
+    if (ids.has(id)) throw invalid(`member "${id}" is listed twice`);
     ids.add(id);
-    return { id: fromName(id, "a member's id"), role: known, address };
+    return { id: fromName(id, "a member's ID"), role: known, address };
   });
   return members.sort((left, right) => (left.id < right.id ? -1 : 1));
 }
@@ -219,7 +219,7 @@ function checkMembers(payload: Uint8Array): void {
   try {
     decodeMembership(payload);
   } catch (cause) {
-    throw invalid(`an entry of members holds none (${cause instanceof Error ? cause.message : ""})`);
+    throw invalid(`a membership entry is invalid (${cause instanceof Error ? cause.message : ""})`);
   }
 }
 

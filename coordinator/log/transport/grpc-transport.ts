@@ -232,7 +232,7 @@ class Transport implements GrpcTransport {
     for (const kind of kinds) {
       if (known.kinds.has(kind)) continue;
       known.kinds.add(kind);
-      const message = `Messages of kind ${kind} from coordinator "${peer}" are left out: only newer versions know them`;
+      const message = `Ignoring messages of type ${kind} from coordinator "${peer}": only newer versions support them`;
       this.#options.logger.warn("raft.message_unknown", { peer, kind, message });
     }
   }
@@ -256,5 +256,5 @@ class Transport implements GrpcTransport {
 }
 
 function notReady(memberId: string): ClusterduckError {
-  return new ClusterduckError("UNREACHABLE", `Coordinator "${memberId}" has not begun yet`);
+  return new ClusterduckError("UNREACHABLE", `Coordinator "${memberId}" is still starting`);
 }

@@ -110,7 +110,8 @@ export class InboundStream {
         if (next.done === true || this.#ended.signal.aborted) break;
         const envelope = decodeEnvelope(next.value.envelope);
         admit(own, envelope, context.identity);
-        if (envelope.from !== this.peer) throw invalid(`"${envelope.from}" on the stream of "${this.peer}"`);
+        if (envelope.from !== this.peer)
+          throw invalid(`a message from "${envelope.from}" arrived on the stream of "${this.peer}"`);
         refuseRemoved(this.peer, roll);
         this.#take(envelope);
       }

@@ -162,7 +162,7 @@ export class PeerConnection {
           if (messages.length > 0) onMessages(messages);
           if (unknownKinds.length > 0) onUnknown(sender.from, unknownKinds);
         }
-        return new ClusterduckError("UNREACHABLE", `The stream to ${this.#peer.address} was ended`);
+        return new ClusterduckError("UNREACHABLE", `The stream to ${this.#peer.address} was closed`);
       } catch (thrown) {
         if (thrown instanceof ClusterduckError) return thrown;
         return new ClusterduckError("UNREACHABLE", messageOf(thrown), { cause: thrown });
@@ -207,7 +207,7 @@ export class PeerConnection {
   #wrongPeer(found: string): ClusterduckError {
     const { id, address } = this.#peer;
     return new ClusterduckError("CONFLICT", `${address} belongs to coordinator "${found}", not to "${id}"`, {
-      hint: `Correct the address of "${id}" among the members`,
+      hint: `Check the Raft address of "${id}": duckctl coordinators list -o wide`,
     });
   }
 }

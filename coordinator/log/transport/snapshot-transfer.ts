@@ -133,12 +133,12 @@ class PartialSnapshot {
   /** Resolves when there is room for more. @throws ClusterduckError INVALID_ARGUMENT, or as whoever takes it. */
   async add({ offset, data, checksum }: SnapshotChunk): Promise<void> {
     const at = fromUint64(offset, "a chunk's offset");
-    if (at !== this.#received) throw invalid(`a chunk is of byte ${at}, expected byte ${this.#received}`);
+    if (at !== this.#received) throw invalid(`a chunk starts at byte ${at}, expected byte ${this.#received}`);
     if (data.length === 0) throw invalid(`the chunk at byte ${at} is empty`);
     if (at + data.length > this.opening.bytes) {
-      throw invalid(`the chunk at byte ${at} ends after the snapshot's ${this.opening.bytes} bytes`);
+      throw invalid(`the chunk at byte ${at} extends beyond the snapshot's ${this.opening.bytes} bytes`);
     }
-    if (crc32(data) !== checksum) throw invalid(`the chunk at byte ${at} does not have its checksum`);
+    if (crc32(data) !== checksum) throw invalid(`the chunk at byte ${at} has a wrong checksum`);
     this.#received += data.length;
     this.#checksum = crc32(data, this.#checksum);
     await Promise.race([this.#taken, new Promise((resolve) => this.#data.write(data, resolve))]);
@@ -147,7 +147,7 @@ class PartialSnapshot {
   /** Resolves when it is taken. @throws as `add`. */
   async finish(): Promise<void> {
     if (this.#checksum === this.opening.checksum) this.#data.end();
-    else this.#data.destroy(invalid("the snapshot does not have its checksum"));
+    else this.#data.destroy(invalid("the snapshot has a wrong checksum"));
     await this.#taken;
   }
 
@@ -155,7 +155,7 @@ class PartialSnapshot {
   giveUp(): void {
     if (this.isOpen)
       this.#data.destroy(
-        new ClusterduckError("CONFLICT", "Cannot take this snapshot any more: it was given up"),
+        new ClusterduckError("CONFLICT", "Cannot receive the snapshot: the transfer was canceled"),
       );
   }
 }
@@ -195,14 +195,14 @@ export class SnapshotReceiver {
     try {
       for await (const { message } of requests) {
         if (message.case === "opening") {
-          if (partial !== null) throw invalid("a second opening");
+          if (partial !== null) throw invalid("the snapshot transfer was opened twice");
           const opening = this.#open(message.value, context);
           const { from } = opening.message;
           stream = this.#replaceStream(from);
           partial = this.#partialOf(opening);
           yield { message: { case: "resumeOffset", value: BigInt(partial.received) } };
         } else if (message.case === "chunk") {
-          if (partial === null) throw invalid("a chunk before the opening");
+          if (partial === null) throw invalid("a chunk arrived before the snapshot transfer was opened");
           if (stream?.signal.aborted === true) throw replaced();
           await partial.add(message.value);
         }
@@ -225,10 +225,10 @@ export class SnapshotReceiver {
     const { own, roll } = this.#options;
     admit(own, wire, context.identity);
     refuseOutsider(from, wire.membershipProof, roll());
-    if (wire.mark === undefined) throw invalid("a snapshot without its mark");
+    if (wire.mark === undefined) throw invalid("the snapshot has no log position");
     const bytes = fromUint64(wire.bytes, "a snapshot's size");
     if (bytes > SNAPSHOT_BYTES_MAX) {
-      throw invalid(`a snapshot has ${bytes} bytes, must have at most ${SNAPSHOT_BYTES_MAX}`);
+      throw invalid(`the snapshot has ${bytes} bytes, the limit is ${SNAPSHOT_BYTES_MAX}`);
     }
     const mark = decodeMark(wire.mark);
     const term = decodeTerm(wire.term);
@@ -270,5 +270,5 @@ export class SnapshotReceiver {
 }
 
 function replaced(): ClusterduckError {
-  return new ClusterduckError("CONFLICT", "Cannot take this snapshot any more: another has been begun");
+  return new ClusterduckError("CONFLICT", "Cannot receive the snapshot: a newer transfer has replaced it");
 }
