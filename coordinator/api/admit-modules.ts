@@ -29,7 +29,7 @@ export async function admitModules(
 ): Promise<void> {
   const uses = usesIn(config, context.extensions);
   if (uses.length === 0) return;
-  await knownToAll(context, "modules", "modules of your own");
+  await knownToAll(context, "modules", "custom modules");
   const known = new Set(usesIn(context.replica.state.config.value, context.extensions).map(keyOf));
   const judged = await Promise.all(uses.filter((use) => !known.has(keyOf(use))).map(problemsOf));
   const problems = judged.flat();

@@ -148,8 +148,8 @@ export function withTls(tls: TlsSource | null): TlsSource {
   if (tls !== null) return tls;
   throw new ClusterduckError(
     "CONFLICT",
-    "No agent can join: this coordinator has no certificates, so that only its own host reaches it",
-    { hint: "Make some with duckctl tls init, and name them: coordinator: {tls: …}" },
+    "Agents cannot join: this coordinator has no TLS certificates and accepts only local connections",
+    { hint: "Create certificates with duckctl tls init, and set coordinator: {tls: …}" },
   );
 }
 
@@ -158,15 +158,15 @@ function assertForAgents(token: JoinToken): JoinToken {
   throw new ClusterduckError(
     "NOT_ADMITTED",
     `The join token is for coordinator "${token.coordinatorId}", not for an agent`,
-    { hint: `Make another one: ${commandFor({ coordinatorId: "" })}` },
+    { hint: `Create a token for agents: ${commandFor({ coordinatorId: "" })}` },
   );
 }
 
 function notJoined(): ClusterduckError {
   return new ClusterduckError(
     "PERMISSION_DENIED",
-    "Only an agent that has joined renews its certificate here",
-    { hint: "duckctl tls renew, where the authority's key is, renews those that it has signed" },
+    "Only an agent that joined with a token can renew its certificate at a coordinator",
+    { hint: "For a certificate signed by the CA, run duckctl tls renew on the host that has the CA key" },
   );
 }
 
@@ -183,19 +183,19 @@ function readOwnMade(
   const invalid = (problem: string, hint?: string): ClusterduckError =>
     new ClusterduckError(
       "INVALID_ARGUMENT",
-      `Cannot know agent ${JSON.stringify(identity.name)} by this certificate: ${problem}`,
+      `Cannot register the certificate of agent ${JSON.stringify(identity.name)}: ${problem}`,
       hint === undefined ? {} : { hint },
     );
   if (!isTlsName(identity.name))
     throw invalid("expected a name of up to 128 letters, digits or any of _ . : @ -");
   // Anything may stand there, and long texts take long to look through.
   if (pem.length > CERTIFICATE_CHARS_MAX)
-    throw invalid(`it has ${pem.length} characters, and ${CERTIFICATE_CHARS_MAX} are taken`);
+    throw invalid(`it has ${pem.length} characters, the limit is ${CERTIFICATE_CHARS_MAX}`);
   const [certificate, ...others] = parseCertificates(pem, "the agent's certificate");
   const { uris, hosts, isAuthority, notBeforeMs, notAfterMs, fingerprint } = certificate;
   const isPlain = others.length === 0 && hosts.length === 0 && !isAuthority && isOwnMade(certificate);
   if (!isPlain || uris.length !== 1 || uris[0] !== identityUri(identity))
-    throw invalid(`it is not one that its holder has made as ${identityUri(identity)}, for no hosts`);
+    throw invalid(`expected one self-signed certificate for ${identityUri(identity)}, without host names`);
   if (
     notBeforeMs > wallMs ||
     notAfterMs <= wallMs ||
@@ -203,8 +203,8 @@ function readOwnMade(
   ) {
     const dates = [notBeforeMs, notAfterMs].map((ms) => new Date(ms).toISOString());
     throw invalid(
-      `it holds from ${dates[0]} to ${dates[1]}, and it is ${new Date(wallMs).toISOString()} here`,
-      "Compare the clocks of the two hosts: one of them is wrong",
+      `it is valid from ${dates[0]} to ${dates[1]}, but the coordinator's clock shows ${new Date(wallMs).toISOString()}`,
+      "Check the clocks of the agent's host and the coordinator's host",
     );
   }
   return { fingerprint, endsAtMs: notAfterMs };

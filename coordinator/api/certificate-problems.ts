@@ -1,6 +1,7 @@
-import { describeCertificate } from "../../common/tls/certificate.js";
+import { formatDuration } from "../../common/duration.js";
+import { describeCertificate, validityAt } from "../../common/tls/certificate.js";
 import { isDue } from "../../common/tls/due.js";
-import { RENEW, complaintOfTime, remaining } from "../../common/tls/words.js";
+import { RENEW, roundDown } from "../../common/tls/words.js";
 import type { ControlContext, Problem } from "./context.js";
 
 /** Certificates that end soon, or have: whichever coordinator is asked tells of all. */
@@ -12,18 +13,26 @@ function ownProblems({ tls, coordinatorId }: ControlContext): Problem[] {
   if (tls === null || tls === undefined) return [];
   const { own, authorities } = tls.material;
   const wallMs = tls.wallMs();
-  return [own, ...authorities].flatMap((certificate): Problem[] => {
-    const subject = `coordinator ${coordinatorId}`;
-    const hint = certificate.isAuthority ? `${RENEW} --authority` : RENEW;
-    const complaint = complaintOfTime(certificate, wallMs);
-    if (complaint !== null) {
-      const message = `Nobody can trust it: ${complaint.message}`;
-      return [{ severity: "error", subject, message, hint }];
-    }
-    if (!isDue(certificate, wallMs)) return [];
-    const message = `The certificate of ${describeCertificate(certificate)} ends in ${remaining(certificate, wallMs)}`;
-    return [{ severity: "warning", subject, message, hint }];
-  });
+  const subject = `coordinator ${coordinatorId}`;
+  const now = new Date(wallMs).toISOString();
+  const certificates = [own, ...authorities];
+  // A renewed certificate would start even later. One problem, because the clock is the cause for all of them.
+  const early = certificates.find((certificate) => validityAt(certificate, wallMs) === "notYetValid");
+  if (early !== undefined) {
+    const start = new Date(early.notBeforeMs).toISOString();
+    const message = `Its clock is probably behind: it shows ${now}, and the certificate of ${describeCertificate(early)} is valid only from ${start}`;
+    const hint = "Correct the clock (NTP) on this host, or on the host that issued the certificate";
+    return [{ severity: "error", subject, message, hint }];
+  }
+  return certificates
+    .filter((certificate) => isDue(certificate, wallMs))
+    .map((certificate) => {
+      const { severity, message } = expiry(describeCertificate(certificate), certificate.notAfterMs, wallMs);
+      const hint = certificate.isAuthority ? `${RENEW} --authority` : RENEW;
+      if (severity === "warning") return { severity, subject, message, hint };
+      // A clock that is ahead looks the same.
+      return { severity, subject, message: `${message}; the coordinator's clock shows ${now}`, hint };
+    });
 }
 
 /** Of agents and of the other coordinators, as the log has them. */
@@ -33,18 +42,26 @@ function othersProblems({ replica, coordinatorId, clock }: ControlContext): Prob
     if (condition.kind !== "ending") return [];
     const { agent, coordinator, certificate, endsAtMs } = condition;
     if (agent === undefined && (coordinator === "" || coordinator === coordinatorId)) return [];
-    const wallMs = clock.wallMs();
-    const isOver = endsAtMs <= wallMs;
     return [
       {
-        severity: isOver ? "error" : "warning",
+        ...expiry(certificate, endsAtMs, clock.wallMs()),
         subject: agent === undefined ? `coordinator ${coordinator}` : `agent ${agent}`,
-        message: `The certificate of ${certificate} ${isOver ? "" : "ends in "}${remaining({ notAfterMs: endsAtMs }, wallMs)}`,
         hint:
           agent !== undefined && joinedAgents.has(agent)
-            ? `Its log says why it has not renewed it; after the end it joins again: duckctl agents add ${agent}`
+            ? `The agent's log shows why the renewal failed. If the certificate has expired, join again: duckctl agents add ${agent}`
             : RENEW,
       },
     ];
   });
+}
+
+function expiry(
+  whose: string,
+  endsAtMs: number,
+  wallMs: number,
+): Pick<Problem, "severity"> & { readonly message: string } {
+  const span = formatDuration(roundDown(Math.abs(endsAtMs - wallMs)));
+  return endsAtMs <= wallMs
+    ? { severity: "error", message: `The certificate of ${whose} expired ${span} ago` }
+    : { severity: "warning", message: `The certificate of ${whose} expires in ${span}` };
 }

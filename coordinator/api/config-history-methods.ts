@@ -29,7 +29,7 @@ export function configHistoryMethods(context: ControlContext): HistoryMethods {
       const from = request.from === undefined ? configBefore(state, to) : requireConfig(state, request.from);
       const read = compared.then(() => {
         if (signal.aborted)
-          throw new ClusterduckError("TIMED_OUT", "Nobody waits for the comparison any more");
+          throw new ClusterduckError("TIMED_OUT", "The comparison was cancelled by the client");
         return Promise.all([valueOf(context, from), valueOf(context, to)]);
       });
       compared = read.then(() => undefined).catch(() => undefined);
@@ -56,9 +56,11 @@ export function requireConfig(state: StateView, revision: bigint | undefined): F
   if (found !== undefined) return found;
   const which =
     kept.length < 2
-      ? `${kept.length === 0 ? "none" : `${kept[0]?.revision}`} is`
-      : `${kept.length} are, from ${kept.at(-1)?.revision} to ${kept[0]?.revision}`;
-  throw new ClusterduckError("NOT_FOUND", `No revision ${revision} of the configuration is kept; ${which}`, {
+      ? kept.length === 0
+        ? "the history is empty"
+        : `the history has only revision ${kept[0]?.revision}`
+      : `the history has ${kept.length} revisions, from ${kept.at(-1)?.revision} to ${kept[0]?.revision}`;
+  throw new ClusterduckError("NOT_FOUND", `No configuration revision ${revision}: ${which}`, {
     hint: "duckctl config history",
   });
 }
@@ -69,7 +71,7 @@ function configBefore(state: StateView, { revision }: FormerConfig): FormerConfi
   if (before !== undefined) return before;
   throw new ClusterduckError(
     "NOT_FOUND",
-    `Nothing from before revision ${revision} is kept to compare it with`,
+    `Cannot compare revision ${revision}: the history has no earlier revision`,
     {
       hint: "duckctl config history",
     },

@@ -69,13 +69,13 @@ async function wishOf(context: ControlContext, request: ApplyConfigRequest): Pro
   const { revertTo } = request;
   const reason = readReason(request);
   if (reason !== "" || revertTo !== undefined)
-    await knownToAll(context, "configHistory", "reasons for a configuration, nor former ones");
+    await knownToAll(context, "configHistory", "--reason or the configuration history");
   if (revertTo === undefined) {
     const texts = keptConfigs(state).map(({ yaml }) => yaml);
     return { ...request, yaml: unmaskSecrets(request.yaml, texts, state.joinSecret) };
   }
   const { yaml } = requireConfig(state, revertTo);
-  const words = `back to revision ${revertTo}`;
+  const words = `revert to revision ${revertTo}`;
   return {
     ...request,
     yaml,
@@ -96,7 +96,7 @@ async function apply(
   if (ifRevision !== null && ifRevision !== before.revision) {
     throw new ClusterduckError(
       "CONFLICT",
-      `Cannot apply to revision ${ifRevision}: the configuration is at revision ${before.revision}`,
+      `The configuration has changed: expected revision ${ifRevision}, but the current revision is ${before.revision}`,
       { hint: "duckctl config diff" },
     );
   }
@@ -104,7 +104,7 @@ async function apply(
   if (isBlank(request.yaml) && clusters.length > 0) {
     const message = `The configuration is empty, and would remove ${listed(clusters)}`;
     throw new ClusterduckError("INVALID_ARGUMENT", message, {
-      hint: 'Should nothing be left, say so: "clusters: {}"',
+      hint: 'To remove all clusters, apply "clusters: {}"',
     });
   }
   const changes = diffConfig(before.value, replicated).map(changeView);

@@ -46,12 +46,12 @@ function leftOutWords(nodes: readonly [NodeRecord, ...NodeRecord[]], context: Co
   if (proxies.length === 0) return nodes.length === 1 ? "It is out of rotation" : "They are out of rotation";
   const late = lateProxies(nodes, context);
   if (late.length > 0) {
-    const who = proxies.length === 1 ? "its proxy" : joined(late);
+    const who = proxies.length === 1 ? "the load balancer" : joined(late);
     return `Out of rotation, but ${who} may still send requests to ${them}`;
   }
   return proxies.length === 1
-    ? `Its proxy leaves ${them} out`
-    : `${proxies.length === 2 ? "Both" : `All ${proxies.length}`} proxies leave ${them} out`;
+    ? `The load balancer has taken ${them} out of rotation`
+    : `${proxies.length === 2 ? "Both" : `All ${proxies.length}`} proxies have taken ${them} out of rotation`;
 }
 
 type Proxy = { readonly name: string; readonly line: LedgerLine };
@@ -76,7 +76,7 @@ export function lateProxies(
   const late = proxiesOf(nodes[0].cluster, context).filter(({ line }) =>
     nodes.some((node) => maySendTo(node, line, nowMs)),
   );
-  return [...new Set(late.map(({ name }) => name.replace(/^The /, "the ")))];
+  return [...new Set(late.map(({ name }) => name))];
 }
 
 /** Whether a proxy has not said that it took a node's leave, or stands still since about then. */
@@ -95,11 +95,13 @@ function maySendTo(
 export function proxyName(balancer: string, target: string): string {
   const [, member] = /^local(?:@(.*))?$/.exec(target) ?? [null, null];
   if (member === null) return target;
-  return member === undefined ? `The proxy of ${balancer}` : `The proxy of ${balancer} beside ${member}`;
+  return member === undefined ? `the proxy of ${balancer}` : `the proxy of ${balancer} on ${member}`;
 }
 
 function runWords({ trigger, outcome }: RunRecord): string {
-  const word = { pending: "waits", started: "runs", succeeded: "succeeded", failed: "failed" }[outcome];
+  const word = { pending: "is pending", started: "is running", succeeded: "succeeded", failed: "failed" }[
+    outcome
+  ];
   return `Trigger "${trigger}" ${word}`;
 }
 

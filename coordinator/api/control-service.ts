@@ -131,7 +131,7 @@ export function controlService(context: ControlContext): BoundService {
       await replica.readBarrier();
       requireBalancer(replica.state, name);
       if (!context.balancers.reload(name)) {
-        const message = `Nothing is rendered for balancer "${name}" yet: its proxies stay as they are`;
+        const message = `Cannot reload load balancer "${name}": no configuration has been rendered for it yet`;
         throw new ClusterduckError("CONFLICT", message, { hint: `duckctl balancers get ${name}` });
       }
       return {};
@@ -177,6 +177,6 @@ function sinceOf({ sinceId, sinceIndex }: WatchEventsRequest): EventPlace | null
   if (sinceId === "") return sinceIndex === 0n ? null : { index: Number(sinceIndex), ordinal: Infinity };
   const place = readPlace(sinceId);
   if (place !== null) return place;
-  const message = `Invalid since_id ${JSON.stringify(sinceId)}: expected the id of an event, as in 4711.0`;
+  const message = `Invalid since_id ${JSON.stringify(sinceId)}: expected an event id such as 4711.0`;
   throw new ClusterduckError("INVALID_ARGUMENT", message);
 }

@@ -54,7 +54,7 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
       if (!(validMs >= TOKEN_MIN_MS && validMs <= TOKEN_MAX_MS)) {
         throw new ClusterduckError(
           "INVALID_ARGUMENT",
-          `Invalid validity ${validMs} ms: expected a second to seven days`,
+          `Invalid validity ${validMs} ms: expected 1 second to 7 days`,
         );
       }
       const answer = ({ token, id: tokenId, addresses, expiresAtMs }: MadeToken) => ({
@@ -119,10 +119,12 @@ function joinerOf({ id, agents }: CreateJoinTokenRequest): Joiner {
     return { coordinatorId: id };
   }
   const { names, uses } = agents;
-  if (id !== "") throw invalid("it is for a coordinator or for agents, not for both");
+  if (id !== "") throw invalid("a token is either for a coordinator or for agents");
   if (!NAMES.test(names))
-    throw invalid(`${JSON.stringify(names)} names no agents: expected letters, digits or any of _ . : @ - *`);
-  if (uses < 1 || uses > USES_MAX) throw invalid(`it lets in ${uses} agents, expected 1 to ${USES_MAX}`);
+    throw invalid(
+      `${JSON.stringify(names)} is not an agent name or pattern: expected letters, digits or any of _ . : @ - *`,
+    );
+  if (uses < 1 || uses > USES_MAX) throw invalid(`the number of uses is ${uses}, expected 1 to ${USES_MAX}`);
   return { agents: { names, uses, used: 0 } };
 }
 

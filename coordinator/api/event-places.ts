@@ -33,15 +33,15 @@ export function countUpTo(events: readonly EventRecord[], place: EventPlace): nu
 export function assertKept(
   { events, eventsLostTo }: Pick<StateView, "events" | "eventsLostTo">,
   place: EventPlace,
-  hint = `What is kept: duckctl events --since ${eventsLostTo}`,
+  hint = `List the retained events: duckctl events --since ${eventsLostTo}`,
 ): void {
   const { index, ordinal } = place;
   const [oldest] = events;
   // Of one entry some may be gone, and others there.
   const isNext = oldest?.index === index && oldest.ordinal <= ordinal + 1;
   if (index > eventsLostTo || (index === eventsLostTo && (ordinal === Infinity || isNext))) return;
-  const since = oldest === undefined ? "" : `, from ${new Date(oldest.atMs).toISOString()} on`;
-  const message = `Some events after ${placeText(place)} are no longer kept: all are there after entry ${eventsLostTo}${since}`;
+  const since = oldest === undefined ? "" : ` (${new Date(oldest.atMs).toISOString()})`;
+  const message = `Some events after ${placeText(place)} have been discarded: the history is complete after log index ${eventsLostTo}${since}`;
   throw new ClusterduckError("NOT_FOUND", message, { hint });
 }
 
@@ -51,9 +51,9 @@ export function assertKept(
  */
 export function assertReached({ index }: Pick<StateView, "index">, place: EventPlace): void {
   if (place.index <= index) return;
-  const message = `There is no event ${placeText(place)} yet: the log goes to entry ${index}; was the tier restored from an older snapshot?`;
+  const message = `Event ${placeText(place)} does not exist: the log ends at index ${index}. The coordinators may have been restored from an older snapshot`;
   throw new ClusterduckError("NOT_FOUND", message, {
-    hint: `What has happened since: duckctl events --since 1h`,
+    hint: `List recent events: duckctl events --since 1h`,
   });
 }
 

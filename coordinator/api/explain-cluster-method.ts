@@ -45,8 +45,8 @@ function protectionsOf(name: string, context: ControlContext): string[] {
   const isLed = log.leadership().leaderId !== null;
   const panic = state.panics.get(name);
   return [
-    ...(isLed ? [] : ["Nobody leads, and so nobody decides: all stays as it is"]),
-    ...(panic === undefined ? [] : [`In panic since ${timeWords(panic.sinceMs, clock.wallMs())}`]),
+    ...(isLed ? [] : ["No leader is elected, so node states cannot change"]),
+    ...(panic === undefined ? [] : [`In panic mode since ${timeWords(panic.sinceMs, clock.wallMs())}`]),
     ...poolWords(name, context),
     ...heldProblems(clusterNodes(state, name), context).map(({ message }) => message ?? ""),
   ];

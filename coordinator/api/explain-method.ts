@@ -1,4 +1,6 @@
+import { formatDuration } from "../../common/duration.js";
 import type { ServiceHandlers } from "../../common/grpc/service.js";
+import { counted } from "../../common/plural.js";
 import { ballotToWire } from "../../common/wire/ballot.js";
 import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { MAX_CUTS_PER_NODE } from "../state/bounds.js";
@@ -65,12 +67,12 @@ export function holdWords(
   { log, knowledge }: Pick<ControlContext, "log" | "knowledge">,
 ): string {
   const { leaderId, isLeader } = log.leadership();
-  if (leaderId === null) return "nobody leads, and so nobody decides";
+  if (leaderId === null) return "no leader is elected, so its state cannot change";
   if (isLeader) return knowledge.holdOf(node);
   const verdict = knowledge.ballotOf(node)?.verdict ?? "unknown";
   return verdict === "unknown" || verdict === node.state
     ? ""
-    : `this coordinator finds it ${verdict}, and ${leaderId}, which leads, counts the votes`;
+    : `this coordinator votes ${verdict}; the leader, ${leaderId}, counts the votes`;
 }
 
 /** Cuts that changed this very node (not an earlier one of the same address), newest first, cut down to it. */
@@ -95,12 +97,12 @@ function rulesOf(node: NodeRecord, state: StateView): string[] {
   return [
     ...checks.map(
       (check) =>
-        `Check ${check.id}: every ${check.everyMs} ms, timeout ${check.timeoutMs} ms; ` +
-        `${check.fall} failures in a row count, ${check.rise} passes in a row bring it back`,
+        `Check ${check.id}: every ${formatDuration(check.everyMs)}, timeout ${formatDuration(check.timeoutMs)}; ` +
+        `fails after ${counted(check.fall, "consecutive failure")}, recovers after ${counted(check.rise, "consecutive pass", "consecutive passes")}`,
     ),
     `Quorum of coordinators: ${policy.quorum}`,
-    `At most ${Math.round(policy.removalBudget * 100)} % of the cluster leave the rotation on evidence that may be wrong; proven deaths are exempt`,
-    `Panic when over ${Math.round(policy.panicThreshold * 100)} % of the cluster are bad`,
-    `Damping of returns: ${policy.isDampingEnabled ? "on" : "off"}`,
+    `Removal budget: at most ${Math.round(policy.removalBudget * 100)} % of the nodes are taken out of rotation; confirmed failures do not count`,
+    `Panic mode: when more than ${Math.round(policy.panicThreshold * 100)} % of the nodes are unhealthy`,
+    `Flap damping: ${policy.isDampingEnabled ? "on" : "off"}`,
   ];
 }

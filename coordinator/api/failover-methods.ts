@@ -56,8 +56,8 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
           if (record?.end?.isDone === false)
             throw (
               refusal ??
-              new ClusterduckError("CONFLICT", `The primary is who it was: ${record.end.note}`, {
-                hint: "Ask again",
+              new ClusterduckError("CONFLICT", `The primary was not changed: ${record.end.note}`, {
+                hint: "Try again",
               })
             );
           return record === undefined ? {} : { failover: failoverView(record, context) };

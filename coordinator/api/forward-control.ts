@@ -127,7 +127,8 @@ export function answerForwarded(
     assertIsMember(log, context.identity);
     const method = methodOf(name);
     const isKnown = CHANGES.has(name) || QUESTIONS.has(name) || name === "getStatus";
-    if (!isKnown) throw new ClusterduckError("INVALID_ARGUMENT", `Method ${name} is not forwarded`);
+    if (!isKnown)
+      throw new ClusterduckError("INVALID_ARGUMENT", `Method ${name} cannot be forwarded to the leader`);
     const { isLeader, leaderId } = log.leadership();
     const from = context.identity?.name ?? forwardedBy;
     // The leader has every member reload its own proxies.
@@ -135,7 +136,7 @@ export function answerForwarded(
     if (!isLeader && !isOwnPart) {
       throw new ClusterduckError(
         "NOT_LEADER",
-        `Not the leader any more: that is ${leaderId ?? "nobody now"}`,
+        `This coordinator is not the leader: ${leaderId === null ? "no leader is elected" : `the leader is ${leaderId}`}`,
       );
     }
     const handler = own.handlers[name] as Handler;
@@ -167,12 +168,12 @@ function statusOfTier(handler: Handler, options: ForwardOptions): Handler {
       // Perhaps it leads no more, and this member has noticed that meanwhile.
       const late = (await handler(request, context)) as Partial<GetStatusResponse>;
       if (late.leaderId !== leaderId) return late;
-      const headline = `${leaderId} leads, and does not answer ${options.id}, which tells what it knows itself.`;
+      const headline = `The leader, ${leaderId}, is not responding. This status is from ${options.id} and may be out of date.`;
       const silent = {
         severity: "error",
         subject: "coordinators",
-        message: `The leader, ${leaderId}, does not answer ${options.id}, which tells what it knows itself`,
-        hint: "Ask again in a moment: if the leader is gone, another one takes over",
+        message: `The leader, ${leaderId}, is not responding to ${options.id}`,
+        hint: "Try again in a moment: if the leader has failed, a new leader is elected",
       };
       return { ...late, headline, problems: [silent, ...(late.problems ?? [])] };
     }
@@ -202,6 +203,6 @@ function methodOf(localName: string): DescMethod {
   const found = ControlService.methods.find((method) => method.localName === localName);
   if (found !== undefined) return found;
   throw new ClusterduckError("INVALID_ARGUMENT", `The control service has no method ${localName}`, {
-    hint: "Upgrade all coordinators to one version",
+    hint: "Upgrade all coordinators to the same version",
   });
 }

@@ -4,6 +4,7 @@
  */
 import { describeCounts } from "../../common/node-counts.js";
 import type { NodeCounts } from "../../common/node-counts.js";
+import { counted } from "../../common/plural.js";
 import { spanWords, timeWords } from "../../common/time-words.js";
 import { joined } from "./consequences.js";
 
@@ -12,15 +13,13 @@ export type Situation = {
   readonly nowMs: number;
   /** Null: somebody leads. */
   readonly leaderless: {
-    /** Of the coordinators, those that do not answer; empty: an election is under way. */
-    readonly missing: readonly string[];
-    /** This coordinator, if that is because it cannot use its etcd. */
-    readonly withoutEtcd?: string | undefined;
+    /** Coordinators that take no part, this one included; empty: an election is in progress. */
+    readonly missing: readonly Omit<Absent, "sinceMs">[];
     /** Unix milliseconds; null: nobody has led since this coordinator began. */
     readonly sinceMs: number | null;
   } | null;
   /** Coordinators that do not answer while others decide. */
-  readonly missing: Gone;
+  readonly missing: readonly Absent[];
   /** With the state in etcd somebody leads even so. */
   readonly isMajorityAway: boolean;
   readonly clusters: readonly ClusterStanding[];
@@ -46,9 +45,12 @@ export type ClusterStanding = NodeCounts & {
 /** What went, and when each did. */
 export type Gone = readonly { readonly name: string; /** Unix milliseconds. */ readonly sinceMs: number }[];
 
+/** A coordinator that takes no part. `trouble`: the kind of fault that it reports; left out: it is unreachable. */
+export type Absent = Gone[number] & { readonly trouble?: string | undefined };
+
 export type Loss = {
   readonly nodes: Gone;
-  /** "down", "degraded", "unhealthy" for a mix, or "kept out" by flap damping. */
+  /** "down", "degraded", "unhealthy" for a mix, or "flapping" while flap damping keeps them out. */
   readonly state: string;
   /** What was done about it, as sentences without the last full stop; empty: nothing. */
   readonly consequence: string;
@@ -63,6 +65,12 @@ export type LateProxy = {
 
 /** Younger news are told as what is: "nothing changed for 3 s" calms nobody. Milliseconds. */
 const CALM_AFTER_MS = 60_000;
+
+const TROUBLES: Readonly<Record<string, string>> = {
+  "disk-full": "has a full disk",
+  "disk-slow": "has a slow or stalled disk",
+  "etcd-away": "cannot use etcd",
+};
 
 export function headlineOf(situation: Situation): string {
   const known = situation.clusters.filter(
@@ -82,21 +90,37 @@ export function headlineOf(situation: Situation): string {
 
 function leaderlessWords({ leaderless, nowMs }: Situation): string | null {
   if (leaderless === null) return null;
-  const { missing, withoutEtcd, sinceMs } = leaderless;
-  const gone =
-    missing.length === 0 ? null : `${joined(missing)} ${missing.length === 1 ? "is" : "are"} missing`;
-  const why = withoutEtcd === undefined ? gone : `${withoutEtcd} cannot use etcd`;
-  // Who went first may have been missing long before that.
-  const what =
-    why === null || sinceMs === null
-      ? "Nothing is decided"
-      : `Nothing has been decided since ${timeWords(sinceMs, nowMs)}`;
-  return `${why ?? "The coordinators are choosing a leader"}. ${what}; proxies keep what they have.`;
+  const { missing, sinceMs } = leaderless;
+  const kept = "Load balancers keep their current configuration.";
+  if (missing.length === 0) return `A leader election is in progress. ${kept}`;
+  // The time is that of the leader's loss: a coordinator may have been unreachable long before.
+  const what = sinceMs === null ? "No leader is elected" : `No leader since ${timeWords(sinceMs, nowMs)}`;
+  const why = absenceWords(
+    missing,
+    (gone) => `${joined(gone.map(({ name }) => name))} ${gone.length === 1 ? "is" : "are"} unreachable`,
+  );
+  return `${what}. ${why} ${kept}`;
 }
 
 function minorityWords({ isMajorityAway, missing, nowMs }: Situation): string | null {
   if (!isMajorityAway) return null;
-  return `${goneWords(missing, "missing", nowMs)}. No majority is left to call a node down.`;
+  return `${absenceWords(missing, (gone) => goneWords(gone, "unreachable", nowMs))} Without a quorum, failed nodes cannot be marked down.`;
+}
+
+/** A coordinator that reports a fault is reachable, so the sentence names the fault. */
+function absenceWords<Item extends Omit<Absent, "sinceMs">>(
+  absent: readonly Item[],
+  describeUnreachable: (unreachable: readonly Item[]) => string,
+): string {
+  const sentences = absent.flatMap(({ name, trouble }) =>
+    trouble === undefined
+      ? []
+      : [`Coordinator ${name} ${TROUBLES[trouble] ?? `cannot write its log (${trouble})`}.`],
+  );
+  const unreachable = absent.filter(({ trouble }) => trouble === undefined);
+  const who = unreachable.length === 1 ? "Coordinator" : "Coordinators";
+  if (unreachable.length > 0) sentences.push(`${who} ${describeUnreachable(unreachable)}.`);
+  return sentences.join(" ");
 }
 
 function outageWords(clusters: readonly ClusterStanding[], { nowMs }: Situation): string | null {
@@ -110,7 +134,7 @@ function outageWords(clusters: readonly ClusterStanding[], { nowMs }: Situation)
   );
   if (gone.length < dead.length) return `No healthy nodes in ${all}.`;
   const { names, since, isAtOnce } = goneSince(gone, nowMs);
-  return `No healthy nodes in ${names}${isAtOnce ? "" : ", the first"} since ${since}.`;
+  return isAtOnce ? `No healthy nodes in ${names} since ${since}.` : `No healthy nodes in ${names}.`;
 }
 
 function primaryWords(known: readonly ClusterStanding[], situation: Situation): string | null {
@@ -128,12 +152,9 @@ function lateWords({ lateProxies, nowMs }: Situation): string | null {
   }
   const [first] = byName.values();
   if (first === undefined) return null;
-  if (byName.size > 1) {
-    const names = [...byName.keys()].map((name, at) => (at === 0 ? name : name.replace(/^The /, "the ")));
-    return `${joined(names)} are behind.`;
-  }
+  if (byName.size > 1) return `Load balancers out of sync: ${joined([...byName.keys()])}.`;
   const { name, sinceMs, consequence } = first;
-  return `${name} has been behind since ${timeWords(sinceMs, nowMs)}.${sentence(consequence)}`;
+  return `Load balancer out of sync since ${timeWords(sinceMs, nowMs)}: ${name}.${sentence(consequence)}`;
 }
 
 function lossWords(known: readonly ClusterStanding[], situation: Situation): string | null {
@@ -153,22 +174,24 @@ function lostWords({ loss }: ClusterStanding, { nowMs }: Situation): string {
   return ` ${goneWords(nodes, state, nowMs)}.${sentence(consequence)}`;
 }
 
-/** `a has been down since 03:07:00 UTC`; of several that went one after the other it tells when that began. */
+/** `a has been down since 03:07:00 UTC`, or `a (since 03:07:00 UTC) and b are down` if b failed later. */
 function goneWords(gone: Gone, state: string, nowMs: number): string {
   const { names, since, isAtOnce } = goneSince(gone, nowMs);
-  if (!isAtOnce) return `${names} are ${state}, the first since ${since}`;
+  if (!isAtOnce) return `${names} are ${state}`;
   return `${names} ${gone.length === 1 ? "has" : "have"} been ${state} since ${since}`;
 }
 
-/** Who went first comes first. */
+/** Oldest first. If the times differ, the first name carries its time. */
 function goneSince(
   gone: Gone,
   nowMs: number,
 ): { readonly names: string; readonly since: string; readonly isAtOnce: boolean } {
   const inOrder = [...gone].sort((left, right) => left.sinceMs - right.sinceMs);
   const times = inOrder.map(({ sinceMs }) => timeWords(sinceMs, nowMs));
-  const names = joined(inOrder.map(({ name }) => name));
-  return { names, since: times[0] ?? "", isAtOnce: times[0] === times.at(-1) };
+  const [since = ""] = times;
+  const isAtOnce = since === times.at(-1);
+  const names = inOrder.map(({ name }, at) => (at > 0 || isAtOnce ? name : `${name} (since ${since})`));
+  return { names: joined(names), since, isAtOnce };
 }
 
 function sentence(words: string): string {
@@ -179,7 +202,7 @@ function listeningWords({ clusters }: Situation): string | null {
   const nodes = total(clusters, "nodes");
   const judged = total(clusters, "judged");
   if (clusters.length === 0) return "No clusters are configured.";
-  return judged < nodes ? `${judged} of ${nodes} nodes checked, ${nodes - judged} unknown.` : null;
+  return judged < nodes ? `${judged} of ${counted(nodes, "node")} checked, ${nodes - judged} unknown.` : null;
 }
 
 function calmWords({ clusters, missing, subjects, changedAtMs, nowMs }: Situation): string {
@@ -189,10 +212,8 @@ function calmWords({ clusters, missing, subjects, changedAtMs, nowMs }: Situatio
     healthy: total(clusters, "healthy"),
     setAside: total(clusters, "setAside"),
   });
-  if (missing.length > 0) {
-    const who = missing.length === 1 ? "Coordinator" : "Coordinators";
-    return `${all}. ${who} ${goneWords(missing, "missing", nowMs)}.`;
-  }
+  if (missing.length > 0)
+    return `${all}. ${absenceWords(missing, (gone) => goneWords(gone, "unreachable", nowMs))}`;
   if (subjects.length > 0)
     return `${all}, but ${joined(subjects)} ${subjects.length === 1 ? "needs" : "need"} attention.`;
   const calmMs = changedAtMs === null || nodes === 0 ? 0 : nowMs - changedAtMs;

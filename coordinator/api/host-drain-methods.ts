@@ -25,7 +25,7 @@ export function hostDrainMethods(context: ControlContext): DrainMethods {
         replica,
         { ...asker, type: "drainAgent" },
         async () => {
-          await knownToAll(context, "hostDrains", "drains of hosts");
+          await knownToAll(context, "hostDrains", "host drains");
           const { id: agentId } = requireAgent(context, request.id);
           const nodes = nodesBeside(context, agentId);
           const { taken, leading, kept, losses } = planDrain(replica.state, agentId, nodes);
@@ -41,7 +41,7 @@ export function hostDrainMethods(context: ControlContext): DrainMethods {
           const { isForced } = request;
           if (losses.length > 0 && !isForced)
             throw new ClusterduckError("CONFLICT", lossWords(agentId, losses), {
-              hint: `Add nodes elsewhere first, or mean it: duckctl agents drain ${agentId} --force`,
+              hint: `Add nodes on other hosts first, or drain anyway: duckctl agents drain ${agentId} --force`,
             });
           const command = { type: "drainAgent", agentId, nodes, reason, untilMs, isForced } as const;
           return { ...plan, losses: [], index: BigInt(await proposeFor(context, asker, command)) };
@@ -82,13 +82,13 @@ function requireAgent({ replica }: ControlContext, name: string): AgentRecord {
   if (agent === undefined)
     throw new ClusterduckError(
       "NOT_FOUND",
-      `No agent ${JSON.stringify(name)}, nor one on such a host; there are: ${listed([...agents.keys()].sort())}`,
+      `No agent has the id or host ${JSON.stringify(name)}; known agents: ${listed([...agents.keys()].sort())}`,
       { hint: "duckctl agents list" },
     );
   if (more.length === 0) return agent;
   const ids = [agent, ...more].flatMap((each) => each?.id ?? []);
   throw new ClusterduckError("INVALID_ARGUMENT", `Several agents run on ${name}: ${listed(ids)}`, {
-    hint: "Name one of them, then the next",
+    hint: "Run the command once for each agent id",
   });
 }
 
@@ -97,7 +97,7 @@ function nodesBeside({ replica, fleet }: ControlContext, agentId: string) {
   if (!fleet.sessions().some(({ id }) => id === agentId))
     throw new ClusterduckError(
       "UNREACHABLE",
-      `Nothing was done: the leader has not heard agent "${agentId}" yet, and does not know which nodes are beside it`,
+      `Cannot drain agent "${agentId}": it has not connected to the current leader, so the nodes on its host are not known`,
       { hint: "Try again in a moment, or drain its nodes one by one: duckctl nodes drain" },
     );
   return [...replica.state.nodes.values()]

@@ -36,7 +36,7 @@ export function incidentMethods(context: ControlContext): IncidentMethods {
       const asker = askerOf(request, call);
       const { id, forMs } = request;
       if (forMs !== undefined && !(forMs > 0 && forMs <= FOR_MAX_MS)) {
-        const message = `Cannot look after an incident for ${forMs} ms: expected up to 30 days`;
+        const message = `Cannot acknowledge an incident for ${forMs} ms: expected up to 30 days`;
         throw new ClusterduckError("INVALID_ARGUMENT", message);
       }
       await knownToAll(context, "incidents", "incidents");

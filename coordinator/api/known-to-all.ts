@@ -36,14 +36,14 @@ export async function knownToAll(
     if (older.length > 0)
       throw new ClusterduckError(
         "VERSION_UNSUPPORTED",
-        `There are no ${what} before all coordinators know them, and ${listed(older)} ${older.length === 1 ? "does" : "do"} not`,
-        { hint: "Upgrade all coordinators; duckctl coordinators list tells their versions" },
+        `Cannot use ${what} until all coordinators are upgraded: ${listed(older)} ${older.length === 1 ? "runs" : "run"} an older version`,
+        { hint: "Upgrade all coordinators; duckctl coordinators list shows their versions" },
       );
     if (clock.monotonicMs() >= deadlineMs)
       throw new ClusterduckError(
         "UNREACHABLE",
-        `There are no ${what} before all coordinators know them, and not all have told yet`,
-        { hint: "Ask again once duckctl coordinators list shows that all answer" },
+        `Cannot use ${what} yet: not all coordinators have reported their feature level`,
+        { hint: "Try again when duckctl coordinators list shows that all coordinators are responding" },
       );
     await clock.sleep(LOOK_AGAIN_MS);
   }

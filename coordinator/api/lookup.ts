@@ -15,7 +15,7 @@ export function requireCluster(state: StateView, name: string): ClusterConfig {
   if (cluster !== undefined) return cluster;
   throw new ClusterduckError(
     "NOT_FOUND",
-    `No cluster ${JSON.stringify(name)}: ${listNames(Object.keys(clusters), "the configuration has no clusters", "there are")}`,
+    `No cluster ${JSON.stringify(name)}: ${listNames(Object.keys(clusters), "the configuration has no clusters", "the clusters are")}`,
     { hint: "duckctl clusters list" },
   );
 }
@@ -80,7 +80,7 @@ export function requireTrigger(state: StateView, cluster: string, trigger: strin
   const where = cluster === "" ? "" : ` in cluster "${cluster}"`;
   throw new ClusterduckError(
     "NOT_FOUND",
-    `No trigger ${JSON.stringify(trigger)}${where}: ${listNames([...new Set(configured)], "there are none", "there are")}`,
+    `No trigger ${JSON.stringify(trigger)}${where}: ${listNames([...new Set(configured)], "no triggers are configured", "the triggers are")}`,
     { hint: `duckctl triggers list${cluster === "" ? "" : ` ${cluster}`}` },
   );
 }
@@ -91,7 +91,7 @@ export function requireBalancer(state: StateView, name: string): void {
   if (Object.hasOwn(balancers, name)) return;
   throw new ClusterduckError(
     "NOT_FOUND",
-    `No balancer ${JSON.stringify(name)}: ${listNames(Object.keys(balancers), "the configuration has no balancers", "there are")}`,
+    `No load balancer ${JSON.stringify(name)}: ${listNames(Object.keys(balancers), "the configuration has no load balancers", "the load balancers are")}`,
     { hint: "duckctl balancers list" },
   );
 }

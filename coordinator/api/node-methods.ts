@@ -63,9 +63,13 @@ export function nodeMethods(context: ControlContext): NodeMethods {
           const nodes = [...replica.state.nodes.values()];
           const { length } = nodes.filter(({ cluster }) => cluster === node.cluster);
           if (length >= NODES_MAX)
-            throw new ClusterduckError("CONFLICT", `Cluster "${node.cluster}" has ${length} nodes already`, {
-              hint: "duckctl nodes remove, or list more in the configuration",
-            });
+            throw new ClusterduckError(
+              "CONFLICT",
+              `Cannot add a node: cluster "${node.cluster}" already has ${length} nodes`,
+              {
+                hint: "Remove nodes with duckctl nodes remove, or list further nodes in the configuration file",
+              },
+            );
           return answer(await proposeOf(context, asker, command));
         },
         (first) => answer(recalled(context, node, first)),

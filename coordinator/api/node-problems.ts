@@ -1,6 +1,7 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import type { ClusterConfig } from "../../common/config/model.js";
+import { counted } from "../../common/plural.js";
 import type { NodeRecord } from "../state/model.js";
 import { isHeld } from "../state/rotation.js";
 import { heldStateOf, isActive, isJudged, nodeCounts } from "../state/state.js";
@@ -62,7 +63,7 @@ function readinessProblems({ name, failover }: ClusterConfig, { readiness }: Con
 
 function emptyProblem({ name }: ClusterConfig): Problem {
   const message =
-    "It has no nodes, so proxies refuse its users: add one, or set may_be_empty on its balancer";
+    "The cluster has no nodes, so its load balancer rejects requests: add a node, or set may_be_empty on the load balancer";
   return {
     severity: "warning",
     subject: `cluster ${name}`,
@@ -112,8 +113,8 @@ function primaryProblems({ name, type, checks }: ClusterConfig, nodes: readonly 
   const isOneWanted = type === "redis" && isReplicated;
   const primaries = nodes.filter((node) => node.role === "primary" && node.state === "healthy");
   if (!isOneWanted || primaries.length < 2) return [];
-  const message = `${primaries.length} primaries that replicate from nobody: ${named(primaries)}. Each keeps writes that the others never get`;
-  const hint = `Make all but one a replica (REPLICAOF), after a look at their data`;
+  const message = `Split brain: ${primaries.length} nodes are primaries (${named(primaries)}). Writes to one never reach the others`;
+  const hint = "Compare their data, then make all but one a replica with REPLICAOF";
   return [{ severity: "error", subject: `cluster ${name}`, message, hint }];
 }
 
@@ -126,7 +127,7 @@ export function heldProblems(nodes: readonly NodeRecord[], context: ControlConte
     const [{ cluster, state, rotation }] = group;
     const isServing = rotation.place === "in";
     const isOne = group.length === 1;
-    const subject = `${group.length} of ${counted(total)} of ${cluster} ${isOne ? "is" : "are"} ${isServing ? "in" : "out of"} rotation`;
+    const subject = `${group.length} of ${counted(total, "node")} of ${cluster} ${isOne ? "is" : "are"} ${isServing ? "in" : "out of"} rotation`;
     const but = `although ${isOne ? "it is" : "they are"} ${state}`;
     return {
       // Those that wait for their turn leave within moments, if there are others.
@@ -156,7 +157,7 @@ function stateProblems(nodes: readonly NodeRecord[], context: ControlContext): P
       const subject = `node ${first.cluster}/${first.addr}`;
       return { severity, subject, message: `${first.state}: ${text}`, hint, ...told };
     }
-    const message = `${counted(group.length)} are ${first.state}: ${shared(first)} (${named(group)})`;
+    const message = `${counted(group.length, "node")} are ${first.state}: ${shared(first)} (${named(group)})`;
     return {
       severity,
       subject: `cluster ${first.cluster}`,
@@ -173,7 +174,7 @@ function causeOf(node: NodeRecord, { knowledge }: ControlContext): { text: strin
   const evidence = knowledge.evidenceOf(node).find(({ outcome }) => outcome === "inconclusive");
   if (evidence === undefined) return { text: seenCause(node, { knowledge }), isRefused: false };
   const { check, detail, reason } = evidence;
-  return { text: `check ${check} cannot judge it: ${detail || reason}`, isRefused: reason === "auth" };
+  return { text: `check ${check} is inconclusive: ${detail || reason}`, isRefused: reason === "auth" };
 }
 
 /** Held as they were, because a check can no longer tell: after a changed password, for example. */
@@ -185,7 +186,7 @@ function unjudgedProblems(nodes: readonly NodeRecord[], { knowledge }: ControlCo
     );
     const mute = evidence.find(({ check }) => !judging.has(check));
     if (mute === undefined) return [];
-    const message = `check ${mute.check} cannot judge it any more, so it stays ${node.state}: ${mute.detail || mute.reason}`;
+    const message = `check ${mute.check} is inconclusive, so the node stays ${node.state}: ${mute.detail || mute.reason}`;
     const hint = `duckctl explain ${node.cluster} ${node.addr}`;
     return [{ severity: "warning", subject: `node ${node.cluster}/${node.addr}`, message, hint }];
   });
@@ -216,10 +217,6 @@ function grouped<Item>(
     else group.push(item);
   }
   return [...groups.values()];
-}
-
-function counted(count: number): string {
-  return count === 1 ? "1 node" : `${count} nodes`;
 }
 
 function named(nodes: readonly NodeRecord[]): string {

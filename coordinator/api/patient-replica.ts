@@ -51,9 +51,9 @@ export function patientReplica(
       if (!hasLeader()) throw noLeader();
       throw new ClusterduckError(
         "UNREACHABLE",
-        "The leader has not confirmed that this answer would be the newest",
+        "Cannot read the latest state: the leader did not confirm it in time",
         {
-          hint: "Ask again, or take what this coordinator has: --stale",
+          hint: "Try again, or use --stale to read this coordinator's copy",
         },
       );
     },

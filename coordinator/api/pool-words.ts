@@ -1,5 +1,6 @@
 /** What people are told of the servers that agents start because clusters need more nodes. */
 import type { ClusterConfig } from "../../common/config/model.js";
+import { counted } from "../../common/plural.js";
 import { timeWords } from "../../common/time-words.js";
 import { allows } from "../state/features.js";
 import type { PoolServerRecord } from "../state/model.js";
@@ -8,11 +9,11 @@ import { listed, sparesMissing } from "../state/state.js";
 import type { ControlContext, Problem } from "./context.js";
 
 const WORDS: Readonly<Record<PoolServerRecord["phase"], string>> = {
-  starting: "starts",
-  serving: "runs",
-  missing: "has lost",
-  stopping: "stops",
-  failed: "could not keep alive",
+  starting: "starting",
+  serving: "running",
+  missing: "unavailable",
+  stopping: "stopping",
+  failed: "failed",
 };
 
 /** What is under way: no node tells of that. */
@@ -20,7 +21,9 @@ export function poolWords(name: string, { replica, clock }: ControlContext): rea
   return poolServersOf(replica.state, name).flatMap(({ agentId, command, phase, addr, sinceMs }) => {
     if (phase === "serving") return [];
     const what = addr === "" ? command : `${command} at ${addr}`;
-    return [`Agent "${agentId}" ${WORDS[phase]} ${what} since ${timeWords(sinceMs, clock.wallMs())}`];
+    return [
+      `Server ${what} on agent "${agentId}": ${WORDS[phase]} since ${timeWords(sinceMs, clock.wallMs())}`,
+    ];
   });
 }
 
@@ -36,16 +39,13 @@ export function poolProblems(context: ControlContext): readonly Problem[] {
       const starting = servers.filter(({ server }) => server.phase === "starting").length;
       if (have - starting >= wanted) return [];
       const severity = have - spare < minActiveNodes ? "error" : "warning";
-      const help =
-        starting > 0
-          ? `agents start ${starting === 1 ? "another one" : `${starting} more`}`
-          : obstacle(name, pool, context);
-      const message = `${wanted} nodes are wanted, and there are ${have - starting}: ${help}`;
+      const help = starting > 0 ? `starting ${counted(starting, "server")}` : obstacle(name, pool, context);
+      const message = `The pool has ${have - starting} of ${counted(wanted, "required node")}: ${help}`;
       return [{ severity, subject, message, hint }];
     }
     const lacking = sparesMissing(state, name);
     if (lacking === 0) return [];
-    const message = `${minSpareNodes} spares are wanted, and there are ${minSpareNodes - lacking}`;
+    const message = `The cluster has ${minSpareNodes - lacking} of ${counted(minSpareNodes, "required spare node")}`;
     return [{ severity: "warning", subject, message, hint }];
   });
 }
@@ -56,16 +56,17 @@ function obstacle(
   { start, maxPerAgent }: NonNullable<ClusterConfig["pool"]>,
   { replica, fleet }: ControlContext,
 ): string {
-  if (!allows(replica.state, "pools")) return "agents start none before all coordinators know pools";
+  if (!allows(replica.state, "pools"))
+    return "no servers are started until all coordinators are upgraded to support pools";
   const servers = poolServersOf(replica.state, cluster);
   const able = ableAgents(replica.state, fleet.sessions(), cluster);
   if (able.length === 0)
-    return `no agent that is here, and not drained, has a command "${start}" with ports in its file and may add nodes to this cluster`;
+    return `no agent can start a server. An agent must be connected, not drained, allowed to add nodes to this cluster, and have a command "${start}" with ports in its configuration file`;
   const countOn = (id: string): number => servers.filter(({ agentId }) => agentId === id).length;
   if (able.every(({ id }) => countOn(id) >= maxPerAgent))
-    return `${listed(able.map(({ id }) => id))} run as many as they may (max_per_agent: ${maxPerAgent})`;
+    return `max_per_agent (${maxPerAgent}) is reached on ${listed(able.map(({ id }) => id))}`;
   const failed = failedServersOf(replica.state, cluster).at(-1);
   return failed === undefined
-    ? "one is started soon"
-    : `agent "${failed.agentId}" was the last to try: ${failed.error}`;
+    ? "a server will be started shortly"
+    : `the last attempt failed on agent "${failed.agentId}": ${failed.error}`;
 }

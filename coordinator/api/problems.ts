@@ -3,13 +3,14 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { wholeSecond } from "../../common/time-words.js";
 import { majorityOf } from "../../common/majority.js";
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
+import { counted } from "../../common/plural.js";
 import { byObstacle } from "../observe/declarations.js";
 import { adviceOn } from "../observe/may-declare.js";
 import { quorumOf } from "../members/tier-health.js";
 import type { RunRecord } from "../state/model.js";
 import { currentRuns } from "../state/host-runs.js";
 import { hostName, openRuns } from "../state/run-records.js";
-import { listed } from "../state/state.js";
+import { clusterConfig, listed } from "../state/state.js";
 import type { BalancerLine, LedgerLine } from "../deliver/ledger.js";
 import { consequenceOfLag } from "./consequences.js";
 import type { ControlContext, Problem } from "./context.js";
@@ -44,8 +45,8 @@ export function problemsOf(context: ControlContext): Problem[] {
 /** With the state in etcd one coordinator suffices to lead, but not to judge. */
 const NO_MAJORITY = {
   severity: "error",
-  consequence: "A node that dies keeps its traffic, unless its cluster's quorum is less than a majority",
-  hint: "Start those that are missing, or have them count no more: duckctl coordinators remove ID",
+  consequence: "Failed nodes stay in rotation, unless their cluster's quorum is less than a majority",
+  hint: "Start the unreachable coordinators, or remove them: duckctl coordinators remove ID",
 } as const;
 
 function leadershipProblems({ log, tier, clock }: ControlContext): Problem[] {
@@ -64,7 +65,9 @@ function leadershipProblems({ log, tier, clock }: ControlContext): Problem[] {
     const left = spare - lost.length;
     const isOutvoted = left < 0 && log.status().storeSilentMs !== undefined;
     const consequence =
-      left <= 0 ? "One more loss stops the tier" : `The tier bears the loss of ${left} more`;
+      left <= 0
+        ? "If one more coordinator fails, quorum is lost"
+        : `The coordinators tolerate ${counted(left, "more failure")}`;
     const since = sinceOf(Math.min(...missingOf(members, clock.wallMs()).map(({ sinceMs }) => sinceMs)));
     found.push({
       severity: "warning",
@@ -77,8 +80,13 @@ function leadershipProblems({ log, tier, clock }: ControlContext): Problem[] {
     });
   }
   if (voters.length > 0 && voters.length % 2 === 0) {
-    const message = `${voters.length} coordinators vote: they bear no more losses than ${voters.length - 1} would`;
-    found.push({ severity: "warning", subject, message, hint: "Add one more, or remove one" });
+    const message = `${voters.length} voting coordinators tolerate no more failures than ${voters.length - 1}`;
+    found.push({
+      severity: "warning",
+      subject,
+      message,
+      hint: "Add or remove one coordinator to get an odd number",
+    });
   }
   return found;
 }
@@ -114,8 +122,9 @@ function placeProblems({ replica, fleet }: ControlContext): Problem[] {
     .map((node) => ({
       severity: "error",
       subject: `node ${node.cluster}/${node.addr}`,
-      message: "Nobody can check it: its address means another place on each coordinator's host",
-      hint: "Let the agent on its host declare it (agent: nodes: …), or give an address that all hosts reach",
+      message:
+        "The node cannot be checked: its address is local (loopback or a socket), and no agent declares it",
+      hint: "Declare the node in the agent on its host (agent: nodes: …), or use an address that all hosts can reach",
     }));
 }
 
@@ -129,9 +138,16 @@ function fileProblems({ fileTroubles, fleet, clock }: ControlContext): Problem[]
     if (trouble === null) return [];
     const { message, hint, sinceMs } = trouble;
     const since = sinceOf(clock.wallMs() - (clock.monotonicMs() - sinceMs));
-    const consequence = "It runs with its former configuration";
+    const consequence = "The previous configuration stays in effect";
     return [
-      { severity: "error", subject, message: `Its file is refused: ${message}`, hint, consequence, ...since },
+      {
+        severity: "error",
+        subject,
+        message: `The configuration file was rejected: ${message}`,
+        hint,
+        consequence,
+        ...since,
+      },
     ];
   });
 }
@@ -144,9 +160,9 @@ function balancerProblems(
   const refused = refusals.map((refusal): Problem => ({
     severity: "error",
     subject: `balancer ${name}`,
-    message: `Nothing can be rendered: ${refusal}`,
+    message: `Cannot render the configuration: ${refusal}`,
     hint,
-    consequence: "Its proxies stay as they are",
+    consequence: "Its proxies keep their current configuration",
   }));
   const failed = proxies
     .filter(({ state }) => state !== "converged" && state !== "pending")
@@ -165,7 +181,7 @@ function balancerProblems(
           {
             severity: "error",
             subject: `balancer ${name} at ${target}`,
-            message: `The proxy itself is unwell: ${health.problem}`,
+            message: `The proxy is unhealthy: ${health.problem}`,
             hint: `duckctl balancers stats ${name}`,
           },
         ],
@@ -173,9 +189,9 @@ function balancerProblems(
   const lonely = proxies.flatMap(({ target, health }): Problem[] => {
     const servers = health?.unanswered ?? [];
     if (servers.length === 0) return [];
-    const message = `The proxy gets no answer from ${listed(servers)}, though ${servers.length === 1 ? "it is" : "they are"} in use`;
+    const message = `The proxy gets no response from ${listed(servers)}, although ${servers.length === 1 ? "it is" : "they are"} in rotation`;
     const help =
-      "Connect from the proxy's host as its user: it may sit in a chroot, another network or behind a firewall";
+      "Test the connection from the proxy's host, as the proxy's user: a chroot, network namespace or firewall may block it";
     return [{ severity: "error", subject: `balancer ${name} at ${target}`, message, hint: help }];
   });
   const isIdle = unclaimed !== "" && wantedGeneration !== "";
@@ -185,15 +201,15 @@ function balancerProblems(
     subject: `balancer ${name}`,
     message: unclaimed,
     hint: asksItself
-      ? `duckctl balancers bootstrap ${name} prints the file to start one with`
-      : "Name it in `proxies` of the agent beside the proxy, or change the labels",
+      ? `duckctl balancers bootstrap ${name} prints a bootstrap file for Envoy`
+      : "Add the load balancer to `proxies` of the agent on the proxy's host, or change the labels",
   };
   return [...refused, ...failed, ...unwell, ...lonely, ...(isIdle ? [idle] : [])];
 }
 
 function lagWords({ state, error }: LedgerLine): string {
   const words =
-    error === "" && state === "behind" ? "it has not said that it took what it should run" : error;
+    error === "" && state === "behind" ? "the proxy has not confirmed the latest configuration" : error;
   return words === "" ? state : `${state}: ${words}`;
 }
 
@@ -210,8 +226,8 @@ function rollbackProblems({ replica }: ControlContext): Problem[] {
       ...sinceOf(atMs),
       severity: "warning",
       subject: `balancer ${balancer}`,
-      message: `Its proxies have the settings from before revision ${revision}, as somebody asked for; the configuration has others`,
-      hint: `Mend the configuration, or duckctl balancers rollback ${balancer} --undo`,
+      message: `An operator rolled back the settings of revision ${revision}, but the configuration still contains them`,
+      hint: `Correct the configuration, or run duckctl balancers rollback ${balancer} --undo`,
     }));
 }
 
@@ -223,9 +239,9 @@ function agentProblems({ replica }: ControlContext): Problem[] {
       .map((agent) => ({
         severity: "warning",
         subject: `agent ${agent.id}`,
-        message: `Lost: the agent on host ${agent.host} has stopped reporting`,
+        message: `The agent on host ${agent.host} is disconnected`,
         hint: "duckctl agents list",
-        consequence: "Its nodes keep their state unless probes say otherwise",
+        consequence: "The coordinators check its nodes if they can reach them",
         ...sinceOf(agent.sinceMs),
       }))
   );
@@ -239,8 +255,8 @@ function drainProblems({ replica }: ControlContext): Problem[] {
         : {
             severity: "warning",
             subject: `agent ${id}`,
-            message: `Its host cannot be emptied: ${node} still leads: ${why}`,
-            hint: `duckctl agents undrain ${id} gives the host back`,
+            message: `Cannot drain the host: ${node} is still the primary: ${why}`,
+            hint: `duckctl agents undrain ${id} cancels the drain`,
             ...sinceOf(drain?.sinceMs ?? null),
           },
     ),
@@ -271,6 +287,8 @@ export function runProblems({ replica }: Pick<ControlContext, "replica">): Probl
       (outcome === "started" && attempts > FAILED_ATTEMPTS_TOLD),
   );
   for (const run of [...failed, ...failing]) {
+    // Runs outlive their trigger, and no later run could clear the failure of a removed one.
+    if (!clusterConfig(replica.state, run.cluster)?.triggers.some(({ id }) => id === run.trigger)) continue;
     const subject = `trigger ${run.cluster}/${run.trigger}`;
     const known = byTrigger.get(subject) ?? { run, hosts: [] };
     if (run.host !== undefined) known.hosts.push(hostName(run.host));
@@ -302,9 +320,9 @@ function doubtProblems({ fleet, schedule, coordinatorId }: ControlContext): Prob
       .map(({ subject, doubt }) => ({
         severity: "warning",
         subject,
-        message: `Too busy to judge others: ${doubt.cause}`,
+        message: `Its check timeouts are ignored: ${doubt.cause}`,
         hint: "duckctl agents list",
-        consequence: "The silence that it hears does not count",
+        consequence: "It cannot detect nodes that hang; responses and refused connections still count",
       }))
   );
 }

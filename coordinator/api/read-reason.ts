@@ -17,5 +17,5 @@ export function readReason({ reason }: { readonly reason: string }): string {
 export function readEnd({ durationMs }: { readonly durationMs: number }, nowMs: number): number | null {
   if (durationMs >= 0 && durationMs <= DURATION_MAX_MS)
     return durationMs === 0 ? null : Math.round(nowMs + durationMs);
-  throw new ClusterduckError("INVALID_ARGUMENT", `Invalid duration ${durationMs} ms: expected 0 to a year`);
+  throw new ClusterduckError("INVALID_ARGUMENT", `Invalid duration ${durationMs} ms: expected 0 to 1 year`);
 }

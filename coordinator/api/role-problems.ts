@@ -16,6 +16,13 @@ export function replicaProblems(nodes: readonly NodeRecord[], context: ControlCo
     const oddity = node.role === "replica" ? oddityOf(node, context) : null;
     if (oddity === null || oddity.remedy === "") return [];
     const subject = `node ${node.cluster}/${node.addr}`;
-    return [{ severity: "warning", subject, message: `A replica ${oddity.words}`, hint: oddity.remedy }];
+    return [
+      {
+        severity: "warning",
+        subject,
+        message: `Misconfigured: it is a replica ${oddity.words}`,
+        hint: oddity.remedy,
+      },
+    ];
   });
 }

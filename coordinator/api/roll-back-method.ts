@@ -22,7 +22,7 @@ export function rollBackMethod(
         requireBalancer(replica.state, name);
         const rollout = replica.state.rollouts.get(name);
         if (rollout === undefined) {
-          const message = `Balancer "${name}" has no other settings to go back to: none were changed since it has its type, mode and clusters`;
+          const message = `Cannot roll back load balancer "${name}": its settings have not changed since its type, mode and clusters were set`;
           throw new ClusterduckError("CONFLICT", message, { hint: "duckctl events --type config" });
         }
         const { revision } = rollout;

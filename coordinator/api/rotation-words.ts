@@ -13,26 +13,31 @@ export function rotationWords(
   const { place, rule } = node.rotation;
   switch (rule) {
     case "state":
-      return node.state === "unknown" ? `nobody can say how it is, so it stays ${place}` : "";
+      return node.state === "unknown"
+        ? `its state is unknown, so it stays ${place === "in" ? "in" : "out of"} rotation`
+        : "";
     case "certain":
-      return "it is dead for certain";
+      return "its failure is confirmed";
     case "new":
-      return "it has never been healthy";
+      return "it has not passed its health checks yet";
     case "overlay":
       return node.overlay?.reason ?? "";
     case "standby":
-      return node.standby || "it is a primary that nobody has chosen: what is written there would be lost";
+      return (
+        node.standby ||
+        "it reports the primary role but is not the cluster's primary, so writes to it would be lost"
+      );
     case "budget": {
       const share = clusterConfig(replica.state, node.cluster)?.policy.removalBudget ?? 0;
       return `the removal budget of ${Math.round(share * 100)} % is used up`;
     }
     case "pace":
-      return "nodes leave one after the other, and others left a moment ago";
+      return "removals are rate-limited, and other nodes were just taken out";
     case "panic":
-      return "with most of a cluster down its judges may be wrong, so all serve that are not dead for certain";
+      return "the cluster is in panic mode, which keeps all nodes in rotation except confirmed failures";
     case "damping":
       // A moment, not a while: people may read it later.
-      return `it has failed too often lately, and returns by ${timeWords(returnAtMs(node.damping), clock.wallMs())}`;
+      return `it is flapping; flap damping ends by ${timeWords(returnAtMs(node.damping), clock.wallMs())}`;
     default:
       return assertNever(rule);
   }

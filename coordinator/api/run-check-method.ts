@@ -19,7 +19,7 @@ export function runCheckMethod(context: ControlContext): ServiceHandlers<typeof 
       throw new ClusterduckError(
         "NOT_FOUND",
         request.check === ""
-          ? `Cluster "${cluster.name}" has no checks`
+          ? `Cluster "${cluster.name}" has no health checks`
           : `No check ${JSON.stringify(request.check)} in cluster "${cluster.name}": it has ${names === "" ? "none" : names}`,
       );
     }

@@ -20,7 +20,7 @@ import { situationOf } from "./situation.js";
 
 /** People wait for a test, and nobody tries it again for them. Milliseconds. */
 const TEST_MAX_MS = 5_000;
-const TEST_WORDS = "This is a test: nothing has happened";
+const TEST_WORDS = "This is a test, not a real event";
 
 /** Runs a trigger for whoever asks, tells what would run, or tries whether its messages arrive. */
 export function runTriggerMethod(
@@ -51,7 +51,7 @@ export function runTriggerMethod(
       const onAgents = commands.map((does) => ({ does, env: eventVariables(run, headline) }));
       return { actions: [...planned, ...onAgents], event: eventJson(run) };
     }
-    await knownToAll(context, "triggerActions", "runs that somebody asks for");
+    await knownToAll(context, "triggerActions", "manual trigger runs");
     const hosts = hostsOf(replica.state, trigger);
     const answer = (index: number) => ({ run: hosts === null ? `${index}.0` : "" });
     return once(
@@ -72,7 +72,7 @@ function configured(
   const found = triggers.find(({ id }) => id === request.trigger);
   if (found !== undefined) return { ...found, cluster: name };
   requireTrigger(state, name, request.trigger);
-  throw new ClusterduckError("NOT_FOUND", `Trigger "${request.trigger}" has left the configuration`, {
+  throw new ClusterduckError("NOT_FOUND", `Trigger "${request.trigger}" was removed from the configuration`, {
     hint: `duckctl triggers list ${name}`,
   });
 }
@@ -94,7 +94,11 @@ async function testAction(
 }
 
 function skipped(does: string): MessageInitShape<typeof TriggerActionSchema> {
-  return { does, outcome: "skipped", error: "A command cannot know that it is a test; nothing ran" };
+  return {
+    does,
+    outcome: "skipped",
+    error: "Commands are not run in a test, because they could have real effects",
+  };
 }
 
 /** What the event brings. Anything else may be a secret, of which the name is enough. */

@@ -5,10 +5,10 @@ import type { NodeRecord } from "../state/model.js";
 import { heldStateOf, isJudged, clusterNodes, nodeCounts } from "../state/state.js";
 import { wholeSecond } from "../../common/time-words.js";
 import { consequenceOfLag, proxyName, trafficWords } from "./consequences.js";
-import { isMajorityAway, lacksEtcd } from "../members/tier-health.js";
+import { isMajorityAway } from "../members/tier-health.js";
 import type { MemberHealth } from "../members/tier-health.js";
 import type { ControlContext, Problem } from "./context.js";
-import type { ClusterStanding, Gone, Loss, Situation } from "./headline.js";
+import type { Absent, ClusterStanding, Loss, Situation } from "./headline.js";
 
 /** Whom nobody could judge in this time is not being listened to any more, but a problem. Milliseconds. */
 const LISTENING_MS = 60_000;
@@ -26,11 +26,7 @@ export function situationOf(context: ControlContext, problems: readonly Problem[
     nowMs,
     leaderless:
       log.leadership().leaderId === null
-        ? {
-            missing: missing.map(({ name }) => name),
-            withoutEtcd: members.find(lacksEtcd)?.id,
-            sinceMs: tier.knownAtMs(),
-          }
+        ? { missing: [...ownTrouble(members), ...missing], sinceMs: tier.knownAtMs() }
         : null,
     missing,
     isMajorityAway: missing.length > 0 && isMajorityAway(members) && log.status().storeSilentMs !== undefined,
@@ -76,7 +72,7 @@ function lossOf(all: readonly NodeRecord[], context: ControlContext): Loss | nul
   if (first === undefined) return null;
   const nodes = [first, ...others] as const;
   const stateOf = (node: NodeRecord): string =>
-    node.rotation.rule === "damping" && heldStateOf(node) === "healthy" ? "kept out" : heldStateOf(node);
+    node.rotation.rule === "damping" && heldStateOf(node) === "healthy" ? "flapping" : heldStateOf(node);
   return {
     nodes: nodes.map((node) => ({ name: node.addr, sinceMs: lostSinceMs(node) })),
     state: others.every((node) => stateOf(node) === stateOf(first)) ? stateOf(first) : "unhealthy",
@@ -89,11 +85,22 @@ function lostSinceMs({ rotation, sinceMs }: NodeRecord): number {
   return rotation.rule === "damping" ? rotation.sinceMs : sinceMs;
 }
 
-/** Who is missing, and when each was last heard. */
-export function missingOf(members: readonly MemberHealth[], nowMs: number): Gone {
+/** The coordinators whose log does not respond, and since when. */
+export function missingOf(members: readonly MemberHealth[], nowMs: number): readonly Absent[] {
   return members
     .filter(({ state }) => state === "missing")
-    .map(({ id, silentMs }) => ({ name: id, sinceMs: wholeSecond(nowMs - (silentMs ?? 0)) }));
+    .map(({ id, silentMs, trouble }) => ({
+      name: id,
+      sinceMs: wholeSecond(nowMs - (silentMs ?? 0)),
+      trouble: trouble?.kind,
+    }));
+}
+
+/** This coordinator, if it cannot write its log. It never counts itself as missing. */
+function ownTrouble(members: readonly MemberHealth[]): readonly Absent[] {
+  return members.flatMap(({ id, isSelf, trouble }) =>
+    isSelf && trouble !== undefined ? [{ name: id, sinceMs: trouble.sinceMs, trouble: trouble.kind }] : [],
+  );
 }
 
 /** A healthy node that cannot be checked any more keeps its traffic, so it is not lost. */

@@ -35,7 +35,7 @@ export function tierControl(options: TierControlOptions): TierControl {
     if (isLeader) return;
     throw new ClusterduckError(
       "NOT_LEADER",
-      `Coordinator "${self}" does not lead: ${leaderId ?? "nobody"} does`,
+      `Coordinator "${self}" is not the leader: ${leaderId === null ? "no leader is elected" : `the leader is ${leaderId}`}`,
     );
   };
 
@@ -45,7 +45,7 @@ export function tierControl(options: TierControlOptions): TierControl {
     const names = listed(members.map((each) => each.id));
     throw new ClusterduckError(
       "NOT_FOUND",
-      `No coordinator ${JSON.stringify(id)} is a member: there are ${names}`,
+      `No coordinator ${JSON.stringify(id)}: the coordinators are ${names}`,
       {
         hint: "duckctl coordinators list",
       },
@@ -57,7 +57,7 @@ export function tierControl(options: TierControlOptions): TierControl {
     if (log.status().storeSilentMs !== undefined) throw addsItself(id);
     const known = replica.state.members.get(id);
     if (known === undefined) return;
-    const what = known.removedAtMs === null ? "is a member" : "was one, and no id is used twice";
+    const what = known.removedAtMs === null ? "is already a member" : "was removed, and ids cannot be reused";
     throw new ClusterduckError("CONFLICT", `Cannot add coordinator "${id}": it ${what}`, {
       hint: "Give the new coordinator another id",
     });
@@ -70,7 +70,7 @@ export function tierControl(options: TierControlOptions): TierControl {
 
   const madeToken = (tokenId: string): MadeToken => {
     const made = replica.state.joinTokens.get(tokenId);
-    if (made === undefined) throw new ClusterduckError("NOT_FOUND", `There is no join token "${tokenId}"`);
+    if (made === undefined) throw new ClusterduckError("NOT_FOUND", `No join token "${tokenId}"`);
     const { id, coordinatorId, expiresAtMs, agents } = made;
     const { clusterId, joinSecret } = replica.state;
     const authority = authorityOf(tls);
@@ -121,7 +121,7 @@ export function tierControl(options: TierControlOptions): TierControl {
       if (id === self) {
         await log.transferLeadership(null);
         // Whoever leads now does it.
-        throw new ClusterduckError("NOT_LEADER", `Coordinator "${self}" has handed leadership over`);
+        throw new ClusterduckError("NOT_LEADER", `Coordinator "${self}" has transferred leadership`);
       }
       await removeMember({ log, replica }, id, by, requestId);
     },
@@ -152,7 +152,7 @@ function tokenIdOf(requestId: string): string {
 /** @throws ClusterduckError CONFLICT where no other coordinator could reach this one. */
 function requireTransport(log: Pick<ReplicatedLog, "status">): void {
   if (log.status().members.every(({ address }) => address !== "")) return;
-  throw new ClusterduckError("CONFLICT", "Cannot add coordinators: this one has no address for others", {
-    hint: "Give it one, `transports: [{type: raft, address: HOST:PORT}]`, and start it again",
+  throw new ClusterduckError("CONFLICT", "Cannot add coordinators: this coordinator has no Raft address", {
+    hint: "Set `transports: [{type: raft, address: HOST:PORT}]` and restart the coordinator",
   });
 }

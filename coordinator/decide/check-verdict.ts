@@ -1,5 +1,6 @@
 /** What one coordinator believes of one check of one node: the rules of the decision model, in order. */
 import type { CheckConfig } from "../../common/config/model.js";
+import { counted } from "../../common/plural.js";
 import { isAnswering, isCounted } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 
@@ -46,7 +47,7 @@ export function judgeCheck(
   if (busy !== null) return busy;
   // An overdue word of the local agent keeps things as they are, but no longer speaks against a probe.
   if (local === null || (local.isOverdue && own !== null)) return judgeFromAfar(scene);
-  if (local.isOverdue) return hold(scene, `the last word of agent ${local.observer} is overdue`, true);
+  if (local.isOverdue) return hold(scene, `the report from agent ${local.observer} is overdue`, true);
   if (local.standing === "failing") return judgeAccused(scene, local);
   if (local.standing === "faltering") return hold(scene, `agent ${local.observer}: ${progress(local)}`, true);
   return judgeAnswering(scene, local);
@@ -64,14 +65,14 @@ type Scene = {
 
 function sceneOf(check: CheckConfig, evidence: readonly Evidence[], around: CheckSurroundings): Scene {
   const words = evidence.filter(isCounted);
-  const counted = words.some(isAnswering) ? words.filter((each) => !each.isWeak) : words;
+  const valid = words.some(isAnswering) ? words.filter((each) => !each.isWeak) : words;
   const ownWord = evidence.find((each) => each.role === "own");
   return {
     check,
     evidence,
-    local: counted.find((each) => each.role === "local") ?? null,
-    own: counted.find((each) => each.role === "own") ?? null,
-    peers: counted.filter((each) => each.role === "peer"),
+    local: valid.find((each) => each.role === "local") ?? null,
+    own: valid.find((each) => each.role === "own") ?? null,
+    peers: valid.filter((each) => each.role === "peer"),
     isOwnPossible: around.mayProbe && ownWord?.standing !== "inconclusive",
     around,
   };
@@ -83,28 +84,34 @@ function withoutWord(scene: Scene): CheckVerdict {
   const [first] = inconclusive;
   const isLocalMute = inconclusive.some((each) => each.role === "local") || !scene.around.isLocalExpected;
   if (first !== undefined && isLocalMute && !scene.isOwnPossible) {
-    return verdict(scene, "mute", `no observer can judge it: ${complaintText(first)}`, first, false);
+    return verdict(
+      scene,
+      "mute",
+      `the check is inconclusive for every observer: ${complaintText(first)}`,
+      first,
+      false,
+    );
   }
   const [last] = [...scene.evidence].sort((a, b) => a.ageMs - b.ageMs);
-  const who = last?.role === "own" ? "the coordinator's own probe" : `agent ${last?.observer}`;
-  const rule = last === undefined ? "no observer has looked yet" : `${who} ${whyNot(last)}`;
+  const who = last?.role === "own" ? "the coordinator probe" : `agent ${last?.observer}`;
+  const rule = last === undefined ? "not checked yet" : `${who} ${whyNot(last)}`;
   return verdict(scene, "silent", rule, first ?? null, true);
 }
 
 /** Why an observer's last word does not count. */
 function whyNot(last: Evidence): string {
-  const word = `its last word: ${progress(last)}`;
+  const word = `last result: ${progress(last)}`;
   switch (last.standing) {
     case "inconclusive":
-      return `cannot judge it: ${complaintText(last)}`;
+      return `has an inconclusive result: ${complaintText(last)}`;
     case "abstaining":
-      return "hears nothing from it, and may hear nobody";
+      return "gets no response, but may be isolated itself";
     case "disconnected":
-      return `is away; ${word}`;
+      return `is disconnected; ${word}`;
     case "unverified":
-      return `was started again and has not looked yet; ${word}`;
+      return `has restarted and not checked the node yet; ${word}`;
     default:
-      return `has been silent for ${Math.round(last.ageMs / 1_000)} s; ${word}`;
+      return `has stopped reporting this check; ${word}`;
   }
 }
 
@@ -116,7 +123,7 @@ function judgeBusy(scene: Scene): CheckVerdict | null {
   const { local, own, around } = scene;
   const nearest = local === null || local.isOverdue ? own : local;
   if (nearest === null || nearest.memory.busySinceMs === null) return null;
-  const observer = nearest === local ? `agent ${nearest.observer}` : "the coordinator's own probe";
+  const observer = nearest === local ? `agent ${nearest.observer}` : "coordinator probe";
   if (nearest.memory.report.takenAtMs - nearest.memory.busySinceMs > around.busyTimeoutMs) {
     const rule = `${observer}: busy for more than ${around.busyTimeoutMs / 1_000} s (failover_policy.busy_timeout)`;
     return down(scene, rule, nearest);
@@ -136,30 +143,35 @@ function judgeAccused(scene: Scene, local: Evidence): CheckVerdict {
   const wait = (seen: number): CheckVerdict =>
     hold(
       scene,
-      `${accuser}; waiting for the coordinator's own probe (${seen} of ${check.fall})`,
+      `${accuser}; waiting for the coordinator probe (${seen} of ${counted(check.fall, "failure")})`,
       true,
       local,
     );
   if (own === null || isBefore(own, local)) {
     if (accusing.length >= PEERS_WITHOUT_OWN && accusing.length * 2 > peers.length) {
-      return down(scene, `${accuser}, and ${accusing.length} of ${peers.length} peers fail too`, local);
+      return down(
+        scene,
+        `${accuser}; the check also fails on ${accusing.length} of ${peers.length} other agents`,
+        local,
+      );
     }
-    if (!scene.isOwnPossible) return down(scene, `${accuser}; nobody else can run this check`, local);
+    if (!scene.isOwnPossible) return down(scene, `${accuser}; no other observer can run this check`, local);
     return wait(0);
   }
   switch (own.standing) {
     case "failing":
       if (accusing.length * 2 < peers.length) {
-        return hold(scene, `${accuser}, but most peers do not agree`, true, local);
+        return hold(scene, `${accuser}, but most other agents disagree`, true, local);
       }
-      return down(scene, `${accuser}, and the coordinator's own probe: ${progress(own)}`, local);
+      return down(scene, `${accuser}; coordinator probe: ${progress(own)}`, local);
     case "faltering":
       return wait(own.memory.report.consecutive);
     case "settling":
-      return hold(scene, `${accuser}; the coordinator's own probe: ${progress(own)}`, true, local);
+      return hold(scene, `${accuser}; coordinator probe: ${progress(own)}`, true, local);
     default: {
-      const rule = `${accuser}, but the coordinator's own probe passes`;
-      if (isBefore(local, own)) return hold(scene, `${rule}; waiting for the agent's next word`, true, local);
+      const rule = `${accuser}, but the coordinator probe passes`;
+      if (isBefore(local, own))
+        return hold(scene, `${rule}; waiting for the agent's next report`, true, local);
       return verdict(scene, "degraded", rule, local, true);
     }
   }
@@ -171,20 +183,15 @@ function judgeAnswering(scene: Scene, local: Evidence): CheckVerdict {
   const word = `agent ${local.observer}: ${progress(local)}`;
   if (own?.standing === "failing") {
     if (isBefore(own, local)) {
-      return hold(
-        scene,
-        `${word}; the coordinator's own probe failed before that and looks again`,
-        true,
-        own,
-      );
+      return hold(scene, `${word}; the coordinator probe failed earlier and is being repeated`, true, own);
     }
-    const rule = `${word}, but the coordinator's own probe: ${progress(own)}`;
-    if (isBefore(local, own)) return hold(scene, `${rule}; waiting for the agent's next word`, true, own);
+    const rule = `${word}, but the coordinator probe ${progress(own)}`;
+    if (isBefore(local, own)) return hold(scene, `${rule}; waiting for the agent's next report`, true, own);
     const isBacked = peers.filter((each) => each.standing === "failing").length * 2 >= peers.length;
     if (isBacked) return verdict(scene, "degraded", `unreachable: ${rule}`, own, true);
   }
   if (own?.standing === "faltering" && !isBefore(own, local)) {
-    return hold(scene, `${word}; the coordinator's own probe: ${progress(own)}`, true, own);
+    return hold(scene, `${word}; coordinator probe: ${progress(own)}`, true, own);
   }
   if (local.standing === "settling") return hold(scene, word, false);
   return verdict(
@@ -202,17 +209,26 @@ function judgeFromAfar(scene: Scene): CheckVerdict {
   const accusing = peers.filter((each) => each.standing === "failing");
   if (own === null) {
     if (accusing.length >= PEERS_WITHOUT_OWN && accusing.length * 2 > peers.length) {
-      return down(scene, `${accusing.length} of ${peers.length} peers fail`, accusing[0] ?? null);
+      return down(
+        scene,
+        `the check fails on ${accusing.length} of ${peers.length} remote agents`,
+        accusing[0] ?? null,
+      );
     }
-    return hold(scene, "only peers have looked, and too few to say", true, accusing[0] ?? null);
+    return hold(
+      scene,
+      "only remote agents have checked the node, and too few to decide",
+      true,
+      accusing[0] ?? null,
+    );
   }
-  const word = `the coordinator's own probe: ${progress(own)}`;
+  const word = `coordinator probe: ${progress(own)}`;
   switch (own.standing) {
     case "failing": {
       if (accusing.length * 2 < peers.length)
-        return hold(scene, `${word}, but most peers do not agree`, true, own);
+        return hold(scene, `${word}, but most remote agents disagree`, true, own);
       const isAlone = around.memberCount === 1 && accusing.length === 0 && around.isLocalExpected;
-      if (isAlone) return hold(scene, `${word}; waiting for the agent beside the node`, true, own);
+      if (isAlone) return hold(scene, `${word}; waiting for the local agent`, true, own);
       return down(scene, word, own);
     }
     case "faltering":
@@ -245,7 +261,9 @@ export function progress(evidence: Evidence): string {
   const needed = outcome === "passed" ? evidence.check.rise : evidence.check.fall;
   const row = outcome === "failed" ? evidence.memory.report.consecutive : evidence.memory.sameOutcome;
   const isEnough = row >= needed;
-  return isEnough ? `${outcome} ${row} times in a row` : `${outcome} ${row} of ${needed}`;
+  return isEnough
+    ? `${outcome} ${row === 1 ? "once" : `${row} times in a row`}`
+    : `${outcome} ${row} of the required ${needed} times`;
 }
 
 /** What an observer complains of: "basic: refused (connect ECONNREFUSED)". */

@@ -26,7 +26,10 @@ import { ownObserver } from "./world.js";
 import type { DeciderWorld, MemberVote, Now } from "./world.js";
 
 /** Committed as such it would be taken for the one that everybody writes to. */
-const ANOTHER_PRIMARY = { role: null, standby: "it is a primary, but not the one of this cluster" } as const;
+const ANOTHER_PRIMARY = {
+  role: null,
+  standby: "it reports the primary role but is not the cluster's primary",
+} as const;
 
 export type ProbeWish = { readonly node: ScheduledNode; readonly durationMs: number };
 
@@ -390,7 +393,7 @@ export class Decider {
     const roundsMs = cluster.checks.map((check) => Math.max(freshnessMs(check, 0), 2 * check.everyMs));
     const leftMs = Math.max(this.#leaderSinceMs + Math.max(0, ...roundsMs), this.#graceUntilMs) - nowMs;
     if (leftMs <= 0) return null;
-    return `this coordinator has to hear everybody first, for another ${Math.ceil(leftMs / 1_000)} s`;
+    return `the leader is warming up and collects check results for another ${Math.ceil(leftMs / 1_000)} s`;
   }
 
   #takeCut(nowMs: number): readonly Transition[] | null {
@@ -468,7 +471,7 @@ function transitionOf(record: NodeRecord, change: Change, votes: readonly Member
     epoch: record.epoch,
     from: record.state,
     to,
-    cause: to === "unknown" ? "no fresh evidence from a quorum of coordinators" : cause,
+    cause: to === "unknown" ? "too few coordinators have recent check results" : cause,
     isConclusive,
     ...(role === null ? {} : { role }),
     standby,

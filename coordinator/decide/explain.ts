@@ -37,7 +37,9 @@ export function holdWords({ record, verdict, tally, hold }: NodeJudgement): stri
   }
   if (tally.kind === "silent") {
     const isUnknown = record.state === "unknown";
-    const end = isUnknown ? "" : `; ${hold ?? `unknown after ${SILENCE_MS / 1_000} s of it`}`;
+    const end = isUnknown
+      ? ""
+      : `; ${hold ?? `the node becomes unknown after ${SILENCE_MS / 1_000} s without results`}`;
     return `${tally.words}: ${verdict.rule}${end}`;
   }
   return verdict.state === "unknown" ? verdict.rule : tally.words;

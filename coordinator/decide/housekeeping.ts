@@ -68,7 +68,7 @@ export function agentChores(
         type: "agentLost",
         agentId: id,
         bootId,
-        cause: cause || "it did not connect",
+        cause: cause || "it did not reconnect",
         ...(areGuardsKnown && hasEnded ? { hasEnded: true as const } : {}),
       } as const;
       return { key: `agent ${id}`, command };

@@ -2,6 +2,7 @@
 import { majorityOf } from "../../common/majority.js";
 import type { PolicyConfig } from "../../common/config/model.js";
 import type { NodeState } from "../../common/model/node.js";
+import { counted } from "../../common/plural.js";
 
 export type Vote = {
   readonly verdict: NodeState;
@@ -49,18 +50,28 @@ export function tally(votes: readonly Vote[], policy: PolicyConfig["quorum"], me
   const healthy = count("healthy");
   const needed = downQuorum(policy, memberCount);
   const neededUp = upQuorum(policy, memberCount);
-  if (down >= needed) return decided("down", `${down} of ${memberCount} votes say down, ${needed} needed`);
+  if (down >= needed)
+    return decided("down", `${down} of ${counted(memberCount, "coordinator")} voted down, ${needed} needed`);
   if (bad >= needed) {
-    return decided("degraded", `${bad} of ${memberCount} votes say degraded or down, ${needed} needed`);
+    return decided(
+      "degraded",
+      `${bad} of ${counted(memberCount, "coordinator")} voted degraded or down, ${needed} needed`,
+    );
   }
   if (healthy >= neededUp) {
-    return decided("healthy", `${healthy} of ${memberCount} votes say healthy, ${neededUp} needed`);
+    return decided(
+      "healthy",
+      `${healthy} of ${counted(memberCount, "coordinator")} voted healthy, ${neededUp} needed`,
+    );
   }
   const informed = votes.filter((vote) => vote.isInformed).length;
   if (informed < downQuorum("majority", memberCount)) {
-    return { kind: "silent", words: `only ${informed} of ${memberCount} coordinators have fresh evidence` };
+    return {
+      kind: "silent",
+      words: `recent check results on only ${informed} of ${counted(memberCount, "coordinator")}`,
+    };
   }
-  const words = `no quorum: ${down} down, ${bad - down} degraded, ${healthy} healthy of ${memberCount}, ${needed} needed to remove and ${neededUp} to return`;
+  const words = `no quorum: ${down} down, ${bad - down} degraded and ${healthy} healthy of ${counted(memberCount, "vote")}; down needs ${needed}, healthy needs ${neededUp}`;
   return { kind: "hold", words };
 }
 

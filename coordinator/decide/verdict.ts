@@ -93,7 +93,7 @@ function conclusiveDeath(evidence: readonly Evidence[]): { rule: string; cause: 
       memory.exitedAtMs >= lastAnswerMs,
   );
   if (exited !== undefined) {
-    const rule = `the process exited and its port is closed, seen by ${exited.observer}`;
+    const rule = `the process exited and its port is closed, reported by ${exited.observer}`;
     return { rule, cause: "its process has exited" };
   }
   const refused = evidence.filter(
@@ -105,7 +105,7 @@ function conclusiveDeath(evidence: readonly Evidence[]): { rule: string; cause: 
   if (first === undefined || remotes.size < (local === undefined ? REMOTE_REFUSALS : 1)) return null;
   const who = [...(local === undefined ? [] : [local.observer]), ...remotes].join(", ");
   return {
-    rule: `connections are refused, at least twice each, to ${who}`,
+    rule: `connection refused at least twice on each of ${who}`,
     cause: complaintText(local ?? first),
   };
 }
@@ -136,8 +136,10 @@ export function judgeUnchecked(
   const death = conclusiveDeath(evidence);
   if (death !== null) return { ...DEAD, ...death };
   const keeper = evidence.find(isAnswering);
-  if (keeper !== undefined) return unchecked("healthy", `, and its process runs, seen by ${keeper.observer}`);
-  if (around.isReturnAwaited) return unchecked("unknown", ", and its agent has not said that it runs again");
+  if (keeper !== undefined)
+    return unchecked("healthy", `; ${keeper.observer} reports that its process is running`);
+  if (around.isReturnAwaited)
+    return unchecked("unknown", "; its agent has not reported a restart of its process");
   return around.isPassing
     ? unchecked("healthy", " and counts nodes as healthy (pass_without_checks)")
     : unchecked("unknown", "");
@@ -146,7 +148,7 @@ export function judgeUnchecked(
 function unchecked(state: NodeState, more: string): Verdict {
   return {
     state,
-    rule: `its cluster has no checks${more}`,
+    rule: `its cluster has no health checks${more}`,
     cause: "",
     isConclusive: false,
     isInformed: true,

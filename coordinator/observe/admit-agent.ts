@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import type { Clock } from "../../common/clock.js";
 import { raceDeadline } from "../../common/deadline.js";
+import { formatDuration } from "../../common/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { CallContext } from "../../common/grpc/service.js";
 import type { Logger } from "../../common/logger.js";
@@ -62,15 +63,22 @@ export class AgentDoor {
     const awaitTurn = async (turns: Turns, waitMaxMs: number, trouble: string): Promise<void> => {
       const waitMs = turns.book(clock.monotonicMs(), waitMaxMs);
       if (waitMs === null)
-        throw new ClusterduckError("UNREACHABLE", `${trouble}: more than ${waitMaxMs} ms to wait`);
+        throw new ClusterduckError(
+          "UNREACHABLE",
+          `${trouble}: the wait would exceed ${formatDuration(waitMaxMs)}`,
+        );
       if (waitMs > 0) await clock.sleep(waitMs, context.signal);
     };
-    await awaitTurn(this.#turnsOf(hello.id), OWN_WAIT_MAX_MS, `Agent "${hello.id}" connects too often`);
-    await awaitTurn(this.#turns, tuning.admitWaitMaxMs, "Too many agents connect at once");
+    await awaitTurn(
+      this.#turnsOf(hello.id),
+      OWN_WAIT_MAX_MS,
+      `Agent "${hello.id}" is reconnecting too often`,
+    );
+    await awaitTurn(this.#turns, tuning.admitWaitMaxMs, "Too many agents are connecting at the same time");
     if (replica.state.clusterId === "") {
       throw new ClusterduckError(
         "UNREACHABLE",
-        `Coordinator "${coordinatorId}" has no cluster yet; try again`,
+        `Coordinator "${coordinatorId}" is not initialized yet; try again`,
       );
     }
     this.#refuseStranger(hello);
@@ -119,7 +127,11 @@ export class AgentDoor {
       const cancelled = signal.aborted ? null : once(signal, "abort").then(() => null);
       return raceDeadline(clock, helloTimeoutMs, Promise.race([iterator.next(), cancelled]), null);
     });
-    if (first === null) throw new ClusterduckError("TIMED_OUT", `No hello within ${helloTimeoutMs} ms`);
+    if (first === null)
+      throw new ClusterduckError(
+        "TIMED_OUT",
+        `The agent sent no hello within ${formatDuration(helloTimeoutMs)}`,
+      );
     if (first.done === true) throw invalid("the stream ended without a hello");
     return first.value;
   }
@@ -178,7 +190,7 @@ export function assertMayConnect(
     {
       hint: isSameHost
         ? "Stop one of the two agents"
-        : "Give each agent its own id (agent: id: …) in its configuration",
+        : "Give each agent a unique id (agent: id: …) in its configuration file",
     },
   );
 }
@@ -194,8 +206,8 @@ export function assertSameCluster(
   if (hello.clusterId === "" || hello.clusterId === own.clusterId) return;
   throw new ClusterduckError(
     "CONFLICT",
-    `Coordinator "${own.id}" belongs to cluster ${own.clusterId}, agent "${hello.id}" to ${JSON.stringify(hello.clusterId)}`,
-    { hint: "If the agent is meant to move, stop it, remove its state_dir and start it again" },
+    `Coordinator "${own.id}" and agent "${hello.id}" belong to different installations (cluster ids ${own.clusterId} and ${JSON.stringify(hello.clusterId)})`,
+    { hint: "To move the agent to these coordinators, stop it, remove its state_dir and start it again" },
   );
 }
 
@@ -207,8 +219,10 @@ export function assertOwnName(hello: Pick<AgentHello, "id">, identity: TlsIdenti
   if (identity === null || identity.name === hello.id) return;
   throw new ClusterduckError(
     "PERMISSION_DENIED",
-    `it is for ${describeIdentity(identity)}, and the agent calls itself "${hello.id}"`,
-    { hint: `Make another with ${issueCommand("agent", hello.id)}, or set agent.id to ${identity.name}` },
+    `the certificate is for ${describeIdentity(identity)}, but the agent's id is "${hello.id}"`,
+    {
+      hint: `Issue a new certificate with ${issueCommand("agent", hello.id)}, or set agent.id to ${identity.name}`,
+    },
   );
 }
 
@@ -221,7 +235,7 @@ export function assertCompatible(agentVersion: string, ownVersion: string): void
   if (major(agentVersion) !== null && major(agentVersion) === major(ownVersion)) return;
   throw new ClusterduckError(
     "VERSION_UNSUPPORTED",
-    `Agent has version ${JSON.stringify(agentVersion)}, this coordinator ${ownVersion}: their first numbers must be equal`,
+    `Agent version ${JSON.stringify(agentVersion)} is incompatible with coordinator version ${ownVersion}: the major versions must match`,
     { hint: "Upgrade the coordinators first, then the agents" },
   );
 }

@@ -230,20 +230,20 @@ export class ObservationReader {
   #remember(number: number, report: ObservationReport): void {
     this.#saidSize += sizeOf(report) - sizeOf(this.#said.get(number));
     if (this.#saidSize > SAID_SIZE_MAX)
-      throw invalid(`its observations hold more than ${SAID_SIZE_MAX} characters`);
+      throw invalid(`the agent's observations exceed ${SAID_SIZE_MAX} characters`);
     this.#said.set(number, report);
   }
 
   #repeated({ numbers, latencyMs, ageMs, consecutive }: Repeats, receivedAtMs: number): ObservationReport[] {
     const lengths = [numbers, latencyMs, ageMs, consecutive].map(({ length }) => length);
     if (new Set(lengths).size !== 1)
-      throw invalid(`repeats are lists of ${lengths.join(", ")} entries, expected equally many`);
+      throw invalid(`the lists in repeats have ${lengths.join(", ")} entries, expected equal lengths`);
     if (numbers.length > NUMBERS_MAX)
-      throw invalid(`${numbers.length} observations are repeated at once, expected at most ${NUMBERS_MAX}`);
+      throw invalid(`one batch repeats ${numbers.length} observations, expected at most ${NUMBERS_MAX}`);
     return numbers.map((number, at) => {
       const said = this.#said.get(number);
       if (said === undefined)
-        throw invalid(`number ${number} is repeated, which was not said on this stream`);
+        throw invalid(`observation ${number} is repeated, but was never sent on this stream`);
       const latency = fromDuration(latencyMs[at] as number, "a repeat's latency");
       const age = fromDuration(ageMs[at] as number, "a repeat's age");
       return {

@@ -120,7 +120,7 @@ function attributesOf(node: NodeRef, given: Readonly<Record<string, unknown>>): 
   try {
     return readNodeAttributes(given);
   } catch (thrown) {
-    throw invalid(`of node "${nodeKey(node)}": ${messageOf(thrown)}`);
+    throw invalid(`node "${nodeKey(node)}": ${messageOf(thrown)}`);
   }
 }
 

@@ -257,7 +257,7 @@ class StreamFleet implements FleetServer {
     agent.certificate = context.certificate;
     if (relayed !== undefined) relayed.onBeat = () => this.#hearAgain(agent, connection);
     const told = new ServicesTold(hello.servicesDigest, agent.place());
-    const onGone = () => connection.end(new ClusterduckError("UNREACHABLE", "the stream broke"));
+    const onGone = () => connection.end(new ClusterduckError("UNREACHABLE", "the connection was lost"));
     context.signal.addEventListener("abort", onGone, { once: true });
     if (context.signal.aborted) onGone();
     try {
@@ -379,7 +379,9 @@ class StreamFleet implements FleetServer {
         return;
       }
       this.#logger.error("agent.message_failed", { agent: agent.hello.id, error: thrown });
-      connection.end(new ClusterduckError("COMMAND_FAILED", `Cannot take a message: ${messageOf(thrown)}`));
+      connection.end(
+        new ClusterduckError("COMMAND_FAILED", `Cannot process a message: ${messageOf(thrown)}`),
+      );
     }
   }
 
@@ -482,15 +484,15 @@ class StreamFleet implements FleetServer {
 
   /** Its nodes are looked at from elsewhere, which is slower, and impossible where only its host can. */
   #tellUnshown(agent: string, nodes: readonly NodeKey[]): void {
-    const message = `Agent "${agent}" says that it is on the host of ${listed(nodes)}, and neither its connection nor its certificate shows that`;
-    const hint = `duckctl tls issue agent ${agent} --host ADDRESS --replace, with the address of these nodes`;
+    const message = `Agent "${agent}" claims to be on the host of ${listed(nodes)}, but neither its source address nor its certificate confirms that`;
+    const hint = `duckctl tls issue agent ${agent} --host ADDRESS --replace, where ADDRESS is the address of these nodes`;
     this.#unshownLog.tell(message, "agent.place_not_shown", { agent, message, hint });
   }
 
   /** Its certificate lets nobody in any more. */
   #dismiss(agentId: string): void {
     const removed = new ClusterduckError("PERMISSION_DENIED", `Agent "${agentId}" was removed`, {
-      hint: `To have it back: duckctl agents add ${agentId}`,
+      hint: `To add it again: duckctl agents add ${agentId}`,
     });
     this.#agents.get(agentId)?.connection?.end(removed);
   }

@@ -63,28 +63,28 @@ export function adviceOn(
   agentId: string,
   nodes: readonly NodeRef[],
 ): { readonly message: string; readonly hint: string } {
-  const declares = `Declares ${listed(nodes.map(nodeKey))}`;
+  const declares = `The agent declares ${listed(nodes.map(nodeKey))}`;
   const clusters = [...new Set(nodes.map(({ cluster }) => cluster))].sort();
   switch (obstacle) {
     case "noCluster":
       return {
-        message: `${declares}, but there is no cluster ${listed(clusters)}: nobody checks them until there is`,
-        hint: "duckctl clusters list; then mend the name in the agent's file, or configure the cluster",
+        message: `${declares}, but there is no cluster ${listed(clusters)}; nodes without a cluster are not checked`,
+        hint: "Correct the cluster name in the agent's configuration file (see duckctl clusters list), or add the cluster",
       };
     case "notLetIn":
       return {
-        message: `${declares}, and cluster ${listed(clusters)} takes no nodes from it`,
-        hint: `Let it in: clusters: {${clusters[0]}: {agents: [${agentId}]}}`,
+        message: `${declares}, but is not allowed to add nodes to cluster ${listed(clusters)}`,
+        hint: `Allow the agent: clusters: {${clusters[0]}: {agents: [${agentId}]}}`,
       };
     case "notCertified":
       return {
-        message: `${declares}, and its certificate is not for cluster ${listed(clusters)}`,
-        hint: `Make another with duckctl tls issue agent ${agentId} --replace, with --cluster for each that it may know of`,
+        message: `${declares}, but its certificate does not cover cluster ${listed(clusters)}`,
+        hint: `Issue a new certificate with duckctl tls issue agent ${agentId} --replace, and one --cluster for each of its clusters`,
       };
     case "taken":
       return {
-        message: `${declares}, which another agent has declared: one address is one node`,
-        hint: "Give each an address that leads there from all hosts; duckctl agents list",
+        message: `${declares}, which another agent has already declared`,
+        hint: "Give each node a unique address that all hosts can reach; see duckctl agents list",
       };
     default:
       return assertNever(obstacle);

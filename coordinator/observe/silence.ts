@@ -1,5 +1,6 @@
 import type { Clock } from "../../common/clock.js";
 import { stalledMs } from "../../common/deadline.js";
+import { counted } from "../../common/plural.js";
 import type { FleetAgent } from "./agent.js";
 import type { FleetTuning } from "./fleet.js";
 
@@ -49,7 +50,7 @@ export class SilenceWatch {
       if (agent.connection === null) {
         if (silentMs > this.#tuning.forgetAfterMs) this.#handlers.onForgotten(agent);
       } else if (silentMs > this.#tuning.heartbeatsMissed * agent.heartbeatIntervalMs) {
-        this.#handlers.onSilent(agent, `silent for ${Math.round(silentMs)} ms`);
+        this.#handlers.onSilent(agent, `it missed ${counted(this.#tuning.heartbeatsMissed, "heartbeat")}`);
       }
     }
   }

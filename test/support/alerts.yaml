@@ -45,16 +45,18 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, cluster: web }
             exp_annotations:
-              summary: Cluster web has no node in rotation
-              description: "`duckctl explain web` says why."
+              summary: "Cluster web has no nodes in rotation"
+              description: "Run `duckctl explain web` to see why."
+              runbook: docs/troubleshooting.md#clusterducknobodyserves
       - { eval_time: 5m, alertname: ClusterduckNodesDown }
       - eval_time: 12m
         alertname: ClusterduckNodesDown
         exp_alerts:
           - exp_labels: { severity: warning, cluster: web }
             exp_annotations:
-              summary: 2 nodes of cluster web have been down for ten minutes
-              description: "`duckctl nodes list web` names them, `duckctl explain` says why."
+              summary: "Cluster web has had nodes down for 10 minutes (now 2)"
+              description: "Run `duckctl explain web` to see which nodes are down and why."
+              runbook: docs/troubleshooting.md#clusterducknodesdown
   - name: a failover alerts for 15 minutes, and so does a loss that is measured later
     interval: 1m
     input_series:
@@ -90,7 +92,8 @@ tests:
           - exp_labels: { severity: warning, cluster: cache, summary: "cache: failed over" }
             exp_annotations:
               summary: "cache: failed over"
-              description: "`duckctl failovers list cache` shows the reason and any data loss."
+              description: "Run `duckctl failovers list cache` to see the reason and any data loss."
+              runbook: docs/troubleshooting.md#clusterduckfailover
       - { eval_time: 16m, alertname: ClusterduckFailover }
       - { eval_time: 1m, alertname: ClusterduckFailoverLostWrites }
       - eval_time: 31m
@@ -99,7 +102,8 @@ tests:
           - exp_labels: { severity: critical, cluster: cache }
             exp_annotations:
               summary: "cache: 53 bytes of writes never reached the new primary"
-              description: "`duckctl failovers show` names the backup of the old primary's dataset, if one was made."
+              description: "Run `duckctl failovers show` to find the backup of the former primary's data, if one was made."
+              runbook: docs/troubleshooting.md#clusterduckfailoverlostwrites
       - { eval_time: 50m, alertname: ClusterduckFailoverLostWrites }
   - name: coordinators go, one after the other
     interval: 15s
@@ -114,15 +118,17 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations:
-              summary: If one more coordinator goes, nothing is decided any more
-              description: "`duckctl coordinators list` says who is missing."
+              summary: "If one more coordinator fails, quorum is lost"
+              description: "Run `duckctl coordinators list` to see which coordinators are unreachable."
+              runbook: docs/troubleshooting.md#clusterducknosparecoordinator
       - eval_time: 13m
         alertname: ClusterduckNoLeader
         exp_alerts:
           - exp_labels: { severity: critical }
             exp_annotations:
-              summary: "No coordinator leads: proxies keep what they have, and nothing new is decided"
-              description: "`duckctl coordinators list` says who is missing."
+              summary: "No leader is elected: failovers and load balancer updates have stopped"
+              description: "Run `duckctl coordinators list` to see which coordinators are unreachable."
+              runbook: docs/troubleshooting.md#clusterducknoleader
   - name: with the state in etcd the last coordinator still leads
     interval: 15s
     input_series:
@@ -135,8 +141,9 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical }
             exp_annotations:
-              summary: No majority of coordinators is left to call a node down
-              description: "`duckctl coordinators list` says who is missing."
+              summary: "The coordinators have no quorum: failed nodes cannot be marked down"
+              description: "Run `duckctl coordinators list` to see which coordinators are unreachable."
+              runbook: docs/troubleshooting.md#clusterducknomajority
   - name: what people forget
     interval: 1m
     input_series:
@@ -159,47 +166,54 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, certificate: own, instance: c1 }
             exp_annotations:
-              summary: The certificate of c1 (own) ends in 3d 0h 0m 0s
-              description: "`duckctl tls issue` makes another one; `reload` has it taken."
+              summary: "The certificate (own) of c1 expires in 3d 0h 0m 0s"
+              description: "Run `duckctl tls renew`, copy the new files to the host, and run `duck-coordinator reload`."
+              runbook: docs/troubleshooting.md#clusterduckcertificateends
       - eval_time: 1m
         alertname: ClusterduckConfigurationRefused
         exp_alerts:
           - exp_labels: { severity: warning, instance: c1 }
             exp_annotations:
-              summary: "c1 goes on with its old configuration: the file has mistakes"
-              description: "`duck-coordinator validate` names them."
+              summary: "c1 rejected its configuration file and still uses the previous configuration"
+              description: "Run `duck-coordinator validate` on that host to see the errors."
+              runbook: docs/troubleshooting.md#clusterduckconfigurationrefused
       - eval_time: 5m
         alertname: ClusterduckTriggerFails
         exp_alerts:
           - exp_labels: { severity: warning, cluster: web, trigger: note }
             exp_annotations:
-              summary: Trigger note of cluster web has failed
-              description: "`duckctl triggers runs web` shows its output."
+              summary: "Trigger note of cluster web has failed"
+              description: "Run `duckctl triggers runs web` to see the error."
+              runbook: docs/troubleshooting.md#clusterducktriggerfails
       - eval_time: 5m
         alertname: ClusterduckAgentSilent
         exp_alerts:
           - exp_labels: { severity: warning, agent: a1 }
             exp_annotations:
-              summary: Agent a1 has been silent for 5m 0s
-              description: "Its nodes are judged by others meanwhile. `duckctl agents list` says since when."
+              summary: "Agent a1 has sent no heartbeat for 5m 0s"
+              description: "Run `duck-agent status` on its host. The coordinators check its nodes if they can reach them."
+              runbook: docs/troubleshooting.md#clusterduckagentsilent
       - eval_time: 5m
         alertname: ClusterduckProxyBehind
         exp_alerts:
           - exp_labels: { severity: critical, balancer: edge, proxy: a1 }
             exp_annotations:
-              summary: a1 does not run what balancer edge should
-              description: "`duckctl balancers get edge` says why."
+              summary: "Proxy a1 of load balancer edge is out of sync"
+              description: "Run `duckctl balancers get edge` to see the error."
+              runbook: docs/troubleshooting.md#clusterduckproxybehind
       - eval_time: 5m
         alertname: ClusterduckPanic
         exp_alerts:
           - exp_labels: { severity: critical, cluster: web }
             exp_annotations:
-              summary: Most nodes of cluster web are bad, so all that may live get traffic
-              description: "`duckctl status` names them."
+              summary: "Cluster web is in panic mode: unhealthy nodes stay in rotation"
+              description: "Too many nodes are failing their health checks. Run `duckctl nodes list web`."
+              runbook: docs/troubleshooting.md#clusterduckpanic
       - eval_time: 5m
         alertname: ClusterduckCoordinatorInTrouble
         exp_alerts:
           - exp_labels: { severity: warning, coordinator: c2, kind: disk-full }
             exp_annotations:
               summary: "Coordinator c2 cannot write its log: disk-full"
-              description: "Look at the disk below its `data_dir`, or at its etcd."
+              description: "Check the disk that holds its `data_dir`, or its connection to etcd."
+              runbook: docs/troubleshooting.md#clusterduckcoordinatorintrouble

@@ -82,7 +82,7 @@ export function tokenReader({
     } catch (thrown) {
       notes.add({
         by: byOf({ name: "unknown", from }),
-        what: "show an access token",
+        what: "authenticate with an access token",
         why: messageOf(thrown),
         isRefused: true,
       });
@@ -118,16 +118,25 @@ export function createAccess(options: AccessOptions): Access {
       if (session !== null) return { ...callerOfSession(session), from };
       const isStale = cookieOf(request, sessions.cookieName) !== null;
       if (isStale)
-        noteRefusal({ who: "unknown session", from, what: "go on", why: "it has ended, or is forged" });
+        noteRefusal({
+          who: "unknown session",
+          from,
+          what: "use a session",
+          why: "the session has expired or is invalid",
+        });
       if (!(request.socket instanceof TLSSocket)) return { ...LOOKING, name: "guest", from };
       const identity = identityOf(request.socket);
       const complaint = tls === null || identity === null ? null : complaintOf(identity, tls);
       if (identity !== null && complaint === null) return callerWithout("tls", identity, { from, user: "" });
-      const why = complaint === null ? "" : `, and this certificate lets nobody in: ${complaint}`;
+      const why = complaint === null ? "" : `, and the client certificate was rejected: ${complaint}`;
       throw new ClusterduckError(
         "UNAUTHENTICATED",
-        isStale ? "The session has ended: sign in again" : `Nobody may look here without signing in${why}`,
-        { hint: "duckctl dashboard, or an access token: duckctl access create NAME --role viewer" },
+        isStale
+          ? "The session has expired or was revoked: sign in again"
+          : `Authentication is required${why}`,
+        {
+          hint: "Sign in with duckctl dashboard, or create an access token: duckctl access create NAME --role viewer",
+        },
       );
     },
 

@@ -1,6 +1,7 @@
 import type { Caller } from "../../../common/access.js";
 import type { Clock } from "../../../common/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
+import { counted } from "../../../common/plural.js";
 
 const MIB = 1024 * 1024;
 /** What one caller may ask for: as much as this at once, and so much more each second. */
@@ -38,8 +39,8 @@ export class Allowances {
     const spent = this.#of(who);
     if (spent === null) return;
     const { requests, bytes } = boundsOf(who);
-    if (spent.requests >= requests.burst) throw tooMuch(who, "asks too often");
-    if (spent.bytes >= bytes.burst) throw tooMuch(who, "asks for too much");
+    if (spent.requests >= requests.burst) throw tooMuch(who, "sent too many requests");
+    if (spent.bytes >= bytes.burst) throw tooMuch(who, "requested too much data");
     spent.requests++;
   }
 
@@ -57,7 +58,7 @@ export class Allowances {
     const spent = this.#of(who);
     if (spent === null) return () => undefined;
     const most = Math.floor(boundsOf(who).streams * share);
-    if (spent.streams >= most) throw tooMuch(who, `has ${most} streams open`);
+    if (spent.streams >= most) throw tooMuch(who, `already has ${counted(most, "open stream")}`);
     spent.streams++;
     let isOpen = true;
     return () => {
@@ -104,8 +105,12 @@ export function hostOf(address: string): string {
 }
 
 function tooMuch({ name, role }: Caller, what: string): ClusterduckError {
-  return new ClusterduckError("OVERLOADED", `${name} ${what}: nothing was done`, {
-    hint:
-      role === "guest" ? "Try again in a moment, or sign in: those who do may more" : "Try again in a moment",
-  });
+  return new ClusterduckError(
+    "OVERLOADED",
+    `Rate limit exceeded: ${name} ${what}; the request was not executed`,
+    {
+      hint:
+        role === "guest" ? "Try again in a moment, or sign in to get higher limits" : "Try again in a moment",
+    },
+  );
 }

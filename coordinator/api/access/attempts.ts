@@ -25,7 +25,7 @@ export class Attempts {
       this.#byAddress.clear();
     }
     if (this.#count < OF_ALL_MAX && (this.#byAddress.get(address) ?? 0) < OF_ONE_MAX) return;
-    throw new ClusterduckError("OVERLOADED", "Too many failed attempts to sign in", {
+    throw new ClusterduckError("OVERLOADED", "Too many failed sign-in attempts", {
       hint: "Try again in a minute",
     });
   }

@@ -97,5 +97,10 @@ function keyOf({ by, what, why, isRefused }: Note): string {
 
 /** One line for all that a caller is refused beyond those. */
 function togetherWith({ by }: Note): Note {
-  return { by: whoOf({ by }), what: "various", why: "more than are listed", isRefused: true };
+  return {
+    by: whoOf({ by }),
+    what: "various",
+    why: "further denied requests, not listed individually",
+    isRefused: true,
+  };
 }

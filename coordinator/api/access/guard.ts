@@ -67,7 +67,11 @@ function streaming({ handlers }: BoundService, method: DescMethod, options: Guar
         if (isWhole || isVisible(who, part.message, answer[part.localName] as Init))
           yield within(who, method.output, answer);
       }
-      if (over.signal.aborted) throw new ClusterduckError("UNAUTHENTICATED", `${who.name} has ended`);
+      if (over.signal.aborted)
+        throw new ClusterduckError(
+          "UNAUTHENTICATED",
+          `The credentials of ${who.name} have expired or were revoked`,
+        );
     } finally {
       leave();
       end();

@@ -74,9 +74,9 @@ export function accessMethods(context: ControlContext): AccessMethods {
       if (httpAddress === "") {
         throw new ClusterduckError(
           "CONFLICT",
-          `Coordinator "${context.coordinatorId}" has no page: HTTP is off`,
+          `Coordinator "${context.coordinatorId}" does not serve the web UI: HTTP is disabled`,
           {
-            hint: "Give it an address, `coordinator: {http: HOST:PORT}`, or ask another one with --server",
+            hint: "Enable it with `coordinator: {http: HOST:PORT}`, or choose another coordinator with --server",
           },
         );
       }
@@ -105,9 +105,9 @@ function readGrant({ grant, name, hash, validMs }: CreateAccessTokenRequest, con
     throw invalid(
       `Invalid name ${JSON.stringify(name)}: expected up to 128 letters, digits or any of _ . : @ -`,
     );
-  if (!HASH.test(hash)) throw invalid("Invalid hash of a token: expected SHA-256 in hexadecimal digits");
+  if (!HASH.test(hash)) throw invalid("Invalid token hash: expected a hexadecimal SHA-256 hash");
   if (!(validMs >= VALID_MIN_MS && validMs <= VALID_MAX_MS))
-    throw invalid(`Invalid validity ${validMs} ms: expected a minute to 400 days`);
+    throw invalid(`Invalid validity ${validMs} ms: expected 1 minute to 400 days`);
   const clusters = grant?.clusters ?? [];
   for (const cluster of clusters) requireCluster(context.replica.state, cluster);
   return { role, clusters: clusters.length === 0 ? null : clusters };

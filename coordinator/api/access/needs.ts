@@ -102,16 +102,16 @@ export function refusalOf(
   const { role } = NEEDS[method];
   const isOwn = cluster === null || grant.clusters === null || grant.clusters.includes(cluster);
   if (includesRole(grant.role, role) && isOwn) return null;
-  const place = cluster === null ? "" : cluster === "" ? " of all clusters" : ` of cluster "${cluster}"`;
+  const place = cluster === null ? "" : cluster === "" ? " for all clusters" : ` for cluster "${cluster}"`;
   return new ClusterduckError(
     "PERMISSION_DENIED",
-    `Not allowed: ${method} needs the role ${role}${place}, and you are ${describeGrant(grant)}`,
+    `Permission denied: ${method} requires the role ${role}${place}, and you are ${describeGrant(grant)}`,
     {
       hint:
         grant.role === "guest"
           ? socketHint()
           : // There are no tokens for guests.
-            `Have an admin make a token for that: duckctl access create NAME --role ${role === "guest" ? "viewer" : role}`,
+            `Ask an admin for a token with that role: duckctl access create NAME --role ${role === "guest" ? "viewer" : role}`,
     },
   );
 }

@@ -68,7 +68,10 @@ export class Sessions {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [key, { untilMs }] of this.#codes) if (untilMs <= nowMs) this.#codes.delete(key);
     if (this.#codes.size >= CODES_MAX)
-      throw new ClusterduckError("OVERLOADED", `${CODES_MAX} codes are open already: try again in a minute`);
+      throw new ClusterduckError(
+        "OVERLOADED",
+        `Too many unused sign-in codes (${CODES_MAX}): try again in a minute`,
+      );
     const code = randomBytes(16).toString("base64url");
     this.#codes.set(hashOf(code), {
       who: { name, role, clusters, tokenId: tokenId ?? null },
@@ -90,7 +93,7 @@ export class Sessions {
     if (!code.startsWith(TOKEN_PREFIX))
       throw new ClusterduckError(
         "UNAUTHENTICATED",
-        "The code lets nobody in: it works once, and for a minute",
+        "Invalid sign-in code: a code works only once and expires after 1 minute",
         {
           hint: "duckctl dashboard",
         },

@@ -21,7 +21,7 @@ export function readToken(
   const hash = createHash("sha256").update(token).digest();
   const found = accessTokens.get(idOfHash(hash.toString("hex")));
   if (found === undefined || !timingSafeEqual(hash, Buffer.from(found.hash, "hex")))
-    throw denied("This tier does not know the access token");
+    throw denied("Unknown access token");
   const end = endOf(found, wallMs);
   if (end === null) return found;
   throw denied(`Access token "${found.id}" (${found.name}) ${end}`);
@@ -42,6 +42,6 @@ export function callerOfToken({ id, name, role, clusters }: AccessTokenRecord): 
 
 function denied(message: string): ClusterduckError {
   return new ClusterduckError("UNAUTHENTICATED", message, {
-    hint: "Have an admin make another: duckctl access create NAME --role viewer",
+    hint: "Ask an admin for a new token: duckctl access create NAME --role viewer",
   });
 }

@@ -170,7 +170,7 @@ export function callOf(
 function readBody(body: unknown): JsonObject {
   if (body === undefined) return {};
   if (typeof body === "object" && body !== null && !Array.isArray(body)) return body as JsonObject;
-  throw new ClusterduckError("INVALID_ARGUMENT", "The body is no JSON object");
+  throw new ClusterduckError("INVALID_ARGUMENT", "The request body must be a JSON object");
 }
 
 function readRevision(ifMatch: string): string {
@@ -182,6 +182,6 @@ function readRevision(ifMatch: string): string {
 
 function notJson({ headers }: IncomingMessage): unknown {
   const type = headers["content-type"] ?? "none";
-  const message = `Changes come with content-type application/json, not ${type}`;
+  const message = `Invalid content-type ${type}: expected application/json`;
   return Object.assign(new ClusterduckError("INVALID_ARGUMENT", message), { statusCode: 415 });
 }

@@ -48,7 +48,8 @@ export function addEvents(server: FastifyInstance, options: EventsOptions): void
     const from = { index: isStream ? state.index : 0, ordinal: Infinity };
     const since = given === undefined ? from : readSince(given);
     try {
-      if (given !== undefined) assertKept(state, since, "Load everything anew, and follow from there");
+      if (given !== undefined)
+        assertKept(state, since, "Reload the current state, then subscribe from its index");
     } catch (gone) {
       return refuse(reply, refusalOf(gone, 410));
     }
@@ -57,9 +58,13 @@ export function addEvents(server: FastifyInstance, options: EventsOptions): void
       return reply.send(await changesInTurns(eventsAfter(state.events, since), wish, context));
     }
     if (feed.readerCount >= READERS_MAX)
-      throw new ClusterduckError("OVERLOADED", `${READERS_MAX} readers follow this coordinator already`, {
-        hint: "Follow another one",
-      });
+      throw new ClusterduckError(
+        "OVERLOADED",
+        `This coordinator has reached its limit of ${READERS_MAX} event streams`,
+        {
+          hint: "Connect to another coordinator",
+        },
+      );
     const raw = openEventStream(request, reply, { who, stays });
     raw.once("close", () => feed.remove(raw));
     feed.add(raw, wish, since);
@@ -96,7 +101,7 @@ async function changesInTurns(
 
 /** @throws ClusterduckError NOT_FOUND, INVALID_ARGUMENT that list what there is. */
 function readWish({ cluster = "", type = [] }: Query, { replica }: ControlContext, grant: Grant): Wish {
-  if (typeof cluster !== "string") throw invalid("cluster", cluster, "one name");
+  if (typeof cluster !== "string") throw invalid("cluster", cluster, "one cluster name");
   if (cluster !== "") requireCluster(replica.state, cluster);
   const { role, clusters } = grant;
   return {
@@ -111,14 +116,14 @@ function readWish({ cluster = "", type = [] }: Query, { replica }: ControlContex
 export function assertKnown(query: Query, names: readonly string[]): void {
   const strange = Object.keys(query).find((name) => !names.includes(name));
   if (strange === undefined) return;
-  const known = names.length === 0 ? "there is none" : `there are ${names.join(", ")}`;
+  const known = names.length === 0 ? "this endpoint takes no parameters" : `expected ${names.join(", ")}`;
   const message = `Unknown parameter ${JSON.stringify(strange)}: ${known}`;
   throw new ClusterduckError("INVALID_ARGUMENT", message);
 }
 
 function readSince(given: string | readonly string[]): EventPlace {
   const place = typeof given === "string" ? readPlace(given) : null;
-  if (place === null) throw invalid("since", given, "the index of an entry, or the `id` of an event");
+  if (place === null) throw invalid("since", given, "a log index or an event id");
   return place;
 }
 

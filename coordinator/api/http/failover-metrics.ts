@@ -33,18 +33,28 @@ export function addFailoverMetrics(registry: Registry, { replica }: Pick<Control
         },
       }),
     );
-  addGauge("timestamp_seconds", "When the last change of the primary ended", (gauge, labels, { atMs }) =>
-    gauge.set(labels, atMs / 1_000),
+  addGauge(
+    "timestamp_seconds",
+    "Unix time at which the last primary change completed",
+    (gauge, labels, { atMs }) => gauge.set(labels, atMs / 1_000),
   );
-  addGauge("outage_seconds", "How long writes were unavailable, if known", (gauge, labels, { pauseMs }) => {
-    if (pauseMs !== null) gauge.set(labels, pauseMs / 1_000);
-  });
-  addGauge("lost_bytes", "Writes the new primary lacks, if known", (gauge, labels, { lostBytes }) => {
-    if (lostBytes !== null) gauge.set(labels, lostBytes);
-  });
+  addGauge(
+    "outage_seconds",
+    "Seconds without writes during the last primary change, if known",
+    (gauge, labels, { pauseMs }) => {
+      if (pauseMs !== null) gauge.set(labels, pauseMs / 1_000);
+    },
+  );
+  addGauge(
+    "lost_bytes",
+    "Bytes of writes that never reached the new primary, if known",
+    (gauge, labels, { lostBytes }) => {
+      if (lostBytes !== null) gauge.set(labels, lostBytes);
+    },
+  );
   addGauge(
     "info",
-    "Always 1; the labels describe the last change of the primary",
+    "Always 1; the labels describe the last primary change",
     (gauge, labels, report) => {
       // Worded as of the change itself, so that the label does not change later.
       const summary = failoverSummary(report, report.atMs);
@@ -72,7 +82,7 @@ function addCounter(registry: Registry, replica: ControlContext["replica"]): voi
   registry.registerMetric(
     new Counter({
       name: "clusterduck_failovers_total",
-      help: "Finished changes of a Redis primary",
+      help: "Completed and aborted Redis primary changes",
       labelNames: ["cluster", "kind", "outcome"],
       registers: [],
       // Every series starts at 0, because increase() misses the first step of a series that appears with 1.

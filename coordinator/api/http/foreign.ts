@@ -15,14 +15,17 @@ export function complaintOfForeign(
   const { host = "", origin } = headers;
   if (!isTls && !isNamedByAddress(host)) {
     return foreign(
-      `This coordinator is not known as ${JSON.stringify(host)}`,
-      "Use its address, or localhost",
+      `Host header ${JSON.stringify(host)} is not allowed without TLS`,
+      "Use the coordinator's IP address or localhost",
     );
   }
   if (method === "GET" || method === "HEAD") return null;
   const own = `${isTls ? "https" : "http"}://${host}`;
   if (origin === undefined || origin === own) return null;
-  return foreign(`Changes come from ${own}, not from ${JSON.stringify(origin)}`, `Open ${own}/`);
+  return foreign(
+    `Cross-origin request denied: the origin is ${JSON.stringify(origin)}, expected ${own}`,
+    `Open ${own}/`,
+  );
 }
 
 export function isJson({ headers }: Pick<IncomingMessage, "headers">): boolean {

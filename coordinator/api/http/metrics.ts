@@ -29,7 +29,7 @@ export function createMetrics(context: ControlContext): Metrics {
   const reload = gauge(
     registry,
     "config_last_reload_successful",
-    "Whether the newest configuration file was taken",
+    "1 if the last reload of the configuration file succeeded",
   );
   reload.set(1);
   return { registry, recordReload: (isSuccess) => reload.set(isSuccess ? 1 : 0) };
@@ -48,32 +48,32 @@ function addProcessNumbers(registry: Registry, { schedule }: ControlContext): vo
   gauge(
     registry,
     "nodejs_eventloop_lag_p99_seconds",
-    "Lateness of the event loop, last ten seconds",
+    "99th percentile of event loop lag over the last 10 seconds",
     [],
     (self) => self.set(schedule.selfDoubt().loopDelayP99Ms / 1_000),
   );
 }
 
 function addStateGauges(registry: Registry, { replica }: ControlContext): void {
-  gauge(registry, "nodes", "Nodes by committed state", ["cluster", "state"], (self) => {
+  gauge(registry, "nodes", "Number of nodes by state", ["cluster", "state"], (self) => {
     self.reset();
     for (const cluster of Object.keys(replica.state.config.value.clusters)) {
       for (const state of NODE_STATES) self.set({ cluster, state }, 0);
     }
     for (const { cluster, state } of replica.state.nodes.values()) self.inc({ cluster, state });
   });
-  gauge(registry, "nodes_active", "Nodes in rotation: new traffic goes to them", ["cluster"], (self) => {
+  gauge(registry, "nodes_active", "Number of nodes in rotation", ["cluster"], (self) => {
     self.reset();
     for (const cluster of Object.keys(replica.state.config.value.clusters)) self.set({ cluster }, 0);
     for (const node of replica.state.nodes.values()) if (isActive(node)) self.inc({ cluster: node.cluster });
   });
-  const held = "Nodes whose rotation is not what their state asks for, by what holds them";
+  const held = "Nodes kept in or out of rotation by a safeguard: budget, pace, panic or damping";
   gauge(registry, "rotation_held", held, ["cluster", "rule"], (self) => {
     self.reset();
     for (const { cluster, rotation } of replica.state.nodes.values())
       if (isHeld(rotation)) self.inc({ cluster, rule: rotation.rule });
   });
-  gauge(registry, "node_state", "1 for the state a node is in", ["cluster", "node", "state"], (self) => {
+  gauge(registry, "node_state", "1 for the current state of a node", ["cluster", "node", "state"], (self) => {
     self.reset();
     for (const { cluster, addr, state } of replica.state.nodes.values())
       self.set({ cluster, node: addr, state }, 1);
@@ -81,7 +81,7 @@ function addStateGauges(registry: Registry, { replica }: ControlContext): void {
   gauge(
     registry,
     "maintenance_active",
-    "Nodes under an operator's overlay",
+    "Nodes with an override: drain, maintenance, disabled or spare",
     ["cluster", "overlay"],
     (self) => {
       self.reset();
@@ -90,7 +90,7 @@ function addStateGauges(registry: Registry, { replica }: ControlContext): void {
       }
     },
   );
-  gauge(registry, "panic", "1 for clusters in panic", ["cluster"], (self) => {
+  gauge(registry, "panic", "1 for clusters in panic mode", ["cluster"], (self) => {
     self.reset();
     for (const cluster of replica.state.panics.keys()) self.set({ cluster }, 1);
   });
@@ -98,32 +98,31 @@ function addStateGauges(registry: Registry, { replica }: ControlContext): void {
 
 function addTierGauges(registry: Registry, context: ControlContext): void {
   const { log, replica, fleet, clock } = context;
-  gauge(registry, "build_info", "Version of this program", ["version"]).set({ version: context.version }, 1);
-  gauge(registry, "raft_has_leader", "Whether a leader is known", [], (self) =>
+  gauge(registry, "build_info", "Always 1; the label is the coordinator's version", ["version"]).set(
+    { version: context.version },
+    1,
+  );
+  gauge(registry, "raft_has_leader", "1 if this coordinator knows a leader", [], (self) =>
     self.set(log.leadership().leaderId === null ? 0 : 1),
   );
-  gauge(registry, "raft_is_leader", "Whether this coordinator leads", [], (self) =>
+  gauge(registry, "raft_is_leader", "1 if this coordinator is the leader", [], (self) =>
     self.set(log.leadership().isLeader ? 1 : 0),
   );
-  gauge(registry, "raft_term", "Current term", [], (self) => self.set(log.leadership().term));
-  gauge(registry, "raft_members", "Members of the log by role", ["role"], (self) => {
+  gauge(registry, "raft_term", "Current Raft term", [], (self) => self.set(log.leadership().term));
+  gauge(registry, "raft_members", "Number of coordinators by role", ["role"], (self) => {
     self.reset();
     for (const { role } of context.tier.members()) self.inc({ role });
   });
-  gauge(
-    registry,
-    "raft_members_answering",
-    "Voting members known to answer; a majority is needed",
-    [],
-    (self) => self.set(quorumOf(context.tier.members()).answering),
+  gauge(registry, "raft_members_answering", "Voting coordinators known to be responding", [], (self) =>
+    self.set(quorumOf(context.tier.members()).answering),
   );
-  gauge(registry, "raft_members_needed", "Voting members that make a majority", [], (self) =>
+  gauge(registry, "raft_members_needed", "Voting coordinators needed for a quorum", [], (self) =>
     self.set(quorumOf(context.tier.members()).needed),
   );
   gauge(
     registry,
     "raft_peer_last_contact_seconds",
-    "Time since another member was heard; only where this one hears from it",
+    "Seconds since the last message from another coordinator; followers report only the leader",
     ["peer"],
     (self) => {
       self.reset();
@@ -134,7 +133,7 @@ function addTierGauges(registry: Registry, context: ControlContext): void {
   gauge(
     registry,
     "raft_member_trouble",
-    "1 for members that say why their log does not answer, by kind: disk-full, disk-slow, etcd-away; the leader knows of all",
+    "1 for a coordinator that cannot write its log: disk-full, disk-slow or etcd-away; the leader reports all coordinators",
     ["coordinator", "kind"],
     (self) => {
       self.reset();
@@ -142,22 +141,38 @@ function addTierGauges(registry: Registry, context: ControlContext): void {
         if (trouble !== undefined) self.set({ coordinator: id, kind: trouble.kind }, 1);
     },
   );
-  gauge(registry, "raft_commit_index", "Highest committed index", [], (self) =>
+  gauge(registry, "raft_commit_index", "Highest committed log index", [], (self) =>
     self.set(log.status().commitIndex),
   );
-  gauge(registry, "raft_applied_index", "Highest applied index", [], (self) => self.set(replica.state.index));
-  gauge(registry, "raft_log_bytes", "Size of the log on disk", [], (self) => self.set(log.status().bytes));
-  gauge(registry, "agent_heartbeat_age_seconds", "Time since an agent was heard", ["agent"], (self) => {
-    self.reset();
-    for (const { id, lastHeartbeatMs } of fleet.sessions()) {
-      self.set({ agent: id }, (clock.monotonicMs() - lastHeartbeatMs) / 1000);
-    }
-  });
-  gauge(registry, "self_doubt", "0 (sure) to 3 (patient); 4: may hear nobody", ["observer"], (self) => {
-    self.reset();
-    for (const { id, selfDoubt } of fleet.sessions()) self.set({ observer: id }, selfDoubt.level);
-    self.set({ observer: `coordinator:${context.coordinatorId}` }, context.schedule.selfDoubt().level);
-  });
+  gauge(registry, "raft_applied_index", "Highest applied log index", [], (self) =>
+    self.set(replica.state.index),
+  );
+  gauge(registry, "raft_log_bytes", "Size of the log on disk in bytes", [], (self) =>
+    self.set(log.status().bytes),
+  );
+  gauge(
+    registry,
+    "agent_heartbeat_age_seconds",
+    "Seconds since an agent's last heartbeat",
+    ["agent"],
+    (self) => {
+      self.reset();
+      for (const { id, lastHeartbeatMs } of fleet.sessions()) {
+        self.set({ agent: id }, (clock.monotonicMs() - lastHeartbeatMs) / 1000);
+      }
+    },
+  );
+  gauge(
+    registry,
+    "self_doubt",
+    "Observer overload: 0 normal, 1 to 3 check timeouts extended, 4 check timeouts ignored",
+    ["observer"],
+    (self) => {
+      self.reset();
+      for (const { id, selfDoubt } of fleet.sessions()) self.set({ observer: id }, selfDoubt.level);
+      self.set({ observer: `coordinator:${context.coordinatorId}` }, context.schedule.selfDoubt().level);
+    },
+  );
 }
 
 function addDeliveryGauges(registry: Registry, { balancers }: ControlContext): void {
@@ -171,20 +186,28 @@ function addDeliveryGauges(registry: Registry, { balancers }: ControlContext): v
     }
   };
   const labels = ["balancer", "proxy"];
-  gauge(registry, "proxy_converged", "Whether a proxy runs what it should", labels, (self) =>
-    eachProxy(self, (proxy) => (proxy.state === "converged" ? 1 : 0)),
+  gauge(
+    registry,
+    "proxy_converged",
+    "1 if a proxy is in sync with its rendered configuration",
+    labels,
+    (self) => eachProxy(self, (proxy) => (proxy.state === "converged" ? 1 : 0)),
   );
-  gauge(registry, "drift", "Whether a proxy was found running something else", labels, (self) =>
+  gauge(registry, "drift", "1 if a proxy's running configuration has drifted", labels, (self) =>
     eachProxy(self, (proxy) => (proxy.state === "drifted" ? 1 : 0)),
   );
-  gauge(registry, "reload_seconds", "How long the newest delivery took", labels, (self) =>
-    eachProxy(self, (proxy) => proxy.durationMs / 1000),
+  gauge(
+    registry,
+    "reload_seconds",
+    "Duration of a proxy's last configuration update in seconds",
+    labels,
+    (self) => eachProxy(self, (proxy) => proxy.durationMs / 1000),
   );
 }
 
 function addCertificateGauge(registry: Registry, { tls }: ControlContext): void {
   if (tls === null || tls === undefined) return;
-  const help = "When a certificate ends, seconds since the Unix epoch";
+  const help = "Unix time at which a certificate expires";
   gauge(registry, "cert_not_after_timestamp_seconds", help, ["certificate"], (self) => {
     const { own, authorities } = tls.material;
     self.set({ certificate: "own" }, own.notAfterMs / 1000);
@@ -199,19 +222,19 @@ function addEntryCounters(registry: Registry, { replica }: ControlContext): void
   const registers = [registry];
   const transitions = new Counter({
     name: `${PREFIX}transitions_total`,
-    help: "Committed changes of nodes' states",
+    help: "Node state changes",
     labelNames: ["cluster", "from", "to"],
     registers,
   });
   const runs = new Counter({
     name: `${PREFIX}trigger_runs_total`,
-    help: "Finished attempts of triggers",
+    help: "Finished trigger attempts",
     labelNames: ["cluster", "trigger", "outcome"],
     registers,
   });
   const cutSize = new Histogram({
     name: `${PREFIX}cut_transitions`,
-    help: "Transitions in one cut",
+    help: "Node state changes per decision",
     buckets: [1, 2, 5, 10, 50, 100, 500],
     registers,
   });

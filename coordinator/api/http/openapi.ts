@@ -67,8 +67,17 @@ export function openApiOf(version: string): JsonObject {
     components: {
       schemas: { ...Object.fromEntries(schemas), Refusal: REFUSAL },
       securitySchemes: {
-        token: { type: "http", scheme: "bearer", description: "duckctl access create NAME" },
-        session: { type: "apiKey", in: "cookie", name: "the page's" },
+        token: {
+          type: "http",
+          scheme: "bearer",
+          description: "An access token from duckctl access create NAME",
+        },
+        session: {
+          type: "apiKey",
+          in: "cookie",
+          name: "__Host-duck-ID",
+          description: "The session cookie that POST /session sets; ID differs per installation",
+        },
       },
     },
   };
@@ -120,8 +129,11 @@ function operationOf(route: Route, schemas: Map<string, JsonObject>): JsonObject
 function responsesOf(schema: JsonObject): JsonObject {
   const refusal = { "application/problem+json": { schema: { $ref: "#/components/schemas/Refusal" } } };
   return {
-    200: { description: "As duckctl prints it with -o json", content: { "application/json": { schema } } },
-    default: { description: "Why not, and what would work", content: refusal },
+    200: {
+      description: "The same JSON as duckctl prints with -o json",
+      content: { "application/json": { schema } },
+    },
+    default: { description: "An error (RFC 9457) with a code and a hint", content: refusal },
   };
 }
 
@@ -190,10 +202,14 @@ const CLOUD_EVENT: JsonObject = {
   description: "CloudEvents 1.0",
   properties: {
     specversion: { const: "1.0" },
-    id: { type: "string", pattern: "^[0-9]+\\.[0-9]+$", description: "The log's entry, and the place in it" },
-    source: { ...TEXT, description: "Names the tier" },
+    id: {
+      type: "string",
+      pattern: "^[0-9]+\\.[0-9]+$",
+      description: "Log index and position within that entry",
+    },
+    source: { ...TEXT, description: "Identifies the installation" },
     type: { type: "string", enum: [...EVENT_TYPES] },
-    subject: { ...TEXT, description: "A node, a cluster, or whom the data name" },
+    subject: { ...TEXT, description: "The node, cluster or other object that the event is about" },
     time: TIME,
     datacontenttype: { const: "application/json" },
     data: {
@@ -221,7 +237,7 @@ function eventsOperation(schemas: Map<string, JsonObject>): JsonObject {
   });
   return {
     operationId: "getEvents",
-    summary: "What happens, as a stream; what has happened, with Accept: application/json",
+    summary: "Stream events, or list past events with Accept: application/json",
     parameters: [
       { name: "cluster", in: "query", schema: { type: "string" } },
       {
@@ -233,20 +249,19 @@ function eventsOperation(schemas: Map<string, JsonObject>): JsonObject {
         name: "since",
         in: "query",
         schema: { type: "string", pattern: "^[0-9]{1,15}(\\.[0-9]{1,9})?$" },
-        description: "After this entry of the log, or after the event with this id; as Last-Event-ID",
+        description: "Start after this log index or event id; same as Last-Event-ID",
       },
     ],
-    responses: streamedResponsesOf(change, "One message for each entry of the log"),
+    responses: streamedResponsesOf(change, "One message per log entry"),
   };
 }
 
 function logOperation(): JsonObject {
   return {
     operationId: "getLog",
-    summary:
-      "What this coordinator writes in its own log, as a stream; the newest, with Accept: application/json",
+    summary: "Stream this coordinator's log, or list recent lines with Accept: application/json",
     parameters: [],
-    responses: streamedResponsesOf({ type: "object" }, "One message for each line"),
+    responses: streamedResponsesOf({ type: "object" }, "One message per line"),
   };
 }
 
@@ -267,10 +282,10 @@ function sessionOperations(): JsonObject {
   });
   const code = { ...objectOf({ code: { type: "string", minLength: 1 } }), additionalProperties: true };
   return {
-    get: { operationId: "getSession", summary: "Who you are", responses: responsesOf(who) },
+    get: { operationId: "getSession", summary: "Get the current user and role", responses: responsesOf(who) },
     post: {
       operationId: "postSession",
-      summary: "Sign in with an access token, or a code of duckctl dashboard: the answer sets a cookie",
+      summary: "Sign in with an access token or a code from duckctl dashboard; sets a session cookie",
       requestBody: { required: true, content: { "application/json": { schema: code } } },
       responses: responsesOf(who),
     },
@@ -278,7 +293,7 @@ function sessionOperations(): JsonObject {
       operationId: "deleteSession",
       summary: "Sign out",
       responses: {
-        204: { description: "The session has ended at all coordinators" },
+        204: { description: "The session is revoked on all coordinators" },
         default: (responsesOf(who)["default"] ?? {}) as JsonObject,
       },
     },
@@ -305,10 +320,10 @@ function historyOperation(): JsonObject {
   const lane = objectOf({ ...NODE_REF, from: TIME, changes: { type: "array", items: standing } });
   return {
     operationId: "getHistory",
-    summary: "How every node stood over time",
+    summary: "Get the state history of all nodes",
     parameters: [
       { name: "cluster", in: "query", schema: { type: "string" } },
-      { name: "since", in: "query", schema: TIME, description: "Left out: a day ago" },
+      { name: "since", in: "query", schema: TIME, description: "Default: 24 hours ago" },
     ],
     responses: responsesOf({ type: "array", items: lane }),
   };

@@ -66,7 +66,7 @@ async function read(
   } catch (cause) {
     throw new ClusterduckError("CONFIG_INVALID", `Cannot use coordinator.http_tls: ${messageOf(cause)}`, {
       cause,
-      hint: "Name the file with the whole chain as cert, and its private key as key",
+      hint: "Set cert to the file with the full certificate chain, and key to its private key",
     });
   }
 }
@@ -77,7 +77,7 @@ async function readPart(file: string): Promise<string> {
   } catch (cause) {
     throw new ClusterduckError("CONFIG_UNREADABLE", `Cannot use coordinator.http_tls: ${messageOf(cause)}`, {
       cause,
-      hint: "Let the user that runs the coordinator read it",
+      hint: "Make the file readable for the coordinator's user",
     });
   }
 }

@@ -51,7 +51,7 @@ export function readRequest(route: Route, { path, query, body }: Given): Message
     const part = parts.find((each) => each.name === name);
     if (part === undefined) {
       const known = parts.map((each) => each.name).filter((each) => !pathNames(route).includes(each));
-      const there = known.length === 0 ? "there is none" : `there are ${known.join(", ")}`;
+      const there = known.length === 0 ? "this endpoint takes no parameters" : `expected ${known.join(", ")}`;
       throw invalid(`Unknown parameter ${JSON.stringify(name)}: ${there}`);
     }
     place(request, part, value);
@@ -62,7 +62,7 @@ export function readRequest(route: Route, { path, query, body }: Given): Message
   try {
     return fromJson(methodOf(route).input, request);
   } catch (thrown) {
-    throw invalid(`Cannot read the request: ${messageOf(thrown)}`);
+    throw invalid(`Invalid request: ${messageOf(thrown)}`);
   }
 }
 
@@ -75,7 +75,7 @@ function place(request: JsonObject, { fields }: Part, value: (field: DescField) 
 
 /** Behind the question mark all is text. */
 function readWord(field: DescField, name: string, value: string | readonly string[]): JsonValue {
-  if (typeof value !== "string") throw invalid(`Parameter ${JSON.stringify(name)} is there twice`);
+  if (typeof value !== "string") throw invalid(`Parameter ${JSON.stringify(name)} is given more than once`);
   if (field.scalar !== ScalarType.BOOL) return value;
   if (value !== "true" && value !== "false")
     throw invalid(`Invalid ${name} ${JSON.stringify(value)}: expected true or false`);

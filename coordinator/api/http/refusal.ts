@@ -1,3 +1,4 @@
+import { STATUS_CODES } from "node:http";
 import type { FastifyReply } from "fastify";
 
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
@@ -32,32 +33,12 @@ const STATUSES: Partial<Readonly<Record<ErrorCode, number>>> = {
   TIMED_OUT: 504,
   DISK_FULL: 507,
 };
-const TITLES: Readonly<Record<number, string>> = {
-  400: "Bad request",
-  401: "Who are you?",
-  403: "Not allowed",
-  404: "Not found",
-  405: "Not this method",
-  408: "Too late",
-  406: "Not in this form",
-  409: "Conflict",
-  410: "No longer kept",
-  412: "Changed meanwhile",
-  413: "Too large",
-  415: "Not this content type",
-  429: "Too much at once",
-  431: "Headers too long",
-  500: "Failed",
-  503: "Not now",
-  504: "No answer in time",
-  507: "Disk full",
-};
 
 export function refusalOf(thrown: unknown, status = statusOf(thrown)): Refusal {
   const isOurs = thrown instanceof ClusterduckError;
   return {
     type: "about:blank",
-    title: TITLES[status] ?? "Failed",
+    title: STATUS_CODES[status] ?? "Error",
     status,
     detail: messageOf(thrown),
     code: isOurs ? thrown.code : status < 500 ? "INVALID_ARGUMENT" : "COMMAND_FAILED",

@@ -26,87 +26,105 @@ const NODE = { cluster: "node.cluster", addr: "node.addr" };
 
 /** Each is a command of duckctl, too. */
 export const ROUTES: readonly Route[] = [
-  get("/status", "getStatus", "Everything at a glance"),
-  get("/clusters", "listClusters", "All clusters", { answer: "clusters" }),
-  get("/clusters/{name}", "explainCluster", "One cluster", { answer: "cluster" }),
-  get("/clusters/{name}/explain", "explainCluster", "Who serves in a cluster, who does not, and why"),
-  get("/clusters/{cluster}/failover-readiness", "checkFailover", "Whether an automatic failover would work"),
-  get("/nodes", "listNodes", "Nodes, of all clusters or of one", { answer: "nodes" }),
-  get("/nodes/{cluster}/{addr}", "listNodes", "One node", { answer: "nodes", isOne: true }),
-  get("/nodes/{cluster}/{addr}/explain", "explain", "Why a node is in its state", { names: NODE }),
-  get("/checks", "listChecks", "What every observer saw last", { answer: "checks" }),
-  get("/triggers", "listTriggers", "Triggers", { answer: "triggers" }),
-  get("/runs", "listRuns", "Runs of triggers, newest first", { answer: "runs" }),
-  get("/failovers", "listFailovers", "Changes of primaries, newest first", { answer: "failovers" }),
-  get("/incidents", "listIncidents", "What broke, newest first", { answer: "incidents" }),
-  get("/agents", "listAgents", "Agents", { answer: "agents" }),
-  get("/balancers", "listBalancers", "Balancers with their proxies", {
+  get("/status", "getStatus", "Get the overall status and current problems"),
+  get("/clusters", "listClusters", "List clusters", { answer: "clusters" }),
+  get("/clusters/{name}", "explainCluster", "Get a cluster", { answer: "cluster" }),
+  get(
+    "/clusters/{name}/explain",
+    "explainCluster",
+    "Explain which nodes of a cluster are in rotation, and why",
+  ),
+  get(
+    "/clusters/{cluster}/failover-readiness",
+    "checkFailover",
+    "Check whether an automatic failover would work",
+  ),
+  get("/nodes", "listNodes", "List nodes", { answer: "nodes" }),
+  get("/nodes/{cluster}/{addr}", "listNodes", "Get a node", { answer: "nodes", isOne: true }),
+  get("/nodes/{cluster}/{addr}/explain", "explain", "Explain a node's state", { names: NODE }),
+  get("/checks", "listChecks", "List the latest health check results of every observer", {
+    answer: "checks",
+  }),
+  get("/triggers", "listTriggers", "List triggers", { answer: "triggers" }),
+  get("/runs", "listRuns", "List trigger runs, newest first", { answer: "runs" }),
+  get("/failovers", "listFailovers", "List failovers and switchovers, newest first", { answer: "failovers" }),
+  get("/incidents", "listIncidents", "List incidents, newest first", { answer: "incidents" }),
+  get("/agents", "listAgents", "List agents", { answer: "agents" }),
+  get("/balancers", "listBalancers", "List load balancers and their proxies", {
     answer: "balancers",
     names: { config: "withConfig" },
   }),
-  get("/balancers/{name}", "listBalancers", "One balancer", {
+  get("/balancers/{name}", "listBalancers", "Get a load balancer", {
     answer: "balancers",
     names: { config: "withConfig" },
     isOne: true,
   }),
-  get("/coordinators", "listCoordinators", "Coordinators", { answer: "coordinators" }),
-  get("/tokens", "listJoinTokens", "Join tokens, without their secrets", { answer: "tokens" }),
-  get("/access", "listAccessTokens", "Access tokens, without their secrets", { answer: "tokens" }),
-  get("/audit", "listAudit", "Who has changed what, and who was refused, newest first", {
+  get("/coordinators", "listCoordinators", "List coordinators", { answer: "coordinators" }),
+  get("/tokens", "listJoinTokens", "List join tokens, without their secrets", { answer: "tokens" }),
+  get("/access", "listAccessTokens", "List access tokens, without their secrets", { answer: "tokens" }),
+  get("/audit", "listAudit", "List the audit log, newest first", {
     answer: "entries",
   }),
-  get("/config", "getConfig", "The configuration, or a former one; its revision is the ETag"),
-  get("/config/history", "listConfigs", "Who applied which configuration, and why, newest first", {
+  get("/config", "getConfig", "Get the current or an earlier configuration; the ETag is its revision"),
+  get("/config/history", "listConfigs", "List configuration revisions, newest first", {
     answer: "revisions",
   }),
-  get("/config/diff", "compareConfigs", "What changed from one revision to another"),
+  get("/config/diff", "compareConfigs", "Compare two configuration revisions"),
 
-  post("/config", "applyConfig", "Apply a configuration; with If-Match only on top of that revision", {
+  post("/config", "applyConfig", "Apply a configuration; with If-Match, only if that revision is current", {
     needs: ["yaml"],
   }),
-  post("/config/history/{revision}/revert", "applyConfig", "Apply a former configuration again", {
+  post("/config/history/{revision}/revert", "applyConfig", "Revert to an earlier configuration revision", {
     names: { revision: "revertTo" },
     fixed: { yaml: "", fileName: "" },
   }),
   post("/nodes", "addNode", "Add a node", { names: NODE, needs: ["cluster", "addr"] }),
   post("/nodes/{cluster}/{addr}/remove", "removeNode", "Remove a node", { names: NODE }),
-  post("/nodes/{cluster}/{addr}/check", "runCheck", "Run the checks of a node now", {
+  post("/nodes/{cluster}/{addr}/check", "runCheck", "Run a node's health checks now", {
     names: NODE,
     answer: "observations",
   }),
-  post("/nodes/{cluster}/{addr}/promote", "promoteNode", "Make a Redis replica the primary", {
+  post("/nodes/{cluster}/{addr}/promote", "promoteNode", "Promote a Redis replica to primary", {
     names: NODE,
     answer: "failover",
   }),
   post("/nodes/{cluster}/{addr}/resync", "resyncNode", "Discard a Redis node's data and make it a replica", {
     names: NODE,
   }),
-  intent("enable", "End whatever keeps traffic from a node"),
+  intent("enable", "Clear a node's override"),
   intent("disable", "Take a node out of rotation"),
-  intent("drain", "Send a node no new sessions"),
-  intent("undrain", "End a drain"),
+  intent("drain", "Drain a node: send it no new connections"),
+  intent("undrain", "Stop draining a node"),
   intent("maintenance", "Take a node out of rotation for planned work"),
-  intent("end-maintenance", "End a maintenance"),
-  intent("spare", "Keep a node in reserve"),
-  post("/incidents/{id}/ack", "acknowledgeIncident", "Look after an incident", { answer: "incident" }),
-  post("/triggers/{cluster}/{trigger}/run", "runTrigger", "Run a trigger now, or tell what would run"),
-  post("/agents/{id}/remove", "removeAgent", "Forget an agent that is gone for good"),
-  post("/agents/{id}/drain", "drainAgent", "Empty a host before maintenance, or tell what that would mean"),
-  post("/agents/{id}/undrain", "undrainAgent", "Give back what the drain of a host took"),
-  post("/balancers/{name}/reload", "reloadBalancer", "Give its proxies their configuration again"),
-  post("/balancers/{name}/rollback", "rollBackBalancer", "Take the newest change of its settings back"),
-  post("/coordinators/{id}/remove", "removeCoordinator", "Remove a coordinator from the tier"),
-  post("/coordinators/{id}/promote", "promoteCoordinator", "Let a learner vote"),
-  post("/coordinators/{to}/lead", "transferLeadership", "Let this coordinator lead"),
-  post("/tokens", "createJoinToken", "Make a token that lets one coordinator join, or some agents", {
+  intent("end-maintenance", "End a node's maintenance"),
+  intent("spare", "Keep a node in reserve as a spare"),
+  post("/incidents/{id}/ack", "acknowledgeIncident", "Acknowledge an incident", { answer: "incident" }),
+  post("/triggers/{cluster}/{trigger}/run", "runTrigger", "Run a trigger now, or preview the run"),
+  post("/agents/{id}/remove", "removeAgent", "Remove an agent"),
+  post("/agents/{id}/drain", "drainAgent", "Drain all nodes on an agent's host, or preview the drain"),
+  post("/agents/{id}/undrain", "undrainAgent", "Stop draining an agent's host"),
+  post(
+    "/balancers/{name}/reload",
+    "reloadBalancer",
+    "Apply a load balancer's configuration to its proxies again",
+  ),
+  post(
+    "/balancers/{name}/rollback",
+    "rollBackBalancer",
+    "Roll back the last change of a load balancer's settings",
+  ),
+  post("/coordinators/{id}/remove", "removeCoordinator", "Remove a coordinator"),
+  post("/coordinators/{id}/promote", "promoteCoordinator", "Promote a learner to a voting coordinator"),
+  post("/coordinators/{to}/lead", "transferLeadership", "Transfer leadership to a coordinator"),
+  post("/tokens", "createJoinToken", "Create a join token for a coordinator or for agents", {
     needs: ["validMs"],
   }),
-  post("/access", "createAccessToken", "Let somebody in with a token, of which only the hash is told", {
+  post("/access", "createAccessToken", "Register an access token by its hash", {
     needs: ["name", "grant", "validMs", "hash"],
     answer: "token",
   }),
-  post("/access/{id}/revoke", "revokeAccess", "Let nobody in with a token or a session any more"),
-  post("/tokens/{id}/revoke", "revokeJoinToken", "Let nobody join with a token any more"),
+  post("/access/{id}/revoke", "revokeAccess", "Revoke an access token or a session"),
+  post("/tokens/{id}/revoke", "revokeJoinToken", "Revoke a join token"),
 ];
 
 type Rest = Omit<Route, "verb" | "path" | "method" | "summary">;

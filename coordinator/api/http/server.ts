@@ -125,7 +125,7 @@ export async function startHttpServer(listen: ListenConfig, parts: HttpParts): P
     throw new ClusterduckError(
       "LISTEN_FAILED",
       `Cannot listen on ${listen.host}:${listen.port} (HTTP): ${isTaken ? "the address is in use" : messageOf(thrown)}`,
-      { cause: thrown, hint: "set another port with `coordinator: {http: HOST:PORT}`" },
+      { cause: thrown, hint: "Set another port with `coordinator: {http: HOST:PORT}`" },
     );
   }
 }
@@ -190,7 +190,9 @@ function maySeeAll({ raw }: FastifyRequest, reply: FastifyReply, tls: TlsSource)
     });
     const { grant = EVERYTHING } = caller ?? {};
     if (denied === null && grant.clusters === null) return true;
-    const why = denied?.message ?? `metrics are of all clusters, and you are ${describeGrant(grant)}`;
+    const why =
+      denied?.message ??
+      `Permission denied: metrics require access to all clusters, and you are ${describeGrant(grant)}`;
     void reply.code(403).type("text/plain").send(`${why}\n`);
     return false;
   }
@@ -203,5 +205,5 @@ function maySeeAll({ raw }: FastifyRequest, reply: FastifyReply, tls: TlsSource)
 }
 
 function nothingAt({ url }: FastifyRequest): ClusterduckError {
-  return new ClusterduckError("NOT_FOUND", `There is nothing at ${url}`, { hint: "/api/v1/openapi.json" });
+  return new ClusterduckError("NOT_FOUND", `No such path: ${url}`, { hint: "/api/v1/openapi.json" });
 }

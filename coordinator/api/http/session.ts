@@ -26,8 +26,8 @@ export function addSession(
     async ({ raw, body }, reply) => {
       const { code } = (body ?? {}) as { readonly code?: unknown };
       if (typeof code !== "string" || code === "") {
-        throw new ClusterduckError("INVALID_ARGUMENT", 'To sign in takes {"code": "…"}', {
-          hint: "duckctl dashboard, or an access token: duckctl access create NAME",
+        throw new ClusterduckError("INVALID_ARGUMENT", 'Invalid sign-in request: expected {"code": "…"}', {
+          hint: "Get a code with duckctl dashboard, or an access token with duckctl access create NAME",
         });
       }
       const { caller, cookie } = await access.signIn(raw, code);

@@ -33,7 +33,7 @@ export function refuseStrangers(
   server.addHook("onRequest", async ({ raw }) => {
     const complaint = complaintOfForeign(raw, isTls);
     if (complaint === null) return;
-    note("page of somebody else", raw, complaint.message);
+    note("another website", raw, complaint.message);
     throw complaint;
   });
 }

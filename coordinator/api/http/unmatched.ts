@@ -18,7 +18,7 @@ export function refuseUnmatched(server: FastifyInstance): void {
       const allowed = allowedMethods(server, url);
       if (allowed.length === 0 || allowed.includes(method)) return void reply.callNotFound();
       void reply.header("allow", allowed.join(", "));
-      const message = `${url} knows ${allowed.join(", ")}, not ${method}`;
+      const message = `Method ${method} is not allowed for ${url}: use ${allowed.join(", ")}`;
       done(Object.assign(new ClusterduckError("INVALID_ARGUMENT", message), { statusCode: 405 }));
     },
     handler: () => undefined,

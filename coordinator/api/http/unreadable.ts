@@ -5,7 +5,7 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import { ClusterduckError } from "../../../common/errors.js";
 import { refusalOf, refuse } from "./refusal.js";
 
-const HEADERS_MAX = "Addresses and headers may have 16 KiB together";
+const HEADERS_MAX = "The URL and headers together exceed 16 KiB";
 
 /** What is refused before any path of ours is looked up, by the framework or by Node: it reads as all refusals do. */
 export const UNREADABLE = {
@@ -23,8 +23,8 @@ function answerTo(code = ""): string {
     code === "HPE_HEADER_OVERFLOW"
       ? [431, HEADERS_MAX]
       : code === "ERR_HTTP_REQUEST_TIMEOUT"
-        ? [408, "The request did not come in time"]
-        : [400, `This is no HTTP request (${code})`];
+        ? [408, "Timed out waiting for the request"]
+        : [400, `Malformed HTTP request (${code})`];
   const body = JSON.stringify(refusalOf(new ClusterduckError("INVALID_ARGUMENT", words), status));
   const head = [
     `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ""}`,

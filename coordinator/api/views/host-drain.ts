@@ -47,7 +47,7 @@ function takenView(node: NodeRecord, context: ControlContext): DrainedNode {
     ...viewOf(
       node,
       isKnown && late.length === 0 && connections === 0 ? "empty" : "draining",
-      late.length === 0 ? "" : `${joined(late)} may still send requests there`,
+      late.length === 0 ? "" : `${joined(late)} may still send requests to it`,
     ),
     ...(told.length === 0 ? {} : { connections: toUint64(connections) }),
   };

@@ -29,7 +29,9 @@ export function runView(
     ...(run.exitCode === null ? {} : { exitCode: run.exitCode }),
     signal: run.signal ?? "",
     outputTail: run.outputTail,
-    error: isAway ? "It is away, and told how things are when it returns" : run.error,
+    error: isAway
+      ? "The agent is disconnected; it runs the trigger with the latest state when it reconnects"
+      : run.error,
     attempts: run.attempts,
     host: placeOf(run),
   };

@@ -161,15 +161,15 @@ export class VoteReceiver {
     if (opening.clusterId !== "" && opening.clusterId !== state.clusterId) {
       throw new ClusterduckError(
         "CONFLICT",
-        `Coordinator "${id}" belongs to cluster ${state.clusterId}, "${member.id}" to ${opening.clusterId}`,
+        `Coordinators "${id}" and "${member.id}" belong to different installations (cluster ids ${state.clusterId} and ${opening.clusterId})`,
       );
     }
     assertLeads(this.#options, term);
     if (!log.status().members.some((each) => each.id === member.id)) {
       const removedAtMs = state.members.get(member.id)?.removedAtMs ?? null;
       const why = removedAtMs === null ? "" : `: it was removed at ${new Date(removedAtMs).toISOString()}`;
-      throw new ClusterduckError("CONFLICT", `Coordinator "${member.id}" is no member of this tier${why}`, {
-        hint: "Stop it, remove its data directory, give it another id and let it join",
+      throw new ClusterduckError("CONFLICT", `Coordinator "${member.id}" is not a member${why}`, {
+        hint: "Stop it, remove its data directory, give it a new id and join it again",
       });
     }
     await admit(member);
@@ -201,9 +201,9 @@ export class VoteReceiver {
 function assertLeads({ id, log }: Pick<VoteReceiverOptions, "id" | "log">, term: number): void {
   const now = log.leadership();
   if (now.isLeader && now.term === term) return;
-  const who = now.leaderId === null ? "nobody" : now.leaderId === id ? "this one" : `"${now.leaderId}"`;
+  const who = now.leaderId === null ? "no leader" : `the leader "${now.leaderId}"`;
   throw new ClusterduckError(
     "NOT_LEADER",
-    `Coordinator "${id}" does not lead term ${term}: in term ${now.term} the leader is ${who}`,
+    `Coordinator "${id}" is not the leader of term ${term}: term ${now.term} has ${who}`,
   );
 }

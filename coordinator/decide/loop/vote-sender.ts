@@ -68,7 +68,7 @@ export class VoteSender {
 
   /** Tells of itself anew: an address has changed. */
   introduceAgain(): void {
-    this.#stream?.end(new ClusterduckError("STOPPING", "Opened anew"));
+    this.#stream?.end(new ClusterduckError("STOPPING", "The stream is being reopened"));
   }
 
   /** Of the newest heartbeat to the leader; null while there is none. */
@@ -89,7 +89,7 @@ export class VoteSender {
     const isSame = this.#stream?.leaderId === leaderId && this.#stream.term === term;
     if (this.#closing.signal.aborted || (isSame && !isLeader)) return;
     this.#cancelRetry();
-    this.#stream?.end(new ClusterduckError("NOT_LEADER", "Another coordinator leads"));
+    this.#stream?.end(new ClusterduckError("NOT_LEADER", "The leader has changed"));
     this.#stream = null;
     if (isLeader || leaderId === null) return;
     void this.#run({ ...leadership, leaderId });

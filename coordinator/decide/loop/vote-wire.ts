@@ -32,7 +32,8 @@ export function encodeVote({ node, vote }: NodeVote): MessageInitShape<typeof He
  */
 export function decodeVote(wire: HealthVote, voter: string): NodeVote {
   const ballot = ballotFromWire(wire.ballot);
-  if (ballot.voter !== voter) throw invalid(`coordinator "${voter}" sends a vote of "${ballot.voter}"`);
+  if (ballot.voter !== voter)
+    throw invalid(`coordinator "${voter}" sent a vote in the name of "${ballot.voter}"`);
   const vote = {
     epoch: fromUint64(wire.epoch, "a node's epoch"),
     policyRevision: fromUint64(wire.policyRevision, "a configuration's revision"),

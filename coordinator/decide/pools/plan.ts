@@ -5,6 +5,7 @@
 import type { ClusterConfig } from "../../../common/config/model.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { PoolWord } from "../../../common/model/pool.js";
+import { counted } from "../../../common/plural.js";
 import { allows } from "../../state/features.js";
 import type { Command } from "../../state/commands.js";
 import type { NodeRecord, PoolServerRecord, StateView } from "../../state/model.js";
@@ -85,32 +86,31 @@ function follow(server: PoolServerRecord, { state, agents, awayMs, nowMs }: Worl
     isFailure,
   });
   if (clusterConfig(state, cluster)?.pool === undefined)
-    return stop("its cluster has no pool any more", false);
+    return stop("the pool was removed from its cluster", false);
   const agentAwayMs = agent === undefined ? awayMs(agentId) : 0;
   const isAgentLost = agentAwayMs > AGENT_BACK_WITHIN_MS;
   if (phase === "starting") {
     if (word !== undefined && word.addr !== "") return { type: "noteServer", id, addr: word.addr };
-    if (isAgentLost) return stop(`agent "${agentId}" is lost`, false);
-    return nowMs - sinceMs > ANSWER_WITHIN_MS ? stop("it does not answer", true) : null;
+    if (isAgentLost) return stop(`agent "${agentId}" is disconnected`, false);
+    return nowMs - sinceMs > ANSWER_WITHIN_MS ? stop("it did not become healthy after starting", true) : null;
   }
   const node = state.nodes.get(nodeKey({ cluster, addr }));
   const isServing = node !== undefined && node.state !== "down";
   if (phase === "missing") {
     // Until its agent has told, another server may have taken its port.
     if (isServing && (agent === undefined || word !== undefined)) return { type: "noteServer", id, addr };
-    if (agent !== undefined && node === undefined)
-      return stop("it is no node of its cluster any more", false);
+    if (agent !== undefined && node === undefined) return stop("it was removed from its cluster", false);
     const isLeading = node?.role === "primary" && isReplicated(clusterNodes(state, cluster));
     const hangs = agent !== undefined && nowMs - sinceMs > HANGS_AFTER_MS && !isLeading;
-    return hangs ? stop("it runs, but does not serve", true) : null;
+    return hangs ? stop("its process is running, but it stays unhealthy", true) : null;
   }
   // Its port may have been taken while it was down.
   if (word !== undefined && word.addr !== "" && word.addr !== addr)
     return { type: "noteServer", id, addr: word.addr };
   if (isServing) return null;
-  if (isAgentLost) return { type: "missServer", id, reason: `agent "${agentId}" is lost, too` };
+  if (isAgentLost) return { type: "missServer", id, reason: `agent "${agentId}" is also disconnected` };
   const isBackLate = nowMs - Math.max(sinceMs, node?.sinceMs ?? 0) > BACK_WITHIN_MS;
-  return isBackLate ? { type: "missServer", id, reason: "it does not come back" } : null;
+  return isBackLate ? { type: "missServer", id, reason: "it did not recover" } : null;
 }
 
 /** One step towards what a cluster wants, if any is missing: the next one is decided on when this is committed. */
@@ -120,7 +120,7 @@ function balance(cluster: ClusterConfig, pool: Pool, world: World): readonly Cho
   const nodes = clusterNodes(state, name);
   const all = poolServersOf(state, name);
   const { servers, have, spare, wanted } = standingOf(state, cluster);
-  const reason = `${wanted} nodes are wanted, and there are ${have}`;
+  const reason = `the pool has ${have} of ${counted(wanted, "required node")}`;
   if (have < wanted) {
     const isSpare = have - spare >= minActiveNodes;
     const agentId = mayStart(name, world) ? chooseAgent(name, pool, world) : null;
@@ -146,7 +146,7 @@ function balance(cluster: ClusterConfig, pool: Pool, world: World): readonly Cho
   if (addr === undefined) return [];
   const overlay = {
     kind: "spare",
-    reason: `${spare} spares, ${minSpareNodes} wanted`,
+    reason: `the pool has ${spare} of ${counted(minSpareNodes, "required spare node")}`,
     untilMs: null,
   } as const;
   return [{ key, command: { type: "setOverlay", node: { cluster: name, addr }, overlay } }];

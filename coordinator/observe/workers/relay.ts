@@ -155,5 +155,8 @@ export class Relay {
 }
 
 function busyError(): ClusterduckError {
-  return new ClusterduckError("UNREACHABLE", "The coordinator is behind with reading what agents say");
+  return new ClusterduckError(
+    "UNREACHABLE",
+    "The coordinator is overloaded and cannot keep up with its agents' messages",
+  );
 }

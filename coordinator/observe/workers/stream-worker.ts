@@ -63,7 +63,7 @@ export class StreamWorker {
     }).then((cause) => {
       clearInterval(timer);
       unsubscribe();
-      this.#end(child.killed ? `it did not answer for ${this.#silentSeconds} s, and was killed` : cause);
+      this.#end(child.killed ? `it was killed after ${this.#silentSeconds} s without a response` : cause);
     });
   }
 
@@ -163,7 +163,7 @@ export class StreamWorker {
   #end(cause: string): void {
     if (this.#phase === "starting") this.#options.logger.warn("worker.not_started", { cause });
     if (this.#phase === "running") {
-      const hint = "Its agents connect again by themselves";
+      const hint = "Its agents reconnect automatically";
       this.#options.logger.warn("worker.lost", {
         pid: this.#child.pid,
         cause,
