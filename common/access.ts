@@ -36,5 +36,5 @@ export function describeCaller({ name, from }: Pick<Caller, "name" | "from">): s
 
 /** `operator of "web" and "shop"` */
 export function describeGrant({ role, clusters }: Grant): string {
-  return clusters === null ? role : `${role} of ${clusters.map((name) => JSON.stringify(name)).join(", ")}`;
+  return clusters === null ? role : `${role} for ${clusters.map((name) => JSON.stringify(name)).join(", ")}`;
 }

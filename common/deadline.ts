@@ -150,7 +150,7 @@ export async function withDeadline<Result>(
 ): Promise<Result> {
   const expiry = new AbortController();
   const cancel = clock.deadline(durationMs, () =>
-    expiry.abort(new DOMException(`no response within ${durationMs} ms`, "TimeoutError")),
+    expiry.abort(new DOMException(`no response within ${Math.round(durationMs)} ms`, "TimeoutError")),
   );
   try {
     return await work(expiry.signal);

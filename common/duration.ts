@@ -26,13 +26,14 @@ const DURATION = new RegExp(
 export function parseDuration(value: string | number, limits: DurationLimits = ANY_DURATION): number {
   const parsed = typeof value === "number" ? value : readText(value.trim());
   if (parsed === null || !Number.isFinite(parsed)) {
-    throw invalid(value, "is not a duration: use for example 500ms, 10s, 1m30s or 2h");
+    throw invalid(value, "is not a duration: use a value such as 500ms, 10s, 1m30s or 2h");
   }
   const durationMs = Math.round(parsed);
   if (durationMs < 0) throw invalid(value, "is negative");
   if (durationMs < limits.minMs)
-    throw invalid(value, `is too short: at least ${formatDuration(limits.minMs)}`);
-  if (durationMs > limits.maxMs) throw invalid(value, `is too long: at most ${formatDuration(limits.maxMs)}`);
+    throw invalid(value, `is too short: the minimum is ${formatDuration(limits.minMs)}`);
+  if (durationMs > limits.maxMs)
+    throw invalid(value, `is too long: the maximum is ${formatDuration(limits.maxMs)}`);
   return durationMs;
 }
 

@@ -1,8 +1,6 @@
-/**
- * The wording of a failover, shared by status, notifications, the web UI, events and metrics.
- * Events are replicated state, so a change to this wording needs a feature level.
- */
+/** The wording of a failover, shared by status, notifications, the web UI, events and metrics. */
 import type { FailoverKind, FailoverReport } from "./model/failover.js";
+import { counted } from "./plural.js";
 import { spanWords, timeWords } from "./time-words.js";
 
 /** The summary, followed by the reason, any known loss and the newest backup. */
@@ -73,12 +71,12 @@ export function formatLoss(lostBytes: number): string {
 
 export function formatBackup(backup: FailoverReport["backups"][number]): string {
   const { addr, keys, bytes, path, coordinator } = backup;
-  const size = `${keys} ${keys === 1 ? "key" : "keys"}, ${formatBytes(bytes)}`;
+  const size = `${counted(keys, "key")}, ${formatBytes(bytes)}`;
   return `the dataset of ${addr} (${size}) was saved to ${path} on coordinator ${coordinator}`;
 }
 
 export function formatBytes(bytes: number): string {
-  if (bytes < 1_000) return bytes === 1 ? "1 byte" : `${bytes} bytes`;
+  if (bytes < 1_000) return counted(bytes, "byte");
   if (bytes < 1e6) return `${(bytes / 1e3).toFixed(1)} kB`;
   return bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;
 }

@@ -1,24 +1,57 @@
-import type { Casualty, IncidentNews } from "./model/incident.js";
+/** The wording of an incident, shared by notifications, events, trigger variables and `duckctl incidents`. */
+import type { Casualty, IncidentNews, LostNode } from "./model/incident.js";
 import { describeCounts } from "./node-counts.js";
+import { counted } from "./plural.js";
 import { spanWords, timeWords } from "./time-words.js";
 
 export type IncidentWords = {
   /** For a list, a subject or a small screen. */
   readonly title: string;
-  /** What, since when, why, and who is left, as it can be read aloud. */
+  /** The affected nodes with their causes, how many are healthy, and when the incident began. */
   readonly text: string;
 };
 
-const NAMED_MAX = 3;
+/** A longer list ends with "and N more". */
+const NAMED_MAX = 4;
 
-/** As people are told it. @param nowMs Unix milliseconds. */
+/** @param nowMs Unix milliseconds. */
 export function toldWords(news: IncidentNews, nowMs: number): IncidentWords {
-  const spoken = (cluster: Casualty): Casualty => ({
-    ...cluster,
-    examples: cluster.examples.map((each) => ({ ...each, cause: spokenCause(each.cause) })),
-  });
-  const [first, ...others] = news.clusters;
-  return incidentWords({ ...news, clusters: [spoken(first), ...others.map(spoken)] }, nowMs);
+  const { phase, sinceMs, untilMs, clusters, acknowledged, aside } = news;
+  const names = named(clusters.map(({ name }) => name));
+  // Only the incident has a start time: its nodes may have failed later.
+  const status = [
+    ...perCluster(clusters, clusterStatus),
+    `The incident began at ${timeWords(sinceMs, nowMs)}`,
+  ].join(". ");
+  switch (phase) {
+    case "opened":
+      return { title: `${names}: ${summaryOf(clusters)}`, text: `${status}.` };
+    case "worse":
+      return { title: `${names}: now ${summaryOf(clusters)}`, text: `Update: ${status}.` };
+    case "unacknowledged":
+      return {
+        title: `${names}: ${summaryOf(clusters)} (not acknowledged)`,
+        text: `Not acknowledged: ${status}.`,
+      };
+    case "acknowledged": {
+      const until = acknowledged?.untilMs == null ? "" : ` until ${timeWords(acknowledged.untilMs, nowMs)}`;
+      const title = `${callerWords(acknowledged?.by ?? "")} acknowledged the incident in ${names}${until}`;
+      return { title, text: `${title}.` };
+    }
+    case "over": {
+      // Not "healthy again": removing or setting aside the failed nodes also resolves an incident.
+      const resolved = `resolved after ${spanWords((untilMs ?? nowMs) - sinceMs)}`;
+      const worst = perCluster(clusters, clusterPeak, "were").join("; ");
+      const rest =
+        aside === undefined
+          ? ""
+          : ` ${counted(aside, "unhealthy node is", "unhealthy nodes are")} set aside.`;
+      return {
+        title: `${names}: ${resolved}`,
+        text: `The incident in ${names} was ${resolved}. At the worst point, ${worst}.${rest}`,
+      };
+    }
+  }
 }
 
 /** `http: timed out` of `http: timedOut`, and `http: refused` of `http: refused (connect ECONNREFUSED 10.0.0.1:80)`. */
@@ -31,135 +64,80 @@ export function spokenCause(cause: string): string {
     );
 }
 
-/** With causes as checks tell them. All members keep these words in their state, so they stay the same in all versions. */
-export function incidentWords(news: IncidentNews, nowMs: number): IncidentWords {
-  const { phase, sinceMs, untilMs, clusters, acknowledged } = news;
-  const names = named(clusters.map(({ name }) => name));
-  const isOne = clusters.length === 1;
-  switch (phase) {
-    case "opened":
-      return { title: `${names}: ${shortOf(clusters)}`, text: standingWords(news, nowMs) };
-    case "worse":
-      return {
-        title: `${names}, worse: ${shortOf(clusters)}`,
-        text: `It got worse. ${standingWords(news, nowMs)}`,
-      };
-    case "unacknowledged":
-      return {
-        title: `${names}, nobody looks after it: ${shortOf(clusters)}`,
-        text: `Nobody looks after this yet. ${standingWords(news, nowMs)}`,
-      };
-    case "acknowledged": {
-      const until = acknowledged?.untilMs == null ? "" : ` until ${timeWords(acknowledged.untilMs, nowMs)}`;
-      const title = `${callerWords(acknowledged?.by ?? "")} looks after ${names}${until}`;
-      return { title, text: `${title}.` };
-    }
-    case "over": {
-      const span = spanWords((untilMs ?? nowMs) - sinceMs);
-      if (news.aside !== undefined) {
-        const failed =
-          news.aside === 1 ? "the node that failed is" : `the ${news.aside} nodes that failed are`;
-        const title = `${names}: over after ${span}, because ${failed} set aside`;
-        return { title, text: `${title}. ${worstWords(clusters)}` };
-      }
-      const title = `${names} ${isOne ? "is" : "are"} healthy again after ${span}`;
-      return { title, text: `${title}. ${worstWords(clusters)}` };
-    }
-  }
-}
-
 /** `alice` of `api:client "alice" at 10.0.0.7:50312` */
 export function callerWords(by: string): string {
   return /"([^"]+)"/.exec(by)?.[1] ?? by.replace(/^api:/, "");
 }
 
-function standingWords({ clusters, sinceMs }: IncidentNews, nowMs: number): string {
-  const since = timeWords(sinceMs, nowMs);
-  const writeless = clusters.filter(({ lacksPrimary }) => lacksPrimary).map(({ name }) => name);
-  const lost = total(clusters, "lost");
-  if (lost === 0) return `Nobody has taken writes in ${named(writeless)} since ${since}.`;
-  const have = lost === 1 ? "has" : "have";
-  const what = `${lostWords(clusters)} ${have} been ${stateOf(clusters)} since ${since}${exampleWords(clusters)}.`;
-  const dead = clusters.filter((each) => each.lost === each.nodes).map(({ name }) => name);
-  const rest = writeless.filter((name) => !dead.includes(name));
-  const place = (names: readonly string[]): string => (clusters.length === 1 ? "" : ` in ${named(names)}`);
-  // Records of older coordinators have no such count, and keep their wording.
-  if (clusters.every(({ healthy }) => healthy !== undefined)) {
-    const counts = { nodes: total(clusters, "nodes"), healthy: total(clusters, "healthy"), setAside: 0 };
-    return [
-      what,
-      dead.length > 0 ? `No healthy nodes remain${place(dead)}.` : `${describeCounts(counts)}.`,
-      ...(rest.length === 0 ? [] : [`There is no healthy primary${place(rest)}.`]),
-    ].join(" ");
-  }
-  return [
-    what,
-    dead.length > 0 ? `Nobody is left${place(dead)}.` : leftWords(clusters),
-    ...(rest.length === 0 ? [] : [`Nobody takes writes${place(rest)}.`]),
-  ].join(" ");
-}
-
-function leftWords(clusters: readonly Casualty[]): string {
-  const nodes = total(clusters, "nodes");
-  const left = nodes - total(clusters, "lost");
-  return `${left} of ${nodes} ${left === 1 ? "is" : "are"} left.`;
-}
-
-/** `10.0.0.1:80 of web`; of many `30 of 200 nodes of web`. */
-function lostWords(clusters: readonly Casualty[]): string {
-  const [nodes, lost] = [total(clusters, "nodes"), total(clusters, "lost")];
-  const names = named(clusters.map(({ name }) => name));
-  if (isFew(clusters)) return `${named(clusters.flatMap(addrsOf))} of ${names}`;
-  return `${lost === nodes ? `All ${nodes}` : `${lost} of ${nodes}`} nodes of ${names}`;
-}
-
-function worstWords(clusters: readonly Casualty[]): string {
-  const lost = total(clusters, "lost");
-  if (lost === 0) return "Nobody took writes.";
-  const were = `${lost === 1 ? "was" : "were"} ${stateOf(clusters)}`;
-  const who = isFew(clusters) ? named(clusters.flatMap(addrsOf)) : `Up to ${lost} nodes`;
-  return `${who} ${were}${causeWords(clusters)}.`;
-}
-
-function shortOf(clusters: readonly Casualty[]): string {
-  const [nodes, lost] = [total(clusters, "nodes"), total(clusters, "lost")];
-  if (lost === 0) return "nobody takes writes";
-  return `${lost} of ${nodes} ${nodes === 1 ? "node" : "nodes"} ${stateOf(clusters)}`;
-}
-
-function stateOf(clusters: readonly Casualty[]): string {
-  const examples = clusters.flatMap((each) => each.examples);
-  return examples.every(({ state }) => state === "down") ? "down" : "not well";
-}
-
-function exampleWords(clusters: readonly Casualty[]): string {
-  const [first] = clusters.flatMap(addrsOf);
-  return `${isFew(clusters) || first === undefined ? "" : `, such as ${first}`}${causeWords(clusters)}`;
-}
-
-/** What the first one suffers from: where many go together, the others mostly do from the same. */
-function causeWords(clusters: readonly Casualty[]): string {
-  const causes = clusters.flatMap(({ examples }) => examples.map(({ cause }) => cause));
-  const cause = causes.find((each) => each !== "");
-  return cause === undefined ? "" : ` (${cause})`;
-}
-
-/** So few that each can be named. */
-function isFew(clusters: readonly Casualty[]): boolean {
-  return clusters.length === 1 && total(clusters, "lost") === clusters.flatMap(addrsOf).length;
-}
-
-function addrsOf({ examples }: Casualty): readonly string[] {
-  return examples.map(({ addr }) => addr);
-}
-
-function total(clusters: readonly Casualty[], what: "nodes" | "lost" | "healthy"): number {
-  return clusters.reduce((sum, cluster) => sum + (cluster[what] ?? 0), 0);
-}
-
 /** `a, b, c and 4 more` */
-function named(names: readonly string[]): string {
-  if (names.length > NAMED_MAX + 1)
-    return `${names.slice(0, NAMED_MAX).join(", ")} and ${names.length - NAMED_MAX} more`;
+export function named(names: readonly string[]): string {
+  if (names.length > NAMED_MAX)
+    return `${names.slice(0, NAMED_MAX - 1).join(", ")} and ${names.length - NAMED_MAX + 1} more`;
   return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
+}
+
+/** `2 of 5 nodes down`, `1 of 3 nodes down, no primary` */
+function summaryOf(clusters: readonly Casualty[]): string {
+  const total = (what: "nodes" | "lost"): number => clusters.reduce((sum, each) => sum + each[what], 0);
+  const down = clusters.flatMap(({ examples }) => examples).filter(({ state }) => state === "down");
+  // Only the examples have a known state: the other nodes may be degraded.
+  const state = down.length === total("lost") ? "down" : "unhealthy";
+  return [
+    ...(total("lost") === 0 ? [] : [`${total("lost")} of ${counted(total("nodes"), "node")} ${state}`]),
+    ...(clusters.some(({ lacksPrimary }) => lacksPrimary) ? ["no primary"] : []),
+  ].join(", ");
+}
+
+function perCluster(
+  clusters: readonly Casualty[],
+  describe: (cluster: Casualty) => string,
+  verb: "are" | "were" = "are",
+): readonly string[] {
+  if (clusters.length <= NAMED_MAX) return clusters.map(describe);
+  const others = clusters.slice(NAMED_MAX - 1).map(({ name }) => name);
+  return [
+    ...clusters.slice(0, NAMED_MAX - 1).map(describe),
+    `${others.length} more clusters ${verb} affected (${named(others)})`,
+  ];
+}
+
+function clusterStatus(cluster: Casualty): string {
+  const { name, nodes, lost, healthy, lacksPrimary } = cluster;
+  if (lost === 0) return `${name} has no healthy primary`;
+  const failed = failedNodes(cluster, ["is", "are"]);
+  if (lost === nodes) return `${failed}. No healthy nodes remain`;
+  // Records of older coordinators do not count the healthy nodes.
+  const left =
+    healthy === undefined
+      ? `${nodes - lost} of ${nodes} nodes ${nodes - lost === 1 ? "remains" : "remain"}`
+      : describeCounts({ nodes, healthy, setAside: 0 });
+  return `${failed}. ${left}${lacksPrimary ? ". There is no healthy primary" : ""}`;
+}
+
+function clusterPeak(cluster: Casualty): string {
+  return cluster.lost === 0
+    ? `${cluster.name} had no healthy primary`
+    : failedNodes(cluster, ["was", "were"]);
+}
+
+/** `A and B in web are down (refused); C is degraded (slow); 7 more nodes are unhealthy` */
+function failedNodes({ name, lost, examples }: Casualty, [is, are]: readonly [string, string]): string {
+  const addrsByCondition = new Map<string, readonly string[]>();
+  for (const node of examples) {
+    const condition = conditionOf(node);
+    addrsByCondition.set(condition, [...(addrsByCondition.get(condition) ?? []), node.addr]);
+  }
+  const clauses = [...addrsByCondition].map(
+    ([condition, addrs], at) =>
+      `${named(addrs)}${at === 0 ? ` in ${name}` : ""} ${addrs.length === 1 ? is : are} ${condition}`,
+  );
+  const more = lost - examples.length;
+  if (more > 0) clauses.push(`${counted(more, `more node ${is}`, `more nodes ${are}`)} unhealthy`);
+  return clauses.join("; ");
+}
+
+function conditionOf({ state, cause }: LostNode): string {
+  // The cause of a node that flap damping holds back describes its last successful check.
+  if (state !== "down" && state !== "degraded") return "out of rotation (flapping)";
+  return cause === "" ? state : `${state} (${spokenCause(cause)})`;
 }

@@ -42,8 +42,8 @@ export function peekJoinToken(text: string): JoinToken {
   const [prefix, content, signature, ...rest] = text.slice(0, TOKEN_CHARS_MAX).trim().split(".");
   const fields = prefix === PREFIX && rest.length === 0 ? parse(content ?? "") : null;
   if (fields === null || signature === undefined) {
-    throw new ClusterduckError("INVALID_ARGUMENT", "This is no join token: it is not whole", {
-      hint: "Copy all of it; or make another one: duckctl agents add, or duckctl tokens create ID for a coordinator",
+    throw new ClusterduckError("INVALID_ARGUMENT", "Invalid join token: it is incomplete or malformed", {
+      hint: "Copy the whole token, or create a new one: duckctl agents add (for an agent), duckctl tokens create ID (for a coordinator)",
     });
   }
   return fields;
@@ -59,9 +59,11 @@ export function readJoinToken(text: string, secret: string, nowMs: number): Join
   const expected = Buffer.from(sign(text.trim().slice(0, at), secret));
   const given = Buffer.from(text.trim().slice(at + 1));
   const isOurs = secret !== "" && given.length === expected.length && timingSafeEqual(given, expected);
-  const hint = `Make another one: ${commandFor(token)}`;
+  const hint = `Create a new token: ${commandFor(token)}`;
   if (!isOurs)
-    throw new ClusterduckError("NOT_ADMITTED", "The join token was not made by this tier", { hint });
+    throw new ClusterduckError("NOT_ADMITTED", "The join token was not issued by these coordinators", {
+      hint,
+    });
   if (token.expiresAtMs <= nowMs) {
     const end = new Date(token.expiresAtMs).toISOString();
     throw new ClusterduckError("NOT_ADMITTED", `The join token expired at ${end}`, { hint });

@@ -66,12 +66,14 @@ function unquote(quoted: string): string {
 export function compileJsonMatcher(triple: readonly unknown[]): JsonMatcher {
   const [path, operator, expected] = triple;
   if (typeof path !== "string" || triple.length > 3) {
-    throw new Error('is not a match: use [path, operator, value], such as ["data.state", eq, "ready"]');
+    throw new Error(
+      'is not a valid condition: use [path, operator, value], such as ["data.state", eq, "ready"]',
+    );
   }
   const segments = parseJsonPath(path);
   if (segments === null) {
     throw new Error(
-      `has the unreadable path ${JSON.stringify(path)}: use names and [numbers], such as data.items[0].id`,
+      `has the invalid path ${JSON.stringify(path)}: use names and [indexes], such as data.items[0].id`,
     );
   }
   if (!isOperator(operator)) {
@@ -99,21 +101,21 @@ function problemOf(operator: JsonOperator, expected: unknown, hasValue: boolean)
   if (operator === "exists") {
     return !hasValue || typeof expected === "boolean"
       ? null
-      : "has exists with a value: leave it out, or use true or false";
+      : "uses exists with an invalid value: omit the value, or use true or false";
   }
-  if (!hasValue) return `has ${operator} without a value: use [path, ${operator}, value]`;
+  if (!hasValue) return `uses ${operator} without a value: write [path, ${operator}, value]`;
   if (operator === "matches") {
     if (typeof expected !== "string")
-      return "has matches with no text: give a regular expression in RE2's syntax";
+      return "uses matches with a value that is not a string: use a regular expression in RE2 syntax";
     try {
       new Pattern(expected);
     } catch (thrown) {
-      return `has matches with ${JSON.stringify(expected)}, which ${messageOf(thrown)}`;
+      return `uses matches with ${JSON.stringify(expected)}, which ${messageOf(thrown)}`;
     }
   }
   const isOrder = operator === "gt" || operator === "gte" || operator === "lt" || operator === "lte";
   if (isOrder && typeof expected !== "number")
-    return `has ${operator} with ${JSON.stringify(expected)}: give a number`;
+    return `uses ${operator} with ${JSON.stringify(expected)}: use a number`;
   return null;
 }
 
@@ -125,7 +127,7 @@ export function jsonMismatch(document: unknown, matcher: JsonMatcher): string | 
   if (matcher.operator === "exists") {
     return matcher.expected === true
       ? `${place} is absent`
-      : `${place} is ${brief(actual)}, expected it absent`;
+      : `${place} is ${brief(actual)}, expected it to be absent`;
   }
   const found = actual === ABSENT ? "absent" : brief(actual);
   return `${place} is ${found}, expected ${matcher.operator} ${brief(matcher.expected)}`;

@@ -29,6 +29,7 @@ export function logWords(json: string): LogWords | null {
 /** Bare where nothing can be misread; quoted like JSON otherwise, which also disarms control characters. */
 export function fieldWords(value: unknown): string {
   if (typeof value === "string" && /^[0-9a-f]{64}$/.test(value)) return value.slice(0, HASH_SHOWN);
+  if (typeof value === "number") return roundedNumber(value);
   if (Array.isArray(value)) return `[${value.map(fieldWords).join("; ")}]`;
   if (typeof value === "object" && value !== null) {
     return Object.entries(value)
@@ -37,6 +38,11 @@ export function fieldWords(value: unknown): string {
   }
   if (typeof value === "string" && /^[\p{L}\p{N}_.:/@%+[\]-]+$/u.test(value)) return value;
   return JSON.stringify(value) ?? "undefined";
+}
+
+/** Three significant digits, but never fewer than the integer part has: `1250`, `12.3`, `0.00457`. */
+export function roundedNumber(value: number): string {
+  return String(Math.abs(value) >= 100 ? Math.round(value) : Number(value.toPrecision(3)));
 }
 
 function parse(json: string): Record<string, unknown> | null {

@@ -20,7 +20,7 @@ export class Pattern {
     this.#compiled = compile(source);
     if (this.#compiled.programSize() > MAX_PROGRAM_SIZE) {
       throw new Error(
-        `is too large a pattern: use a shorter one, and smaller numbers in {}, such as .* for .{0,1000}`,
+        `is too complex: use a shorter pattern, or smaller counts in {}, such as .* instead of .{0,1000}`,
       );
     }
   }
@@ -44,7 +44,7 @@ function compile(source: string): RE2JS {
   } catch (thrown) {
     const problem = messageOf(thrown).replace("error parsing regexp: ", "");
     throw new Error(
-      `is not a pattern in RE2's syntax (${problem}): use no slashes around it, no look-around such as (?=a), no \\1, and \\x{41} for \\u0041`,
+      `is not a valid RE2 regular expression (${problem}): omit surrounding slashes, avoid lookaround such as (?=a) and backreferences such as \\1, and write \\x{41} instead of \\u0041`,
       { cause: thrown },
     );
   }

@@ -5,5 +5,5 @@ export function roleWord({ role, roleNote }: { readonly role: string; readonly r
 
 /** For a node that is out of rotation and gets traffic for its role. */
 export function routedWords(role: string): string {
-  return `clients that ask for ${role === "primary" ? "the primary" : "a replica"} are routed to it`;
+  return `clients that request ${role === "primary" ? "the primary" : "a replica"} are routed to it`;
 }

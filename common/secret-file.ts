@@ -17,7 +17,7 @@ export async function readSecretFile(file: string, key: string): Promise<string>
     const irregular = describeIrregular(found);
     if (irregular !== null) throw unfit(file, key, `it is ${irregular}, not a regular file`);
     if (found.size > BYTES_MAX)
-      throw unfit(file, key, `it has ${found.size} bytes, expected at most ${BYTES_MAX}`);
+      throw unfit(file, key, `it is ${found.size} bytes long, and the limit is ${BYTES_MAX}`);
     // Editors and `echo` end a file with a line break.
     return (await readFile(file, "utf8")).replace(/\r?\n$/, "");
   } catch (thrown) {
@@ -28,19 +28,18 @@ export async function readSecretFile(file: string, key: string): Promise<string>
 function unfit(file: string, key: string, problem: string): ClusterduckError {
   const secret = key.replace(/_file$/, "");
   return new ClusterduckError("CONFIG_INVALID", `Cannot use ${key} "${file}": ${problem}`, {
-    hint: `Name a file that holds the ${secret} alone; one is made by: openssl rand -base64 24 > FILE`,
+    hint: `Use a file that contains only the ${secret}. To generate one: openssl rand -base64 24 > FILE`,
   });
 }
 
 function unreadable(file: string, key: string, cause: unknown): ClusterduckError {
   const { code } = cause as NodeJS.ErrnoException;
-  const why =
-    code === "ENOENT" ? "there is no such file" : code === "EACCES" ? "permission denied" : messageOf(cause);
+  const why = code === "ENOENT" ? "no such file" : code === "EACCES" ? "permission denied" : messageOf(cause);
   return new ClusterduckError("CONFIG_UNREADABLE", `Cannot read ${key} "${file}": ${why}`, {
     cause,
     hint:
       code === "ENOENT"
-        ? "Copy it from another coordinator, or make one: openssl rand -base64 24"
-        : "Let the user that runs the program read it",
+        ? "Copy the file from another coordinator, or generate it: openssl rand -base64 24 > FILE"
+        : "Give the user that runs this program read access to the file",
   });
 }

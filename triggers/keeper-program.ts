@@ -18,7 +18,7 @@ import type { ActionOutcome } from "./actions/action.js";
 const WITHDRAWN: ActionOutcome = {
   ...NOTHING_DONE,
   isSuccess: false,
-  error: "It was not begun: the note about it is gone",
+  error: "The run was not started: its record on disk was removed",
 };
 /** The part of the limit that is kept for the time before the run arrives here, and for killing its commands. */
 const LIMIT_MARGIN_MS = (2 / 3) * SLACK_MS;
@@ -59,7 +59,7 @@ async function runWithinLimit(run: KeptRun, abort: AbortController): Promise<Act
     }),
   );
   const outcome = await runActions(run, abort.signal).finally(cancel);
-  const error = "The run was stopped: it took longer than the timeouts of its actions together";
+  const error = "The run was stopped: it exceeded the combined timeouts of its actions";
   return isOverLimit && !outcome.isSuccess ? { ...outcome, error } : outcome;
 }
 

@@ -138,7 +138,7 @@ export class RunKeeper {
   async #order(run: Attempt, limitMs: number): Promise<Order> {
     const child = this.#keeper();
     const keeper = child.pid === undefined ? null : identify(child.pid);
-    if (keeper === null) throw new Error("the process that runs trigger commands does not start");
+    if (keeper === null) throw new Error("the supervisor process duck-trigger-keeper failed to start");
     const { id: runId, attempts: attempt, createdAtMs } = run;
     const note = { runId, attempt, createdAtMs, limitMs, keeper, group: null, outcome: null };
     await this.#notes.order(this.#notes.pathOf(run), note);
@@ -210,11 +210,11 @@ export function limitOf(actions: readonly Pick<ActionConfig, "timeoutMs">[]): nu
   return actions.reduce((sum, { timeoutMs }) => sum + timeoutMs, SLACK_MS);
 }
 
-const LEFT_ALONE = "It goes on, and this program does not wait for its end";
-const KEEPER_GONE = "The process that ran the command was killed; the command was ended too";
+const LEFT_ALONE = "The command is still running, but clusterduck stopped waiting for it";
+const KEEPER_GONE = "The supervisor process duck-trigger-keeper was killed, so the command was stopped too";
 /** It had no time to say which process the command is. */
 const KEEPER_GONE_AT_ONCE =
-  "The process that ran the command was killed as it began; whether the command still runs is not known";
+  "The supervisor process duck-trigger-keeper was killed while starting the command; the command may still be running";
 
 /** It hangs. What it leaves behind ends when it is seen to be gone. */
 function endKeeper({ keeper }: RunNote): void {

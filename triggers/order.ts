@@ -113,10 +113,10 @@ function encodeStart({ trigger, atMs, index }: RunStart): MessageInitShape<typeo
 }
 
 function decodeStart(start: WireStart | undefined): RunStart {
-  if (start === undefined) throw invalid("a run does not say when it began");
+  if (start === undefined) throw invalid("a run has no start time");
   return {
     trigger: fromName(start.trigger, "a run's trigger"),
     atMs: fromUint64(start.atMs, "the time of a run"),
-    index: fromUint64(start.index, "the entry of a run"),
+    index: fromUint64(start.index, "the log index of a run"),
   };
 }

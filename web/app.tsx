@@ -27,8 +27,8 @@ import { countsOf } from "./words/counts.js";
 import { clockTime } from "./words/time.js";
 
 const PLACES = [
-  { page: "now", path: "/", word: "Now" },
-  { page: "proxies", path: "/proxies", word: "Proxies & runs" },
+  { page: "now", path: "/", word: "Overview" },
+  { page: "proxies", path: "/proxies", word: "Load balancers & triggers" },
   { page: "coordinators", path: "/coordinators", word: "Coordinators" },
 ] as const;
 
@@ -41,7 +41,7 @@ export function App() {
   const isOfTier = route.value.page === "now" || route.value.page === "coordinators";
   const isOld = isStale || (isUndecided && !isOfTier);
   const knownMs = isOfTier ? heardMs.value : (undecidedMs ?? heardMs.value);
-  const until = isOld ? `Until ${clockTime(new Date(knownMs).toISOString(), nowMs.value)}: ` : "";
+  const until = isOld ? `As of ${clockTime(new Date(knownMs).toISOString(), nowMs.value)}: ` : "";
   const headline = until + headlineOf(route.value);
   const troubles = status.value?.problems.length ?? 0;
   useEffect(() => {
@@ -62,7 +62,7 @@ export function App() {
         </nav>
         <Tier />
         <button type="button" class="quiet" onClick={openFind}>
-          / find
+          / search
         </button>
         <Who />
       </header>
@@ -78,8 +78,9 @@ export function App() {
             ),
         )}
         {route.value.page === "node" && (
-          <nav class="quiet" aria-label="Where this is">
-            <a href="/">Now</a> / <a href={pathTo({ cluster: route.value.cluster })}>{route.value.cluster}</a>
+          <nav class="quiet" aria-label="Breadcrumb">
+            <a href="/">Overview</a> /{" "}
+            <a href={pathTo({ cluster: route.value.cluster })}>{route.value.cluster}</a>
           </nav>
         )}
         <h1>{headline}</h1>
@@ -111,27 +112,27 @@ function Page({ route: at }: { readonly route: Route }) {
 }
 
 function headlineOf(at: Route): string {
-  if (status.value === null) return "Asking the coordinator …";
+  if (status.value === null) return "Loading …";
   const { headline, clusters, coordinators } = status.value;
   if (at.page === "node") return nodeHeadline(at);
   if (at.page === "cluster") {
     const cluster = clusters.find(({ name }) => name === at.cluster);
-    if (cluster === undefined) return `There is no cluster ${at.cluster}.`;
+    if (cluster === undefined) return `Cluster ${at.cluster} not found.`;
     const members = [...nodes.value.values()].filter(({ value }) => value.cluster === cluster.name);
     return `${describeCounts(countsOf(members), cluster.name)}.`;
   }
   if (at.page === "coordinators") {
     if (undecidedSinceMs.value !== null) return headline;
     const answering = coordinators.filter(({ state }) => state === "answers").length;
-    if (coordinators.length === 1) return `The only coordinator answers.`;
-    return `${answering} of ${coordinators.length} coordinators ${answering === 1 ? "answers" : "answer"}.`;
+    if (coordinators.length === 1) return "The only coordinator is available.";
+    return `${answering} of ${coordinators.length} coordinators ${answering === 1 ? "is" : "are"} available.`;
   }
   if (at.page === "proxies") {
     const proxies = status.value.balancers.flatMap((balancer) => balancer.proxies);
     const current = proxies.filter(({ state }) => state === "converged").length;
-    if (proxies.length === 1)
-      return `The only proxy ${current === 1 ? "runs" : "does not run"} what it should.`;
-    return `${current} of ${proxies.length} proxies ${current === 1 ? "runs what it" : "run what they"} should.`;
+    if (proxies.length === 0) return "There are no proxies.";
+    if (proxies.length === 1) return `The only proxy is ${current === 1 ? "in sync" : "not in sync"}.`;
+    return `${current} of ${proxies.length} proxies ${current === 1 ? "is" : "are"} in sync.`;
   }
   return headline;
 }
@@ -144,10 +145,10 @@ function Tier() {
       {coordinators.slice(0, 7).map(({ id, state }) => (
         <span key={id} class={id === leaderId ? "leads" : state === "answers" ? "" : "word down"}>
           {id}
-          {id === leaderId && " leads"}
+          {id === leaderId && " (leader)"}
         </span>
       ))}
-      {undecidedSinceMs.value !== null && <span class="word down">nobody leads</span>}
+      {undecidedSinceMs.value !== null && <span class="word down">no leader</span>}
       <span class={isLive.value ? "" : "word down"}>{isLive.value ? "live" : "not live"}</span>
     </p>
   );
@@ -159,8 +160,8 @@ function NotLive() {
   const others = coordinators.filter(({ id, httpAddress }) => id !== coordinatorId && httpAddress !== "");
   return (
     <p role="alert" class="panel not-live">
-      Not live since {clockTime(new Date(heardMs.value).toISOString(), nowMs.value)}: {coordinatorId} does not
-      answer. {others.length > 0 && "Open instead: "}
+      Not live since {clockTime(new Date(heardMs.value).toISOString(), nowMs.value)}: coordinator{" "}
+      {coordinatorId} is not responding. {others.length > 0 && "Open another coordinator: "}
       {others.map(({ id, httpAddress }) => (
         <a key={id} href={pageOf(httpAddress)}>
           {id}

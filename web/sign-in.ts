@@ -13,6 +13,6 @@ export async function signInByAddress(): Promise<void> {
   try {
     await tell("session", { code: decodeURIComponent(code) });
   } catch (thrown) {
-    signInProblem.value = `You look on as a guest: ${messageOf(thrown)}`;
+    signInProblem.value = `Sign-in failed: ${messageOf(thrown)}`;
   }
 }

@@ -13,7 +13,7 @@ export function readEventType(text: string): string {
   if (EVENT_TYPES.some((each) => isTypeOf(each, type))) return type;
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
-    `Unknown event type ${JSON.stringify(text)}: expected ${EVENT_TYPES.join(", ")}, or the part before a dot`,
+    `Unknown event type ${JSON.stringify(text)}: expected one of ${EVENT_TYPES.join(", ")}, or a prefix such as agent`,
   );
 }
 

@@ -1,14 +1,14 @@
 /*
- * What a module of yours exports to extend clusterduck, as `clusterduck/extension` has it: these types and nothing else.
+ * The types of `clusterduck/extension`: what a module exports to extend clusterduck.
  * This file is published as it is, so it imports nothing.
  *
  *     export const apiVersion = 1;
- *     export const action = { … }; // Action: what a trigger does
- *     export const check = { … }; // Check: how a node is
- *     export const proxyKind = { … }; // ProxyKind: the files of a proxy
+ *     export const action = { … }; // Action: a trigger action
+ *     export const check = { … }; // Check: a health check
+ *     export const proxyKind = { … }; // ProxyKind: renders a proxy's configuration
  */
 
-/** Of `export const apiVersion`. It grows when modules have to change, and a newer clusterduck still takes older ones. */
+/** The value of `export const apiVersion`. It rises with incompatible changes; a newer clusterduck still loads older modules. */
 export type ApiVersion = 1;
 
 export type JsonValue =
@@ -19,43 +19,43 @@ export type JsonValue =
   | readonly JsonValue[]
   | { readonly [key: string]: JsonValue };
 
-/** The `options` that stand beside the module's name in the configuration; {} where there are none. */
+/** The module's `options` from the configuration. Default: {}. */
 export type GivenOptions = { readonly [key: string]: JsonValue };
 
 export interface WithOptions<Options> {
   /**
-   * Judges the options and gives them their types and defaults. What it throws is shown to whoever applies the configuration.
-   * Left out: all are taken as they are.
+   * Validates the options and applies defaults. If it throws, the configuration is rejected with that message.
+   * If omitted, the options are passed on unchanged.
    */
   options?(given: GivenOptions): Options;
 }
 
 export type Context<Options> = {
   readonly options: Options;
-  /** Aborts when the time limit has passed; what still goes on soon afterwards is ended. */
+  /** Aborts at the timeout. A module that ignores it is killed shortly afterwards. */
   readonly signal: AbortSignal;
 };
 
 export interface Action<Options = GivenOptions> extends WithOptions<Options> {
-  /** Does something about an event. What it throws, or rejects with, is recorded as why the run failed. */
+  /** Handles an event. An error or a rejection fails the run and is recorded as the cause. */
   run(event: TriggerEvent, context: Context<Options>): Promise<void> | void;
 }
 
 export type TriggerEvent = {
-  /** The same for each attempt of one run: whoever must do a thing once can tell by it. */
+  /** The same for every attempt of a run. Use it as an idempotency key. */
   readonly run: string;
   readonly trigger: string;
-  /** From 1. */
+  /** Starts at 1. */
   readonly attempt: number;
   readonly type: "active" | "nodes" | "state" | "primary" | "incident";
   readonly cluster: string;
-  /** The event's place in the log; it only grows. */
+  /** The event's log index. It only increases. */
   readonly index: number;
   readonly atMs: number;
-  /** Where traffic goes. */
+  /** The nodes in rotation. */
   readonly activeAddrs: readonly string[];
   readonly allAddrs: readonly string[];
-  /** With `state`: whose state changed; with `primary`: who leads now. */
+  /** With `state`: the node that changed. With `primary`: the new primary. */
   readonly node: {
     readonly cluster: string;
     readonly addr: string;
@@ -63,7 +63,7 @@ export type TriggerEvent = {
     readonly to: string;
     readonly cause: string;
   } | null;
-  /** With `incident`: what is broken, or was. */
+  /** With `incident`: the incident. */
   readonly incident?: Incident;
   /** With `primary`: how the primary changed. Absent in a run that an operator started. */
   readonly failover?: Failover;
@@ -83,28 +83,28 @@ export type Failover = {
   readonly reason: string;
 };
 
-/** What happened to clusters at about the same time. Times in Unix milliseconds. */
+/** Failures that happened at about the same time. Times are Unix milliseconds. */
 export type Incident = {
   readonly id: string;
-  /** Why it is told now. `worse`: more is lost, or nobody is left; `unacknowledged`: nobody has said that they look after it. */
+  /** `worse`: more or other nodes have failed. `unacknowledged`: `escalate_after` has passed. `over`: resolved. */
   readonly phase: "opened" | "worse" | "unacknowledged" | "acknowledged" | "over";
   readonly sinceMs: number;
-  /** Since when all is well; null: something is not. */
+  /** When the last node recovered. Null: the incident is ongoing. */
   readonly untilMs: number | null;
-  /** Those that are not well; when it is over, as each stood at its worst. */
+  /** The affected clusters. With `over`: each one at its worst point. */
   readonly clusters: readonly {
     readonly name: string;
     readonly nodes: number;
-    /** Of these, how many are not well. */
+    /** How many nodes are down, degraded or held back by flap damping. */
     readonly lost: number;
-    /** How many are healthy. Absent while older coordinators take part. */
+    /** How many are healthy. Absent until all coordinators are upgraded. */
     readonly healthy?: number;
-    /** The first few that are not well. */
+    /** The first three of the `lost` nodes. */
     readonly examples: readonly { readonly addr: string; readonly state: string; readonly cause: string }[];
-    /** It has no primary that takes writes. */
+    /** The cluster has no healthy primary. */
     readonly lacksPrimary: boolean;
   }[];
-  /** Who looks after it, and until when; null there: until it is over. */
+  /** Null: not acknowledged. An `untilMs` of null means until the incident is resolved. */
   readonly acknowledged: {
     readonly by: string;
     readonly atMs: number;
@@ -114,33 +114,33 @@ export type Incident = {
 
 export interface Check<Options = GivenOptions> extends WithOptions<Options> {
   /**
-   * Looks at a node once. Whoever returns is content. An error that it throws says that the node is down, and its message
-   * why; a TypeError or the like is taken for a mistake of the module, which says nothing about the node.
-   * Several looks go on at the same time, in one process: connections may be kept for the next one.
+   * Checks a node once. Returning passes the check; throwing fails it, with the message as the cause. A TypeError or a
+   * similar programming error counts as a bug in the module and does not affect the node's state.
+   * Checks run concurrently in one process, so they can reuse connections.
    */
   run(node: Node, context: Context<Options>): Promise<void | Degraded> | void | Degraded;
 }
 
-/** It lives, but traffic should go around it; in words why. */
+/** The node responds, but should not get traffic. The value is the reason. */
 export type Degraded = { readonly degraded: string };
 
 export type Node = {
   readonly cluster: string;
-  /** As the configuration has it. */
+  /** As written in the configuration. */
   readonly addr: string;
-  /** Where to connect: an IP address. Empty behind a unix socket. */
+  /** The IP address to connect to. Empty for a Unix socket. */
   readonly host: string;
   readonly port: number;
-  /** The unix socket, where it is behind one. */
+  /** The path of the node's Unix socket, if it has one. */
   readonly path?: string;
-  /** The name that `host` was found by, for certificates and the like; where there is none, the same. */
+  /** The host name that resolved to `host`, for example to verify a certificate. Without a name, equal to `host`. */
   readonly name: string;
 };
 
 export interface ProxyKind<Options = GivenOptions> extends WithOptions<Options> {
   /**
-   * Writes the proxy's configuration: one text, or those of several files by name. Equal clusters have to give equal texts,
-   * as every other one is a reload.
+   * Returns the proxy's configuration: one text, or several files' texts by name. Equal input must give equal output,
+   * because every difference causes a reload.
    */
   render(
     clusters: Clusters,
@@ -148,14 +148,14 @@ export interface ProxyKind<Options = GivenOptions> extends WithOptions<Options> 
   ): Promise<string | Readonly<Record<string, string>>> | string | Readonly<Record<string, string>>;
 }
 
-/** Those that the balancer serves, by name. */
+/** The load balancer's clusters, by name. */
 export type Clusters = {
   readonly [name: string]: {
     readonly name: string;
     readonly type: "redis" | "http" | "tcp" | "grpc";
-    /** All, sorted by address. */
+    /** All nodes, sorted by address. */
     readonly nodes: readonly ProxiedNode[];
-    /** Those that traffic goes to. */
+    /** The nodes in rotation. */
     readonly active: readonly ProxiedNode[];
   };
 };
@@ -164,9 +164,9 @@ export type ProxiedNode = {
   readonly addr: string;
   readonly host: string;
   readonly port: number;
-  /** Where the host's name led the checks; the host itself where it is an address. */
+  /** The IP address that the health checks resolved `host` to. */
   readonly ip: string;
-  /** The unix socket, where it is behind one. */
+  /** The path of the node's Unix socket, if it has one. */
   readonly path?: string;
   readonly attributes: { readonly [name: string]: JsonValue };
   readonly place: "in" | "draining" | "out";

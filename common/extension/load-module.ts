@@ -17,10 +17,10 @@ export async function loadModule(path: string): Promise<Readonly<Record<string, 
   const exported = (await import(pathToFileURL(file).href)) as Readonly<Record<string, unknown>>;
   const { apiVersion } = exported;
   if (typeof apiVersion !== "number")
-    throw new Error("it does not say for which version it is: write `export const apiVersion = 1`");
+    throw new Error("it does not declare an API version: add `export const apiVersion = 1`");
   if (apiVersion > API_VERSION)
     throw new Error(
-      `it is for version ${apiVersion} of clusterduck/extension, and clusterduck ${VERSION} knows ${API_VERSION}: take a newer clusterduck, or an older version of the module`,
+      `it requires extension API version ${apiVersion}, but clusterduck ${VERSION} supports version ${API_VERSION}: upgrade clusterduck, or use an older version of the module`,
     );
   return exported;
 }

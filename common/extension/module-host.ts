@@ -69,7 +69,7 @@ export class ModuleHost {
     return new Promise((resolve) => {
       const onAbort = (): void => {
         this.#running?.line?.send({ kind: "abort", id });
-        this.#settle(id, { kind: "failed", error: "no answer within the time limit", code: "ETIMEDOUT" });
+        this.#settle(id, { kind: "failed", error: "no response within the timeout", code: "ETIMEDOUT" });
       };
       const settle = (answer: HostAnswer): void => {
         signal.removeEventListener("abort", onAbort);
@@ -135,7 +135,7 @@ export class ModuleHost {
   #onSilent(id: number): void {
     const running = this.#running;
     const isStarting = running?.line === null;
-    const error = isStarting ? "it is still being loaded" : "it hangs";
+    const error = isStarting ? "it is still loading" : "it is not responding";
     this.#settle(id, { kind: "broken", error });
     if (running === null) return;
     const nowMs = this.#clock.monotonicMs();

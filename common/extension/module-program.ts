@@ -60,7 +60,7 @@ async function carryOut({ part, wish, options, subject }: Call, signal: AbortSig
   const extension = exported[part] as Exported | undefined;
   const verb = part === "proxyKind" ? "render" : "run";
   if (typeof extension?.[verb] !== "function")
-    throw new Error(`it exports no ${part}: write \`export const ${part} = { ${verb}() { … } }\``);
+    throw new Error(`it does not export ${part}: add \`export const ${part} = { ${verb}() { … } }\``);
   const read = extension.options === undefined ? options : await extension.options(options);
   const value = wish === "options" ? null : await extension[verb](subject, { options: read, signal });
   return { kind: "done", value: (value ?? null) as JsonValue };

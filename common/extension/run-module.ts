@@ -84,17 +84,17 @@ export async function callModule(
 /** Why a module's process has ended though nobody asked it to. */
 export function whyEnded(command: CommandOutcome): string {
   const { output } = command;
-  if (/heap out of memory/.test(output)) return `it took more than ${HEAP_MIB} MiB of memory`;
+  if (/heap out of memory/.test(output)) return `it exceeded the memory limit of ${HEAP_MIB} MiB`;
   switch (command.kind) {
     case "exited":
-      return `it ended with exit code ${command.code} before it was done`;
+      return `it exited with code ${command.code} before it finished`;
     case "killed":
-      return `it was ended by ${command.signal}`;
+      return `it was killed by ${command.signal}`;
     case "timedOut":
-      return "it was not done within the time limit";
+      return "it did not finish within the timeout";
     case "aborted":
       return "it was stopped";
     case "notStarted":
-      return `cannot start: ${command.error}`;
+      return `it could not be started: ${command.error}`;
   }
 }

@@ -24,7 +24,7 @@ export function parseAddress(text: string): Address {
     if (path.length > UNIX_PATH_MAX) {
       throw new ClusterduckError(
         "INVALID_ARGUMENT",
-        `Invalid address ${JSON.stringify(text)}: its path has ${Buffer.byteLength(path)} bytes, and that of a unix socket at most ${UNIX_PATH_MAX}`,
+        `Invalid address ${JSON.stringify(text)}: the path is ${Buffer.byteLength(path)} bytes long, and the limit for a Unix socket is ${UNIX_PATH_MAX}`,
       );
     }
     if (UNIX_PATH.test(path)) return { kind: "unix", path };
@@ -82,7 +82,7 @@ export function nodeAddress(text: string): string {
   if (address.kind === "tcp" && /^(0\.0\.0\.0|::)$/.test(address.host))
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
-      `Invalid address ${JSON.stringify(text)}: a service listens there, but nobody can be sent there; use its host's address, or 127.0.0.1:${address.port} when all is on one host`,
+      `Invalid address ${JSON.stringify(text)}: clients cannot connect to a wildcard address; use the host's address, or 127.0.0.1:${address.port} if everything runs on one host`,
     );
   return formatAddress(address);
 }

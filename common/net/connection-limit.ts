@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import type { Server, Socket } from "node:net";
+import { counted } from "../plural.js";
 
 /** Where the system does not tell. */
 const OPEN_FILES_MAX = 4_096;
@@ -36,7 +37,10 @@ export function limitConnections(
   const perAddressMax = isLoopback ? connectionsMax : Math.ceil(connectionsMax * ADDRESS_SHARE);
   const counts = new Map<string, number>();
   let connections = 0;
-  const onDrop = (): void => onFull?.(`There are ${connectionsMax} connections, and no more are taken`);
+  const onDrop = (): void =>
+    onFull?.(
+      `The limit of ${counted(connectionsMax, "connection")} is reached; new connections are rejected`,
+    );
   server.maxConnections = connectionsMax;
   server.on("connection", (socket: Socket) => {
     // Node does not count those that were accepted elsewhere.
@@ -56,7 +60,9 @@ export function limitConnections(
     });
     if (count <= perAddressMax) return;
     socket.destroy();
-    onFull?.(`${from} has ${perAddressMax} connections, and one address gets no more`);
+    onFull?.(
+      `${from} has reached the limit of ${counted(perAddressMax, "connection")} per address; its new connections are rejected`,
+    );
   });
   server.on("drop", onDrop);
 }

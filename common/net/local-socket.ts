@@ -23,7 +23,7 @@ function userFolder(user: number | string = process.getuid?.() ?? "user"): strin
 /** For whoever came by the port and wanted more than to look. */
 export function socketHint(): string {
   const user = userName();
-  return `Ask as the user that runs this coordinator (sudo -u ${user} duckctl …), with an access token (duckctl access create NAME), or over TLS`;
+  return `Run duckctl as the coordinator's user (sudo -u ${user} duckctl …), use an access token (duckctl access create NAME), or connect over TLS`;
 }
 
 /**
@@ -44,8 +44,10 @@ export function ownFolder(): string {
   if (problem === null && isOurs(folder)) return folder;
   throw new ClusterduckError(
     "LISTEN_FAILED",
-    `Cannot use ${folder}: ${problem ?? "it belongs to somebody else, or others may write to it"}`,
-    { hint: `Remove ${folder}, or make ${SYSTEM_FOLDER} and give it to the user that runs this` },
+    `Cannot use ${folder}: ${problem ?? "it belongs to another user, or other users can write to it"}`,
+    {
+      hint: `Remove ${folder}, or create ${SYSTEM_FOLDER} and make the user that runs this program its owner`,
+    },
   );
 }
 

@@ -50,7 +50,7 @@ export function decodeNode(wire: AssignedNode | undefined): ScheduledNode {
 }
 
 function decodeGuard({ others, peers }: NonNullable<AssignedNode["guard"]>): Guard {
-  const read = (addr: string): string => fromName(addr, "a guarded node's neighbour");
+  const read = (addr: string): string => fromName(addr, "the address of a fenced node's peer");
   return { others: others.map(read), ...(peers.length === 0 ? {} : { peers: peers.map(read) }) };
 }
 
@@ -72,7 +72,7 @@ function decodeCheck(wire: AssignedCheck): CheckConfig {
 
 function fromPeriod(value: number, what: string): number {
   if (fromDuration(value, what) > 0) return value;
-  throw invalid(`${what} is 0 ms, expected more`);
+  throw invalid(`${what} is 0 ms, expected more than 0`);
 }
 
 function fromCount(value: number, what: string): number {

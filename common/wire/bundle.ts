@@ -63,7 +63,7 @@ export function decodeBundle(wire: Apply): Bundle {
       const text = decodeText(file.content, balancer);
       return file.name === ""
         ? { role, text }
-        : { role, name: fromName(file.name, `a file's name of balancer "${balancer}"`), text };
+        : { role, name: fromName(file.name, `a file name of balancer "${balancer}"`), text };
     }),
     fencing,
     isUrgent: wire.isUrgent,

@@ -23,6 +23,6 @@ export function decodeFileTrouble(wire: WireTrouble | undefined, nowMs: number):
   return {
     message: fromText(message),
     hint: fromText(hint),
-    sinceMs: nowMs - fromDuration(ageMs, "a file trouble's age"),
+    sinceMs: nowMs - fromDuration(ageMs, "the age of a configuration file error"),
   };
 }

@@ -35,7 +35,7 @@ export function decodeLeaseRequest({ askedAtMs, nodes }: LeaseRequest): {
   readonly nodes: readonly GuardedNode[];
 } {
   return {
-    askedAtMs: fromDuration(askedAtMs, "the time of a request for a lease"),
+    askedAtMs: fromDuration(askedAtMs, "the time of a lease request"),
     nodes: nodes.map(({ node, state, isResumable, activity, silentMs, isProcessVisible }) => ({
       node: fromNodeRef(node),
       // An unknown value from a newer agent guarantees nothing.

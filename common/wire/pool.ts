@@ -28,7 +28,7 @@ export function decodePoolOrders({ index, servers }: WireOrders): PoolOrders {
 
 /** The agent names a server's files by it, often as root. */
 function fromFileName(value: string, what: string): string {
-  if (value.includes("/") || value.includes("\0")) throw invalid(`${what} cannot be part of a file's name`);
+  if (value.includes("/") || value.includes("\0")) throw invalid(`${what} is not valid in a file name`);
   return fromName(value, what);
 }
 

@@ -44,7 +44,8 @@ export function proxyHealthsFromWire(
       {
         problem: fromText(problem),
         unanswered: fromTexts(unanswered),
-        silentSinceMs: silentMs === 0 ? null : nowMs - fromDuration(silentMs, "a proxy's silence"),
+        silentSinceMs:
+          silentMs === 0 ? null : nowMs - fromDuration(silentMs, "the time since a proxy responded"),
         connections: connections === undefined ? null : fromUint64(connections, "a proxy's connections"),
         ...(leaving === undefined
           ? {}

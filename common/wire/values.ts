@@ -26,7 +26,7 @@ export function fromUint64(value: bigint, what: string): number {
 /** A duration or an age: finite and not negative. @throws ClusterduckError INVALID_ARGUMENT */
 export function fromDuration(value: number, what: string): number {
   if (Number.isFinite(value) && value >= 0) return value;
-  throw invalid(`${what} is ${value}, expected milliseconds of at least 0`);
+  throw invalid(`${what} is ${value}, expected at least 0 milliseconds`);
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
@@ -55,5 +55,5 @@ export function fromTexts(texts: readonly string[], countMax = TEXTS_MAX): reado
 }
 
 export function invalid(problem: string): ClusterduckError {
-  return new ClusterduckError("INVALID_ARGUMENT", `Cannot accept the message: ${problem}`);
+  return new ClusterduckError("INVALID_ARGUMENT", `Invalid message: ${problem}`);
 }

@@ -32,14 +32,13 @@ export function addAccessToken(
   if (!makeRoom(accessTokens, TOKENS_MAX, isOver))
     return refused(
       "CONFLICT",
-      `There are ${TOKENS_MAX} access tokens already: revoke some, or wait until they expire`,
+      `The limit of ${TOKENS_MAX} access tokens is reached: revoke some, or wait until they expire`,
     );
-  if (accessTokens.has(token.id))
-    return refused("CONFLICT", `There is an access token "${token.id}" already`);
+  if (accessTokens.has(token.id)) return refused("CONFLICT", `Access token "${token.id}" already exists`);
   accessTokens.set(token.id, { ...token, by, madeAtMs: atMs, revokedAtMs: null });
   if (allows(state, "conditions")) {
     const { id, role, expiresAtMs } = token;
-    const message = `Access token ${id} was made: ${role} until ${new Date(expiresAtMs).toISOString()}`;
+    const message = `Access token ${id} was created with role ${role}; it expires at ${new Date(expiresAtMs).toISOString()}`;
     context.emit({ type: "access.created", message, data: { token: id, role, by } });
   }
   return ACCEPTED;
@@ -62,10 +61,13 @@ export function revokeAccess(
     }
     return ACCEPTED;
   }
-  if (!id.startsWith(SESSION_PREFIX)) return refused("NOT_FOUND", `There is no access token "${id}"`);
+  if (!id.startsWith(SESSION_PREFIX)) return refused("NOT_FOUND", `Access token "${id}" not found`);
   for (const [other, { untilMs }] of revokedSessions) if (untilMs <= atMs) revokedSessions.delete(other);
   if (revokedSessions.size >= REVOKED_SESSIONS_MAX)
-    return refused("CONFLICT", `${REVOKED_SESSIONS_MAX} sessions are revoked already`);
+    return refused(
+      "CONFLICT",
+      `Cannot revoke the session: the limit of ${REVOKED_SESSIONS_MAX} revoked sessions is reached`,
+    );
   revokedSessions.set(id, { untilMs: atMs + SESSION_MAX_MS });
   return ACCEPTED;
 }

@@ -26,7 +26,11 @@ export function agentFound(
   context.state.agents.set(agent.id, { state: "connected", sinceMs, ...agent, ...drain });
   if (!isNews) return ACCEPTED;
   const how =
-    known === undefined ? "is new" : known.bootId === agent.bootId ? "is back" : "has been restarted";
+    known === undefined
+      ? "connected for the first time"
+      : known.bootId === agent.bootId
+        ? "reconnected"
+        : "restarted";
   context.emit({
     type: "agent.found",
     message: `Agent "${agent.id}" on ${agent.host} ${how}`,
@@ -49,7 +53,7 @@ export function agentLost(context: Context, command: Extract<Command, { type: "a
   if (known.bootId !== bootId) {
     return refused(
       "CONFLICT",
-      `Agent "${agentId}" has been restarted since (boot ${known.bootId}, not ${bootId})`,
+      `Agent "${agentId}" has restarted in the meantime (boot ID ${known.bootId}, not ${bootId})`,
     );
   }
   if (known.state === "lost") return ACCEPTED;
@@ -57,7 +61,7 @@ export function agentLost(context: Context, command: Extract<Command, { type: "a
   context.state.agents.set(agentId, { ...known, ...guards, state: "lost", sinceMs: context.atMs });
   context.emit({
     type: "agent.lost",
-    message: `Agent "${agentId}" on ${known.host} is lost: ${cause}`,
+    message: `Agent "${agentId}" on ${known.host} disconnected: ${cause}`,
     data: { agent: agentId, host: known.host, zone: known.zone, cause },
   });
   return ACCEPTED;
@@ -80,7 +84,7 @@ export function removeAgent(
   const known = context.state.agents.get(agentId);
   const hasJoined = isForGood === true && context.state.joinedAgents.has(agentId);
   if (known !== undefined && !isRemovable(context.state, command)) {
-    const message = `Cannot remove agent "${agentId}": it is connected; stop it on ${known.host} first, it counts as lost a few seconds later`;
+    const message = `Cannot remove agent "${agentId}": it is still connected; stop it on ${known.host}, wait a few seconds, and try again`;
     return refused("CONFLICT", message);
   }
   if (hasJoined) context.state.joinedAgents.delete(agentId);
@@ -98,7 +102,7 @@ export function removeAgent(
   for (const [key, { target }] of context.state.deliveries) {
     if (target === agentId) context.state.deliveries.delete(key);
   }
-  const what = nodes.length === 0 ? "" : ` with what it had declared: ${listed(nodes.map(nodeKey))}`;
+  const what = nodes.length === 0 ? "" : ` with the nodes it declared: ${listed(nodes.map(nodeKey))}`;
   context.emit({
     type: "agent.removed",
     message: `Agent "${agentId}" on ${known.host} was removed${what}`,
@@ -109,5 +113,5 @@ export function removeAgent(
 
 function unknownAgent(context: Context, agentId: string): CommandResult {
   const names = listed([...context.state.agents.keys()].sort());
-  return refused("NOT_FOUND", `There is no agent "${agentId}"; there are: ${names}`);
+  return refused("NOT_FOUND", `Agent "${agentId}" not found; known agents: ${names}`);
 }

@@ -1,5 +1,6 @@
 import { nodeKey } from "../../common/model/node.js";
 import type { ClusterConfig, NodeConfig, ReplicatedConfig } from "../../common/config/model.js";
+import { counted } from "../../common/plural.js";
 import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
@@ -31,7 +32,7 @@ export function applyConfig(
   const { state } = context;
   const before = state.config;
   if (command.ifRevision !== null && command.ifRevision !== before.revision) {
-    const message = `Cannot apply the configuration: it was made from revision ${command.ifRevision}, the current one is ${before.revision}`;
+    const message = `Cannot apply the configuration: it is based on revision ${command.ifRevision}, but the current revision is ${before.revision}`;
     return refused("CONFLICT", message);
   }
   const fileHash = command.source === "file" ? command.fileHash : before.fileHash;
@@ -65,7 +66,7 @@ export function applyConfig(
   context.emit({
     type: "config",
     message: [
-      `Configuration of ${count} ${count === 1 ? "cluster" : "clusters"} from ${wordOf(context.by, source)}`,
+      `Applied a configuration with ${counted(count, "cluster")} from ${wordOf(context.by, source)}`,
       ...wordsOf(difference),
       ...Object.values(why),
     ].join("; "),
@@ -101,9 +102,7 @@ export function lossesOf(
     const nodes = clusterNodes(state, name);
     const wanted = clusterConfig({ config: { ...state.config, value: next } }, name);
     if (wanted === undefined) {
-      return [
-        `cluster "${name}"${nodes.length === 0 ? "" : ` with ${nodes.length} ${nodes.length === 1 ? "node" : "nodes"}`}`,
-      ];
+      return [`cluster "${name}"${nodes.length === 0 ? "" : ` with ${counted(nodes.length, "node")}`}`];
     }
     const listed = new Set(wanted.nodes.map(({ addr }) => addr));
     const gone = former.nodes.filter(
@@ -114,7 +113,7 @@ export function lossesOf(
       ({ addr }) => !formerly.has(addr) && !state.nodes.has(nodeKey({ cluster: name, addr })),
     ).length;
     const isMost = (nodes.length - gone.length + added) * 2 < nodes.length;
-    if (isMost) return [`${gone.length} of ${nodes.length} nodes of cluster "${name}"`];
+    if (isMost) return [`${gone.length} of ${counted(nodes.length, "node")} of cluster "${name}"`];
     const primary = missedPrimary(nodes, new Set(gone.map(({ addr }) => addr)));
     return primary === undefined ? [] : [`the primary ${primary.addr} of cluster "${name}"`];
   });
@@ -184,7 +183,7 @@ function applyConfiguredOverlay(
   const isFromText = existing.overlay === null || existing.overlay.kind === before?.kind;
   const node = context.state.nodes.get(nodeKey(existing));
   if (!isFromText || node === undefined) return;
-  overlayNode(context, node, after, after?.reason ?? "by the configuration");
+  overlayNode(context, node, after, after?.reason ?? "changed in the configuration");
 }
 
 function trustAll(context: Context, cluster: ClusterConfig): void {

@@ -70,20 +70,23 @@ export function decodeCommand(payload: Uint8Array, index: number): StampedComman
   if (decoded.v !== VERSION) {
     throw unsupported(
       index,
-      `has format ${JSON.stringify(decoded.v)}; this version applies format ${VERSION}`,
+      `has format ${JSON.stringify(decoded.v)}, but this version supports format ${VERSION}`,
     );
   }
   if (typeof type !== "string" || !Object.hasOwn(KNOWN, type)) {
     throw unsupported(
       index,
-      `has the command type ${JSON.stringify(type)}, which this version does not know`,
+      `has the command type ${JSON.stringify(type)}, which this version does not support`,
     );
   }
   if (typeof decoded.atMs !== "number" || typeof decoded.by !== "string") {
-    throw unsupported(index, "has no stamp");
+    throw unsupported(index, "has no timestamp or no author");
   }
   if (decoded.requestId !== undefined && typeof decoded.requestId !== "string") {
-    throw unsupported(index, `has the request id ${JSON.stringify(decoded.requestId)}, which is no text`);
+    throw unsupported(
+      index,
+      `has the request ID ${JSON.stringify(decoded.requestId)}, which is not a string`,
+    );
   }
   const stored = decoded as StampedCommand;
   return { ...stored, command: migrateCommand(stored.command) };
@@ -91,6 +94,6 @@ export function decodeCommand(payload: Uint8Array, index: number): StampedComman
 
 function unsupported(index: number, problem: string): ClusterduckError {
   return new ClusterduckError("VERSION_UNSUPPORTED", `Cannot apply log entry ${index}: it ${problem}`, {
-    hint: "A newer version of clusterduck wrote it: start that version here",
+    hint: "A newer version of clusterduck wrote this data. Upgrade this coordinator to that version",
   });
 }

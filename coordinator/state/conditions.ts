@@ -55,19 +55,19 @@ function announce(context: Context, condition: ConditionRecord, isOver: boolean)
       isOver
         ? {
             type: "coordinator.found",
-            message: `Coordinator "${coordinator}" takes part again, after ${spanWords(atMs - sinceMs)}`,
+            message: `Coordinator "${coordinator}" is available again after ${spanWords(atMs - sinceMs)}`,
             data: { coordinator, since },
           }
         : {
             type: "coordinator.lost",
-            message: `Coordinator "${coordinator}" takes no part since ${timeWords(sinceMs, atMs)}${why}`,
+            message: `Coordinator "${coordinator}" has been unavailable since ${timeWords(sinceMs, atMs)}${why}`,
             data: { coordinator, since, cause },
           },
     );
     return;
   }
   const { certificate, endsAtMs } = condition;
-  const when = endsAtMs > atMs ? `ends in ${spanWords(endsAtMs - atMs)}` : "has ended";
+  const when = endsAtMs > atMs ? `expires in ${spanWords(endsAtMs - atMs)}` : "has expired";
   const data = { certificate, endsAt: new Date(endsAtMs).toISOString() };
   context.emit(
     isOver

@@ -1,5 +1,6 @@
 import { nodeKey } from "../../common/model/node.js";
 import type { Transition } from "../../common/model/cut.js";
+import { counted } from "../../common/plural.js";
 import { keepLast, MAX_CUTS, MAX_CUTS_PER_NODE } from "./bounds.js";
 import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
@@ -16,7 +17,10 @@ import { heldStateOf } from "./state.js";
 export function applyCut(context: Context, command: Extract<Command, { type: "cut" }>): CommandResult {
   const { index, term, atMs } = context;
   if (command.term !== undefined && command.term !== term) {
-    return refused("CONFLICT", `The cut was decided in term ${command.term}, and it is term ${term} now`);
+    return refused(
+      "CONFLICT",
+      `The decision is outdated: it was made in term ${command.term}, and the current term is ${term}`,
+    );
   }
   const applied: Transition[] = [];
   for (const transition of command.transitions) {
@@ -27,7 +31,7 @@ export function applyCut(context: Context, command: Extract<Command, { type: "cu
   }
   if (applied.length === 0) {
     const count = command.transitions.length;
-    const message = `None of the cut's ${count} transitions fits: their nodes have changed or are gone`;
+    const message = `The decision is outdated (${counted(count, "state change")}): its nodes have changed or were removed`;
     return refused("CONFLICT", message);
   }
   context.state.cuts.push({ index, term, atMs, transitions: applied });
@@ -105,8 +109,8 @@ function changeWords(node: NodeRecord, transition: Transition, role: NodeRecord[
   const words = why === "" ? "" : `: ${why}`;
   if (from !== to) return `${from} → ${to}${words}`;
   if (node.isConclusive !== isConclusive)
-    return `${to}, now ${isConclusive ? "certain" : "doubtful"}${words}`;
+    return `${to}, now ${isConclusive ? "conclusive" : "inconclusive"}${words}`;
   const { ip = node.ip } = transition;
-  if (ip !== undefined && ip !== node.ip) return `${to}, now at ${ip}`;
+  if (ip !== undefined && ip !== node.ip) return `${to}, now resolves to ${ip}`;
   return role === null ? `${to}${words}` : `${to}, now ${role}${words}`;
 }

@@ -1,5 +1,5 @@
 /** The events and trigger runs that report a change of the primary. */
-import { failoverText } from "../../common/failover-text.js";
+import { failoverText, formatBytes } from "../../common/failover-text.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Context } from "./context.js";
 import { failoverReport } from "./failover-report.js";
@@ -11,7 +11,7 @@ export function reportBegin(context: Context, record: FailoverRecord): void {
   if (!allows(context.state, "conditions")) return;
   const { id, cluster, from, to, by } = record;
   emit(context, "failover.started", record, {
-    message: `${to} is to become the primary of "${cluster}"${inPlaceOf(from)}`,
+    message: `Promoting ${to} to primary of "${cluster}"${inPlaceOf(from)}`,
     data: { id, from, to, by },
   });
 }
@@ -26,7 +26,7 @@ export function reportEnd(
   const note = end.note === "" ? "" : `: ${end.note}`;
   emit(context, "failover", record, {
     message: end.isDone
-      ? `${to} is the primary of "${cluster}" now${inPlaceOf(from)}${note}`
+      ? `${to} is now the primary of "${cluster}"${inPlaceOf(from)}${note}`
       : `${to} did not become the primary of "${cluster}"${note}`,
     data: { id, from, to, ...end },
   });
@@ -34,7 +34,7 @@ export function reportEnd(
   const failover = failoverReport(state, record);
   const primary = state.nodes.get(nodeKey({ cluster, addr: to }));
   if (isNewPrimary && primary !== undefined && allows(state, "primaryTriggers")) {
-    const cause = `it leads now${inPlaceOf(from)}`;
+    const cause = `new primary${inPlaceOf(from)}`;
     const node = { cluster, addr: to, from: primary.state, to: primary.state, cause };
     const details = allows(state, "failoverReports") ? { failover } : {};
     createRuns(context, [{ type: "primary", cluster, node, ...details }]);
@@ -59,7 +59,7 @@ export function reportLoss(
   const isRepeat = allows(state, "failoverReports") && lostBytes === before.lostBytes;
   if ((lostBytes === 0 || isRepeat) && backup === undefined) return;
   emit(context, "failover", record, {
-    message: `${lostBytes} bytes of writes never reached ${to}, and are lost`,
+    message: `${formatBytes(lostBytes)} of writes never reached ${to}`,
     data: { id, ...(lostBytes === 0 ? {} : { lostBytes }), ...(backup === undefined ? {} : { backup }) },
   });
   if (record.end !== null) createFailoverRuns(context, failoverReport(state, record));

@@ -31,10 +31,10 @@ export function beginFailover(
 ): CommandResult {
   const { state, index, atMs, by } = context;
   if (!state.nodes.has(nodeKey({ cluster, addr: to })))
-    return refused("NOT_FOUND", `No node ${to} in cluster "${cluster}"`);
+    return refused("NOT_FOUND", `Node ${to} not found in cluster "${cluster}"`);
   const other = failoverUnderWay(state, cluster);
   if (other !== undefined) {
-    const message = `Cluster "${cluster}" is changing its primary already, to ${other.to}`;
+    const message = `Cluster "${cluster}" is already changing its primary to ${other.to}`;
     return refused("CONFLICT", message);
   }
   const id = String(index);
@@ -73,7 +73,8 @@ export function endFailover(
 ): CommandResult {
   const { state, atMs, index } = context;
   const known = state.failovers.get(id);
-  if (known === undefined || known.end !== null) return refused("CONFLICT", `Failover ${id} is over already`);
+  if (known === undefined || known.end !== null)
+    return refused("CONFLICT", `Failover ${id} has already ended`);
   const { cluster, to } = known;
   const isNewPrimary = to !== primaryRecord(state, cluster)?.to;
   const place = allows(state, "failoverEnds") ? { index } : {};
@@ -96,7 +97,7 @@ export function noteFailover(
 ): CommandResult {
   const { state } = context;
   const known = state.failovers.get(id);
-  if (known === undefined) return refused("NOT_FOUND", `Failover ${id} is not known any more`);
+  if (known === undefined) return refused("NOT_FOUND", `Failover ${id} is not in the failover history`);
   const all = [...(known.steps ?? []), ...steps].slice(0, MAX_FAILOVER_STEPS);
   state.failovers.set(id, {
     ...known,

@@ -85,6 +85,8 @@ export const SINCE = {
   failoverReports: 15,
   /** Incidents count healthy nodes as the status does. */
   healthyCounts: 15,
+  /** An open incident sends an update when a node fails that its last message did not cover. */
+  incidentUpdates: 15,
 } as const;
 
 export type Feature = keyof typeof SINCE;
@@ -114,7 +116,7 @@ export function levelRefusal(
   const { level } = state.featureLevel;
   if (levelOf(member) >= level) return null;
   const version = requiredVersion(state.featureLevel);
-  const message = `Coordinator "${member.id}" is of version ${member.version} (feature level ${levelOf(member)}), but the other coordinators require feature level ${level} with version ${version}: start version ${version} or a newer one there`;
+  const message = `Coordinator "${member.id}" runs version ${member.version} (feature level ${levelOf(member)}), but the other coordinators require feature level ${level}: upgrade it to version ${version} or newer`;
   return refused("VERSION_UNSUPPORTED", message);
 }
 
@@ -125,8 +127,8 @@ export function assertKnown(required: FeatureLevel): void {
   const version = requiredVersion(required);
   throw new ClusterduckError(
     "VERSION_UNSUPPORTED",
-    `Cannot take part with version ${VERSION} (feature level ${FEATURE_LEVEL}): this data directory's tier went on to feature level ${level} with version ${version}, which older ones cannot follow`,
-    { hint: `Start version ${version} or a newer one here` },
+    `Cannot run version ${VERSION} (feature level ${FEATURE_LEVEL}): the coordinators' data requires feature level ${level}, from version ${version}`,
+    { hint: `Upgrade this coordinator to version ${version} or newer` },
   );
 }
 

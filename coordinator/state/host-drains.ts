@@ -47,8 +47,8 @@ export function planDrain(state: DrainState, agentId: string, nodes: readonly No
     taken.push(node);
     if (!isActive(node) || (!isLeading && others.some((each) => canServe(state, each)))) continue;
     const words = isLeading
-      ? `would have no primary: no node elsewhere can take over from`
-      : "would have no node left but";
+      ? "would have no primary: no replica on another host can take over from"
+      : "would have no nodes in rotation without";
     const key = `cluster "${node.cluster}" ${words}`;
     lost.set(key, [...(lost.get(key) ?? []), node.addr]);
   }
@@ -89,9 +89,9 @@ export function drainAgent(
 ): CommandResult {
   const { state, atMs, by } = context;
   const agent = state.agents.get(agentId);
-  if (agent === undefined) return refused("NOT_FOUND", `There is no agent "${agentId}"`);
+  if (agent === undefined) return refused("NOT_FOUND", `Agent "${agentId}" not found`);
   if (untilMs !== null && untilMs <= atMs)
-    return refused("INVALID_ARGUMENT", `Cannot drain agent "${agentId}": its time is over before it begins`);
+    return refused("INVALID_ARGUMENT", `Cannot drain agent "${agentId}": the end time is in the past`);
   const { taken, leading, losses } = planDrain(state, agentId, nodes);
   // Judged here, as others may drain other hosts at the same moment.
   if (losses.length > 0 && !isForced) return refused("CONFLICT", lossWords(agentId, losses));
@@ -103,7 +103,7 @@ export function drainAgent(
   const why = reason === "" ? "" : `: ${reason}`;
   context.emit({
     type: "agent.drained",
-    message: `The host of agent "${agentId}" is emptied of ${listed(all)}${why}`,
+    message: `Draining the host of agent "${agentId}" (nodes: ${listed(all)})${why}`,
     data: { agent: agentId, host: agent.host, nodes: all, reason, by },
   });
   return ACCEPTED;
@@ -122,7 +122,7 @@ export function noteHandOver(
   const key = nodeKey(node);
   const agent = state.agents.get(agentId);
   if (agent?.drain === undefined || !Object.hasOwn(agent.drain.waiting, key))
-    return refused("CONFLICT", `Agent "${agentId}" does not wait for ${key} any more`);
+    return refused("CONFLICT", `The drain of agent "${agentId}" is not waiting for a switchover of ${key}`);
   const { [key]: _before, ...others } = agent.drain.waiting;
   const waiting = problem === "" ? others : { ...others, [key]: problem };
   const changed = { ...agent, drain: { ...agent.drain, waiting } };
@@ -143,7 +143,7 @@ export function undrainAgent(
   const agent = state.agents.get(agentId);
   if (agent?.drain === undefined) return refused("CONFLICT", `The host of agent "${agentId}" is not drained`);
   if (ifUntilMs !== undefined && agent.drain.untilMs !== ifUntilMs)
-    return refused("CONFLICT", `The host of agent "${agentId}" is drained for another time by now`);
+    return refused("CONFLICT", `The drain of agent "${agentId}" now has a different end time`);
   const { drain: _ended, ...rest } = agent;
   state.agents.set(agentId, rest);
   const taken = [...state.nodes.values()].filter(({ overlay }) => overlay?.host === agentId);
@@ -151,7 +151,7 @@ export function undrainAgent(
   const nodes = taken.map(nodeKey).sort();
   context.emit({
     type: "agent.undrained",
-    message: `The host of agent "${agentId}" has ${listed(nodes)} back`,
+    message: `The drain of agent "${agentId}" has ended (nodes enabled: ${listed(nodes)})`,
     data: { agent: agentId, host: agent.host, nodes, by },
   });
   return ACCEPTED;

@@ -5,7 +5,7 @@
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { IncidentTimes, TriggerConfig } from "../../common/config/model.js";
 import type { Casualty, IncidentPhase } from "../../common/model/incident.js";
-import { incidentWords } from "../../common/incident-words.js";
+import { toldWords } from "../../common/incident-words.js";
 import { MAX_INCIDENTS, MAX_INCIDENT_NEWS } from "./bounds.js";
 import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
@@ -62,12 +62,17 @@ export function acknowledgeIncident(
 ): CommandResult {
   const { state, atMs, by } = context;
   const incident = state.incidents.get(id);
-  if (incident === undefined) return refused("NOT_FOUND", `There is no incident ${id} (any more)`);
-  if (incident.closedAtMs !== null) return refused("CONFLICT", `Incident ${id} is over`);
+  if (incident === undefined) return refused("NOT_FOUND", `Incident ${id} not found`);
+  if (incident.closedAtMs !== null) return refused("CONFLICT", `Incident ${id} is already resolved`);
   // Who looks after it knows how it is.
   const now = incident.clusters.map(({ name }) => casualtyOf(state, name, clusterNodes(state, name)));
   tell(context, { ...incident, acknowledged: { by, atMs, untilMs } }, "acknowledged", now);
   return ACCEPTED;
+}
+
+/** The clusters of an incident that are affected now. Its record holds each one at its worst instead. */
+export function affectedClusters(state: StateView, { clusters }: IncidentRecord): readonly Casualty[] {
+  return clusters.map(({ name }) => casualtyOf(state, name, clusterNodes(state, name))).filter(isHurt);
 }
 
 function openIncidents({ incidents }: Pick<StateView, "incidents">): readonly IncidentRecord[] {
@@ -106,7 +111,9 @@ function advance(context: Context, before: IncidentRecord, lookAt: LookAt): void
   const now = before.clusters.map(({ name }) => lookAt(name));
   const isWell = !now.some(isHurt);
   const toldOf = ({ name }: Casualty): number => before.told[name] ?? 0;
-  const worse = now.filter((each) => gravityOf(each) > toldOf(each)).map(gravityOf);
+  const worse = now
+    .filter((each) => gravityOf(each) > toldOf(each) || hasUnreportedFailures(before, each))
+    .map(gravityOf);
   const [first = before.clusters[0], ...others] = before.clusters.map((worst, at) => worseOf(worst, now[at]));
   // Every planned change of a primary leaves replicas unwell for a moment: a death soon after that did not begin then.
   const isAnew =
@@ -128,6 +135,7 @@ function advance(context: Context, before: IncidentRecord, lookAt: LookAt): void
     told: isWell
       ? before.told
       : Object.fromEntries(now.map((each) => [each.name, Math.min(toldOf(each), gravityOf(each))])),
+    ...(before.reported === undefined || isWell ? {} : { reported: afterRecovery(before, now) }),
   };
   state.incidents.set(incident.id, incident);
   if (incident.wellSinceMs !== null) {
@@ -142,6 +150,34 @@ function advance(context: Context, before: IncidentRecord, lookAt: LookAt): void
         ? tell(context, incident, "worse", now)
         : incident;
   if (dueSteps(state, told).unacknowledged <= atMs) tell(context, told, "unacknowledged", now);
+}
+
+/** Each new failure counts while a message can name them all. Beyond that only a doubling does, to limit the messages. */
+function hasUnreportedFailures(incident: IncidentRecord, { name, lost, examples }: Casualty): boolean {
+  const last = lastReported(incident, name);
+  if (last === undefined) return false;
+  if (lost > EXAMPLES) return lost >= 2 * last.lost;
+  return last.lost <= EXAMPLES && examples.some(({ addr }) => !last.addrs.includes(addr));
+}
+
+type Reported = NonNullable<IncidentRecord["reported"]>;
+
+/** Lowers the baseline as a large outage recovers. Otherwise its size would hide new failures until the incident ends. */
+function afterRecovery(incident: IncidentRecord, now: readonly Casualty[]): Reported {
+  const recovering = now.filter(
+    ({ name, lost }) => (lastReported(incident, name)?.lost ?? 0) > Math.max(lost, EXAMPLES),
+  );
+  return { ...incident.reported, ...reportedOf(recovering) };
+}
+
+function lastReported({ reported = {} }: IncidentRecord, cluster: string): Reported[string] | undefined {
+  return Object.hasOwn(reported, cluster) ? reported[cluster] : undefined;
+}
+
+function reportedOf(clusters: readonly Casualty[]): Reported {
+  return Object.fromEntries(
+    clusters.map(({ name, lost, examples }) => [name, { lost, addrs: examples.map(({ addr }) => addr) }]),
+  );
 }
 
 function close(context: Context, incident: IncidentRecord, wellSinceMs: number): void {
@@ -225,13 +261,14 @@ function tell(
     ...(isStanding
       ? { worse: null, told: Object.fromEntries(now.map((each) => [each.name, gravityOf(each)])) }
       : {}),
+    ...(isStanding && allows(state, "incidentUpdates") ? { reported: reportedOf(now) } : {}),
     news: [...roomFor(incident.news), { phase, atMs, triggers: triggers.map((trigger) => trigger.id) }],
   };
   state.incidents.set(id, told);
   const cluster = homeOf(state, incident);
   // To each cluster its own: not everybody may hear of the others.
   for (const each of news.clusters) {
-    const message = incidentWords({ ...news, clusters: [each] }, atMs).text;
+    const message = toldWords({ ...news, clusters: [each] }, atMs).text;
     context.emit({ type: "incident", cluster: each.name, message, data: { id, phase } });
   }
   createIncidentRuns(context, { cluster, triggers, news });

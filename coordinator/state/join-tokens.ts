@@ -1,3 +1,4 @@
+import { counted } from "../../common/plural.js";
 import { makeRoom } from "./bounds.js";
 import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
@@ -8,7 +9,7 @@ import type { CommandResult, JoinTokenRecord, MemberRecord } from "./model.js";
 /** So long after a token's end it is still listed, milliseconds: whoever wonders who used it looks within days. */
 const KEPT_MS = 7 * 86_400_000;
 const TOKENS_MAX = 1_000;
-const HINT = "make another one: duckctl tokens create ID";
+const HINT = "create a new one with duckctl tokens create ID";
 
 /** Whom it lets in. */
 export function describeJoiner({
@@ -17,7 +18,7 @@ export function describeJoiner({
 }: Pick<JoinTokenRecord, "coordinatorId" | "agents">): string {
   return agents === undefined
     ? `coordinator "${coordinatorId}"`
-    : `agents called "${agents.names}" (at most ${agents.uses})`;
+    : `up to ${counted(agents.uses, "agent")} named "${agents.names}"`;
 }
 
 export function setJoinSecret(
@@ -40,15 +41,15 @@ export function addJoinToken(
   if (!makeRoom(state.joinTokens, TOKENS_MAX, isOver))
     return refused(
       "CONFLICT",
-      `There are ${TOKENS_MAX} join tokens already: revoke some, or wait until they expire`,
+      `The limit of ${TOKENS_MAX} join tokens is reached: revoke some, or wait until they expire`,
     );
   const { id, coordinatorId, expiresAtMs, agents } = token;
-  if (state.joinTokens.has(id)) return refused("CONFLICT", `There is a join token "${id}" already`);
+  if (state.joinTokens.has(id)) return refused("CONFLICT", `Join token "${id}" already exists`);
   const made = { id, coordinatorId, by, madeAtMs: atMs, expiresAtMs, end: null };
   state.joinTokens.set(id, agents === undefined ? made : { ...made, agents });
   context.emit({
     type: "token.created",
-    message: `A join token for ${describeJoiner(token)} was made; it works until ${dateOf(expiresAtMs)}`,
+    message: `A join token for ${describeJoiner(token)} was created; it expires at ${dateOf(expiresAtMs)}`,
     data: { token: id, coordinator: coordinatorId, by },
   });
   return ACCEPTED;
@@ -61,15 +62,15 @@ export function revokeJoinToken(
 ): CommandResult {
   const { state, atMs, by } = context;
   const token = state.joinTokens.get(tokenId);
-  if (token === undefined) return refused("NOT_FOUND", `There is no join token "${tokenId}"`);
+  if (token === undefined) return refused("NOT_FOUND", `Join token "${tokenId}" not found`);
   if (token.end?.kind === "used") {
     const [used, remedy] =
       token.agents === undefined
         ? [
             wasUsed(token),
-            `duckctl coordinators remove ${token.coordinatorId} takes that coordinator out again`,
+            `to remove that coordinator, run duckctl coordinators remove ${token.coordinatorId}`,
           ]
-        : ["has let in all that it was for", "duckctl agents remove AGENT takes one out again"];
+        : ["has no uses left", "to remove an agent, run duckctl agents remove AGENT"];
     return refused("CONFLICT", `Cannot revoke join token "${tokenId}": it ${used}; ${remedy}`);
   }
   if (token.end !== null) return ACCEPTED;
@@ -90,7 +91,8 @@ export function tokenRefusal(
   known: MemberRecord | undefined,
 ): CommandResult | null {
   const token = state.joinTokens.get(id);
-  if (token === undefined) return refused("NOT_ADMITTED", `This tier does not know the join token: ${HINT}`);
+  if (token === undefined)
+    return refused("NOT_ADMITTED", `The coordinators do not know this join token: ${HINT}`);
   if (token.coordinatorId !== member.id)
     return refused("NOT_ADMITTED", `The join token is for coordinator "${token.coordinatorId}"`);
   if (token.end?.kind === "revoked") {
@@ -101,7 +103,7 @@ export function tokenRefusal(
     const isRepeated = known?.removedAtMs === null && known.diskId === member.diskId;
     return isRepeated
       ? null
-      : refused("NOT_ADMITTED", `The join token ${wasUsed(token)}, and it works once: ${HINT}`);
+      : refused("NOT_ADMITTED", `The join token is single-use and ${wasUsed(token)}: ${HINT}`);
   }
   if (token.expiresAtMs <= atMs)
     return refused("NOT_ADMITTED", `The join token expired at ${dateOf(token.expiresAtMs)}: ${HINT}`);
@@ -115,7 +117,7 @@ export function spend({ state, atMs, by }: Context, id: string): void {
 }
 
 function wasUsed({ coordinatorId, end }: JoinTokenRecord): string {
-  return `was used already, by coordinator "${coordinatorId}" at ${dateOf(end?.atMs ?? 0)}`;
+  return `was already used by coordinator "${coordinatorId}" at ${dateOf(end?.atMs ?? 0)}`;
 }
 
 function dateOf(atMs: number): string {

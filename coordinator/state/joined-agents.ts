@@ -1,4 +1,5 @@
 import { matchesName } from "../../common/name-pattern.js";
+import { counted } from "../../common/plural.js";
 import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
@@ -9,7 +10,7 @@ import type { AgentCertificate, CommandResult, JoinTokenRecord, StateView } from
  * lasts and nobody has removed the agent.
  */
 
-const HINT = "make another one: duckctl agents add";
+const HINT = "create a new join token with duckctl agents add";
 
 /** At most: nobody fills the log with certificates. Milliseconds. */
 const RENEWED_EVERY_MS = 86_400_000;
@@ -47,9 +48,9 @@ export function refusalToCertify(
   if (isAmong(known, certificate.fingerprint)) return null;
   if ("certificate" in shown) {
     if (!isAmong(known, shown.certificate))
-      return `Agent "${agentId}" is not known by the certificate that it has: ${HINT}`;
+      return `The certificate of agent "${agentId}" is not registered with the coordinators: ${HINT}`;
     const isSoon = known.some(({ endsAtMs }) => certificate.endsAtMs < endsAtMs + RENEWED_EVERY_MS);
-    return isSoon ? `Agent "${agentId}" has renewed its certificate within the last day` : null;
+    return isSoon ? `Agent "${agentId}" has already renewed its certificate in the last 24 hours` : null;
   }
   return (
     tokenRefusal(state.joinTokens.get(shown.token), agentId, atMs) ??
@@ -62,15 +63,16 @@ function isAmong(certificates: readonly AgentCertificate[], wanted: string): boo
 }
 
 function tokenRefusal(token: JoinTokenRecord | undefined, agentId: string, atMs: number): string | null {
-  if (token?.agents === undefined) return `This tier does not know the join token: ${HINT}`;
+  if (token?.agents === undefined) return `The coordinators do not know this join token: ${HINT}`;
   const { end, expiresAtMs, agents } = token;
   if (end?.kind === "revoked")
     return `The join token was revoked at ${new Date(end.atMs).toISOString()}: ${HINT}`;
-  if (end !== null) return `The join token has let in all agents that it was for (${agents.uses}): ${HINT}`;
+  if (end !== null)
+    return `The join token has no uses left (it was valid for ${counted(agents.uses, "agent")}): ${HINT}`;
   if (expiresAtMs <= atMs) return `The join token expired at ${new Date(expiresAtMs).toISOString()}: ${HINT}`;
   return matchesName(agents.names, agentId)
     ? null
-    : `The join token is for agents called "${agents.names}", and this one calls itself "${agentId}"`;
+    : `The join token is for agents named "${agents.names}", but this agent's ID is "${agentId}"`;
 }
 
 /** Also one whose certificate an authority has signed has its name for itself. */
@@ -81,8 +83,8 @@ function nameRefusal(
 ): string | null {
   const known = agents.get(agentId);
   if (known === undefined && !hasJoined) return null;
-  const where = known === undefined ? "" : `, on ${known.host}`;
-  return `There is an agent "${agentId}" already${where}: choose another name with --id; or, if that one is no more, duckctl agents remove ${agentId}`;
+  const where = known === undefined ? "" : ` on ${known.host}`;
+  return `Agent "${agentId}" already exists${where}: choose another ID with --id, or remove the old agent with duckctl agents remove ${agentId}`;
 }
 
 function use(

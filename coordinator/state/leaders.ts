@@ -19,12 +19,12 @@ export function noteLeader(
   const before = state.leader;
   if (before?.term === term) return ACCEPTED;
   state.leader = { id: leaderId, term, sinceMs, isOutageTold: false };
-  const since = `since ${timeWords(sinceMs, context.atMs)}`;
+  const since = `at ${timeWords(sinceMs, context.atMs)}`;
   const why = reason === "" ? "" : `: ${reason}`;
-  const after = before === null ? "" : before.id === leaderId ? ", as before" : `, after "${before.id}"`;
+  const after = before === null ? "" : before.id === leaderId ? ", as before" : `, replacing "${before.id}"`;
   context.emit({
     type: "leader",
-    message: `Coordinator "${leaderId}" leads ${since} (term ${term})${after}${why}`,
+    message: `Coordinator "${leaderId}" was elected leader ${since} (term ${term})${after}${why}`,
     data: { coordinator: leaderId, since: new Date(sinceMs).toISOString(), before: before?.id ?? "", reason },
   });
   return ACCEPTED;
@@ -50,7 +50,7 @@ export function noteOutage(
   const who = missing.map(({ id, fromMs: from, untilMs }) => `"${id}" ${words(from, untilMs)}`);
   context.emit({
     type: "majority",
-    message: `No majority ${words(fromMs, leader.sinceMs)}: nothing was decided; missing: ${who.join(", ")}`,
+    message: `No quorum ${words(fromMs, leader.sinceMs)}, so no decisions were made; unavailable coordinators: ${who.join(", ")}`,
     data: {
       from: new Date(fromMs).toISOString(),
       until: new Date(leader.sinceMs).toISOString(),
@@ -72,5 +72,8 @@ function dataOf({ id, fromMs, untilMs }: Absence) {
 }
 
 function overtaken({ term }: Context, told: number): CommandResult {
-  return refused("CONFLICT", `That was told in term ${told}, and it is term ${term} now`);
+  return refused(
+    "CONFLICT",
+    `The report is outdated: it was made in term ${told}, and the current term is ${term}`,
+  );
 }

@@ -267,7 +267,10 @@ function execute(context: Context, command: Command): CommandResult {
 function initialise(context: Context, clusterId: string): CommandResult {
   const { state } = context;
   if (state.clusterId !== "" && state.clusterId !== clusterId) {
-    return refused("CONFLICT", `Cannot initialise as ${clusterId}: this tier is ${state.clusterId}`);
+    return refused(
+      "CONFLICT",
+      `Cannot initialize the coordinators with ID ${clusterId}: they already have ID ${state.clusterId}`,
+    );
   }
   state.clusterId = clusterId;
   return ACCEPTED;

@@ -28,7 +28,7 @@ export function setMember(
   const { id, raftAddress, version } = member;
   context.emit({
     type: "coordinator.added",
-    message: `Coordinator "${id}" at ${raftAddress} is a member of the tier`,
+    message: `Coordinator "${id}" at ${raftAddress} was added`,
     data: { coordinator: id, raftAddress, version, by: context.by },
   });
   return ACCEPTED;
@@ -42,7 +42,7 @@ export function removeMember(
   const { state, atMs } = context;
   const known = state.members.get(memberId);
   if (known === undefined) {
-    const message = `There is no coordinator "${memberId}"; there are: ${listed(currentIds(context))}`;
+    const message = `Coordinator "${memberId}" not found; known coordinators: ${listed(currentIds(context))}`;
     return refused("NOT_FOUND", message);
   }
   if (known.removedAtMs !== null) return ACCEPTED;
@@ -50,7 +50,7 @@ export function removeMember(
   forgetConditionsOf(state, memberId);
   context.emit({
     type: "coordinator.removed",
-    message: `Coordinator "${memberId}" at ${known.raftAddress} was removed from the tier`,
+    message: `Coordinator "${memberId}" at ${known.raftAddress} was removed`,
     data: { coordinator: memberId, raftAddress: known.raftAddress, by: context.by },
   });
   return ACCEPTED;
@@ -61,14 +61,14 @@ function refusalOf(
   member: Pick<MemberRecord, "id" | "diskId">,
   isLeader: boolean,
 ): CommandResult | null {
-  const remedy = "give the new one another id (coordinator: id: …)";
+  const remedy = "set a different coordinator.id on the new coordinator";
   if (known.removedAtMs !== null) {
     const when = new Date(known.removedAtMs).toISOString();
-    const message = `Coordinator id "${known.id}" belonged to one that was removed at ${when}, and no id is used twice: ${remedy}`;
+    const message = `Coordinator "${known.id}" was removed at ${when}, and its ID cannot be reused: ${remedy}`;
     return refused("CONFLICT", message);
   }
   if (known.diskId === member.diskId || isLeader) return null;
-  const message = `Coordinator "${known.id}" is a member already, with another data directory; one that lost its disk forgot which votes it gave, and may not come back under its old id: remove it (duckctl coordinators remove ${known.id}), then ${remedy} and let it join`;
+  const message = `Coordinator "${known.id}" already exists with a different data directory. A coordinator that lost its data cannot rejoin under its old ID, because it could vote twice. Run duckctl coordinators remove ${known.id}, ${remedy}, and join again`;
   return refused("CONFLICT", message);
 }
 

@@ -444,6 +444,8 @@ export type IncidentRecord = {
   readonly closedAtMs: number | null;
   /** How grave it was, by cluster, when somebody was told last. */
   readonly told: Readonly<Record<string, number>>;
+  /** By cluster, the failed nodes that the last message counted and named. Absent in older records. */
+  readonly reported?: Readonly<Record<string, { readonly lost: number; readonly addrs: readonly string[] }>>;
   /** It is graver than was told; null: it is not. */
   readonly worse: { readonly sinceMs: number; readonly isNobodyLeft: boolean } | null;
   /** Which triggers were told, and why. Oldest first. */

@@ -48,7 +48,7 @@ export function newNode(context: Context, wish: NewNode): NodeRecord {
   };
 }
 
-export const UNCHECKED_CAUSE = "the cluster has no checks and passes without them";
+export const UNCHECKED_CAUSE = "the cluster has no health checks, and pass_without_checks is set";
 
 export function passesWithoutChecks(cluster: ClusterConfig): boolean {
   return cluster.checks.length === 0 && cluster.passWithoutChecks;
@@ -82,7 +82,7 @@ export function addNode(context: Context, command: Of<"addNode">): CommandResult
   const existing = state.nodes.get(nodeKey(node));
   if (existing !== undefined) {
     if (command.isIdempotent && sameAttributes(existing.attributes, attributes)) return ACCEPTED;
-    const message = `Cannot add node "${node.addr}": cluster "${node.cluster}" has it already, from the ${sourceText(existing)}`;
+    const message = `Cannot add node "${node.addr}": it already exists in cluster "${node.cluster}" (source: ${sourceText(existing)})`;
     return refused("CONFLICT", message);
   }
   context.addNode(
@@ -128,7 +128,7 @@ function declareNode(
   node: NodeRef & { readonly attributes: NodeAttributes },
 ): void {
   const { addr } = node;
-  const { attributes, overlay: own } = readWish(node.attributes, `says agent "${agentId}"`);
+  const { attributes, overlay: own } = readWish(node.attributes, `as declared by agent "${agentId}"`);
   const agent = context.state.agents.get(agentId);
   const overlay = own ?? (agent === undefined ? null : hostOverlay(agent));
   const cluster = clusterConfig(context.state, node.cluster);
@@ -165,10 +165,10 @@ export function setOverlay(context: Context, command: Of<"setOverlay">): Command
   const existing = context.state.nodes.get(nodeKey(node));
   if (existing === undefined) return unknownNode(context.state, "change", node);
   if (ifUntilMs !== undefined && existing.overlay?.untilMs !== ifUntilMs) {
-    return refused("CONFLICT", `Node "${node.addr}" has no overlay any more that ends at ${ifUntilMs}`);
+    return refused("CONFLICT", `The override of node "${node.addr}" was changed or removed in the meantime`);
   }
   if (overlay !== null && overlay.untilMs !== null && overlay.untilMs <= context.atMs) {
-    const message = `Cannot set ${overlay.kind} on node "${node.addr}": its end (${overlay.untilMs}) is not after now (${context.atMs})`;
+    const message = `Cannot set ${overlay.kind} on node "${node.addr}": the end time is in the past`;
     return refused("INVALID_ARGUMENT", message);
   }
   overlayNode(context, existing, overlay, overlay?.reason ?? "");
@@ -186,7 +186,7 @@ export function hostOverlay({ id, host, drain }: Pick<AgentRecord, "id" | "host"
 export function overlayNode(context: Context, node: NodeRecord, overlay: Overlay | null, why: string): void {
   if (stableJson(node.overlay) === stableJson(overlay)) return;
   context.replaceNode({ ...node, overlay });
-  const what = overlay === null ? `no longer ${node.overlay?.kind ?? ""}` : overlay.kind;
+  const what = overlay === null ? `override removed (was ${node.overlay?.kind ?? ""})` : overlay.kind;
   context.emit({
     type: "overlay",
     cluster: node.cluster,
@@ -203,7 +203,7 @@ export function sameAttributes(a: NodeAttributes, b: NodeAttributes): boolean {
 function addressProblem(addr: string): string | null {
   try {
     const canonical = canonicalAddress(addr);
-    return canonical === addr ? null : `Address "${addr}" must be written "${canonical}"`;
+    return canonical === addr ? null : `Address "${addr}" must be written as "${canonical}"`;
   } catch (thrown) {
     return messageOf(thrown);
   }
@@ -216,7 +216,7 @@ function sourceText(node: NodeRecord): string {
 
 function unknownCluster(state: State, action: string, cluster: string): CommandResult {
   const known = listed(Object.keys(state.config.value.clusters).sort());
-  return refused("NOT_FOUND", `Cannot ${action}: there is no cluster "${cluster}"; there are: ${known}`);
+  return refused("NOT_FOUND", `Cannot ${action}: cluster "${cluster}" not found; known clusters: ${known}`);
 }
 
 function unknownNode(state: State, action: string, node: NodeRef): CommandResult {
@@ -225,6 +225,6 @@ function unknownNode(state: State, action: string, node: NodeRef): CommandResult
   }
   const known: string[] = [];
   for (const each of state.nodes.values()) if (each.cluster === node.cluster) known.push(each.addr);
-  const message = `Cannot ${action} node "${node.addr}": cluster "${node.cluster}" has: ${listed(known.sort())}`;
+  const message = `Cannot ${action} node "${node.addr}": not found in cluster "${node.cluster}"; known nodes: ${listed(known.sort())}`;
   return refused("NOT_FOUND", message);
 }

@@ -104,15 +104,15 @@ export function startServer(context: Context, command: Of<"startServer">): Comma
   const { state, index, atMs } = context;
   const { cluster, agentId, isSpare, reason, besides } = command;
   if (clusterConfig(state, cluster) === undefined)
-    return refused("NOT_FOUND", `Cannot start a server for cluster "${cluster}": there is none`);
+    return refused("NOT_FOUND", `Cannot start a server: cluster "${cluster}" not found`);
   const known = poolServersOf(state, cluster).map(({ id }) => id);
   if (known.join() !== besides.join())
-    return refused("CONFLICT", `The pool of cluster "${cluster}" has changed meanwhile`);
+    return refused("CONFLICT", `The pool of cluster "${cluster}" has changed in the meantime`);
   const id = String(index);
   const what = { id, cluster, agentId, isSpare, command: command.command };
   const server = { ...what, addr: "", error: "", phase: "starting", sinceMs: atMs } as const;
   state.poolServers.set(id, server);
-  tell(context, server, `Agent "${agentId}" starts ${command.command}: ${reason}`);
+  tell(context, server, `Agent "${agentId}" is starting server ${command.command}: ${reason}`);
   return ACCEPTED;
 }
 
@@ -121,7 +121,7 @@ export function noteServer(context: Context, { id, addr }: Of<"noteServer">): Co
   if (known === undefined || !isWanted(known)) return notWanted(id);
   const server = { ...known, addr, phase: "serving", sinceMs: context.atMs } as const;
   context.state.poolServers.set(id, server);
-  tell(context, server, `${known.command} serves at ${addr}`);
+  tell(context, server, `Server ${known.command} is running at ${addr}`);
   return ACCEPTED;
 }
 
@@ -130,7 +130,7 @@ export function missServer(context: Context, { id, reason }: Of<"missServer">): 
   if (known?.phase !== "serving") return notWanted(id);
   const server = { ...known, phase: "missing", sinceMs: context.atMs } as const;
   context.state.poolServers.set(id, server);
-  tell(context, server, `${known.command} at ${known.addr} is missed: ${reason}`);
+  tell(context, server, `Server ${known.command} at ${known.addr} is missing: ${reason}`);
   return ACCEPTED;
 }
 
@@ -140,7 +140,7 @@ export function stopServer(context: Context, { id, reason, isFailure }: Of<"stop
   const error = isFailure ? reason : "";
   const server = { ...known, phase: "stopping", error, sinceMs: context.atMs } as const;
   context.state.poolServers.set(id, server);
-  tell(context, server, `Agent "${known.agentId}" is to stop ${known.command}: ${reason}`);
+  tell(context, server, `Agent "${known.agentId}" was asked to stop server ${known.command}: ${reason}`);
   return ACCEPTED;
 }
 
@@ -150,14 +150,14 @@ export function isWanted({ phase }: PoolServerRecord): boolean {
 }
 
 function notWanted(id: string): CommandResult {
-  return refused("CONFLICT", `Server ${id} is not wanted any more`);
+  return refused("CONFLICT", `Server ${id} is no longer needed`);
 }
 
 /** What failed is remembered until it ends once more, so that the next start waits. */
 export function endServer(context: Context, { id, error }: Of<"endServer">): CommandResult {
   const { poolServers } = context.state;
   const known = poolServers.get(id);
-  if (known === undefined) return refused("CONFLICT", `Server ${id} has ended already`);
+  if (known === undefined) return refused("CONFLICT", `Server ${id} has already stopped`);
   if (known.phase === "failed") {
     poolServers.delete(id);
     return ACCEPTED;
@@ -171,8 +171,8 @@ export function endServer(context: Context, { id, error }: Of<"endServer">): Com
     poolServers.set(id, { ...known, phase: "failed", error: why, sinceMs: context.atMs });
   }
   const who = `Agent "${known.agentId}"`;
-  if (why === "") tell(context, known, `${who} runs ${known.command} no more`, "stopped");
-  else tell(context, known, `${who} could not keep ${known.command} alive: ${why}`, "failed");
+  if (why === "") tell(context, known, `${who} no longer runs server ${known.command}`, "stopped");
+  else tell(context, known, `${who} could not keep server ${known.command} running: ${why}`, "failed");
   return ACCEPTED;
 }
 

@@ -18,7 +18,7 @@ export function raiseFeatureLevel(
   const behind = present(state.members).filter((member) => levelOf(member) < level);
   if (behind.length > 0) {
     const names = listed(behind.map(({ id }) => id).sort());
-    return refused("CONFLICT", `Cannot go on to feature level ${level}: ${names} would not know it`);
+    return refused("CONFLICT", `Cannot raise the feature level to ${level}: upgrade ${names} first`);
   }
   if (!allows(state, "rotation") && level >= SINCE.rotation) beginRotations(context);
   if (!allows(state, "formation") && level >= SINCE.formation) beginFormation(context);

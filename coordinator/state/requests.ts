@@ -18,10 +18,10 @@ export function answerOfRepeat(
   if (known === undefined) return null;
   if (known.type === type) return known.result;
   if (known.type === "closeRequest")
-    return refused("CONFLICT", "Nothing was changed: this request was refused already, and has come again");
+    return refused("CONFLICT", "Nothing was changed: this request was already rejected");
   return refused(
     "CONFLICT",
-    `Request id "${requestId}" belongs to another change (${known.type} at index ${known.index}): every change needs its own`,
+    `Request ID "${requestId}" was already used for another change (${known.type} at index ${known.index}): use a new ID for each change`,
   );
 }
 

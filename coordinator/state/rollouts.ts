@@ -63,7 +63,7 @@ export function moveRollout(
   const { state, atMs } = context;
   const known = state.rollouts.get(balancer);
   if (known?.revision !== revision) {
-    const message = `Balancer "${balancer}" has had other settings since those of revision ${revision}`;
+    const message = `The settings of load balancer "${balancer}" have changed since revision ${revision}`;
     return refused("CONFLICT", message);
   }
   state.rollouts.set(balancer, { ...moved(known, step), atMs });
@@ -92,15 +92,17 @@ function wordsOf(rollout: RolloutRecord, step: RolloutStep): string | null {
   const settings = `the settings of revision ${revision}`;
   switch (step.kind) {
     case "canary":
-      return `Balancer "${balancer}" at "${step.proxy}" takes ${settings} first`;
+      return `Load balancer "${balancer}": applying ${settings} to the canary proxy "${step.proxy}"`;
     case "everywhere":
-      return `Balancer "${balancer}" takes ${settings} everywhere`;
+      return `Load balancer "${balancer}": applying ${settings} to all proxies`;
     case "settled":
-      return isHolding(rollout) ? `Balancer "${balancer}" takes ${settings} again, and keeps them` : null;
+      return isHolding(rollout)
+        ? `Load balancer "${balancer}": applying ${settings} again, without automatic rollback`
+        : null;
     case "returned": {
-      const at = step.proxy === null ? "" : ` at "${step.proxy}"`;
+      const at = step.proxy === null ? "" : ` proxy "${step.proxy}"`;
       const why = step.reason === "" ? "" : `: ${step.reason}`;
-      return `Balancer "${balancer}"${at} goes back to its settings from before revision ${revision}${why}`;
+      return `Load balancer "${balancer}": rolling back${at} to the settings from before revision ${revision}${why}`;
     }
   }
 }

@@ -20,7 +20,7 @@ export function startRun(
   const run = context.state.runs.get(runId);
   if (run === undefined) return unknownRun(runId);
   if (run.outcome !== "pending")
-    return refused("CONFLICT", `Cannot start run ${runId}: it is ${run.outcome}`);
+    return refused("CONFLICT", `Cannot start run ${runId}: its outcome is "${run.outcome}", not "pending"`);
   context.state.runs.set(runId, {
     ...run,
     outcome: "started",
@@ -37,11 +37,11 @@ export function finishRun(context: Context, command: Extract<Command, { type: "f
   const run = context.state.runs.get(command.runId);
   if (run === undefined) return unknownRun(command.runId);
   if (run.outcome !== "started") {
-    return refused("CONFLICT", `Cannot finish run ${run.id}: it is ${run.outcome}, not started`);
+    return refused("CONFLICT", `Cannot finish run ${run.id}: its outcome is "${run.outcome}", not "started"`);
   }
   const { exitCode, signal, error, isSuccess, retryAtMs, attempt } = command;
   if (attempt !== undefined && attempt !== run.attempts) {
-    const message = `Cannot finish attempt ${attempt} of run ${run.id}: attempt ${run.attempts} is under way`;
+    const message = `Cannot finish attempt ${attempt} of run ${run.id}: attempt ${run.attempts} is in progress`;
     return refused("CONFLICT", message);
   }
   const finished: RunRecord = {
@@ -65,7 +65,7 @@ export function cancelOrphanedRuns(context: Context): void {
     if (run.outcome !== "pending") continue;
     const cluster = clusterConfig(context.state, run.cluster);
     if (cluster?.triggers.some((trigger) => trigger.id === run.trigger) === true) continue;
-    failRun(context, run, "the configuration no longer has this trigger");
+    failRun(context, run, "The trigger was removed from the configuration");
   }
 }
 
@@ -103,5 +103,5 @@ export function dropRunsOfGone({ state, atMs }: Context): void {
 }
 
 function unknownRun(runId: string): CommandResult {
-  return refused("NOT_FOUND", `There is no run "${runId}": it was never made, or is too old to be kept`);
+  return refused("NOT_FOUND", `Run "${runId}" not found: it never existed, or is too old to be kept`);
 }

@@ -1,3 +1,4 @@
+import { counted } from "../../common/plural.js";
 import type { ClusterChange, Context } from "./context.js";
 import { followIncidents } from "./incidents.js";
 import { allows } from "./features.js";
@@ -52,7 +53,12 @@ function activateSpares(context: Context, cluster: string): void {
     .sort((a, b) => rank(a.addr) - rank(b.addr) || (a.addr < b.addr ? -1 : 1))
     .slice(0, Math.max(0, deficit));
   for (const spare of spares) {
-    overlayNode(context, spare, null, `${healthy} healthy, at least ${minActive} wanted`);
+    overlayNode(
+      context,
+      spare,
+      null,
+      `${counted(healthy, "healthy node")}, but min_active_nodes is ${minActive}`,
+    );
   }
 }
 
@@ -81,10 +87,10 @@ function announceActive(context: Context, cluster: string, change: ClusterChange
   const left = moved.filter((addr) => wasActive.get(addr) === true);
   const active = activeAddrs(context.state, cluster);
   const parts = [
-    joined.length > 0 ? `in: ${listed(joined)}` : "",
-    left.length > 0 ? `out: ${listed(left)}` : "",
+    joined.length > 0 ? `added ${listed(joined)}` : "",
+    left.length > 0 ? `removed ${listed(left)}` : "",
   ].filter((part) => part !== "");
-  const message = `${active.length} active; ${parts.join("; ")}`;
+  const message = `${counted(active.length, "node")} in rotation; ${parts.join("; ")}`;
   context.emit({ type: "active", cluster, message, data: { active, joined, left } });
   return true;
 }
@@ -96,8 +102,8 @@ function announceSpares(context: Context, cluster: string, change: ClusterChange
   const wanted = clusterConfig(context.state, cluster)?.minSpareNodes ?? 0;
   const message =
     missing === 0
-      ? `The reserve is full again: at least ${wanted} spares`
-      : `The reserve is short: ${wanted - missing} spares, at least ${wanted} wanted`;
+      ? `Enough healthy spares again (min_spare_nodes is ${wanted})`
+      : `Only ${counted(wanted - missing, "healthy spare")}, but min_spare_nodes is ${wanted}`;
   context.emit({ type: "spares", cluster, message, data: { missing, wanted } });
 }
 
@@ -112,10 +118,11 @@ function updatePanic(context: Context, cluster: string): void {
   if (isPanic === panics.has(cluster)) return;
   if (isPanic) panics.set(cluster, { sinceMs: context.atMs, index: context.index });
   else panics.delete(cluster);
+  const down = `${bad} of ${counted(nodes.length, "node")} ${bad === 1 ? "is" : "are"} down`;
   const message = isPanic
-    ? `Panic: ${bad} of ${nodes.length} nodes are down; those that are not certainly dead stay in rotation`
+    ? `Panic mode started: ${down}; nodes stay in rotation unless their failure is conclusive`
     : config === undefined
-      ? "Panic ends: the cluster is no longer configured"
-      : `Panic ends: ${bad} of ${nodes.length} nodes are down`;
+      ? "Panic mode ended: the cluster was removed from the configuration"
+      : `Panic mode ended: ${down}`;
   context.emit({ type: "panic", cluster, message, data: { isPanic, bad, total: nodes.length } });
 }

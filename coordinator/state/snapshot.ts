@@ -1,4 +1,5 @@
 import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { counted } from "../../common/plural.js";
 import { allows, assertKnown } from "./features.js";
 import { asStored, migrateConfig, migrateRecord } from "./migrate.js";
 import type { FeatureLevel, LeaderRecord, RunRecord, TriggerEventData } from "./model.js";
@@ -82,7 +83,7 @@ export class StateDecoder {
 
   end(): State {
     if (this.#state !== null && this.#isWhole) return this.#state;
-    throw unreadable(new Error(`it ends after ${this.#count} records`));
+    throw unreadable(new Error(`it is truncated after ${counted(this.#count, "record")}`));
   }
 
   #takeLine(line: Uint8Array): void {
@@ -129,8 +130,8 @@ function decodeHead(head: Head): State {
   if (head.version !== VERSION) {
     throw new ClusterduckError(
       "VERSION_UNSUPPORTED",
-      `Cannot read the state in the snapshot: it has version ${JSON.stringify(head.version)}, this program reads ${VERSION}`,
-      { hint: "A newer version of clusterduck wrote it: start that version here" },
+      `Cannot read the state in the snapshot: it has format version ${JSON.stringify(head.version)}, but this program supports version ${VERSION}`,
+      { hint: "A newer version of clusterduck wrote this data. Upgrade this coordinator to that version" },
     );
   }
   const empty = emptyState();
@@ -213,7 +214,7 @@ function take(state: State, record: readonly [string, ...unknown[]], lists: (rea
     throw new ClusterduckError(
       "VERSION_UNSUPPORTED",
       `Cannot read the state in the snapshot: record type ${JSON.stringify(name)} is unknown`,
-      { hint: "A newer version of clusterduck wrote it: start that version here" },
+      { hint: "A newer version of clusterduck wrote this data. Upgrade this coordinator to that version" },
     );
   }
 }

@@ -66,13 +66,13 @@ export function runTrigger(
   const { state } = context;
   const trigger = clusterConfig(state, cluster)?.triggers.find((each) => each.id === id);
   if (trigger === undefined) {
-    return refused("NOT_FOUND", `Cannot run trigger "${id}": cluster "${cluster}" has none of that name`);
+    return refused("NOT_FOUND", `Cannot run trigger "${id}": not found in cluster "${cluster}"`);
   }
   const event = eventData(context, askedFor(state, cluster, trigger), addrsOf(state, cluster));
   const now = { ...trigger, throttleMs: 0 };
   const hosts = hostsOf(state, trigger);
   if (hosts?.length === 0)
-    return refused("CONFLICT", `Cannot run trigger "${id}": no agent has the labels that it asks for`);
+    return refused("CONFLICT", `Cannot run trigger "${id}": no agent has the labels in its run_on`);
   if (hosts === null) createRun(context, now, event, runIds(context));
   else createHostRuns(context, { trigger: now, hosts, events: [event], newId: runIds(context) });
   return ACCEPTED;
@@ -89,7 +89,7 @@ function askedFor(state: State, cluster: string, { on }: TriggerConfig): Firing 
   return {
     type: isOfPrimary ? "primary" : "state",
     cluster,
-    node: { cluster, addr, from: now, to: now, cause: "asked for" },
+    node: { cluster, addr, from: now, to: now, cause: "manual run" },
   };
 }
 

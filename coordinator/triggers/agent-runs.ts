@@ -188,11 +188,11 @@ function obstacleTo(
 ): string | null {
   // Its labels are its own word, and an event tells where the nodes are.
   if (!mayKnow(session, cluster))
-    return `The certificate of agent "${session.id}" is not for cluster "${cluster}": give it one that is, or leave it out by the labels in run_on`;
+    return `The certificate of agent "${session.id}" does not cover cluster "${cluster}": issue one that does, or exclude the agent with the labels in run_on`;
   // Older agents would not even answer.
   const unknown = commands.find((name) => session.commands?.includes(name) !== true);
   if (unknown === undefined) return null;
-  return `Agent "${session.id}" has no command "${unknown}": add it to agent.commands in that host's own file`;
+  return `Agent "${session.id}" has no command "${unknown}": add it to agent.commands in the agent's configuration file`;
 }
 
 function startOf(run: RunRecord): RunStart {

@@ -30,12 +30,13 @@ const PASSING: readonly ErrorCode[] = ["NOT_LEADER", "UNREACHABLE", "OVERLOADED"
 const UNKNOWN_OUTCOME: ActionOutcome = {
   ...NOTHING_DONE,
   isSuccess: false,
-  error: "The coordinator that had started it ended before it could record the outcome",
+  error:
+    "The outcome is unknown: the coordinator that started the run stopped before it could record the result",
 };
 const LOST_OUTCOME: ActionOutcome = {
   ...NOTHING_DONE,
   isSuccess: false,
-  error: "The coordinator that had started it has not come back to tell how it ended",
+  error: "The outcome is unknown: the coordinator that started the run did not report a result in time",
 };
 
 /** Has commands run so that they outlive the coordinator, and remembers how they ended. */
@@ -176,7 +177,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
     order: Order | null,
   ): Promise<ActionOutcome> => {
     if (trigger === undefined) {
-      const error = `Trigger "${run.trigger}" is no longer in the configuration`;
+      const error = `Trigger "${run.trigger}" was removed from the configuration`;
       return { ...NOTHING_DONE, isSuccess: false, error };
     }
     const actions = actionsOf(run, trigger).map((action) => ({

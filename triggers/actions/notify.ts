@@ -52,6 +52,6 @@ async function secretOf(action: NotifyAction): Promise<string> {
   if (URL.canParse(url) && /^https?:$/.test(new URL(url).protocol)) return url;
   throw new ClusterduckError(
     "CONFIG_INVALID",
-    `Cannot use url_file "${action.url_file}": it does not hold a URL such as https://HOST/PATH`,
+    `Cannot use url_file "${action.url_file}": it does not contain a URL such as https://HOST/PATH`,
   );
 }

@@ -53,9 +53,9 @@ export async function send(
     return judge(answer, { to, text: withoutSecrets(text, message), nowMs: clock.wallMs() });
   } catch (thrown) {
     const error = signal.aborted
-      ? `The request to ${to} was stopped: its program is stopping`
+      ? `The request to ${to} was cancelled: clusterduck is shutting down`
       : end.signal.aborted
-        ? `${to} did not answer within the timeout of ${formatDuration(message.timeoutMs)}`
+        ? `${to} did not respond within the timeout of ${formatDuration(message.timeoutMs)}`
         : `Cannot reach ${to}: ${withoutSecrets(messageOf(thrown), message)}`;
     return { ...NOTHING_DONE, isSuccess: false, error };
   } finally {
@@ -117,12 +117,12 @@ function judge(
   const outputTail = `${status}\n${text}`.trimEnd();
   if (statusCode >= 200 && statusCode < 300) return { ...NOTHING_DONE, outputTail };
   const isRedirect = statusCode >= 300 && statusCode < 400;
-  const hint = isRedirect ? ", which is not followed: name the place that it leads to as url" : "";
+  const hint = isRedirect ? "; redirects are not followed, so set url to the new location" : "";
   return {
     ...NOTHING_DONE,
     isSuccess: false,
     outputTail,
-    error: `${to} answered ${status}${hint}`,
+    error: `${to} returned ${status}${hint}`,
     retryAfterMs: statusCode >= 500 || PASSING.has(statusCode) ? retryAfter(headers, nowMs) : null,
   };
 }

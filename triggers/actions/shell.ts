@@ -1,6 +1,7 @@
 import { stat } from "node:fs/promises";
 
 import type { ShellAction } from "../../common/config/model.js";
+import { formatDuration } from "../../common/duration.js";
 import { runCommand } from "../../common/run-command.js";
 import type { CommandOutcome } from "../../common/run-command.js";
 import { lookUpUser } from "../../common/users.js";
@@ -58,7 +59,7 @@ async function missingDirectory(outcome: CommandOutcome, { cwd }: ShellAction): 
   );
   return isDirectory
     ? null
-    : `Cannot run in cwd ${JSON.stringify(cwd)}: there is no such directory; make it, or change the action's cwd`;
+    : `Cannot run in cwd ${JSON.stringify(cwd)}: no such directory; create it, or change the action's cwd`;
 }
 
 /** Its number and its program. Its arguments may hold a password, and events and the status tell everybody of an error. */
@@ -72,11 +73,11 @@ function errorOf(outcome: CommandOutcome, shown: string, action: ShellAction): s
     case "exited":
       return outcome.code === 0 ? null : `Command ${shown} exited with code ${outcome.code}`;
     case "killed":
-      return `Command ${shown} was ended by ${outcome.signal}`;
+      return `Command ${shown} was killed by ${outcome.signal}`;
     case "timedOut":
-      return `Command ${shown} was stopped: the action's timeout of ${action.timeoutMs} ms has passed`;
+      return `Command ${shown} was stopped: it exceeded the action's timeout of ${formatDuration(action.timeoutMs)}`;
     case "aborted":
-      return `Command ${shown} was stopped: the coordinator is stopping`;
+      return `Command ${shown} was stopped: clusterduck is shutting down`;
     case "notStarted": {
       const where = action.cwd === null ? "" : ` in ${JSON.stringify(action.cwd)}`;
       return `Cannot start /bin/sh${where}: ${outcome.error}`;

@@ -40,9 +40,9 @@ export async function sendMail(
   const givenUp = new Promise<never>((_, reject) => {
     give = (reason) => reject(new Error(reason));
   });
-  const onAbort = (): void => give("its program is stopping");
+  const onAbort = (): void => give("clusterduck is shutting down");
   signal.addEventListener("abort", onAbort);
-  const cancel = clock.deadline(timeoutMs, () => give(`no answer within ${formatDuration(timeoutMs)}`));
+  const cancel = clock.deadline(timeoutMs, () => give(`no response within ${formatDuration(timeoutMs)}`));
   try {
     await Promise.race([once(connection, "connect"), givenUp]);
     const sent = transport.sendMail({
@@ -59,7 +59,11 @@ export async function sendMail(
     return { ...NOTHING_DONE, outputTail: response };
   } catch (thrown) {
     const reason = password === "" ? messageOf(thrown) : messageOf(thrown).replaceAll(password, "(secret)");
-    return { ...NOTHING_DONE, isSuccess: false, error: `Cannot send mail by ${host}:${port}: ${reason}` };
+    return {
+      ...NOTHING_DONE,
+      isSuccess: false,
+      error: `Cannot send mail through ${host}:${port}: ${reason}`,
+    };
   } finally {
     cancel();
     signal.removeEventListener("abort", onAbort);

@@ -1,7 +1,8 @@
 import { failoverText, failoverTitle } from "../../common/failover-text.js";
-import { spokenCause, toldWords } from "../../common/incident-words.js";
+import { named, spokenCause, toldWords } from "../../common/incident-words.js";
 import type { FailoverReport } from "../../common/model/failover.js";
 import type { IncidentNews } from "../../common/model/incident.js";
+import { counted } from "../../common/plural.js";
 
 /** What people are told of an event, whichever way it reaches them. */
 export type Notice = {
@@ -66,29 +67,28 @@ function titleSuffix({ lostBytes, backups }: FailoverReport): string {
 
 function wordsOf(event: ToldEvent): Pick<Notice, "title" | "text"> {
   const { type, cluster, activeAddrs, allAddrs, node, test } = event;
-  if (test !== undefined) return { title: `${cluster}: a test`, text: `${test}.` };
+  if (test !== undefined) return { title: `${cluster}: test notification`, text: `${test}.` };
   if (node !== null && type === "primary") {
-    const title = `${node.addr} is the primary of ${cluster} now`;
+    const title = `${node.addr} is now the primary of ${cluster}`;
     return { title, text: `${title}.` };
   }
+  const nodes = counted(allAddrs.length, "node");
+  if (type === "nodes") return { title: `${cluster} now has ${nodes}`, text: `${cluster} now has ${nodes}.` };
+  // A throttled run carries only the last of several events, so the text also names the other nodes.
+  const active = new Set(activeAddrs);
+  const out = allAddrs.filter((addr) => !active.has(addr));
+  const outText = out.some((addr) => addr !== node?.addr) ? ` Out of rotation: ${named(out)}.` : "";
   if (node !== null) {
-    const title = `${node.addr} of ${cluster} is ${node.to}`;
-    return { title, text: `${title}${node.cause === "" ? "" : ` (${spokenCause(node.cause)})`}.` };
+    const title = `${node.addr} in ${cluster} is ${node.to}`;
+    return { title, text: `${title}${node.cause === "" ? "" : ` (${spokenCause(node.cause)})`}.${outText}` };
   }
-  const title =
-    type === "nodes"
-      ? `${cluster} has ${counted(allAddrs.length)} now`
-      : `${activeAddrs.length} of ${counted(allAddrs.length)} of ${cluster} ${activeAddrs.length === 1 ? "is" : "are"} in rotation now`;
-  return { title, text: `${title}.` };
-}
-
-function counted(nodes: number): string {
-  return nodes === 1 ? "1 node" : `${nodes} nodes`;
+  const title = `${cluster} now has ${active.size} of ${nodes} in rotation`;
+  return { title, text: `${title}.${outText}` };
 }
 
 /** What whoever reads it can do at once. */
 export function hintOf({ incident, failover }: Notice, quote = ""): readonly string[] {
   if (failover !== undefined) return [`Details: ${quote}duckctl failovers show ${failover.id}${quote}`];
   const isOpen = incident !== null && incident.phase !== "over" && incident.phase !== "acknowledged";
-  return isOpen ? [`To look after it: ${quote}duckctl incidents ack ${incident.id}${quote}`] : [];
+  return isOpen ? [`To acknowledge: ${quote}duckctl incidents ack ${incident.id}${quote}`] : [];
 }

@@ -57,14 +57,14 @@ export function ClusterPage({ cluster }: { readonly cluster: string }) {
         <input
           type="search"
           data-find
-          aria-label={`Find in ${cluster}`}
-          placeholder="find"
+          aria-label={`Filter the nodes of ${cluster}`}
+          placeholder="filter"
           value={wanted.value}
           onInput={({ currentTarget }) => (wanted.value = currentTarget.value)}
         />
         <span class="quiet">
           {count("down")} down, {count("degraded")} degraded, {count("unknown")} unknown
-          {keptOut > 0 && `, ${keptOut} kept out`}
+          {keptOut > 0 && `, ${keptOut} flapping`}
         </span>
         <Command text={`duckctl nodes list ${cluster}`} />
       </p>
@@ -73,7 +73,7 @@ export function ClusterPage({ cluster }: { readonly cluster: string }) {
           <Row key={node.value.addr} node={node} top={(first + at) * rowHeight} isWide={isWide} />
         ))}
       </ul>
-      {found.value.length === 0 && <p class="quiet">No node of this name.</p>}
+      {found.value.length === 0 && <p class="quiet">No matching nodes.</p>}
       <Failovers cluster={cluster} />
       {mayChange(session.value, cluster) && <AddNode cluster={cluster} />}
     </>

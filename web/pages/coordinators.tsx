@@ -1,3 +1,4 @@
+import { counted } from "../../common/plural.js";
 import type { Coordinator } from "../live/model.js";
 import { nowMs, session, status, toldMs } from "../live/store.js";
 import { Command } from "../parts/command.js";
@@ -16,7 +17,7 @@ export function CoordinatorsPage() {
     <>
       <Problems problems={problems.filter(({ subject }) => subject === "coordinators")} />
       <p class="quiet">
-        Term {term}, entry {commitIndex}
+        Raft term {term}, commit index {commitIndex}
       </p>
       <ul class="problems">
         {coordinators.map((coordinator) => (
@@ -28,7 +29,7 @@ export function CoordinatorsPage() {
           />
         ))}
       </ul>
-      <h2>{agents.length === 1 ? "1 agent" : `${agents.length} agents`}</h2>
+      <h2>{counted(agents.length, "agent")}</h2>
       <ul class="problems">
         {agents.map(({ id, host, state, nodes, selfDoubt, selfDoubtCause, since, drain }) => (
           <li key={id}>
@@ -37,18 +38,20 @@ export function CoordinatorsPage() {
               <p>
                 <b>{id}</b>{" "}
                 {state === "lost"
-                  ? `is lost: nothing is heard from ${host}`
-                  : `beside ${nodes === 1 ? "1 node" : `${nodes} nodes`}`}
-                {since !== null && <span class="quiet">, {duration(nowMs.value - Date.parse(since))}</span>}
+                  ? `on ${host} is disconnected`
+                  : `is connected, ${counted(nodes, "local node")}`}
+                {since !== null && (
+                  <span class="quiet">, for {duration(nowMs.value - Date.parse(since))}</span>
+                )}
               </p>
               {drain !== null && (
                 <p>
-                  {drain.isEmpty ? "Its host is empty" : "Its host is being emptied"}
+                  {drain.isEmpty ? "Host drained" : "Host is draining"}
                   {drain.reason !== "" && `: ${drain.reason}`}
                   <span class="quiet">, by {drain.by}</span>
                 </p>
               )}
-              {selfDoubt > 0 && <p class="quiet">doubts itself, {selfDoubtCause}</p>}
+              {selfDoubt > 0 && <p class="quiet">Overloaded, check timeouts extended: {selfDoubtCause}</p>}
             </div>
             <Command text="duckctl agents list" />
           </li>
@@ -77,7 +80,7 @@ function CoordinatorRow({
         <p>
           {isThis || httpAddress === "" ? <b>{id}</b> : <a href={pageOf(httpAddress)}>{id}</a>}{" "}
           {memberWords(coordinator, isLed, toldMs.value)}
-          <span class="quiet">{`, version ${version}${isThis ? ", shows this page" : ""}`}</span>
+          <span class="quiet">{`, version ${version}${isThis ? ", serves this page" : ""}`}</span>
         </p>
         {problem !== "" && <p>{problem}</p>}
       </div>

@@ -13,7 +13,7 @@ import { Verdict } from "../parts/verdict.js";
 import { pathTo } from "../route.js";
 import { decisionsOf, isKeptOut, kindNow } from "../wake/lane.js";
 import { Wake } from "../wake/wake.js";
-import { clockTime, duration } from "../words/time.js";
+import { clockTime } from "../words/time.js";
 import { messageOf } from "../words/message.js";
 import { standingOf } from "../words/standing.js";
 import { historyOf, spansOf } from "./now.js";
@@ -48,24 +48,25 @@ export function NodePage({ cluster, addr, cut: wantedCut }: NodeRoute) {
     );
   }, [cut?.index, consequenceIndex.value]);
 
-  if (node === undefined) return status.value === null ? null : <p>There is no such node (any more).</p>;
+  if (node === undefined)
+    return status.value === null ? null : <p>Node not found. It may have been removed.</p>;
   const { rotationReason, warnings, role } = node;
   return (
     <>
       {problem !== "" && <p role="alert">{problem}</p>}
       {wantedCut !== null && cut !== undefined && cut.index !== wantedCut && (
-        <p>Cut {wantedCut} is not (or no longer) known of this node. This is the newest one:</p>
+        <p>Decision {wantedCut} is not in this node's history. The latest decision is:</p>
       )}
       {cut === undefined || explanation === null ? (
-        <p class="quiet">Nothing was decided about it yet.</p>
+        <p class="quiet">No decisions about this node yet.</p>
       ) : (
         <Verdict cut={cut} followers={followers} balancers={explanation.balancers} />
       )}
-      {role !== "" && <p>It is a {roleWord(node)}.</p>}
+      {role !== "" && <p>Role: {roleWord(node)}.</p>}
       <p>
         {trafficWords(node, explanation?.lateProxies ?? [])}
         {rotationReason === "" ? ". " : `: ${rotationReason}. `}
-        {explanation !== null && explanation.hold !== "" && `Held back: ${explanation.hold}.`}
+        {explanation !== null && explanation.hold !== "" && `State change delayed: ${explanation.hold}.`}
       </p>
       {warnings.map((warning) => (
         <p key={warning}>{warning}</p>
@@ -88,7 +89,7 @@ export function NodePage({ cluster, addr, cut: wantedCut }: NodeRoute) {
       />
       {cuts.length > 1 && (
         <section>
-          <h2>Earlier decisions</h2>
+          <h2>Decision history</h2>
           <ul class="plain">
             {cuts.map(({ index, decidedAt, transitions: [transition] }) => (
               <li key={index}>
@@ -102,7 +103,7 @@ export function NodePage({ cluster, addr, cut: wantedCut }: NodeRoute) {
         </section>
       )}
       <details>
-        <summary>Rules</summary>
+        <summary>Decision rules</summary>
         <ul class="plain quiet">
           {explanation?.rules.map((rule) => (
             <li key={rule}>{rule}</li>
@@ -117,11 +118,11 @@ function trafficWords(
   { rotation, routedRole }: Pick<Node, "rotation" | "routedRole">,
   lateProxies: readonly string[],
 ): string {
-  if (rotation === "in") return "It gets traffic";
-  if (routedRole !== "") return `It is out of rotation, but ${routedWords(routedRole)}`;
+  if (rotation === "in") return "In rotation";
+  if (routedRole !== "") return `Out of rotation, but ${routedWords(routedRole)}`;
   if (lateProxies.length > 0)
-    return `It is out of rotation, but ${lateProxies.join(", ")} may still send requests to it`;
-  return rotation === "draining" ? "It gets nothing new" : "It gets no traffic";
+    return `Out of rotation, but ${lateProxies.join(", ")} may still send requests to it`;
+  return rotation === "draining" ? "Draining, no new connections" : "Out of rotation";
 }
 
 /** What stands above: the page's own headline. */
@@ -135,9 +136,10 @@ export function nodeHeadline({ cluster, addr }: Pick<NodeRoute, "cluster" | "add
   }
   if (isKeptOut(node)) {
     const until = rotationUntil === null ? "" : ` until ${clockTime(rotationUntil, nowMs.value)}`;
-    return `${addr} is healthy, but kept out${until}.`;
+    return `${addr} is healthy, but flap damping keeps it out of rotation${until}.`;
   }
-  return `${addr} is ${state}${since === null ? "" : `, ${duration(nowMs.value - Date.parse(since))}`}.`;
+  const age = since === null ? "" : `, since ${clockTime(since, nowMs.value)}`;
+  return `${addr} is ${state}${age}.`;
 }
 
 /** What somebody has said of a node, as one would say it. */

@@ -1,4 +1,5 @@
 import type { Signal } from "@preact/signals";
+import { counted } from "../../common/plural.js";
 
 import { keyOf } from "../live/model.js";
 import type { Cluster, History, Node, Problem } from "../live/model.js";
@@ -45,7 +46,9 @@ export function Problems({ problems }: { readonly problems: readonly Problem[] }
           <div>
             <p>
               <Subject text={subject} /> {message}
-              {since !== null && <span class="quiet">, {duration(toldMs.value - Date.parse(since))}</span>}
+              {since !== null && (
+                <span class="quiet">, for {duration(toldMs.value - Date.parse(since))}</span>
+              )}
             </p>
             {consequence !== "" && <p class="quiet">{consequence}</p>}
           </div>
@@ -106,9 +109,7 @@ function lanesOf({ name: cluster }: Cluster): readonly Lane[] {
       note:
         shown.length > 0 && counts.nodes > 0
           ? `${counts.healthy} of ${counts.nodes} healthy`
-          : members.length === 1
-            ? "1 node"
-            : `${members.length} nodes`,
+          : counted(members.length, "node"),
       spans: joinLanes(
         members.map(({ value }) => spansOf(value)),
         judgeCluster,

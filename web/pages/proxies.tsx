@@ -1,4 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
+import { counted } from "../../common/plural.js";
 
 import { ask } from "../live/ask.js";
 import type { Balancer, Run } from "../live/model.js";
@@ -24,7 +25,7 @@ export function ProxiesPage() {
       {(status.value?.balancers ?? []).map((balancer) => (
         <BalancerPart key={balancer.name} balancer={balancer} />
       ))}
-      {runs.length > 0 && <h2>Triggers</h2>}
+      {runs.length > 0 && <h2>Trigger runs</h2>}
       <ul class="problems">
         {runs.map((run) => (
           <li key={run.id}>
@@ -54,11 +55,20 @@ export function ProxiesPage() {
 
 function endOf({ outcome, exitCode, error, attempts }: Run): string {
   const again = attempts > 1 ? `, attempt ${attempts}` : "";
-  if (outcome === "failed") return `failed: ${error === "" ? `exit ${exitCode}` : error}${again}`;
-  return outcome === "succeeded" ? `exit 0${again}` : `${outcome}${again}`;
+  if (outcome === "failed") return `failed: ${error === "" ? `exit code ${exitCode}` : error}${again}`;
+  return `${outcome}${again}`;
 }
 
 const KINDS: Readonly<Record<string, Kind>> = { converged: "calm", pending: "unknown", behind: "degraded" };
+
+const STATES: Readonly<Record<string, string>> = {
+  pending: "is applying a change",
+  behind: "is out of sync",
+  failed: "failed to apply its configuration",
+  drifted: "has drifted from the applied configuration",
+  unreachable: "is unreachable",
+};
+const METHODS: Readonly<Record<string, string>> = { runtime: "through the runtime API", reload: "by reload" };
 
 function BalancerPart({
   balancer: { name, type, clusters, proxies, warnings },
@@ -78,19 +88,19 @@ function BalancerPart({
               <p>
                 <b>{target}</b>{" "}
                 {state === "converged"
-                  ? `runs what it should, taken by ${method} in ${duration(durationMs)}`
-                  : state}
+                  ? `is in sync${METHODS[method] === undefined ? "" : `, applied ${METHODS[method]} in ${duration(durationMs)}`}`
+                  : (STATES[state] ?? state)}
                 <span class="quiet">
                   {behindSince === null
                     ? `, ${duration(ageMs)} ago`
-                    : `, ${duration(nowMs.value - Date.parse(behindSince))}`}
+                    : `, for ${duration(nowMs.value - Date.parse(behindSince))}`}
                 </span>
               </p>
               {error !== "" && <p>{error}</p>}
               {health !== null && health.traffic !== null && (
                 <p class="quiet">
-                  {health.connections !== null && `${health.connections} connections, `}
-                  {`${health.traffic.requests} requests, ${health.traffic.errors} failed`}
+                  {health.connections !== null && `${counted(health.connections, "connection")}, `}
+                  {`${counted(health.traffic.requests, "request")}, ${health.traffic.errors} failed`}
                 </p>
               )}
             </div>
@@ -98,7 +108,7 @@ function BalancerPart({
           </li>
         ))}
       </ul>
-      {proxies.length === 0 && <p class="quiet">No proxy takes it.</p>}
+      {proxies.length === 0 && <p class="quiet">No proxy uses this load balancer configuration.</p>}
       {warnings.map((warning) => (
         <p key={warning} class="quiet">
           {warning}

@@ -11,7 +11,7 @@ export function AddNode({ cluster }: { readonly cluster: string }) {
     try {
       await tell("nodes", { cluster, addr });
       form.reset();
-      setAnswer(`${addr} is there, and gets traffic once it has passed its checks.`);
+      setAnswer(`Added ${addr}. It enters rotation after it passes its health checks.`);
     } catch (thrown) {
       setAnswer(messageOf(thrown));
     }

@@ -26,7 +26,7 @@ export function Find() {
   };
   const places = isOpen.value ? placesLike(wanted.value) : [];
   return (
-    <dialog ref={dialog} class="find" aria-label="Find" onClose={close}>
+    <dialog ref={dialog} class="find" aria-label="Search" onClose={close}>
       <form
         method="dialog"
         onSubmit={() => {

@@ -5,12 +5,12 @@ import { pathTo } from "../route.js";
 import { openFind } from "./find.js";
 
 const KEYS = [
-  ["/", "find"],
-  ["j k", "next, previous"],
+  ["/", "search"],
+  ["j k", "next or previous item"],
   ["Enter", "open"],
-  ["u", "up"],
+  ["u", "go up one level"],
   ["c", "copy the command"],
-  ["?", "this list"],
+  ["?", "show or hide this list"],
 ] as const;
 
 const STORED = "clusterduck-keys";
@@ -21,7 +21,7 @@ const isListOpen = signal(false);
 export function Keys() {
   if (!isListOpen.value) return null;
   return (
-    <aside class="panel keys" aria-label="Keys">
+    <aside class="panel keys" aria-label="Keyboard shortcuts">
       <dl>
         {KEYS.map(([key, meaning]) => (
           <>
@@ -41,7 +41,7 @@ export function Keys() {
             localStorage.setItem(STORED, checked ? "on" : "off");
           }}
         />{" "}
-        Keys are on
+        Enable keyboard shortcuts
       </label>
     </aside>
   );

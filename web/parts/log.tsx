@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
 
-import { logWords } from "../../common/log-words.js";
+import { logWords, roundedNumber } from "../../common/log-words.js";
 import { clockTime } from "../words/time.js";
 
 const LINES = 500;
@@ -26,7 +26,7 @@ export function Log({ id }: { readonly id: string }) {
   }, [isOpen]);
   return (
     <details open={isOpen} onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
-      <summary>What {id} writes in its log</summary>
+      <summary>Log of coordinator {id}</summary>
       <ol class="log" tabIndex={0} aria-label={`Log of ${id}, newest first`}>
         {lines.map(({ number, text }) => (
           <LogLine key={number} text={text} />
@@ -65,10 +65,11 @@ function sayName(name: string): string {
 
 function sayValue(value: unknown): string {
   if (Array.isArray(value)) return value.map(sayValue).join("; ");
+  if (typeof value === "number") return roundedNumber(value);
   if (typeof value !== "object" || value === null) return String(value);
   const { message, hint } = value as { readonly message?: unknown; readonly hint?: unknown };
   // An error's code and stack are for programs and their authors.
-  if (typeof message === "string") return typeof hint === "string" ? `${message}. Try: ${hint}` : message;
+  if (typeof message === "string") return typeof hint === "string" ? `${message}. Hint: ${hint}` : message;
   return Object.entries(value)
     .map(([name, part]) => `${sayName(name)} ${sayValue(part)}`)
     .join(", ");

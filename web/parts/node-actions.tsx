@@ -19,10 +19,10 @@ const ACTIONS = {
 type Action = keyof typeof ACTIONS;
 
 const ENDS = [
-  { word: "until somebody ends it", ms: 0 },
+  { word: "until enabled again", ms: 0 },
   { word: "for 30 minutes", ms: 1_800_000 },
   { word: "for 2 hours", ms: 7_200_000 },
-  { word: "for a day", ms: 86_400_000 },
+  { word: "for 1 day", ms: 86_400_000 },
 ] as const;
 
 /** Asks for a reason and an end; and for the cluster's name where over half of it would be out. */
@@ -90,11 +90,11 @@ export function NodeActions({ node, path }: { readonly node: Node; readonly path
           {action !== "remove" && (
             <>
               <label>
-                Why
+                Reason
                 <input name="reason" maxLength={500} />
               </label>
               <label>
-                How long
+                Duration
                 <select name="end">
                   {ENDS.map(({ word, ms }) => (
                     <option key={ms} value={ms}>
@@ -107,7 +107,8 @@ export function NodeActions({ node, path }: { readonly node: Node; readonly path
           )}
           {takesMost(node) && (
             <label>
-              This leaves less than half of {cluster} in rotation. Type its name
+              This leaves fewer than half of the nodes of {cluster} in rotation. Type the cluster name to
+              confirm
               <input
                 name="confirm"
                 required

@@ -9,7 +9,7 @@ import { Command } from "./command.js";
 export function SignIn() {
   return (
     <main>
-      <h1>Who are you?</h1>
+      <h1>Sign in to clusterduck</h1>
       <TokenForm />
     </main>
   );
@@ -41,7 +41,7 @@ export function Who() {
         sign in
       </button>
       <dialog ref={dialog} aria-labelledby="sign-in-title">
-        <h2 id="sign-in-title">Who are you?</h2>
+        <h2 id="sign-in-title">Sign in to clusterduck</h2>
         <TokenForm />
         <p>
           <button type="button" onClick={() => dialog.current?.close()}>
@@ -79,15 +79,16 @@ function TokenForm() {
           required
           autocomplete="current-password"
           aria-label="Access token"
+          placeholder="access token"
         />
         <button type="submit">Sign in</button>
       </form>
       {problem !== "" && <p role="alert">{problem}</p>}
       <p>
-        With an access token: <Command text="duckctl access create NAME --role viewer" />
+        To create an access token: <Command text="duckctl access create NAME --role viewer" />
       </p>
       <p>
-        On the coordinator's host: <Command text="duckctl dashboard" />
+        To sign in without a token, run this on the coordinator's host: <Command text="duckctl dashboard" />
       </p>
     </>
   );

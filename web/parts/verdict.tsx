@@ -33,22 +33,22 @@ export function Verdict({
           <b class={`word ${kind}`}>{to}</b>: {cause}
         </p>
         <code class="quiet">
-          cut {cut.index}, {clockTime(cut.decidedAt, nowMs.value)}
+          decision {cut.index}, {clockTime(cut.decidedAt, nowMs.value)}
         </code>
       </header>
-      <Column title="Who saw it">
+      <Column title="Health checks">
         {evidenceOf(ballots).map(
           ({ observer, check, outcome, reason, ageMs, isConclusive, isAbstaining }) => (
             <Line key={`${observer} ${check}`} time={offset(-ageMs)}>
               {observer}: {reason === "" ? outcome : reason}
-              {isConclusive && <b> (proof)</b>}
-              {isAbstaining && " (abstains, its host is busy)"}
+              {isConclusive && <b> (conclusive)</b>}
+              {isAbstaining && " (not counted: observer overloaded)"}
             </Line>
           ),
         )}
       </Column>
       <Column
-        title={`Who voted: ${ballots.filter(({ verdict }) => verdict === to).length} of ${ballots.length}`}
+        title={`Coordinator votes: ${ballots.filter(({ verdict }) => verdict === to).length} of ${ballots.length}`}
       >
         {ballots.map(({ voter, verdict, rule }) => (
           <Line key={voter} time={voter}>
@@ -56,7 +56,7 @@ export function Verdict({
           </Line>
         ))}
       </Column>
-      <Column title="What followed" none={consequences.length === 0 ? "Nothing that is known" : ""}>
+      <Column title="Effects" none={consequences.length === 0 ? "None recorded" : ""}>
         {consequences.map(({ ms, text }) => (
           <Line key={text} time={offset(ms)}>
             {text}

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { counted } from "../../common/plural.js";
 
 import { nowMs, screenMs } from "../live/store.js";
 import type { Span } from "./lane.js";
@@ -40,9 +41,7 @@ export function Wake({ lanes }: { readonly lanes: readonly Lane[] }) {
   const scale = innerWidth < 600 ? LAST_HOUR : LAST_DAY;
   return (
     <section class="wake" aria-labelledby="wake-title">
-      <h2 id="wake-title">
-        The wake: the last {scale === LAST_DAY ? "day" : "hour"}, the last minute widest
-      </h2>
+      <h2 id="wake-title">Timeline: last {scale === LAST_DAY ? "24 hours" : "hour"} (logarithmic scale)</h2>
       <ul class="panel lanes">
         {lanes.map((lane) => (
           <li key={lane.key} class={lane.isHead ? "head" : ""}>
@@ -125,7 +124,7 @@ export function Strip({
 }
 
 function labelOf(cut: number): string {
-  return `cut ${cut}`;
+  return `decision ${cut}`;
 }
 
 /** Which cuts have room for their label: the newest first, for that is what people ask about. */
@@ -148,11 +147,12 @@ function wordsOf(spans: readonly Span[], now: number): string {
     .filter(({ kind }) => kind !== "calm")
     .slice(-5)
     .reverse();
-  if (troubles.length === 0) return "calm throughout";
+  if (troubles.length === 0) return "healthy throughout";
   return troubles
     .map(({ fromMs, toMs, kind }) => {
-      const from = Math.round((now - fromMs) / 60_000);
-      return toMs >= now ? `${kind} since ${from} minutes` : `${kind} ${from} minutes ago`;
+      const age = counted(Math.round((now - fromMs) / 60_000), "minute");
+      const state = kind === "held" ? "set aside" : kind;
+      return toMs >= now ? `${state} for ${age}` : `${state} ${age} ago`;
     })
     .join(", ");
 }

@@ -4,9 +4,9 @@ import type { Event } from "../live/model.js";
 const FOLLOWS_MS = 60_000;
 
 const DELIVERIES: Readonly<Record<string, string>> = {
-  "delivery.late": "has not answered",
-  "delivery.failed": "did not take it",
-  "delivery.converged": "has taken it",
+  "delivery.late": "has not responded",
+  "delivery.failed": "failed to apply the change",
+  "delivery.converged": "applied the change",
 };
 
 type Decision = {
@@ -33,7 +33,7 @@ export function consequencesOf(
     const tell = (text: string): unknown => firstMs.set(text, firstMs.get(text) ?? ms);
     if (type === "run.finished" && data.cluster === cluster && ms <= FOLLOWS_MS) tell(data.message);
     const { balancer = "", target = "" } = data as { readonly balancer?: string; readonly target?: string };
-    const proxy = `${balancer} at ${target}`;
+    const proxy = `${balancer} on ${target}`;
     const isOpen = told.has(proxy) ? told.get(proxy) !== "delivery.converged" : ms <= FOLLOWS_MS;
     if (!(type in DELIVERIES && balancers.includes(balancer) && isOpen)) continue;
     told.set(proxy, type);

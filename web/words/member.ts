@@ -1,6 +1,12 @@
 import type { Coordinator } from "../live/model.js";
 import { clockTime } from "./time.js";
 
+const STATES: Readonly<Record<string, string>> = {
+  "disk-full": "but its disk is full",
+  "disk-slow": "but its disk is slow",
+  unknown: "status unknown",
+};
+
 /** What a coordinator does, or that it is gone: whoever is missing follows nobody. */
 export function memberWords(
   { role, state, lastHeardAt }: Pick<Coordinator, "role" | "state" | "lastHeardAt">,
@@ -8,9 +14,15 @@ export function memberWords(
   nowMs: number,
 ): string {
   if (state === "missing")
-    return `is missing${lastHeardAt === null ? "" : `, last heard ${clockTime(lastHeardAt, nowMs)}`}`;
-  if (!isLed && state === "unknown") return "has yet to answer";
+    return `is unavailable${lastHeardAt === null ? "" : `, last seen ${clockTime(lastHeardAt, nowMs)}`}`;
+  if (!isLed && state === "unknown") return "has not responded yet";
   const does =
-    role === "leader" ? "leads" : role === "learner" ? "learns" : isLed ? "follows" : "waits for a leader";
-  return state === "answers" ? does : `${does}, ${state}`;
+    role === "leader"
+      ? "is the leader"
+      : role === "learner"
+        ? "is a learner (catching up)"
+        : isLed
+          ? "is a follower"
+          : "is waiting for a leader election";
+  return state === "answers" ? does : `${does}, ${STATES[state] ?? state}`;
 }

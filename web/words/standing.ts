@@ -9,7 +9,7 @@ type Standing = Pick<
 
 /** What a node is called: by an operator's word, or that it gets nothing though it is well, or by its state. */
 export function standingOf(node: Standing): string {
-  return node.overlay !== "" ? node.overlay : isKeptOut(node) ? "kept out" : node.state;
+  return node.overlay !== "" ? node.overlay : isKeptOut(node) ? "flapping" : node.state;
 }
 
 /** For how long it is what it is called. */
@@ -21,7 +21,8 @@ export function ageOf(node: Standing, nowMs: number): string {
 /** Of a node that is or was in trouble, in as few words as there is room for. */
 export function noteOf(node: Standing, nowMs: number): string {
   if (isKeptOut(node) && node.rotationUntil !== null)
-    return `kept out until ${clockTime(node.rotationUntil, nowMs)}`;
+    return `flapping, out until ${clockTime(node.rotationUntil, nowMs)}`;
   const word = standingOf(node);
-  return `${word === "healthy" ? "healthy for" : word} ${ageOf(node, nowMs)}`;
+  const age = ageOf(node, nowMs);
+  return age === "" ? word : `${word} for ${age}`;
 }
