@@ -1,4 +1,5 @@
 import { ClusterduckError } from "../common/errors.js";
+import { counted } from "../common/plural.js";
 import type {
   ApplyConfigResponse,
   BalancerChange,
@@ -69,20 +70,20 @@ async function confirm(
   const plan = await control.applyConfig(request, call);
   const isHarmless = plan.losses.length === 0;
   if (plan.changes.length === 0 || (isHarmless && (io.ask === null || !isAlwaysAsked))) return ifRevision;
-  const stake = isHarmless ? "" : `This takes away ${plan.losses.join(", ")}. `;
+  const stake = isHarmless ? "" : `This removes ${plan.losses.join(", ")}. `;
   if (io.ask === null) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
-      `Nothing was done: nobody can be asked here. ${stake.trimEnd().replace(/\.$/, "")}`,
+      `Not applied: confirmation is required because this removes ${plan.losses.join(", ")}`,
       {
-        hint: "--dry-run shows all of it; if that is meant, say --yes",
+        hint: "review the changes with --dry-run, then repeat the command with --yes",
       },
     );
   }
   printPlan(session, plan);
   const answer = await io.ask(`${stake}Type yes to apply it: `);
   if (answer.trim() !== "yes")
-    throw new ClusterduckError("COMMAND_FAILED", "Not done: the answer was not yes");
+    throw new ClusterduckError("COMMAND_FAILED", "Cancelled: the answer was not yes");
   return Number(plan.revision);
 }
 
@@ -93,7 +94,7 @@ export function isForPeople({ format }: Session): boolean {
 export function printPlan(session: Session, plan: ApplyConfigResponse): void {
   const { io } = session;
   if (plan.changes.length === 0 && isForPeople(session)) {
-    io.err("No difference\n");
+    io.err("No changes\n");
     return;
   }
   printOne(io, session.format, {
@@ -112,22 +113,21 @@ export function printPlan(session: Session, plan: ApplyConfigResponse): void {
 function formatPrice(change: BalancerChange, io: CliIo): string {
   const { name, type, price, problems, connections, patience } = change;
   if (price === "refused")
-    return paint(`! balancer ${name} cannot be rendered: ${problems.join("; ")}\n`, "red", io);
+    return paint(`! load balancer ${name} cannot be rendered: ${problems.join("; ")}\n`, "red", io);
   if (price === "replaced")
     return paint(
-      `! balancer ${name} needs other proxies: stop those of before, and start ${type} with its own file\n`,
+      `! load balancer ${name} needs new proxies: stop the old ones and start ${type} with the new configuration file\n`,
       "yellow",
       io,
     );
   // Whose connections, and for how long, nobody knows here.
-  if (type === "template")
-    return `> balancer ${name}: its files are written anew, and its reload command is run\n`;
-  const latest = patience === "" ? "or their time is over" : `at the latest after ${patience}`;
+  if (type === "template") return `> load balancer ${name}: rewrites its files and runs its reload command\n`;
+  const latest = patience === "" ? "or time out" : `for up to ${patience}`;
   const how =
     price === "runtime"
-      ? "as it runs, and no connection ends"
-      : `by a reload: ${connections === 0n ? "" : `${connections} `}open connections end when they are done, ${latest}`;
-  return `> balancer ${name}: ${type} takes it ${how}\n`;
+      ? "applies this at runtime; no connections are closed"
+      : `reloads; ${connections === 0n ? "open connections" : counted(Number(connections), "open connection")} may finish ${latest}`;
+  return `> load balancer ${name}: ${type} ${how}\n`;
 }
 
 export function formatChange(change: ConfigChange, io: CliIo): string {
@@ -154,10 +154,10 @@ function wholeThing({ kind, path, before, after }: ConfigChange): string | null 
   if (kind === "change" || section === undefined || /"\./.test(addr ?? "")) return null;
   const plain = (text: string): string => text.replaceAll('"', "");
   if (addr !== undefined) return `node ${plain(name)}/${plain(addr)}`;
-  if (section === "balancers") return `balancer ${plain(name)}`;
+  if (section === "balancers") return `load balancer ${plain(name)}`;
   const { nodes = {} } = JSON.parse(kind === "add" ? after : before) as { nodes?: object };
   const addrs = Object.keys(nodes);
   const listed = addrs.slice(0, NODES_SHOWN);
   const more = addrs.length > NODES_SHOWN ? ` and ${addrs.length - NODES_SHOWN} more` : "";
-  return `cluster ${plain(name)} with ${listed.length === 0 ? "no nodes" : `nodes ${listed.join(", ")}${more}`}`;
+  return `cluster ${plain(name)} with ${listed.length === 0 ? "no nodes" : `${counted(addrs.length, "node")}: ${listed.join(", ")}${more}`}`;
 }

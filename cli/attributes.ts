@@ -17,20 +17,20 @@ export function parseAttributes(words: readonly string[]): Record<string, Attrib
     if (at < 1) {
       throw new ClusterduckError(
         "INVALID_ARGUMENT",
-        `Invalid attribute ${JSON.stringify(word)}: expected NAME=VALUE, as in weight=10`,
+        `Invalid attribute ${JSON.stringify(word)}: expected NAME=VALUE, for example weight=10`,
       );
     }
     // They end up in proxies' files and commands' environments, a line each.
     if (/\p{Cc}/u.test(word)) {
       throw new ClusterduckError(
         "INVALID_ARGUMENT",
-        `Invalid attribute ${JSON.stringify(word)}: a value is one line without control characters`,
+        `Invalid attribute ${JSON.stringify(word)}: the value must be one line without control characters`,
       );
     }
     if (name === "__proto__") {
       throw new ClusterduckError(
         "INVALID_ARGUMENT",
-        `Invalid attribute ${JSON.stringify(word)}: no attribute can have that name, use another one`,
+        `Invalid attribute ${JSON.stringify(word)}: this name is reserved`,
       );
     }
     if (Object.hasOwn(attributes, name)) {

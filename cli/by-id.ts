@@ -8,6 +8,7 @@ export function byId<Item extends { readonly id: string }>(
 ): Item {
   const found = id === undefined ? newestFirst[0] : newestFirst.find((each) => each.id === id);
   if (found !== undefined) return found;
-  const message = id === undefined ? none : `There is no ${kind} ${id} (any more)`;
+  const message =
+    id === undefined ? none : `No ${kind} ${id}: the ID is wrong, or the record is no longer retained`;
   throw new ClusterduckError("NOT_FOUND", message, { hint: `duckctl ${kind}s list` });
 }

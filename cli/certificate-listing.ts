@@ -36,7 +36,7 @@ export function printCertificates(io: CliIo, format: Format, found: readonly Fou
         remaining(certificate, wallMs),
         certificate.hosts.join(","),
       ]);
-      io.out(formatTable(["FILE", "FOR", "STATE", "LEFT", "HOSTS"], rows, tableWidth(io, format)));
+      io.out(formatTable(["FILE", "FOR", "STATE", "EXPIRES", "HOSTS"], rows, tableWidth(io, format)));
     }
   }
 }
@@ -76,11 +76,11 @@ export function describeFound({ file, certificate }: FoundCertificate, wallMs: n
     ["File:", file],
     ["For:", purposeOf(certificate)],
     ["State:", `${stateOf(certificate, wallMs)} (${remaining(certificate, wallMs)})`],
-    ["Begins:", new Date(notBeforeMs).toISOString()],
-    ["Ends:", new Date(notAfterMs).toISOString()],
+    ["Starts:", new Date(notBeforeMs).toISOString()],
+    ["Expires:", new Date(notAfterMs).toISOString()],
     ["Hosts:", hosts.join(", ") || "none"],
     ["URIs:", uris.join(", ") || "none"],
-    ["Signed by:", issuer],
+    ["Issuer:", issuer],
     ["SHA-256:", fingerprint],
   ];
   return lines.map(([label = "", value = ""]) => `${label.padEnd(11)}${value}\n`).join("");

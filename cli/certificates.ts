@@ -56,7 +56,7 @@ export async function initCertificates(io: CliIo, options: InitOptions): Promise
     files,
     authority,
     "a certificate authority",
-    "`duckctl tls issue` makes certificates with the one that is there; whoever trusts it would trust no new one",
+    "issue certificates from the existing CA with `duckctl tls issue`; hosts that trust it would not trust a new CA",
   );
   // Left from an authority that is no more: they are worth nothing.
   for (const { identity, pair } of made) await replacePair(leafFiles(dir, identity), pair);
@@ -70,12 +70,12 @@ export async function initCertificates(io: CliIo, options: InitOptions): Promise
   io.err(
     [
       "",
-      "In the configuration of this host:",
+      "Add to this host's configuration:",
       `  coordinator: {tls: ${place("member", name)}}`,
       `  agent: {tls: ${place("agent", name)}}`,
       "For duckctl:",
       `  duckctl contexts set ${cluster} --cacert ${files.cert} --cert ${client.cert} --key ${client.key}`,
-      `Keep ${files.key} safe: whoever has it can be anybody. Certificates for other hosts: duckctl tls issue`,
+      `Keep ${files.key} secret: it can sign a certificate for any identity. For other hosts, use: duckctl tls issue`,
       "",
     ].join("\n"),
   );
@@ -112,7 +112,9 @@ export async function issueOne(
   }
   printCertificates(io, options.output, [await readCertificateFile(files.cert)]);
   if (options.output === "table" || options.output === "wide")
-    io.err(`Its key is ${files.key}; its holder also needs ${authorityFiles(options.dir).cert}\n`);
+    io.err(
+      `The private key is ${files.key}. Copy both files together with ${authorityFiles(options.dir).cert}\n`,
+    );
 }
 
 export type RenewOptions = FolderOptions & { readonly all?: true; readonly authority?: true };
@@ -152,7 +154,7 @@ export async function renewCertificates(
   }
   for (const each of renewed) await replacePair(each.files, each.pair);
   if (renewed.length === 0) {
-    io.err("Nothing ends soon: --all renews all the same\n");
+    io.err("No certificate expires soon; use --all to renew them anyway\n");
     return;
   }
   printCertificates(
@@ -160,7 +162,7 @@ export async function renewCertificates(
     options.output,
     await Promise.all(renewed.map(({ files: { cert } }) => readCertificateFile(cert))),
   );
-  io.err("Copy new files to the hosts that use them; running programs take them by themselves\n");
+  io.err("Copy the new files to the hosts that use them; running programs reload them automatically\n");
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT for what this authority cannot renew. */
@@ -170,17 +172,21 @@ function renewable(
 ): { readonly identity: TlsIdentity; readonly hosts: readonly string[] } {
   const { identity, hosts } = certificate;
   if (identity === null) {
-    throw new ClusterduckError("INVALID_ARGUMENT", `Cannot renew "${file}": it says not whose it is`, {
-      hint: certificate.isAuthority ? "duckctl tls renew --authority" : "duckctl tls issue ROLE NAME",
-    });
+    throw new ClusterduckError(
+      "INVALID_ARGUMENT",
+      `Cannot renew "${file}": it contains no clusterduck identity`,
+      {
+        hint: certificate.isAuthority ? "duckctl tls renew --authority" : "duckctl tls issue ROLE NAME",
+      },
+    );
   }
-  const [own] = parseCertificates(authority.cert, "the authority");
+  const [own] = parseCertificates(authority.cert, "the CA certificate");
   const cluster = /^clusterduck CA (\S+) /.exec(own.commonName)?.[1];
   if (cluster !== identity.cluster) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
-      `Cannot renew "${file}": it is of tier "${identity.cluster}", and the authority of "${cluster ?? ""}"`,
-      { hint: "name the folder of its authority with --dir" },
+      `Cannot renew "${file}": it belongs to installation "${identity.cluster}", but the CA belongs to "${cluster ?? ""}"`,
+      { hint: "give the directory of its CA with --dir" },
     );
   }
   return { identity, hosts };

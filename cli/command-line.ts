@@ -47,32 +47,34 @@ function defaultFormat({ env }: CliIo): Format {
 export function buildProgram(context: CommandContext): Command {
   const { io } = context;
   const program = new Command("duckctl")
-    .description("Asks and tells the coordinators of clusterduck")
+    .description("Inspect and control clusterduck: health checks, Redis failover and load balancers")
     .version(VERSION, "-V, --version", "print the version")
     .addOption(
       new Option(
         "-s, --server <host:port,...>",
-        `coordinators to ask, the first that answers (default: DUCK_SERVER, then the context's, then ${DEFAULT_SERVER})`,
+        `coordinator addresses, tried in order (default: DUCK_SERVER, then the context, then ${DEFAULT_SERVER})`,
       ),
     )
-    .addOption(new Option("--cacert <file>", "authority to trust, for TLS (default: DUCK_CACERT)"))
-    .addOption(new Option("--cert <file>", "certificate to show, for TLS (default: DUCK_CERT)"))
-    .addOption(new Option("--key <file>", "its private key, for TLS (default: DUCK_KEY)"))
-    .addOption(new Option("--token <token>", "access token to show (default: DUCK_TOKEN)"))
+    .addOption(new Option("--cacert <file>", "CA certificate for TLS (default: DUCK_CACERT)"))
+    .addOption(new Option("--cert <file>", "client certificate for mTLS (default: DUCK_CERT)"))
+    .addOption(new Option("--key <file>", "private key of the client certificate (default: DUCK_KEY)"))
+    .addOption(new Option("--token <token>", "access token (default: DUCK_TOKEN)"))
     .addOption(
       new Option(
         "--context <name>",
-        "server and certificates by name (default: DUCK_CONTEXT, then the current one)",
+        "saved connection settings (default: DUCK_CONTEXT, then the current context)",
       ),
     )
-    .addOption(new Option("--stale", "take what the asked coordinator has, without waiting for the leader"))
     .addOption(
-      new Option("-o, --output <format>", "how to print")
+      new Option("--stale", "allow stale data: read from the coordinator without contacting the leader"),
+    )
+    .addOption(
+      new Option("-o, --output <format>", "output format")
         .choices(FORMATS)
         .default(defaultFormat(io), "DUCK_OUTPUT, then table"),
     )
     .addOption(
-      durationOption("--timeout <duration>", "how long to wait for an answer").default(TIMEOUT_MS, "10s"),
+      durationOption("--timeout <duration>", "how long to wait for a response").default(TIMEOUT_MS, "10s"),
     )
     .enablePositionalOptions(false)
     .configureOutput({ writeOut: io.out, writeErr: io.err })
@@ -125,7 +127,7 @@ function refuseEmptyWords(command: Command): void {
   ) ?? [null];
   if (empty === -1 && option === null) return;
   const what = option === null ? `<${names[Math.min(empty, names.length - 1)]}>` : `--${option}`;
-  throw new ClusterduckError("INVALID_ARGUMENT", `${what} is empty: leave it out, or give it a value`);
+  throw new ClusterduckError("INVALID_ARGUMENT", `${what} is empty: give it a value or omit it`);
 }
 
 function tellError(thrown: unknown, io: CliIo): void {

@@ -32,7 +32,7 @@ _duckctl() {
   done < <(duckctl __complete -- "\${(@)words[2,CURRENT]}" 2>/dev/null)
   _describe 'duckctl' candidates || _files
 }
-# Found by its name among zsh's functions, this file is what the first Tab calls.
+# When zsh autoloads this file from fpath, the first completion runs it as a function.
 if [[ "\${funcstack[1]}" == _duckctl ]]; then _duckctl "$@"; else compdef _duckctl duckctl; fi
 `,
   fish: `function __duckctl_complete

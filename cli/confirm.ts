@@ -1,5 +1,6 @@
 import { ClusterduckError } from "../common/errors.js";
 import type { NodeRef } from "../common/model/node.js";
+import { counted } from "../common/plural.js";
 import type { Session } from "./session.js";
 
 /**
@@ -17,16 +18,18 @@ export async function confirmCapacity(
   const isLosing = nodes.some((each) => each.addr === node.addr && each.active);
   const left = nodes.filter((each) => each.active && each.addr !== node.addr).length;
   if (!isLosing || left * 2 >= nodes.length) return;
-  const stake = `This leaves ${left} of ${nodes.length} nodes of cluster "${node.cluster}" active`;
+  const stake = `This leaves ${left} of ${counted(nodes.length, "node")} of cluster "${node.cluster}" in rotation`;
   if (session.io.ask === null) {
     session.io.err(`warning: ${stake}\n`);
     return;
   }
-  const answer = await session.io.ask(`${stake}. Type the cluster's name to ${request.verb} ${node.addr}: `);
+  const answer = await session.io.ask(
+    `${stake}. Type the cluster's name to confirm (${request.verb} ${node.addr}): `,
+  );
   if (answer.trim() !== node.cluster) {
     throw new ClusterduckError(
       "COMMAND_FAILED",
-      `Not done: the answer was not ${JSON.stringify(node.cluster)}`,
+      `Cancelled: the answer was not ${JSON.stringify(node.cluster)}`,
     );
   }
 }

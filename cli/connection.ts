@@ -67,14 +67,10 @@ function readAuthority(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch (cause) {
-    throw new ClusterduckError(
-      "CONFIG_UNREADABLE",
-      `Cannot read the authority to trust: ${messageOf(cause)}`,
-      {
-        cause,
-        hint: "Name the tier's ca.crt with --cacert",
-      },
-    );
+    throw new ClusterduckError("CONFIG_UNREADABLE", `Cannot read the CA certificate: ${messageOf(cause)}`, {
+      cause,
+      hint: "give the coordinators' ca.crt with --cacert",
+    });
   }
 }
 
@@ -150,7 +146,7 @@ export function tlsOf(flags: ConnectionFlags, env: CliIo["env"], context: Contex
     "INVALID_ARGUMENT",
     `Cannot connect with TLS: ${missing.join(" and ")} ${missing.length === 1 ? "is" : "are"} missing`,
     {
-      hint: "make a certificate with duckctl tls issue client NAME, and name all three files; with an access token (--token), --cacert is enough",
+      hint: "issue a certificate with duckctl tls issue client NAME and give all three files; with an access token (--token), --cacert is enough",
     },
   );
 }

@@ -53,7 +53,7 @@ export async function readContexts(env: CliIo["env"]): Promise<Contexts> {
   if (current !== undefined && typeof current !== "string") throw invalid(file, "current: expected a name");
   if (!isMapping(contexts)) throw invalid(file, "contexts: expected a context below each name");
   if (current !== undefined && !Object.hasOwn(contexts, current))
-    throw invalid(file, `current: there is no context "${current}"`);
+    throw invalid(file, `current: context "${current}" does not exist`);
   const read = Object.entries(contexts).map(([name, context]) => [name, toContext(name, context, file)]);
   return { current, contexts: Object.fromEntries(read) as Contexts["contexts"] };
 }
@@ -112,7 +112,7 @@ export function contextNamed(contexts: Contexts, name: string): Context {
   const names = Object.keys(contexts.contexts).map((each) => JSON.stringify(each));
   throw new ClusterduckError(
     "NOT_FOUND",
-    `No context ${JSON.stringify(name)}: there ${names.length === 0 ? "are none" : `are ${names.join(", ")}`}`,
+    `No context ${JSON.stringify(name)} (available: ${names.join(", ") || "none"})`,
     { hint: `duckctl contexts set ${name} --server HOST:PORT` },
   );
 }
@@ -128,7 +128,7 @@ async function parseYaml(written: string, file: string): Promise<unknown> {
 }
 
 function invalid(file: string, why: string): ClusterduckError {
-  return new ClusterduckError("CONFIG_INVALID", `Cannot use contexts of ${file}: ${why}`, {
-    hint: "duckctl contexts set NAME --server HOST:PORT, after the file is mended or removed",
+  return new ClusterduckError("CONFIG_INVALID", `Invalid contexts file ${file}: ${why}`, {
+    hint: "fix or remove the file, then run duckctl contexts set NAME --server HOST:PORT",
   });
 }

@@ -2,6 +2,7 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 
 import { formatBackup, formatLoss } from "../common/failover-text.js";
 import type { Failover } from "../proto/gen/clusterduck/v1/control_pb.js";
+import { stateLabel } from "./output/paint.js";
 
 /** The summary of a change of the primary, its details, and each step with its time. */
 export function describeFailover(failover: Failover): string {
@@ -31,7 +32,7 @@ export function describeFailover(failover: Failover): string {
 
 /** Older coordinators send no summary. */
 export function summaryOf({ summary, cluster, to, outcome }: Failover): string {
-  return summary === "" ? `${cluster}: promotion of ${to}: ${outcome}` : summary;
+  return summary === "" ? `${cluster}: promotion of ${to}: ${stateLabel(outcome)}` : summary;
 }
 
 function describeLoss({ kind, outcome, lostBytes }: Failover): string {

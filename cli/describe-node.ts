@@ -16,10 +16,10 @@ export function describeNode(node: Node, io: CliIo): string {
     ["Node", `${node.cluster}/${node.addr}`],
     ["State", `${paintState(stateWord(node.state), io)} for ${age(node.since, io)}`],
     ["Cause", node.cause],
-    ["Cut", node.cutIndex === 0n ? "none yet" : `index ${node.cutIndex}`],
+    ["Decision", node.cutIndex === 0n ? "none yet" : `index ${node.cutIndex}`],
     ["Role", roleWord(node) || "-"],
     ["Rotation", `${node.rotation} for ${age(node.rotationSince, io)}${reason}${until}`],
-    ["Observed by", node.agent === "" ? "coordinators (no agent beside it)" : `agent ${node.agent}`],
+    ["Checked by", node.agent === "" ? "coordinators (no local agent)" : `agent ${node.agent}`],
     ["Latency", node.latencyMs === 0 ? "-" : `${node.latencyMs.toFixed(2)} ms`],
     ["Source", node.source],
     ...Object.entries(node.attributes ?? {}).map(

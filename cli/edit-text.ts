@@ -31,7 +31,7 @@ export async function editText(
     if (after === before) io.err("Nothing was changed\n");
     else await save(after);
   } catch (thrown) {
-    io.err(`Your text is kept in ${file}\n`);
+    io.err(`Your edits are saved in ${file}\n`);
     throw thrown;
   }
   await rm(folder, { recursive: true });

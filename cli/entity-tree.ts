@@ -99,11 +99,11 @@ const NAMES_SHOWN = 8;
 
 function nothingNamed(rest: string, at: readonly string[], names: readonly string[]): ClusterduckError {
   const more = names.length > NAMES_SHOWN ? ` and ${names.length - NAMES_SHOWN} more` : "";
-  const there = names.length === 0 ? "nothing" : `${names.slice(0, NAMES_SHOWN).join(", ")}${more}`;
+  const there = names.length === 0 ? "none" : `${names.slice(0, NAMES_SHOWN).join(", ")}${more}`;
   const place = at.length === 0 ? "" : ` below ${at.join("/")}`;
   return new ClusterduckError(
     "NOT_FOUND",
-    `Nothing named ${JSON.stringify(rest)}${place}: there is ${there}`,
+    `Nothing named ${JSON.stringify(rest)}${place} (available: ${there})`,
     {
       hint: ["duckctl ls", ...at].join(" "),
     },

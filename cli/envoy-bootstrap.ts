@@ -26,8 +26,8 @@ export function envoyBootstrap({ balancer, proxy, coordinators, admin, tlsFolder
   const places = coordinators.map((address) => socketAddress(address));
   const hasNames = places.some(({ host }) => isIP(host) === 0);
   const lines = [
-    `# For the Envoys of balancer ${balancer}: envoy -c FILE. Where several share this file, each is told`,
-    "# its own name: envoy -c FILE --service-node NAME.",
+    `# Envoy bootstrap for load balancer ${balancer}. Start with: envoy -c FILE`,
+    "# If several Envoys share this file, give each its own name: envoy -c FILE --service-node NAME",
     `node: {id: ${quote(proxy)}, cluster: ${quote(balancer)}}`,
     ...(admin === null ? [] : [`admin: {address: ${socketAddress(admin).text}}`]),
     "dynamic_resources:",

@@ -18,7 +18,7 @@ export type JoinToken = {
 };
 
 export function validOption(): Option {
-  return durationOption("--valid <duration>", "how long the token works").default(VALID_MS, "1h");
+  return durationOption("--valid <duration>", "how long the token is valid").default(VALID_MS, "1h");
 }
 
 export async function makeToken(

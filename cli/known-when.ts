@@ -5,9 +5,9 @@ import type { GetStatusResponse } from "../proto/gen/clusterduck/v1/control_pb.j
 import type { CliIo } from "./io.js";
 import { formatAge } from "./output/age.js";
 
-/** How old a coordinator's word is that knows no leader: `c1 knew at 19:24:05 UTC, 4m10s ago`. */
+/** How old a coordinator's word is that knows no leader: `data from c1 as of 19:24:05 UTC (4m10s ago)`. */
 export function knownWhen({ coordinatorId, asOf }: GetStatusResponse, io: Pick<CliIo, "nowMs">): string {
-  if (asOf === undefined) return `${coordinatorId} knows, which has heard of no leader yet`;
+  if (asOf === undefined) return `data from ${coordinatorId}, which has not seen a leader since it started`;
   const atMs = timestampMs(asOf);
-  return `${coordinatorId} knew at ${timeWords(atMs, io.nowMs())}, ${formatAge(io.nowMs() - atMs)} ago`;
+  return `data from ${coordinatorId} as of ${timeWords(atMs, io.nowMs())} (${formatAge(io.nowMs() - atMs)} ago)`;
 }

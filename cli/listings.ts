@@ -1,6 +1,7 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 
+import { formatDuration } from "../common/duration.js";
 import { formatBytes, formatOutage } from "../common/failover-text.js";
 import { ABSTAIN_LEVEL } from "../common/model/assignment.js";
 import { roleWord } from "../common/role-word.js";
@@ -32,6 +33,11 @@ export function stateWord(state: NodeState): string {
   return enumWord(NodeStateSchema, state);
 }
 
+/** A node's rotation as part of a sentence. */
+export function rotationLabel(rotation: string): string {
+  return { in: "in rotation", out: "out of rotation" }[rotation] ?? rotation;
+}
+
 export function outcomeWord(outcome: Outcome): string {
   return enumWord(OutcomeSchema, outcome);
 }
@@ -57,7 +63,7 @@ export const CLUSTERS: Listing<typeof ClusterSummarySchema> = {
     { header: "NAME", value: (cluster) => cluster.name },
     { header: "TYPE", value: (cluster) => cluster.type },
     { header: "NODES", value: (cluster) => String(cluster.nodes) },
-    { header: "ACTIVE", value: (cluster) => String(cluster.active) },
+    { header: "IN-ROTATION", value: (cluster) => String(cluster.active) },
     { header: "HEALTHY", value: (cluster) => String(cluster.healthy) },
     { header: "DEGRADED", value: (cluster) => String(cluster.degraded) },
     { header: "DOWN", value: (cluster) => String(cluster.down) },
@@ -91,7 +97,11 @@ export const NODES: Listing<typeof NodeSchema> = {
       header: "CAUSE",
       value: (node) => (stateWord(node.state) === "healthy" && node.rotationReason) || node.cause,
     },
-    { header: "CUT", value: (node) => (node.cutIndex === 0n ? "-" : String(node.cutIndex)), isWide: true },
+    {
+      header: "DECISION",
+      value: (node) => (node.cutIndex === 0n ? "-" : String(node.cutIndex)),
+      isWide: true,
+    },
     { header: "AGENT", value: (node) => node.agent || "-", isWide: true },
     { header: "SOURCE", value: (node) => node.source, isWide: true },
     {
@@ -107,7 +117,7 @@ export const NODES: Listing<typeof NodeSchema> = {
 
 export const CHECKS: Listing<typeof CheckStatusSchema> = {
   schema: CheckStatusSchema,
-  none: "No checks",
+  none: "No health checks",
   name: (check) => `${check.cluster}/${check.addr}/${check.check}`,
   columns: (io) => [
     { header: "CLUSTER", value: (check) => check.cluster },
@@ -134,8 +144,8 @@ export const CHECKS: Listing<typeof CheckStatusSchema> = {
     },
     { header: "DETAIL", value: (check) => check.observers.find((each) => each.detail !== "")?.detail ?? "" },
     { header: "TYPE", value: (check) => check.type, isWide: true },
-    { header: "EVERY", value: (check) => `${check.everyMs}ms`, isWide: true },
-    { header: "TIMEOUT", value: (check) => `${check.timeoutMs}ms`, isWide: true },
+    { header: "EVERY", value: (check) => formatDuration(check.everyMs), isWide: true },
+    { header: "TIMEOUT", value: (check) => formatDuration(check.timeoutMs), isWide: true },
     { header: "FALL/RISE", value: (check) => `${check.fall}/${check.rise}`, isWide: true },
   ],
 };
@@ -150,11 +160,11 @@ export const TRIGGERS: Listing<typeof TriggerSchema> = {
     { header: "ON", value: (trigger) => trigger.on.join(",") },
     { header: "RUNS", value: (trigger) => String(trigger.runs) },
     {
-      header: "LAST",
+      header: "LAST-RUN",
       value: (trigger) => (trigger.lastOutcome === "" ? "-" : paintState(trigger.lastOutcome, io)),
     },
     { header: "AGE", value: (trigger) => age(trigger.lastAt, io) },
-    { header: "DOES", value: (trigger) => trigger.actions.join("; "), isWide: true },
+    { header: "ACTIONS", value: (trigger) => trigger.actions.join("; "), isWide: true },
   ],
 };
 
@@ -171,7 +181,7 @@ export const FAILOVERS: Listing<typeof FailoverSchema> = {
     { header: "KIND", value: (failover) => failover.kind || "-" },
     { header: "OUTAGE", value: ({ pauseMs }) => (pauseMs === undefined ? "-" : formatOutage(pauseMs)) },
     {
-      header: "LOST",
+      header: "DATA-LOST",
       value: ({ lostBytes }) => (lostBytes === undefined ? "-" : formatBytes(Number(lostBytes))),
     },
     { header: "AGE", value: (failover) => age(failover.ended ?? failover.began, io) },
@@ -185,27 +195,27 @@ export const FAILOVERS: Listing<typeof FailoverSchema> = {
 
 export const INCIDENTS: Listing<typeof IncidentSchema> = {
   schema: IncidentSchema,
-  none: "Nothing broke that anybody had to know",
+  none: "No incidents",
   name: (incident) => incident.id,
   columns: (io) => [
     { header: "ID", value: (incident) => incident.id },
     { header: "STATE", value: (incident) => paintState(incident.state, io) },
     { header: "AGE", value: (incident) => age(incident.began, io) },
-    { header: "BY", value: (incident) => incident.acknowledgedBy || "-" },
-    { header: "WHAT", value: (incident) => incident.text },
+    { header: "ACKNOWLEDGED-BY", value: (incident) => incident.acknowledgedBy || "-" },
+    { header: "SUMMARY", value: (incident) => incident.text },
   ],
 };
 
 export const RUNS: Listing<typeof RunSchema> = {
   schema: RunSchema,
-  none: "No runs",
+  none: "No trigger runs",
   name: (run) => run.id,
   columns: (io) => [
     { header: "RUN", value: (run) => run.id },
     { header: "CLUSTER", value: (run) => run.cluster },
     { header: "TRIGGER", value: (run) => run.trigger },
     { header: "EVENT", value: (run) => run.event },
-    { header: "WHERE", value: (run) => run.host || "-" },
+    { header: "HOST", value: (run) => run.host || "-" },
     { header: "OUTCOME", value: (run) => paintState(run.outcome, io) },
     {
       header: "EXIT",
@@ -222,7 +232,7 @@ export const RUNS: Listing<typeof RunSchema> = {
 
 export const AGENTS: Listing<typeof AgentSchema> = {
   schema: AgentSchema,
-  none: "No agents: coordinators probe all nodes themselves",
+  none: "No agents: the coordinators run all health checks",
   name: (agent) => agent.id,
   columns: (io) => [
     { header: "AGENT", value: (agent) => agent.id },
@@ -232,14 +242,14 @@ export const AGENTS: Listing<typeof AgentSchema> = {
     { header: "NODES", value: nodesOfAgent },
     { header: "VERSION", value: (agent) => agent.version },
     {
-      header: "CERTIFICATE",
+      header: "CERT-EXPIRES",
       value: ({ certificateEnds }) =>
         certificateEnds === undefined
           ? "-"
           : remaining({ notAfterMs: timestampMs(certificateEnds) }, io.nowMs()),
     },
     {
-      header: "SELF-DOUBT",
+      header: "OVERLOAD",
       value: (agent) =>
         agent.selfDoubt === 0 ? "-" : `${agent.selfDoubt} of ${ABSTAIN_LEVEL}: ${agent.selfDoubtCause}`,
     },
@@ -255,13 +265,13 @@ function drainWord({ drain }: Agent, io: CliIo): string {
 
 function nodesOfAgent({ nodes, waiting }: Agent): string {
   const clusters = [...new Set(waiting.map(({ cluster }) => cluster))].join(", ");
-  return waiting.length === 0 ? String(nodes) : `${nodes}, ${waiting.length} without cluster ${clusters}`;
+  return waiting.length === 0 ? String(nodes) : `${nodes}, ${waiting.length} waiting for cluster ${clusters}`;
 }
 
 /** One proxy in each row (`perProxy`): there may be twenty, and one of them has the trouble. */
 export const BALANCERS: Listing<typeof BalancerSchema> = {
   schema: BalancerSchema,
-  none: "No balancers",
+  none: "No load balancers",
   name: (balancer) => balancer.name,
   columns: (io) => [
     { header: "BALANCER", value: (balancer) => balancer.name },
@@ -269,8 +279,8 @@ export const BALANCERS: Listing<typeof BalancerSchema> = {
     { header: "CLUSTERS", value: (balancer) => balancer.clusters.join(","), isWide: true },
     { header: "PROXY", value: ({ proxies: [proxy] }) => proxy?.target ?? "-" },
     { header: "STATE", value: ({ proxies: [proxy] }) => paintState(proxy?.state ?? "none", io) },
-    { header: "WANTED", value: (balancer) => generationWord(balancer.wantedGeneration) },
-    { header: "RUNS", value: ({ proxies: [proxy] }) => generationWord(proxy?.acknowledged ?? "") },
+    { header: "DESIRED", value: (balancer) => generationWord(balancer.wantedGeneration) },
+    { header: "APPLIED", value: ({ proxies: [proxy] }) => generationWord(proxy?.acknowledged ?? "") },
     {
       header: "OBSERVED",
       value: ({ proxies: [proxy] }) => generationWord(proxy?.observed ?? ""),
@@ -291,7 +301,7 @@ const COUNT = new Intl.NumberFormat("en-GB");
 
 export const BALANCER_STATS: Listing<typeof BalancerSchema> = {
   schema: BalancerSchema,
-  none: "No balancers",
+  none: "No load balancers",
   name: (balancer) => balancer.name,
   columns: () => [
     { header: "BALANCER", value: (balancer) => balancer.name },

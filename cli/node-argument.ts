@@ -32,7 +32,7 @@ export async function resolveNode(
   }
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
-    `Node ${JSON.stringify(written.addr)} is in several clusters: write ${nodes.map((node) => `${node.cluster}/${node.addr}`).join(" or ")}`,
+    `Node ${JSON.stringify(written.addr)} is in several clusters: use ${nodes.map((node) => `${node.cluster}/${node.addr}`).join(" or ")}`,
   );
 }
 
@@ -68,4 +68,5 @@ export function splitNode(
   return { cluster: null, addr: canonicalAddress(first) };
 }
 
-export const NODE_HELP = "node: CLUSTER ADDR, CLUSTER/ADDR, or ADDR alone where only one cluster has it";
+export const NODE_HELP =
+  "Name a node as CLUSTER ADDR, CLUSTER/ADDR, or just ADDR if only one cluster has it.";

@@ -33,7 +33,7 @@ export async function withSession<Result>(
 function tellOnce(io: CliIo): OldAnswer {
   let isTold = false;
   return (status, reason) => {
-    if (!isTold) io.err(`warning: ${reason}\n  this is what ${knownWhen(status, io)}\n`);
+    if (!isTold) io.err(`warning: ${reason}\n  showing stale ${knownWhen(status, io)}\n`);
     isTold = true;
   };
 }

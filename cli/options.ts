@@ -22,6 +22,6 @@ export function countOption(flags: string, description: string, min: number): Op
   return new Option(flags, description).argParser((text: string) => {
     const value = Number(text);
     if (/^\d{1,15}$/.test(text) && value >= min) return value;
-    throw new InvalidArgumentError(`expected a whole number from ${min}`);
+    throw new InvalidArgumentError(`expected a whole number of at least ${min}`);
   });
 }

@@ -1,3 +1,4 @@
+import { counted } from "../common/plural.js";
 import { CheckFailoverResponseSchema } from "../proto/gen/clusterduck/v1/control_pb.js";
 import type { CheckFailoverResponse } from "../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "./io.js";
@@ -20,14 +21,14 @@ function describeReadiness(report: CheckFailoverResponse, io: CliIo): string {
   const { cluster, mode, primary, wouldPromote, items } = report;
   const count = (result: string): number => items.filter((item) => item.result === result).length;
   const verdict = report.isReady ? "ready" : "not ready";
-  const warnings = count("warning") === 1 ? "1 warning" : `${count("warning")} warnings`;
+  const warnings = counted(count("warning"), "warning");
   const rows = items.flatMap(({ check, result, message, hint }) => [
     [paintState(result, io), check, message],
     ...(hint === "" ? [] : [["", "", `try: ${hint}`]]),
   ]);
   return [
     `${cluster} is ${verdict} for automatic failover: ${count("failed")} failed, ${warnings}.`,
-    ...(mode === "auto" ? [] : [`Automatic failover is not turned on (failover: ${mode}).`]),
+    ...(mode === "auto" ? [] : [`Automatic failover is not enabled (failover: ${mode}).`]),
     `Primary: ${primary || "none"}`,
     `Would promote: ${wouldPromote || "none"}`,
     "",

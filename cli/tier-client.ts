@@ -162,7 +162,7 @@ async function statusOf(servers: Servers, options?: CallOptions): Promise<GetSta
     const status = (await servers.begin(place).ask("getStatus", {}, call)) as GetStatusResponse;
     if (status.leaderId !== "") return status;
     leaderless ??= { status, place };
-    throw new ClusterduckError("NOT_LEADER", `${status.coordinatorId} knows no leader`);
+    throw new ClusterduckError("NOT_LEADER", `Coordinator ${status.coordinatorId} has no leader`);
   };
   try {
     const turnMs = STATUS_TURN_MS;

@@ -25,24 +25,27 @@ const TOKENS: Listing<typeof AccessTokenSchema> = {
   columns: () => [
     { header: "TOKEN", value: (each) => each.id },
     { header: "NAME", value: (each) => each.name },
-    { header: "MAY", value: grantOf },
+    { header: "ROLE", value: grantOf },
     { header: "STATE", value: (each) => each.state },
     { header: "EXPIRES", value: (each) => dateOf(each.expiresAt) },
-    { header: "MADE", value: (each) => dateOf(each.madeAt), isWide: true },
+    { header: "CREATED", value: (each) => dateOf(each.madeAt), isWide: true },
     { header: "BY", value: (each) => each.madeBy, isWide: true },
   ],
 };
 
 const AUDIT: Listing<typeof AuditEntrySchema> = {
   schema: AuditEntrySchema,
-  none: "Nothing was changed, and nobody refused, yet",
+  none: "The audit log is empty",
   name: (entry) => String(entry.index),
   columns: () => [
-    { header: "AT", value: (each) => dateOf(each.at) },
-    { header: "WHO", value: (each) => each.by },
+    { header: "TIME", value: (each) => dateOf(each.at) },
+    { header: "USER", value: (each) => each.by },
     { header: "", value: (each) => (each.isRefused ? "refused" : "") },
-    { header: "WHAT", value: (each) => (each.count > 1 ? `${each.what} (${each.count} times)` : each.what) },
-    { header: "WHY", value: (each) => each.why },
+    {
+      header: "ACTION",
+      value: (each) => (each.count > 1 ? `${each.what} (${each.count} times)` : each.what),
+    },
+    { header: "REASON", value: (each) => each.why },
     { header: "INDEX", value: (each) => String(each.index), isWide: true },
   ],
 };
@@ -51,11 +54,11 @@ const AUDIT: Listing<typeof AuditEntrySchema> = {
 export function addAccessCommands(access: Command, context: CommandContext): void {
   access
     .command("create")
-    .argument("<name>", "whose it is, or what for")
-    .addOption(roleOption("what its holder may do").default("viewer"))
-    .addOption(clusterOption("in these clusters only"))
-    .addOption(durationOption("--valid <duration>", "how long it works").default(VALID_MS, "30d"))
-    .description("make an access token; this is the only time that it is shown")
+    .argument("<name>", "the token's owner or purpose")
+    .addOption(roleOption("the token's role").default("viewer"))
+    .addOption(clusterOption("limit the token to these clusters"))
+    .addOption(durationOption("--valid <duration>", "how long the token is valid").default(VALID_MS, "30d"))
+    .description("create an access token; it is shown only once")
     .action((name: string, options: GrantOptions & { valid: number }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
         // Made here: the coordinators learn what it looks like when it is first used.
@@ -73,7 +76,7 @@ export function addAccessCommands(access: Command, context: CommandContext): voi
         io.out(`${secret}\n`);
         if (format === "name" || token === undefined) return;
         io.err(
-          `${name} is ${grantOf(token)} with it until ${dateOf(token.expiresAt)}: DUCK_TOKEN=… duckctl status\n`,
+          `Token for ${name} (${grantOf(token)}), valid until ${dateOf(token.expiresAt)}. Usage: DUCK_TOKEN=… duckctl status\n`,
         );
       }),
     );
@@ -81,7 +84,7 @@ export function addAccessCommands(access: Command, context: CommandContext): voi
   access
     .command("list")
     .alias("ls")
-    .description("list access tokens: whose they are, and what they allow")
+    .description("list access tokens with owner, role and expiry")
     .action((_options, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
         printList(io, format, TOKENS, (await control.listAccessTokens({}, call)).tokens);
@@ -90,8 +93,8 @@ export function addAccessCommands(access: Command, context: CommandContext): voi
 
   access
     .command("revoke")
-    .argument("<id>", "of a token from `access list`, or of a session of the page from `audit list`")
-    .description("nobody gets in with it any more")
+    .argument("<id>", "a token ID from `access list`, or a web UI session ID from `audit list`")
+    .description("revoke an access token or a web UI session")
     .action((id: string, _options, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
         const revoked = await control.revokeAccess({ id }, call);
@@ -105,8 +108,8 @@ export function addAuditCommands(audit: Command, context: CommandContext): void 
   audit
     .command("list")
     .alias("ls")
-    .addOption(countOption("--limit <count>", "how many", 1).default(100))
-    .description("who has changed what, and who was refused, newest first")
+    .addOption(countOption("--limit <count>", "maximum number of entries", 1).default(100))
+    .description("list changes and refused requests, newest first")
     .action((options: { limit: number }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
         printList(io, format, AUDIT, (await control.listAudit(options, call)).entries);

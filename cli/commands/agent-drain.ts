@@ -2,6 +2,7 @@ import type { Command } from "commander";
 
 import { formatDuration } from "../../common/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
+import { counted } from "../../common/plural.js";
 import {
   DrainAgentResponseSchema,
   UndrainAgentResponseSchema,
@@ -32,15 +33,18 @@ export function addDrainCommands(agents: Command, context: CommandContext): void
     .command("drain")
     .argument("<agent-or-host>")
     .description(
-      "empty a host before maintenance: primaries hand over, nothing new goes there, and connections end",
+      "drain a host for maintenance: switch over its Redis primaries, stop new traffic and wait for connections to finish",
     )
-    .option("--dry-run", "tell what would happen, and do nothing")
-    .option("--reason <text>", "shown to everybody who asks about its nodes")
-    .addOption(durationOption("--for <duration>", "give it back by itself after this time, as in 2h"))
+    .option("--dry-run", "only show what would happen")
+    .option("--reason <text>", "a reason, shown with the nodes and in the audit log")
+    .addOption(durationOption("--for <duration>", "undrain automatically after this time, for example 2h"))
     .addOption(
-      durationOption("--within <duration>", "how long to wait until it is empty").default(WITHIN_MS, "10m"),
+      durationOption("--within <duration>", "how long to wait for the drain to finish").default(
+        WITHIN_MS,
+        "10m",
+      ),
     )
-    .option("--force", "also when a cluster loses its last node or its primary")
+    .option("--force", "drain even if a cluster loses its last node or its primary")
     .action((host: string, options: DrainOptions, command: Command) =>
       inSession(context, command, (session) => drain(session, host, options)),
     );
@@ -48,7 +52,7 @@ export function addDrainCommands(agents: Command, context: CommandContext): void
   agents
     .command("undrain")
     .argument("<agent-or-host>")
-    .description("give back what draining the host took, and nothing else")
+    .description("undo a host drain; other overrides on its nodes stay")
     .action((host: string, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const answer = await session.control.undrainAgent({ id: host }, session.call);
@@ -57,7 +61,7 @@ export function addDrainCommands(agents: Command, context: CommandContext): void
           message: answer,
           name: answer.id,
           forPeople: () =>
-            `${answer.nodes.map((node) => `${nameOf(node)} is back\n`).join("")}the host of agent ${answer.id} serves again\n`,
+            `${answer.nodes.map((node) => `${nameOf(node)} undrained\n`).join("")}the host of agent ${answer.id} is undrained\n`,
         });
       }),
     );
@@ -67,8 +71,11 @@ async function drain(session: Session, host: string, options: DrainOptions): Pro
   const { control, call, io, format } = session;
   const isDryRun = options.dryRun === true;
   const request = {
-    ...{ id: host, reason: options.reason ?? "", durationMs: options.for ?? 0 },
-    ...{ isForced: options.force === true, isDryRun },
+    id: host,
+    reason: options.reason ?? "",
+    durationMs: options.for ?? 0,
+    isForced: options.force === true,
+    isDryRun,
   };
   const answer = await control.drainAgent(request, call);
   const tell = (text: string): void => (isDryRun ? io.out(text) : io.err(text));
@@ -82,13 +89,13 @@ async function drain(session: Session, host: string, options: DrainOptions): Pro
     schema: DrainAgentResponseSchema,
     message: { ...answer, nodes: drained },
     name: answer.id,
-    forPeople: () => (isDryRun ? "" : `the host of agent ${answer.id} is empty\n`),
+    forPeople: () => (isDryRun ? "" : `the host of agent ${answer.id} is drained\n`),
   });
 }
 
 function intentOf({ state, problem }: DrainedNode): string {
-  if (state === "kept") return `stays as it is, ${problem}`;
-  return state === "leads" ? "hands over to another one first" : "gets nothing new";
+  if (state === "kept") return `unchanged, ${problem}`;
+  return state === "leads" ? "switches over to a replica first" : "receives no new traffic";
 }
 
 /** Tells what changes. Whoever stops waiting stops nothing else. @throws ClusterduckError COMMAND_FAILED with what is left. */
@@ -111,9 +118,13 @@ async function untilEmpty(
     );
     const drain = agents === null ? null : agents.find((agent) => agent.id === id)?.drain;
     if (drain === undefined)
-      throw new ClusterduckError("CONFLICT", `The host of agent "${id}" is not drained any more`, {
-        hint: "duckctl audit list tells who gave it back",
-      });
+      throw new ClusterduckError(
+        "CONFLICT",
+        `The drain of the host of agent "${id}" was cancelled or has expired`,
+        {
+          hint: "duckctl audit list",
+        },
+      );
     for (const node of drain?.nodes ?? []) {
       const words = progressOf(node);
       if (told.get(nameOf(node)) !== words) io.err(`${nameOf(node)}: ${words}\n`);
@@ -124,8 +135,10 @@ async function untilEmpty(
       const left = drain.nodes.filter(({ state }) => state !== "empty");
       throw new ClusterduckError(
         "COMMAND_FAILED",
-        `After ${formatDuration(withinMs)} the host of agent "${id}" is not empty: ${left.map((node) => `${nameOf(node)} ${progressOf(node)}`).join("; ")}`,
-        { hint: `It goes on; the same command waits again, and duckctl agents undrain ${id} gives it back` },
+        `The host of agent "${id}" is still draining after ${formatDuration(withinMs)}: ${left.map((node) => `${nameOf(node)} ${progressOf(node)}`).join("; ")}`,
+        {
+          hint: `the drain continues; repeat the command to wait longer, or cancel it with duckctl agents undrain ${id}`,
+        },
       );
     }
     await pause(LOOK_EVERY_MS, io.signal);
@@ -133,13 +146,11 @@ async function untilEmpty(
 }
 
 function progressOf({ state, connections, problem }: DrainedNode): string {
-  if (state === "leads") return problem === "" ? "still leads" : `still leads: ${problem}`;
-  if (state === "empty") return connections === undefined ? "gets nothing new" : "empty";
+  if (state === "leads") return problem === "" ? "still the primary" : `still the primary: ${problem}`;
+  if (state === "empty") return connections === undefined ? "receives no new traffic" : "drained";
   if (problem !== "") return `draining: ${problem}`;
   const count = connections ?? 0n;
-  return count === 0n
-    ? "draining"
-    : `draining, ${count === 1n ? "1 connection" : `${count} connections`} open`;
+  return count === 0n ? "draining" : `draining, ${counted(Number(count), "connection")} open`;
 }
 
 function nameOf({ cluster, addr }: { readonly cluster: string; readonly addr: string }): string {

@@ -25,10 +25,10 @@ export function addAgentCommands(agents: Command, context: CommandContext): void
 
   agents
     .command("add")
-    .argument("[names]", "what they may be called, * for any characters; a name itself is for one", "*")
+    .argument("[names]", "the agent's name, or a pattern in which * matches any characters", "*")
     .addOption(countOption("--uses <count>", "how many agents may join with the token", 1).default(1))
     .addOption(validOption())
-    .description("let new hosts have an agent: prints the command to type there")
+    .description("create a join token and print the command to run on the new host")
     .action((names: string, options: { uses: number; valid: number }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
         const wish = { names, uses: options.uses, validMs: options.valid };
@@ -42,7 +42,7 @@ export function addAgentCommands(agents: Command, context: CommandContext): void
           return;
         }
         const where = options.uses === 1 ? "the new host" : `each of ${options.uses} new hosts`;
-        io.err(`As root on ${where}, until ${made.expiresAt}:\n`);
+        io.err(`Run this as root on ${where} (valid until ${made.expiresAt}):\n`);
         const id = names.includes("*") ? "" : ` --id ${names}`;
         io.out(`duck-agent join ${forShell(made.addresses)}${id} --token ${made.token}\n`);
       }),
@@ -54,11 +54,11 @@ export function addAgentCommands(agents: Command, context: CommandContext): void
     .argument("<agent>")
     .option(
       "--connected",
-      "also one that is there, if it has joined with a token: nobody gets in as it any more",
+      "also remove a connected agent that joined with a token, and revoke its certificate",
     )
     .option("-y, --yes", "do not ask before switching over from a Redis primary on its host")
     .option("--force", "remove it even if no replica can take over from such a primary")
-    .description("forget a lost agent that will not come back, and the nodes that it declared")
+    .description("remove a disconnected agent and the nodes that it declared")
     .action((id: string, options: { connected?: true; yes?: true; force?: true }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
         const request = { id, isConnectedToo: options.connected === true, isForced: options.force === true };

@@ -15,7 +15,7 @@ export async function showDifference(
   const plan = await control.applyConfig({ yaml, isDryRun: true, withRendered: true }, call);
   const change = plan.balancers.find((balancer) => balancer.name === name);
   if (change === undefined) {
-    io.err("No difference\n");
+    io.err("No changes\n");
     return;
   }
   for (const problem of change.problems) io.err(`warning: ${problem}\n`);

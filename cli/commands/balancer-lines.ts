@@ -7,8 +7,10 @@ import { paintState } from "../output/paint.js";
 export function balancerLines(balancer: Balancer, io: CliIo): readonly string[] {
   return balancer.proxies.map((proxy) => {
     // How an Envoy took it knows only the coordinator that it asks.
-    const how = proxy.method === "" ? "" : ` by ${proxy.method} in ${proxy.durationMs.toFixed(0)} ms`;
+    const method = proxy.method === "runtime" ? "through the runtime API" : `by ${proxy.method}`;
+    const how = proxy.method === "" ? "" : `, applied ${method} in ${proxy.durationMs.toFixed(0)} ms`;
+    const generation = proxy.acknowledged === "" ? "" : `, generation ${generationWord(proxy.acknowledged)}`;
     const error = proxy.error === "" ? "" : `: ${proxy.error}`;
-    return `balancer ${balancer.name} at ${proxy.target}: ${paintState(proxy.state, io)}, ${generationWord(proxy.acknowledged)}${how}${error}`;
+    return `load balancer ${balancer.name} at ${proxy.target}: ${paintState(proxy.state, io)}${generation}${how}${error}`;
   });
 }

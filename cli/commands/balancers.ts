@@ -16,7 +16,7 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
     .command("list")
     .alias("ls")
     .argument("[balancer]")
-    .description("list balancers and what their proxies run")
+    .description("list load balancers and the state of each proxy")
     .action((name: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const answer = await session.control.listBalancers({ name: name ?? "" }, session.call);
@@ -33,7 +33,7 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
   balancers
     .command("get")
     .argument("<balancer>")
-    .description("show one balancer: what each of its proxies runs, and what is wrong")
+    .description("show a load balancer with its proxies and warnings")
     .action((name: string, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const { io } = session;
@@ -41,8 +41,10 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
         if (balancer === undefined) throw notFound("balancer", name, []);
         const { type, clusters, wantedGeneration, warnings } = balancer;
         const lines = [
-          `${name}: ${type} for ${clusters.join(", ")}, wanted ${generationWord(wantedGeneration)}`,
-          ...(balancer.proxies.length === 0 ? ["no proxy takes it"] : balancerLines(balancer, io)),
+          `${name}: ${type} for ${clusters.join(", ")}, desired generation ${generationWord(wantedGeneration)}`,
+          ...(balancer.proxies.length === 0
+            ? ["no proxy runs this load balancer"]
+            : balancerLines(balancer, io)),
           ...warnings.map((warning) => `warning: ${warning}`),
         ];
         printOne(io, session.format, {
@@ -57,18 +59,18 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
   balancers
     .command("reload")
     .argument("<balancer>")
-    .description("have all its proxies read their configuration anew, also where nothing has changed")
+    .description("reload all proxies of a load balancer, even if nothing has changed")
     .action((name: string, _options, command: Command) =>
       inSession(context, command, async (session) => {
         await session.control.reloadBalancer({ name }, session.call);
-        session.io.out(`balancer ${name} reloads\n`);
+        session.io.out(`load balancer ${name} is reloading\n`);
       }),
     );
 
   balancers
     .command("stats")
     .argument("[balancer]")
-    .description("what the proxies have done since their workers began, and what is wrong with them")
+    .description("show connections, requests and errors of each proxy since its workers started")
     .action((name: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const { balancers: found } = await session.control.listBalancers({ name: name ?? "" }, session.call);
@@ -80,8 +82,8 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
   balancers
     .command("rollback")
     .argument("<balancer>")
-    .option("--undo", "let its proxies have the configured settings all the same")
-    .description("take the newest change of its settings back at its proxies; the configuration stays")
+    .option("--undo", "cancel the rollback and apply the configured settings")
+    .description("roll its proxies back to the previous settings, without changing the configuration")
     .action((name: string, { undo }: { undo?: true }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
         const isUndone = undo === true;
@@ -90,16 +92,19 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
         if (format === "json" || format === "yaml")
           printData(io, format, { balancer: name, revision, isUndone });
         else if (format === "name") io.out(`${name}\n`);
-        else if (isUndone) io.out(`balancer ${name} takes its settings of revision ${revision}\n`);
-        else io.out(`balancer ${name} goes back to its settings from before revision ${revision}\n`);
+        else if (isUndone) io.out(`load balancer ${name} is applying the settings of revision ${revision}\n`);
+        else io.out(`load balancer ${name} is rolling back to the settings before revision ${revision}\n`);
       }),
     );
 
   balancers
     .command("config")
     .argument("<balancer>")
-    .option("--diff <file>", "print what a configuration file would change in it; - for standard input")
-    .description("print the configuration that its proxies should run")
+    .option(
+      "--diff <file>",
+      "show how a clusterduck configuration file would change it; - for standard input",
+    )
+    .description("print the rendered proxy configuration")
     .action((name: string, { diff }: { diff?: string }, command: Command) =>
       inSession(context, command, async (session) => {
         if (diff !== undefined) {

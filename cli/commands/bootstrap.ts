@@ -20,26 +20,25 @@ type BootstrapOptions = GlobalOptions & { readonly id: string; readonly tls?: st
 export function defineBootstrap(bootstrap: Command, context: CommandContext): void {
   bootstrap
     .argument("<balancer>")
-    .description("print the file to start an Envoy with, for all coordinators of the tier")
+    .description("print an Envoy bootstrap file that lists all coordinators")
     .addOption(
-      new Option("--id <proxy>", "the name of this Envoy, as lists show it")
+      new Option("--id <proxy>", "the proxy name of this Envoy")
         .default(hostname(), "this host's name")
         .argParser(parseProxy),
     )
     .option(
       "--tls <directory>",
-      `where its certificates lie on its host (default: ${DEFAULT_TLS_FOLDER}, if duckctl itself needs any)`,
+      `the certificate directory on Envoy's host (default with TLS: ${DEFAULT_TLS_FOLDER})`,
     )
     .action((name: string, _options, command: Command) =>
       inSession(context, command, async ({ io, control, call }) => {
         const options = command.optsWithGlobals<BootstrapOptions>();
         const [balancer] = (await control.listBalancers({ name }, call)).balancers;
         if (balancer?.type !== "envoy") {
-          const what =
-            balancer === undefined ? "there is none of that name" : `it is of type ${balancer.type}`;
+          const what = balancer === undefined ? "it does not exist" : `its type is ${balancer.type}`;
           throw new ClusterduckError(
             balancer === undefined ? "NOT_FOUND" : "INVALID_ARGUMENT",
-            `Cannot start an Envoy for balancer ${JSON.stringify(name)}: ${what}`,
+            `Cannot print an Envoy bootstrap file for load balancer ${JSON.stringify(name)}: ${what}`,
             { hint: "duckctl balancers list" },
           );
         }
@@ -47,7 +46,7 @@ export function defineBootstrap(bootstrap: Command, context: CommandContext): vo
         if (balancer.deliver !== "ads" && balancer.deliver !== "") {
           throw new ClusterduckError(
             "INVALID_ARGUMENT",
-            `Nothing is to be printed for balancer ${JSON.stringify(name)}: its Envoy is started with the file that "path" names`,
+            `Load balancer ${JSON.stringify(name)} needs no bootstrap file: start Envoy with the file in its "path" setting`,
           );
         }
         const { coordinators } = await control.listCoordinators({}, call);

@@ -31,7 +31,7 @@ export function addCheckCommands(checks: Command, context: CommandContext): void
     .alias("ls")
     .argument("[cluster-or-node]")
     .argument("[addr]")
-    .description("list checks with what every observer saw last")
+    .description("list health checks with each observer's latest result")
     .action((first: string | undefined, second: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const request = await resolveScope(session, first, second);
@@ -45,7 +45,7 @@ export function addCheckCommands(checks: Command, context: CommandContext): void
     .argument("<cluster-or-node>")
     .argument("[addr]")
     .option("--check <id>", "only this check")
-    .description("run a node's checks now, from the coordinator; decides nothing")
+    .description("run a node's health checks now from the coordinator; does not change its state")
     .action((first: string, second: string | undefined, options: { check?: string }, command: Command) =>
       inSession(context, command, async (session) => {
         const node = await resolveNode(session, first, second);

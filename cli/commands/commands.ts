@@ -13,185 +13,206 @@ type Outline = {
   readonly load: () => Promise<(command: Command, context: CommandContext) => void>;
 };
 
-/** In the order of the help. */
-const COMMANDS: readonly Outline[] = [
-  {
-    usage: "status",
-    description: "everything at a glance, problems first",
-    load: async () => (await import("./asking.js")).defineStatus,
-  },
-  {
-    usage: "explain <cluster-or-node> [addr]",
-    description: "why a node is in its state, or who serves in a cluster, who does not, and why",
-    load: async () => (await import("./asking.js")).defineExplain,
-  },
-  {
-    usage: "events",
-    description: "what has happened, oldest first; the index resumes it",
-    load: async () => (await import("./asking.js")).defineEvents,
-  },
-  {
-    usage: "wait",
-    description: "until nodes are as wanted, or proxies run what they should",
-    load: async () => (await import("./wait.js")).defineWait,
-  },
-  {
-    usage: "clusters",
-    alias: "cluster",
-    description: "named groups of nodes",
-    load: async () => (await import("./asking.js")).addClusterCommands,
-  },
-  {
-    usage: "nodes",
-    alias: "node",
-    description: "the service instances traffic goes to",
-    load: async () => (await import("./asking.js")).addNodeCommands,
-  },
-  {
-    usage: "checks",
-    alias: "check",
-    description: "how nodes are looked at",
-    load: async () => (await import("./asking.js")).addCheckCommands,
-  },
-  {
-    usage: "failovers",
-    alias: "failover",
-    description: "failovers and switchovers of Redis primaries",
-    load: async () => (await import("./asking.js")).addFailoverCommands,
-  },
-  {
-    usage: "incidents",
-    alias: "incident",
-    description: "what broke, who was told, and who looks after it",
-    load: async () => (await import("./asking.js")).addIncidentCommands,
-  },
-  {
-    usage: "sentinels",
-    description: "take over from Redis Sentinel, or give back",
-    load: async () => (await import("./sentinels.js")).addSentinelCommands,
-  },
-  {
-    usage: "triggers",
-    alias: "trigger",
-    description: "commands that events run",
-    load: async () => (await import("./asking.js")).addTriggerCommands,
-  },
-  {
-    usage: "balancers",
-    alias: "balancer",
-    description: "proxies under management",
-    load: async () => (await import("./asking.js")).addBalancerCommands,
-  },
-  {
-    usage: "agents",
-    alias: "agent",
-    description: "the observers on the hosts",
-    load: async () => (await import("./asking.js")).addAgentCommands,
-  },
-  {
-    usage: "coordinators",
-    alias: "coordinator",
-    description: "the members of the tier that decides",
-    load: async () => (await import("./asking.js")).addCoordinatorCommands,
-  },
-  {
-    usage: "tokens",
-    alias: "token",
-    description: "what lets one new coordinator join, once and within a time",
-    load: async () => (await import("./asking.js")).addTokenCommands,
-  },
-  {
-    usage: "access",
-    description: "who else may look or change something: access tokens",
-    load: async () => (await import("./asking.js")).addAccessCommands,
-  },
-  {
-    usage: "audit",
-    description: "who has changed what, and who was refused",
-    load: async () => (await import("./asking.js")).addAuditCommands,
-  },
-  {
-    usage: "dashboard",
-    description: "open the page of the coordinators, signed in as who you are",
-    load: async () => (await import("./dashboard.js")).defineDashboard,
-  },
-  {
-    usage: "config",
-    description: "the configuration that the coordinators share",
-    load: async () => (await import("./config.js")).addConfigCommands,
-  },
-  {
-    usage: "snapshot",
-    description: "the replicated state as one file",
-    load: async () => (await import("./snapshot.js")).addSnapshotCommands,
-  },
-  {
-    usage: "tls",
-    description: "certificates of coordinators, agents and operators",
-    load: async () => (await import("./tls.js")).addTlsCommands,
-  },
-  {
-    usage: "gen-tls",
-    description: "as tls init",
-    isHidden: true,
-    load: async () => (await import("./tls.js")).defineTlsInit,
-  },
-  {
-    usage: "contexts",
-    alias: "context",
-    description: "coordinators and certificates under names of your own",
-    load: async () => (await import("./contexts.js")).addContextCommands,
-  },
-  // The original's words for what is spelled `nodes add` and so on now: fingers and scripts know them.
-  {
-    usage: "insert-node",
-    description: "as nodes add",
-    load: async () => (await import("./asking.js")).defineInsertNode,
-  },
-  {
-    usage: "delete-node <cluster> <addr>",
-    description: "as nodes remove",
-    load: async () => (await import("./asking.js")).defineDeleteNode,
-  },
-  {
-    usage: "node-info <cluster> <addr>",
-    description: "as nodes get",
-    load: async () => (await import("./asking.js")).defineNodeInfo,
-  },
-  {
-    usage: "ls",
-    description: "print the live tree of clusters, nodes, checks, triggers, balancers and agents",
-    load: async () => (await import("./asking.js")).defineLs,
-  },
-  {
-    usage: "edit",
-    description: "as config edit",
-    load: async () => (await import("./asking.js")).defineEdit,
-  },
-  {
-    usage: "version",
-    description: "print the version and the commit it was built from",
-    load: async () => (await import("./version.js")).defineVersion,
-  },
-  {
-    usage: "completion",
-    description: "print a completion script, as in: source <(duckctl completion bash)",
-    load: async () => (await import("./completion.js")).defineCompletion,
-  },
-];
+/** By their heading in the top-level help, in its order. */
+const GROUPS: Readonly<Record<string, readonly Outline[]>> = {
+  "Monitor and troubleshoot:": [
+    {
+      usage: "status",
+      description: "show overall health, problems first",
+      load: async () => (await import("./asking.js")).defineStatus,
+    },
+    {
+      usage: "explain <cluster-or-node> [addr]",
+      description: "explain why a node or a cluster is in its state",
+      load: async () => (await import("./asking.js")).defineExplain,
+    },
+    {
+      usage: "events",
+      description: "list or follow events, oldest first",
+      load: async () => (await import("./asking.js")).defineEvents,
+    },
+    {
+      usage: "incidents",
+      alias: "incident",
+      description: "list and acknowledge incidents",
+      load: async () => (await import("./asking.js")).addIncidentCommands,
+    },
+    {
+      usage: "checks",
+      alias: "check",
+      description: "list and run health checks",
+      load: async () => (await import("./asking.js")).addCheckCommands,
+    },
+    {
+      usage: "dashboard",
+      alias: "ui",
+      description: "sign in to the web UI",
+      load: async () => (await import("./dashboard.js")).defineDashboard,
+    },
+    {
+      usage: "ls",
+      description: "print clusters, nodes and agents as a tree",
+      load: async () => (await import("./asking.js")).defineLs,
+    },
+    {
+      usage: "wait",
+      description: "wait for nodes or load balancers, in scripts",
+      load: async () => (await import("./wait.js")).defineWait,
+    },
+  ],
+  "Manage nodes and traffic:": [
+    {
+      usage: "clusters",
+      alias: "cluster",
+      description: "list clusters (named groups of nodes)",
+      load: async () => (await import("./asking.js")).addClusterCommands,
+    },
+    {
+      usage: "nodes",
+      alias: "node",
+      description: "list, add, drain, promote and remove nodes",
+      load: async () => (await import("./asking.js")).addNodeCommands,
+    },
+    {
+      usage: "balancers",
+      alias: "balancer",
+      description: "inspect, reload and roll back load balancers",
+      load: async () => (await import("./asking.js")).addBalancerCommands,
+    },
+    {
+      usage: "triggers",
+      alias: "trigger",
+      description: "list, run and test triggers and notifications",
+      load: async () => (await import("./asking.js")).addTriggerCommands,
+    },
+  ],
+  "Redis failover:": [
+    {
+      usage: "failovers",
+      alias: "failover",
+      description: "show failover history and check readiness",
+      load: async () => (await import("./asking.js")).addFailoverCommands,
+    },
+    {
+      usage: "sentinels",
+      description: "migrate from Redis Sentinel, or back to it",
+      load: async () => (await import("./sentinels.js")).addSentinelCommands,
+    },
+  ],
+  "Configure and back up:": [
+    {
+      usage: "config",
+      description: "validate, apply and revert the configuration",
+      load: async () => (await import("./config.js")).addConfigCommands,
+    },
+    {
+      usage: "snapshot",
+      description: "back up the coordinators' state",
+      load: async () => (await import("./snapshot.js")).addSnapshotCommands,
+    },
+  ],
+  "Manage hosts:": [
+    {
+      usage: "agents",
+      alias: "agent",
+      description: "list, add, drain and remove agents",
+      load: async () => (await import("./asking.js")).addAgentCommands,
+    },
+    {
+      usage: "coordinators",
+      alias: "coordinator",
+      description: "manage coordinators and read their logs",
+      load: async () => (await import("./asking.js")).addCoordinatorCommands,
+    },
+    {
+      usage: "tokens",
+      alias: "token",
+      description: "manage join tokens for coordinators and agents",
+      load: async () => (await import("./asking.js")).addTokenCommands,
+    },
+  ],
+  "Security:": [
+    {
+      usage: "tls",
+      description: "create and renew TLS certificates",
+      load: async () => (await import("./tls.js")).addTlsCommands,
+    },
+    {
+      usage: "gen-tls",
+      description: "same as tls init",
+      isHidden: true,
+      load: async () => (await import("./tls.js")).defineTlsInit,
+    },
+    {
+      usage: "access",
+      description: "manage access tokens",
+      load: async () => (await import("./asking.js")).addAccessCommands,
+    },
+    {
+      usage: "audit",
+      description: "show the audit log",
+      load: async () => (await import("./asking.js")).addAuditCommands,
+    },
+  ],
+  "Commands of the original clusterduck:": [
+    {
+      usage: "insert-node",
+      description: "same as nodes add",
+      load: async () => (await import("./asking.js")).defineInsertNode,
+    },
+    {
+      usage: "delete-node <cluster> <addr>",
+      description: "same as nodes remove",
+      load: async () => (await import("./asking.js")).defineDeleteNode,
+    },
+    {
+      usage: "node-info <cluster> <addr>",
+      description: "same as nodes get",
+      load: async () => (await import("./asking.js")).defineNodeInfo,
+    },
+    {
+      usage: "edit",
+      description: "same as config edit",
+      load: async () => (await import("./asking.js")).defineEdit,
+    },
+  ],
+  "Set up duckctl:": [
+    {
+      usage: "contexts",
+      alias: "context",
+      description: "save and switch connection settings",
+      load: async () => (await import("./contexts.js")).addContextCommands,
+    },
+    {
+      usage: "completion",
+      description: "print a shell completion script",
+      load: async () => (await import("./completion.js")).defineCompletion,
+    },
+    {
+      usage: "version",
+      description: "print the version and the commit",
+      load: async () => (await import("./version.js")).defineVersion,
+    },
+  ],
+};
 
-/** Adds all commands, each as far as the top-level help tells of it. */
+/** Adds all commands, each as far as the top-level help tells of it. Commands added later join the last group. */
 export function outlineCommands(program: Command): void {
-  for (const { usage, alias, description, isHidden } of COMMANDS) {
-    const command = program.command(usage, { hidden: isHidden === true }).description(description);
-    if (alias !== undefined) command.alias(alias);
-    tellHelp(command);
+  for (const [heading, outlines] of Object.entries(GROUPS)) {
+    program.commandsGroup(heading);
+    for (const { usage, alias, description, isHidden } of outlines) {
+      const command = program.command(usage, { hidden: isHidden === true }).description(description);
+      if (alias !== undefined) command.alias(alias);
+      tellHelp(command);
+    }
   }
 }
 
 /** Adds the rest of an outlined command; to be called once. Others, as subcommands, are whole. */
 export async function loadCommand(command: Command, context: CommandContext): Promise<void> {
-  const outline = COMMANDS.find(({ usage }) => usage.split(" ")[0] === command.name());
+  const outline = Object.values(GROUPS)
+    .flat()
+    .find(({ usage }) => usage.split(" ")[0] === command.name());
   if (outline === undefined || command.parent?.parent !== null) return;
   const define = await outline.load();
   define(command, context);

@@ -33,8 +33,8 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
 
   config
     .command("validate")
-    .argument("[file]", "default: /etc/clusterduck/clusterduck.yaml", DEFAULT_FILE)
-    .description("check a file without asking any coordinator; tells every problem at once")
+    .argument("[file]", "the configuration file", DEFAULT_FILE)
+    .description("validate a configuration file and report all problems; needs no coordinator")
     .action((file: string, _options, command: Command) => {
       const notes = attributeNotes(readFileConfig(file, io.env).replicated);
       for (const note of notes) io.err(`warning: ${note}\n`);
@@ -46,7 +46,7 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
 
   config
     .command("schema")
-    .description("print the JSON Schema of the file, for editors")
+    .description("print the JSON Schema of the configuration file, for editors")
     .action((_options, command: Command) => {
       const { output } = command.optsWithGlobals<GlobalOptions>();
       printData(io, output === "yaml" ? "yaml" : "json", configJsonSchema() as PlainObject);
@@ -54,8 +54,14 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
 
   config
     .command("show")
-    .description("print the replicated configuration as it was written")
-    .addOption(whenOption("--at <revision-or-time>", "what ran then: 4711, 2h or 2026-01-31T19:24:05Z", io))
+    .description("print the active configuration, with secrets masked")
+    .addOption(
+      whenOption(
+        "--at <revision-or-time>",
+        "print an earlier revision: 4711, 2h (ago) or 2026-01-31T19:24:05Z",
+        io,
+      ),
+    )
     .action(({ at }: { at?: When }, command: Command) =>
       inSession(context, command, async (session) => {
         const revision = at === undefined ? {} : { revision: await revisionAt(session, at) };
@@ -72,7 +78,7 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
 
   config
     .command("history")
-    .description("who applied which configuration, and why, newest first")
+    .description("list configuration revisions with author and reason, newest first")
     .action((_options, command: Command) =>
       inSession(context, command, async (session) => {
         const { revisions } = await session.control.listConfigs({}, session.call);
@@ -82,19 +88,18 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
 
   config
     .command("diff")
-    .argument("[file]", "- for standard input")
+    .argument("[file]", "a configuration file, or - for standard input")
     .description(
-      "what applying a file would change, or what changed between two revisions; exits with 0 for nothing and 1 for something",
+      "show what a file would change, or compare two revisions; exits with 1 if there are differences",
     )
-    .addOption(whenOption("--from <revision-or-time>", "default: the one before the other", io))
-    .addOption(whenOption("--to <revision-or-time>", "default: the one that runs", io))
+    .addOption(
+      whenOption("--from <revision-or-time>", "the older revision (default: the one before --to)", io),
+    )
+    .addOption(whenOption("--to <revision-or-time>", "the newer revision (default: the active one)", io))
     .action((file: string | undefined, { from, to }: { from?: When; to?: When }, command: Command) =>
       inSession(context, command, async (session) => {
         if (file !== undefined && (from !== undefined || to !== undefined))
-          throw new ClusterduckError(
-            "INVALID_ARGUMENT",
-            "Either a file or revisions can be compared, not both",
-          );
+          throw new ClusterduckError("INVALID_ARGUMENT", "Cannot combine a file with --from or --to");
         const hasChanges =
           file === undefined ? await compare(session, from, to) : await planFile(session, file);
         if (hasChanges) context.exit(EXIT.failed);
@@ -103,12 +108,12 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
 
   config
     .command("apply")
-    .argument("<file>", "- for standard input")
-    .option("--dry-run", "show the plan only")
+    .argument("<file>", "a configuration file, or - for standard input")
+    .option("--dry-run", "show the changes without applying them")
     .addOption(ifRevisionOption())
     .option("--reason <text>", REASON)
-    .option("-y, --yes", "also when clusters go, most of the nodes of one, or its primary")
-    .description("replace the replicated configuration, at once and as a whole")
+    .option("-y, --yes", "do not ask before removing a cluster, most of its nodes, or its primary")
+    .description("replace the whole configuration atomically")
     .action((file: string, options: ApplyOptions, command: Command) =>
       inSession(context, command, async (session) => {
         const yaml = await readText(file, io);
@@ -119,14 +124,16 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
 
   config
     .command("revert")
-    .argument("<revision-or-time>", "from `config history`, or when it ran, as in 2h", (text: string) =>
-      readSince(text, io.nowMs()),
+    .argument(
+      "<revision-or-time>",
+      "a revision from `config history`, or a time when it was active, such as 2h (ago)",
+      (text: string) => readSince(text, io.nowMs()),
     )
-    .option("--dry-run", "show the plan only")
+    .option("--dry-run", "show the changes without applying them")
     .addOption(ifRevisionOption())
     .option("--reason <text>", REASON)
-    .option("-y, --yes", "do not ask")
-    .description("apply a former configuration again, as a new revision")
+    .option("-y, --yes", "do not ask for confirmation")
+    .description("apply an earlier configuration as a new revision")
     .action((when: When, options: ApplyOptions, command: Command) =>
       inSession(context, command, async (session) => {
         const { reason = "" } = options;
@@ -138,13 +145,13 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
   config
     .command("edit")
     .option("--reason <text>", REASON)
-    .description("open the replicated configuration in $EDITOR, show the difference and apply it")
+    .description("edit the configuration in $EDITOR and apply the result")
     .action(({ reason }: { reason?: string }, command: Command) =>
       inSession(context, command, (session) => editConfig(session, reason)),
     );
 }
 
-const REASON = "kept in the history, and shown to everybody who asks";
+const REASON = "a reason, recorded in the history and the audit log";
 
 type ApplyOptions = {
   readonly dryRun?: true;
@@ -154,7 +161,7 @@ type ApplyOptions = {
 };
 
 function ifRevisionOption(): Option {
-  return countOption("--if-revision <revision>", "only when the configuration is at this revision", 0);
+  return countOption("--if-revision <revision>", "apply only if this is still the active revision", 0);
 }
 
 function choicesOf({ dryRun, ifRevision, yes }: ApplyOptions) {
@@ -206,10 +213,10 @@ const REVISIONS: Listing<typeof ConfigRevisionSchema> = {
   name: (each) => String(each.revision),
   columns: () => [
     { header: "REVISION", value: (each) => String(each.revision) },
-    { header: "AT", value: (each) => dateOf(each.at) },
-    { header: "WHO", value: (each) => each.by || "-" },
-    { header: "WHAT", value: (each) => each.what || "-" },
-    { header: "WHY", value: (each) => each.why || "-" },
+    { header: "TIME", value: (each) => dateOf(each.at) },
+    { header: "USER", value: (each) => each.by || "-" },
+    { header: "CHANGE", value: (each) => each.what || "-" },
+    { header: "REASON", value: (each) => each.why || "-" },
   ],
 };
 
@@ -226,7 +233,7 @@ async function revisionAt({ control, call }: Session, when: When): Promise<bigin
   const then = revisions.find(({ at }) => at !== undefined && timestampMs(at) <= when.atMs);
   if (then !== undefined) return then.revision;
   const time = new Date(when.atMs).toISOString();
-  throw new ClusterduckError("NOT_FOUND", `No configuration is kept that ran at ${time}`, {
+  throw new ClusterduckError("NOT_FOUND", `The history has no configuration that was active at ${time}`, {
     hint: "duckctl config history",
   });
 }

@@ -44,7 +44,7 @@ export function addContextCommands(contexts: Command, { io }: CommandContext): v
     .command("set")
     .argument("<name>")
     .description(
-      "keep --server, --cacert, --cert, --key and --token under a name; the first one is current at once",
+      "save --server, --cacert, --cert, --key and --token under a name; the first context becomes current",
     )
     .action(async (name: string, _options, command: Command) => {
       const flags = command.optsWithGlobals<GlobalOptions>();
@@ -57,7 +57,7 @@ export function addContextCommands(contexts: Command, { io }: CommandContext): v
       const next = { server, cacert: ca, cert, key, token };
       const contexts = { ...known.contexts, [name]: next };
       const file = await writeContexts(io.env, { current: known.current ?? name, contexts });
-      io.err(`Kept context ${name} in ${file}\n`);
+      io.err(`Saved context ${name} in ${file}\n`);
     });
 
   contexts
@@ -68,14 +68,14 @@ export function addContextCommands(contexts: Command, { io }: CommandContext): v
       const known = await readContexts(io.env);
       contextNamed(known, name);
       await writeContexts(io.env, { ...known, current: name });
-      io.err(`Commands go to ${known.contexts[name]?.server ?? "the coordinator on this host"} now\n`);
+      io.err(`Commands now go to ${known.contexts[name]?.server ?? "the coordinator on this host"}\n`);
     });
 
   contexts
     .command("remove")
     .alias("rm")
     .argument("<name>")
-    .description("forget a context")
+    .description("remove a context")
     .action(async (name: string) => {
       const { current, contexts: known } = await readContexts(io.env);
       contextNamed({ contexts: known }, name);
@@ -84,6 +84,6 @@ export function addContextCommands(contexts: Command, { io }: CommandContext): v
         ...(current === undefined || current === name ? {} : { current }),
         contexts: rest,
       });
-      io.err(`Forgot context ${name}\n`);
+      io.err(`Removed context ${name}\n`);
     });
 }

@@ -5,6 +5,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { formatLogLine } from "../../common/log-line.js";
 import type { Plain } from "../../common/wire/plain.js";
 import { majorityOf } from "../../common/majority.js";
+import { counted } from "../../common/plural.js";
 import { CoordinatorSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Coordinator } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { joinCommand, makeToken, validOption } from "../join-tokens.js";
@@ -17,7 +18,7 @@ import type { CommandContext } from "./command.js";
 
 export const COORDINATORS: Listing<typeof CoordinatorSchema> = {
   schema: CoordinatorSchema,
-  none: "No coordinators: this one belongs to no tier",
+  none: "No coordinators: this coordinator has not joined any yet",
   name: (coordinator) => coordinator.id,
   columns: (io) => [
     { header: "COORDINATOR", value: (each) => each.id },
@@ -27,11 +28,11 @@ export const COORDINATORS: Listing<typeof CoordinatorSchema> = {
     { header: "RAFT", value: (each) => each.raftAddress || "-" },
     { header: "VERSION", value: (each) => each.version || "-" },
     {
-      header: "ENTRIES",
+      header: "LOG-INDEX",
       value: (each) => (each.matchIndex === undefined ? "-" : String(each.matchIndex)),
     },
     {
-      header: "LAST HEARD",
+      header: "LAST-SEEN",
       value: lastHeard,
       isWide: true,
     },
@@ -50,7 +51,7 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
   coordinators
     .command("list")
     .alias("ls")
-    .description("list coordinators: who leads, who answers")
+    .description("list coordinators with their role and state")
     .action((_options, command: Command) =>
       inSession(context, command, async (session) => {
         const answer = await session.control.listCoordinators({}, session.call);
@@ -60,8 +61,8 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
 
   coordinators
     .command("log")
-    .option("-f, --follow", "go on with what comes, until Ctrl-C")
-    .description("what the coordinator that is asked writes in its own log; another one with --server")
+    .option("-f, --follow", "stream new lines until Ctrl-C")
+    .description("print a coordinator's recent log lines; choose the coordinator with --server")
     .action((options: { follow?: true }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
         const follow = options.follow === true;
@@ -77,7 +78,7 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
     .command("add")
     .argument("<id>")
     .addOption(validOption())
-    .description("let one new coordinator join: prints the command to type on its host")
+    .description("create a join token and print the command to run on the new coordinator's host")
     .action((id: string, options: { valid: number }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
         const made = await makeToken({ control, call }, id, options.valid);
@@ -90,7 +91,7 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
           io.out(`${token}\n`);
           return;
         }
-        io.err(`On the host of ${id}, until ${expiresAt}, with its configuration:\n`);
+        io.err(`Run this on the host of ${id} (valid until ${expiresAt}):\n`);
         io.out(`${joinCommand(made)}\n`);
       }),
     );
@@ -99,8 +100,8 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
     .command("remove")
     .alias("rm")
     .argument("<id>")
-    .option("-y, --yes", "remove it also when the tier would bear no further loss")
-    .description("take a coordinator out of the tier for good: its id is never used again")
+    .option("-y, --yes", "remove it even if one more failure would then lose the quorum")
+    .description("remove a coordinator permanently; its ID cannot be reused")
     .action((id: string, options: { yes?: true }, command: Command) =>
       inSession(context, command, async (session) => {
         await confirmRemoval(session, id, options.yes === true);
@@ -112,7 +113,7 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
   coordinators
     .command("promote")
     .argument("<id>")
-    .description("let a learner vote now; one that has caught up is promoted without it")
+    .description("make a learner a voter now; this happens automatically once it has caught up")
     .action((id: string, _options, command: Command) =>
       inSession(context, command, async (session) => {
         await session.control.promoteCoordinator({ id }, session.call);
@@ -123,12 +124,15 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
   coordinators
     .command("transfer-leader")
     .argument("[id]")
-    .description("hand leadership over, to the one that lacks least unless one is named")
+    .description("transfer leadership to the given coordinator, or to the most up-to-date one")
     .action((id: string | undefined, _options, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
         const { leaderId, term } = await control.transferLeadership({ to: id ?? "" }, call);
         if (format === "json" || format === "yaml") printData(io, format, { leaderId, term: Number(term) });
-        else io.out(format === "name" ? `${leaderId}\n` : `coordinator ${leaderId} leads (term ${term})\n`);
+        else
+          io.out(
+            format === "name" ? `${leaderId}\n` : `coordinator ${leaderId} is the leader (term ${term})\n`,
+          );
       }),
     );
 }
@@ -154,15 +158,15 @@ async function confirmRemoval({ control, call, io }: Session, id: string, isAgre
   const needed = majorityOf(left.length);
   if (answering > needed) return;
   const consequence =
-    answering < needed ? "the tier stops at once" : "the loss of one more of them stops the tier";
-  const stake = `Of ${left.length} voting coordinators that this leaves ${answering} answer, and ${needed} are needed: ${consequence}`;
+    answering < needed ? "the quorum would be lost immediately" : "one more failure would lose the quorum";
+  const stake = `This leaves ${counted(left.length, "voting coordinator")} (${answering} healthy, quorum ${needed}): ${consequence}`;
   if (io.ask === null) {
-    throw new ClusterduckError("INVALID_ARGUMENT", `Nothing was done: nobody can be asked here. ${stake}`, {
+    throw new ClusterduckError("INVALID_ARGUMENT", `Not removed: confirmation is required. ${stake}`, {
       // Without a majority the coordinators refuse it, too.
-      hint: `Let another one join first (duckctl coordinators add ID)${answering < needed ? "" : `; or: duckctl coordinators remove ${id} --yes`}`,
+      hint: `add another coordinator first (duckctl coordinators add ID)${answering < needed ? "" : `; or: duckctl coordinators remove ${id} --yes`}`,
     });
   }
-  const answer = await io.ask(`${stake}. Type the coordinator's id to remove it: `);
+  const answer = await io.ask(`${stake}. Type the coordinator's ID to remove it: `);
   if (answer.trim() !== id)
-    throw new ClusterduckError("COMMAND_FAILED", `Not done: the answer was not ${JSON.stringify(id)}`);
+    throw new ClusterduckError("COMMAND_FAILED", `Cancelled: the answer was not ${JSON.stringify(id)}`);
 }

@@ -10,24 +10,20 @@ import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
 export function defineDashboard(dashboard: Command, context: CommandContext): void {
-  dashboard
-    .description(
-      "open the page of a coordinator, signed in as who you are; without a browser, print its address",
-    )
-    .action((_options, command: Command) =>
-      inSession(context, command, async ({ control, call, io, format }) => {
-        const { code, httpAddress, isHttps } = await control.createSignInCode({}, call);
-        // Browsers send nobody what stands behind the #.
-        const address = `${isHttps ? "https" : "http"}://${httpAddress}/#code=${code}`;
-        if (format === "json" || format === "yaml") {
-          printData(io, format, { address });
-          return;
-        }
-        if (hasBrowser(io)) openBrowser(address);
-        io.out(`${address}\n`);
-        io.err("It lets one browser in, within a minute\n");
-      }),
-    );
+  dashboard.action((_options, command: Command) =>
+    inSession(context, command, async ({ control, call, io, format }) => {
+      const { code, httpAddress, isHttps } = await control.createSignInCode({}, call);
+      // Browsers send nobody what stands behind the #.
+      const address = `${isHttps ? "https" : "http"}://${httpAddress}/#code=${code}`;
+      if (format === "json" || format === "yaml") {
+        printData(io, format, { address });
+        return;
+      }
+      if (hasBrowser(io)) openBrowser(address);
+      io.out(`${address}\n`);
+      io.err("This sign-in link works once and expires in one minute\n");
+    }),
+  );
 }
 
 function hasBrowser({ isTerminal, env }: CliIo): boolean {

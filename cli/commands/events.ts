@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { timestampDate, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 
-import { formatDuration, parseDuration } from "../../common/duration.js";
+import { parseDuration } from "../../common/duration.js";
 import { EVENT_TYPES } from "../../common/events/catalogue.js";
 import { subjectOf } from "../../common/events/cloud-event.js";
 import { isAfter, placeText, readPlace } from "../../common/events/place.js";
@@ -13,6 +13,7 @@ import type { PlainObject } from "../../common/wire/plain.js";
 import { EventSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Event } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
+import { formatAge } from "../output/age.js";
 import { oneLine } from "../output/clean.js";
 import { paint } from "../output/paint.js";
 import { printData, printStreamed } from "../output/print.js";
@@ -33,17 +34,14 @@ const TYPES = [...new Set(EVENT_TYPES.map((type) => type.replace(/\..*/, "")))];
 
 export function defineEvents(events: Command, context: CommandContext): void {
   events
-    .option("-f, --follow", "go on with what comes, until Ctrl-C")
+    .option("-f, --follow", "stream new events until Ctrl-C")
     .addOption(
-      new Option(
-        "--since <when>",
-        "only events from then on: 1h, 2026-01-31T19:24:05Z, or after an event's id",
-      )
+      new Option("--since <when>", "start at a time (1h, 2026-01-31T19:24:05Z) or after an event ID")
         .argParser((text: string) => readSince(text, context.io.nowMs()))
-        .default(null, "all that are kept"),
+        .default(null, "all retained events"),
     )
     .addOption(
-      new Option("--type <types>", "only these, separated by commas")
+      new Option("--type <types>", "only these types, separated by commas")
         .choices(TYPES)
         // A list, and with the full names too: the coordinator judges them.
         .argParser((text: string) => text.split(",").map((type) => type.trim())),
@@ -67,7 +65,7 @@ export function readSince(text: string, nowMs: number): Since {
   if (place !== null) return place;
   const atMs = TIME.test(written) ? readTime(written) : nowMs - readAgo(written);
   if (atMs <= nowMs + AHEAD_MAX_MS) return { atMs };
-  throw new InvalidArgumentError(`it lies ${formatDuration(atMs - nowMs)} ahead: nothing has happened then.`);
+  throw new InvalidArgumentError(`that time is ${formatAge(atMs - nowMs)} in the future.`);
 }
 
 /** Without a zone it is UTC, as all times that duckctl prints. */
@@ -76,7 +74,7 @@ function readTime(text: string): number {
   const zone = isDay || TIME.exec(text)?.groups?.["zone"] !== undefined ? "" : "Z";
   const atMs = Date.parse(`${text.replace(" ", "T")}${zone}`);
   if (!Number.isNaN(atMs)) return atMs;
-  throw new InvalidArgumentError("there is no such time.");
+  throw new InvalidArgumentError("that is not a valid date or time.");
 }
 
 function readAgo(text: string): number {
@@ -84,7 +82,7 @@ function readAgo(text: string): number {
     return parseDuration(text);
   } catch {
     throw new InvalidArgumentError(
-      "expected how long ago (1h, 90m, 2d), a time (2026-01-31T19:24:05Z), or the id of an event (4711.0).",
+      "expected an age (1h, 90m, 2d), a time (2026-01-31T19:24:05Z) or an event ID (4711.0).",
     );
   }
 }
@@ -169,7 +167,7 @@ function placeOf({ index, ordinal }: Event): EventPlace {
 
 function tellKeptSince(io: CliIo, time: Timestamp): void {
   const since = timestampDate(time).toISOString();
-  io.err(`Only events from ${since} on are kept: older ones are missing here\n`);
+  io.err(`Events before ${since} are no longer retained\n`);
 }
 
 /** Widths of what most events hold; a longer type or subject widens the column for those that follow. */

@@ -3,7 +3,7 @@ import { routedWords } from "../../common/role-word.js";
 import { ExplainClusterResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainClusterResponse, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
-import { age, stateWord } from "../listings.js";
+import { age, rotationLabel, stateWord } from "../listings.js";
 import { paint, paintState } from "../output/paint.js";
 import { printOne } from "../output/print.js";
 import type { Session } from "../session.js";
@@ -51,25 +51,25 @@ function describe(
       "none",
     ),
     ...section(
-      "Not in rotation",
+      "Out of rotation",
       resting.map((node) => nodeLine(node, io)),
       "none",
     ),
-    ...section("Protections", protections, "none acts now"),
+    ...section("Protections", protections, "none active"),
     ...section(
-      "Balancers",
+      "Load balancers",
       balancers.flatMap((balancer) => balancerLines(balancer, io)),
-      "none has this cluster",
+      "none",
     ),
-    ...section("Last changes", changes, "none that is kept"),
+    ...section("Recent changes", changes, "none"),
   ];
   return `${lines.join("\n")}\n`;
 }
 
 function nodeLine(node: Node, io: CliIo): string {
   const role = node.role === "" ? "" : ` ${node.role}`;
-  const state = `${paintState(stateWord(node.state), io)}${role} for ${age(node.since, io)}: ${node.cause}`;
+  const state = `${paintState(stateWord(node.state), io)}${role} (for ${age(node.since, io)}): ${node.cause}`;
   const words = [node.overlay, node.rotationReason].filter((word) => word !== "").join(", ");
   const routed = node.routedRole === "" ? "" : `; ${routedWords(node.routedRole)}`;
-  return `${node.addr}  ${state}${words === "" ? "" : `; ${node.rotation} (${words})`}${routed}`;
+  return `${node.addr}  ${state}${words === "" ? "" : `; ${rotationLabel(node.rotation)} (${words})`}${routed}`;
 }

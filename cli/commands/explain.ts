@@ -22,7 +22,10 @@ import type { CommandContext } from "./command.js";
 
 export function defineExplain(explain: Command, context: CommandContext): void {
   explain
-    .option("--balancer <balancer>", "the word is a server in this balancer's configuration")
+    .option(
+      "--balancer <balancer>",
+      "look up the argument as a server name in this load balancer's configuration",
+    )
     .action((first: string, second: string | undefined, options: { balancer?: string }, command: Command) =>
       inSession(context, command, async (session) => {
         const { balancer } = options;
@@ -77,8 +80,9 @@ async function findServer(
     // Where a name led.
     served.find(({ addr, facts: { ip = "" } }) => ip !== "" && placeOf(addr, ip) === word) ??
     served.find(({ addr }) => found !== undefined && wordsOf(found).includes(addr.replace("unix:", "unix@")));
-  if (node !== undefined) return { node, line: found === undefined ? "" : `${name} has: ${found}\n\n` };
-  throw new ClusterduckError("NOT_FOUND", `Balancer "${name}" has no server ${JSON.stringify(word)}`, {
+  if (node !== undefined)
+    return { node, line: found === undefined ? "" : `In the configuration of ${name}: ${found}\n\n` };
+  throw new ClusterduckError("NOT_FOUND", `Load balancer "${name}" has no server ${JSON.stringify(word)}`, {
     hint: `duckctl balancers config ${name}`,
   });
 }
@@ -89,24 +93,24 @@ function describe(answer: ExplainResponse, io: CliIo): string {
   const state = paintState(stateWord(node.state), io);
   const sections = [
     [
-      `${paint(NODES.name(node), "bold", io)} is ${state} for ${age(node.since, io)}: ${node.cause}`,
+      `${paint(NODES.name(node), "bold", io)} is ${state} (for ${age(node.since, io)}): ${node.cause}`,
       `  ${rotationSentence(node, answer.lateProxies)}`,
-      answer.hold === "" ? "" : `  Held: ${answer.hold}`,
+      answer.hold === "" ? "" : `  State not changed: ${answer.hold}`,
     ],
     [
       "",
-      paint("Seen now", "bold", io),
+      paint("Latest health checks", "bold", io),
       ...evidenceLines(answer.current?.evidence ?? [], io),
       ...verdictLines(answer.current, io),
     ],
     [
       "",
-      paint("Decided", "bold", io),
+      paint("Decisions", "bold", io),
       ...(answer.cuts.length === 0
-        ? ["  no cut yet"]
+        ? ["  none yet"]
         : answer.cuts.flatMap((cut, at) => cutLines(cut, at === 0, io))),
     ],
-    ["", paint("Followed from it", "bold", io), ...consequenceLines(answer, io)],
+    ["", paint("Actions after the last decision", "bold", io), ...consequenceLines(answer, io)],
     answer.failovers.length === 0
       ? []
       : ["", paint("Failover history", "bold", io), ...answer.failovers.map(failoverLine)],
@@ -132,26 +136,27 @@ export function rotationSentence(
     routedRole !== ""
       ? `Out of rotation, but ${routedWords(routedRole)}`
       : lateProxies.length === 0
-        ? "Out of rotation: no traffic goes to it"
+        ? "Out of rotation: receives no traffic"
         : `Out of rotation, but ${lateProxies.join(", ")} may still send requests to it`;
   const what =
     rotation === "in"
-      ? "In rotation: traffic goes to it"
+      ? "In rotation: receives traffic"
       : rotation === "out"
         ? out
-        : "Draining: it gets no new traffic";
+        : "Draining: receives no new traffic";
   const why = [overlay, rotationReason].filter((word) => word !== "").join(", ");
   return why === "" ? what : `${what}; ${why}`;
 }
 
 function evidenceLines(evidence: readonly BallotEvidence[], io: CliIo): readonly string[] {
-  if (evidence.length === 0) return ["  nothing: no observer has reported yet"];
+  if (evidence.length === 0) return ["  none: no observer has reported yet"];
   return evidence.map((each) => {
-    const count = `${each.consecutive} in a row (${each.threshold} needed)`;
+    const count = `${each.consecutive} in a row (threshold ${each.threshold})`;
     const notes = [
       each.isConclusive ? "conclusive" : "",
-      each.isAbstaining ? "abstains" : "",
-      each.reason,
+      each.isAbstaining ? "not counted" : "",
+      // The reason is an identifier, such as `timedOut`.
+      each.reason.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`),
       each.detail,
     ].filter((note) => note !== "");
     const outcome = paintState(outcomeWord(each.outcome), io);
@@ -167,7 +172,7 @@ function verdictLines(ballot: Ballot | undefined, io: CliIo): readonly string[] 
 
 function cutLines(cut: Cut, withBallots: boolean, io: CliIo): readonly string[] {
   return cut.transitions.flatMap((transition) => [
-    `  cut ${cut.index} (term ${cut.term}, ${cut.decidedAt === undefined ? "" : timestampDate(cut.decidedAt).toISOString()}): ` +
+    `  decision ${cut.index} (term ${cut.term}, ${cut.decidedAt === undefined ? "" : timestampDate(cut.decidedAt).toISOString()}): ` +
       `${stateWord(transition.from)} → ${paintState(stateWord(transition.to), io)}, ${transition.cause}`,
     ...(withBallots ? transition.ballots.flatMap((ballot) => ballotLines(ballot, io)) : []),
   ]);
@@ -175,21 +180,21 @@ function cutLines(cut: Cut, withBallots: boolean, io: CliIo): readonly string[] 
 
 function ballotLines(ballot: Ballot, io: CliIo): readonly string[] {
   return [
-    `    ballot of ${ballot.voter}: ${paintState(stateWord(ballot.verdict), io)} (${ballot.rule})`,
+    `    vote of ${ballot.voter}: ${paintState(stateWord(ballot.verdict), io)} (${ballot.rule})`,
     ...evidenceLines(ballot.evidence, io).map((line) => `    ${line}`),
   ];
 }
 
 function consequenceLines(answer: ExplainResponse, io: CliIo): readonly string[] {
   const runs = answer.runs.map((run) => {
-    const end = run.error === "" ? `exit ${run.exitCode ?? "-"}` : run.error;
+    const end = run.error === "" ? `exit code ${run.exitCode ?? "-"}` : run.error;
     return `  trigger ${run.trigger}, run ${run.id}: ${paintState(run.outcome, io)} (${end})`;
   });
   const lines = [
     ...runs,
     ...answer.balancers.flatMap((each) => balancerLines(each, io)).map((line) => `  ${line}`),
   ];
-  return lines.length === 0 ? ["  no trigger and no balancer was concerned"] : lines;
+  return lines.length === 0 ? ["  none: no trigger or load balancer was affected"] : lines;
 }
 
 function formatMs(durationMs: number): string {

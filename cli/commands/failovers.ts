@@ -37,7 +37,7 @@ export function addFailoverCommands(failovers: Command, context: CommandContext)
 
   failovers
     .command("show")
-    .argument("[id]", "as in the list; default: the newest")
+    .argument("[id]", "an ID from `failovers list` (default: the newest)")
     .description("show a failover: its reason, outage, data loss, backups and steps")
     .action((id: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => {

@@ -8,6 +8,7 @@ import type { Incident } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { byId } from "../by-id.js";
 import { INCIDENTS } from "../listings.js";
 import { durationOption } from "../options.js";
+import { stateLabel } from "../output/paint.js";
 import { printList, printOne } from "../output/print.js";
 import type { Session } from "../session.js";
 import { inSession } from "./command.js";
@@ -18,7 +19,7 @@ export function addIncidentCommands(incidents: Command, context: CommandContext)
     .command("list")
     .alias("ls")
     .argument("[cluster]")
-    .description("list them, newest first")
+    .description("list incidents, newest first")
     .action((cluster: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const answer = await session.control.listIncidents({ cluster: cluster ?? "" }, session.call);
@@ -28,17 +29,19 @@ export function addIncidentCommands(incidents: Command, context: CommandContext)
 
   incidents
     .command("show")
-    .argument("[id]", "as in the list; default: the newest")
-    .description("show one, and who was told of it when")
+    .argument("[id]", "an ID from `incidents list` (default: the newest)")
+    .description("show an incident and the notifications sent for it")
     .action((id: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => print(session, await find(session, id))),
     );
 
   incidents
     .command("ack")
-    .argument("[id]", "as in the list; default: the only one that is open")
-    .addOption(durationOption("--for <duration>", "until then, as in 2h; default: until it is over"))
-    .description("look after one: nobody else is woken")
+    .argument("[id]", "an ID from `incidents list` (default: the only open incident)")
+    .addOption(
+      durationOption("--for <duration>", "for this long, for example 2h (default: until it is resolved)"),
+    )
+    .description("acknowledge an incident, which stops its escalation")
     .action((id: string | undefined, options: { for?: number }, command: Command) =>
       inSession(context, command, async (session) => {
         const request = {
@@ -53,14 +56,14 @@ export function addIncidentCommands(incidents: Command, context: CommandContext)
 
 async function find({ control, call }: Session, id: string | undefined): Promise<Incident> {
   const { incidents } = await control.listIncidents({ cluster: "" }, call);
-  return byId(incidents, id, { kind: "incident", none: "Nothing broke" });
+  return byId(incidents, id, { kind: "incident", none: "No incidents" });
 }
 
 async function findOpen({ control, call }: Session): Promise<string> {
   const { incidents } = await control.listIncidents({ cluster: "" }, call);
   const [only, other] = incidents.filter(({ state }) => state !== "over");
   if (only !== undefined && other === undefined) return only.id;
-  const message = only === undefined ? "No incident is open" : "Several incidents are open: say which";
+  const message = only === undefined ? "No incident is open" : "Several incidents are open: give an ID";
   const code = only === undefined ? "NOT_FOUND" : "INVALID_ARGUMENT";
   throw new ClusterduckError(code, message, { hint: "duckctl incidents list" });
 }
@@ -79,11 +82,11 @@ function describe(incident: Incident, nowMs: number): string {
   const until =
     acknowledgedUntil === undefined ? "" : ` until ${timeWords(timestampMs(acknowledgedUntil), nowMs)}`;
   return [
-    `Incident ${id}, ${state}: ${text}`,
-    acknowledgedBy === "" ? "Nobody looks after it." : `${acknowledgedBy} looks after it${until}.`,
+    `Incident ${id}, ${stateLabel(state)}: ${text}`,
+    acknowledgedBy === "" ? "Not acknowledged." : `Acknowledged by ${acknowledgedBy}${until}.`,
     ...news.map(({ at, phase, triggers }) => {
       const when = at === undefined ? "" : timeWords(timestampMs(at), nowMs);
-      return `  ${when}  ${phase}: told ${triggers.length === 0 ? "nobody" : triggers.join(", ")}`;
+      return `  ${when}  ${stateLabel(phase)}: ${triggers.length === 0 ? "no notification sent" : `notified ${triggers.join(", ")}`}`;
     }),
     "",
   ].join("\n");

@@ -51,9 +51,9 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
     .command("add")
     .argument("<cluster>")
     .argument("<addr>", "host:port, [v6]:port or unix:/path")
-    .argument("[attributes...]", "NAME=VALUE, as in weight=10 backup=true")
+    .argument("[attributes...]", "NAME=VALUE, for example weight=10 backup=true")
     .description("add a node to a cluster")
-    .option("--if-absent", "succeed when the node is there already with the same attributes")
+    .option("--if-absent", "succeed if the node already exists with the same attributes")
     .action(
       (cluster: string, addr: string, words: string[], options: { ifAbsent?: true }, command: Command) =>
         inSession(context, command, async (session) => {
@@ -67,7 +67,7 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
             },
             session.call,
           );
-          printChanged(session, answer, answer.isUnchanged ? "is there already" : "added");
+          printChanged(session, answer, answer.isUnchanged ? "already exists" : "added");
         }),
     );
 
@@ -77,7 +77,7 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
     .argument("<cluster-or-node>")
     .argument("[addr]")
     .description("remove a node from its cluster")
-    .option("-y, --yes", "do not ask")
+    .option("-y, --yes", "do not ask for confirmation")
     .option("--force", "remove a Redis primary even if no replica can take over")
     .addHelpText("after", `\n${NODE_HELP}`)
     .action((first: string, second: string | undefined, options: RemoveOptions, command: Command) =>
@@ -86,26 +86,30 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
 
   addPrimaryCommands(nodes, context);
 
-  addIntent("enable", "end any overlay: traffic follows the node's state again", {
-    done: "enabled",
-    unchanged: "is enabled already",
-  });
+  addIntent(
+    "enable",
+    "clear any override (disable, drain, maintenance, spare), so that health checks decide again",
+    {
+      done: "enabled",
+      unchanged: "is already enabled",
+    },
+  );
   addIntent("disable", "take a node out of rotation until it is enabled", {
     done: "disabled",
-    unchanged: "is disabled already",
+    unchanged: "is already disabled",
   });
-  addIntent("drain", "let a node's sessions end: no new ones go to it", {
+  addIntent("drain", "stop new traffic to a node and let its open connections finish", {
     done: "draining",
-    unchanged: "is draining already",
+    unchanged: "is already draining",
   });
-  addIntent("undrain", "end a drain", { done: "undrained", unchanged: "is not draining" });
+  addIntent("undrain", "stop draining a node", { done: "undrained", unchanged: "is not draining" });
   addIntent("maintenance", "take a node out of rotation for planned work", {
     done: "under maintenance",
-    unchanged: "is under maintenance already",
+    unchanged: "is already under maintenance",
   });
-  addIntent("spare", "keep a node in reserve, until others are missing", {
+  addIntent("spare", "keep a node in reserve until the cluster has fewer than min_active_nodes", {
     done: "in reserve",
-    unchanged: "is in reserve already",
+    unchanged: "is already in reserve",
   });
 
   function addIntent(
@@ -122,9 +126,9 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
       .addHelpText("after", `\n${NODE_HELP}`);
     if (takesAway) {
       command
-        .option("--reason <text>", "shown to everybody who asks about the node")
-        .addOption(durationOption("--for <duration>", "end by itself after this time, as in 30m"))
-        .option("-y, --yes", "do not ask");
+        .option("--reason <text>", "a reason, shown with the node and in the audit log")
+        .addOption(durationOption("--for <duration>", "clear the override after this time, for example 30m"))
+        .option("-y, --yes", "do not ask for confirmation");
     }
     command.action((first: string, second: string | undefined, options: IntentOptions, self: Command) =>
       inSession(context, self, async (session) => {
@@ -147,7 +151,9 @@ type IntentOptions = { readonly reason?: string; readonly for?: number; readonly
 function warnOfOverlay(session: Session, node: Node | undefined): void {
   if (node === undefined || node.overlay === "") return;
   const reason = node.overlayReason === "" ? "" : ` (${node.overlayReason})`;
-  session.io.err(`warning: No traffic goes to it: ${node.overlay}${reason}\n`);
+  session.io.err(
+    `warning: The node still has an override and receives no traffic: ${node.overlay}${reason}\n`,
+  );
   session.io.err(`  try: duckctl nodes enable ${NODES.name(node)}\n`);
 }
 
@@ -194,7 +200,7 @@ export function printChanged(
   done: string,
 ): void {
   if (node === undefined)
-    throw new ClusterduckError("COMMAND_FAILED", "The coordinator answered without a node");
+    throw new ClusterduckError("COMMAND_FAILED", "The coordinator's response contains no node");
   printOne(session.io, session.format, {
     schema: NodeSchema,
     message: node,

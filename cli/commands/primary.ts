@@ -3,6 +3,7 @@ import type { Command } from "commander";
 
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
+import { counted } from "../../common/plural.js";
 import { FailoverSchema, ResyncNodeResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { NODE_HELP, resolveNode } from "../node-argument.js";
 import { printOne } from "../output/print.js";
@@ -26,7 +27,10 @@ export function addPrimaryCommands(nodes: Command, context: CommandContext): voi
       "make a Redis replica the primary of its cluster; no write is lost if the old primary is running",
     )
     .option("--dry-run", "only show what would be done, or what prevents it")
-    .option("--force", "even if the old primary may still accept writes, or another node has newer data")
+    .option(
+      "--force",
+      "promote even if the old primary may still accept writes, or another node has newer data",
+    )
     .action((first: string, second: string | undefined, flags: PromoteFlags, command: Command) =>
       inSession(context, command, async (session) =>
         promote(session, await resolveNode(session, first, second), flags),
@@ -36,7 +40,7 @@ export function addPrimaryCommands(nodes: Command, context: CommandContext): voi
   nodeCommand("resync")
     .description("discard a Redis node's data without a backup, and make it a replica of the primary")
     .option("--dry-run", "only show what would be discarded")
-    .option("-y, --yes", "do not ask")
+    .option("-y, --yes", "do not ask for confirmation")
     .action((first: string, second: string | undefined, flags: ResyncFlags, command: Command) =>
       inSession(context, command, async (session) =>
         resync(session, await resolveNode(session, first, second), flags),
@@ -51,17 +55,17 @@ async function promote(
 ): Promise<void> {
   const isDryRun = flags.dryRun === true;
   const { failover } = await control.promoteNode({ node, isDryRun, isForced: flags.force === true }, call);
-  if (failover === undefined) return io.out(`${node.addr} is the primary of ${node.cluster} already\n`);
+  if (failover === undefined) return io.out(`${node.addr} is already the primary of ${node.cluster}\n`);
   const { from, to, cluster, note, pauseMs, kind, lostBytes } = failover;
   if (isDryRun) {
     const loss =
       lostBytes === undefined
-        ? "Writes that it has not received are lost"
-        : `At least ${lostBytes} bytes of writes are lost`;
+        ? "Writes that it has not received would be lost"
+        : `At least ${counted(Number(lostBytes), "byte")} of writes would be lost`;
     io.out(
       from === ""
-        ? `${to} would be the primary of ${cluster}, as soon as the old primary is fenced. ${loss}\n`
-        : `${to} would be the primary of ${cluster} in place of ${from}. Writes wait until it has caught up, for a second at most\n`,
+        ? `${to} would become the primary of ${cluster} as soon as the old primary is fenced. ${loss}\n`
+        : `${to} would replace ${from} as the primary of ${cluster}. Writes would pause until it has caught up, for at most one second\n`,
     );
     return io.err("Nothing was done (--dry-run)\n");
   }
@@ -71,8 +75,8 @@ async function promote(
     name: failover.id,
     forPeople: () =>
       [
-        `${to} is the primary of ${cluster} now${from === "" || from === to ? "" : `, in place of ${from}`}`,
-        pauseMs === undefined || kind !== "switchover" ? "" : `; writes waited for ${pauseMs.toFixed(0)} ms`,
+        `${to} is now the primary of ${cluster}${from === "" || from === to ? "" : `, replacing ${from}`}`,
+        pauseMs === undefined || kind !== "switchover" ? "" : `; writes paused for ${pauseMs.toFixed(0)} ms`,
         note === "" ? "" : `\nwarning: ${note}`,
         "\n",
       ].join(""),
@@ -82,7 +86,7 @@ async function promote(
 async function resync(session: Session, node: NodeRef, flags: ResyncFlags): Promise<void> {
   const { io, format, control, call } = session;
   let answer = await control.resyncNode({ node, isDryRun: true }, call);
-  const stake = `${answer.keys} ${answer.keys === 1n ? "key" : "keys"} of ${node.addr}`;
+  const stake = `${counted(Number(answer.keys), "key")} of ${node.addr}`;
   if (!answer.isUnchanged && flags.dryRun !== true) {
     if (flags.yes !== true)
       await confirm(session, node, `This replaces the ${stake} with the data of ${answer.primary}`);
@@ -95,8 +99,8 @@ async function resync(session: Session, node: NodeRef, flags: ResyncFlags): Prom
     name: node.addr,
     forPeople: () =>
       isUnchanged
-        ? `${node.addr} replicates from ${primary} already\n`
-        : `The ${stake} ${flags.dryRun === true ? "would be" : "are being"} replaced with the data of ${primary}\n`,
+        ? `${node.addr} already replicates from ${primary}\n`
+        : `${flags.dryRun === true ? "Would replace" : "Replacing"} the ${stake} with the data of ${primary}\n`,
   });
   if (flags.dryRun === true) io.err("Nothing was done (--dry-run)\n");
 }
@@ -104,8 +108,8 @@ async function resync(session: Session, node: NodeRef, flags: ResyncFlags): Prom
 async function confirm({ io }: Session, { cluster }: NodeRef, stake: string): Promise<void> {
   if (io.ask === null)
     throw new ClusterduckError("INVALID_ARGUMENT", `${stake}, and needs confirmation`, {
-      hint: "Repeat it with --yes",
+      hint: "repeat the command with --yes",
     });
   if ((await io.ask(`${stake}. Type the cluster's name to continue: `)).trim() !== cluster)
-    throw new ClusterduckError("COMMAND_FAILED", `Not done: the answer was not ${JSON.stringify(cluster)}`);
+    throw new ClusterduckError("COMMAND_FAILED", `Cancelled: the answer was not ${JSON.stringify(cluster)}`);
 }

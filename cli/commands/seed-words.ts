@@ -34,7 +34,7 @@ export function defineInsertNode(insertNode: Command, context: CommandContext): 
 
 export function defineDeleteNode(deleteNode: Command, context: CommandContext): void {
   deleteNode
-    .option("-y, --yes", "do not ask")
+    .option("-y, --yes", "do not ask for confirmation")
     .option("--force", "remove a Redis primary even if no replica can take over")
     .action((cluster: string, addr: string, options: { yes?: true; force?: true }, command: Command) =>
       inSession(context, command, (session) => removeNode(session, cluster, addr, options)),
@@ -48,15 +48,17 @@ export function defineNodeInfo(nodeInfo: Command, context: CommandContext): void
 }
 
 export function defineLs(ls: Command, context: CommandContext): void {
-  ls.argument("[path...]", "as in clusters web nodes, or clusters/web/nodes; -o name prints paths").action(
-    (path: string[], _options, command: Command) =>
-      inSession(context, command, async (session) => {
-        const { io, format } = session;
-        const { tree, at } = subtree(await entityTree(session), path);
-        if (format === "json" || format === "yaml") printData(io, format, tree);
-        else if (format === "name") for (const each of leafPaths(tree, at)) io.out(`${each}\n`);
-        else io.out(formatTree(tree));
-      }),
+  ls.argument(
+    "[path...]",
+    "for example clusters web nodes, or clusters/web/nodes; -o name prints paths",
+  ).action((path: string[], _options, command: Command) =>
+    inSession(context, command, async (session) => {
+      const { io, format } = session;
+      const { tree, at } = subtree(await entityTree(session), path);
+      if (format === "json" || format === "yaml") printData(io, format, tree);
+      else if (format === "name") for (const each of leafPaths(tree, at)) io.out(`${each}\n`);
+      else io.out(formatTree(tree));
+    }),
   );
 }
 

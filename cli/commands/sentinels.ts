@@ -20,18 +20,18 @@ export function addSentinelCommands(sentinels: Command, context: CommandContext)
   const { io } = context;
   sentinels
     .command("adopt")
-    .argument("<address...>", "host:port of one Sentinel; it knows the others")
+    .argument("<address...>", "host:port of one Sentinel; the others are discovered")
     .option("--dry-run", "show what would be adopted, and change nothing")
     .option("--force", "continue even if the failover checklist fails")
     .option("--sentinel-conf <file>", "a sentinel.conf to read passwords and TLS settings from")
     .option("--tls", "use TLS for the Sentinels and the Redis servers")
     .option("--tls-ca <file>", "CA certificates of the Sentinels and the Redis servers")
-    .option("--tls-cert <file>", "client certificate for them")
-    .option("--tls-key <file>", "its private key")
+    .option("--tls-cert <file>", "client certificate for the Sentinels and the Redis servers")
+    .option("--tls-key <file>", "private key of the client certificate")
     .option("--tls-server-name <name>", "the name to verify in their certificates, instead of the host")
     .option("--tls-skip-verify", "accept any certificate")
     .option("--save <file>", "where to save the Sentinels' settings for restore", "sentinels.json")
-    .description("take over the Redis clusters that Sentinels watch, and have these forget them")
+    .description("take over the Redis clusters that Sentinels monitor, and remove them from the Sentinels")
     .action((addresses: string[], flags: AdoptFlags, command: Command) =>
       inSession(context, command, async (session) => {
         const conf = flags.sentinelConf === undefined ? "" : await readText(flags.sentinelConf, io);
@@ -47,8 +47,8 @@ export function addSentinelCommands(sentinels: Command, context: CommandContext)
     );
   sentinels
     .command("restore")
-    .argument("<file>", "what adopt has kept")
-    .description("have the Sentinels watch again as they did, from the present primaries on")
+    .argument("<file>", "the file saved by `sentinels adopt`")
+    .description("make the Sentinels monitor the clusters again, with the current primaries")
     .action((file: string, _flags, command: Command) =>
       inSession(context, command, (session) => restore(session, file)),
     );

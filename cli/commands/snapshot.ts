@@ -14,7 +14,7 @@ export function addSnapshotCommands(snapshot: Command, context: CommandContext):
   snapshot
     .command("save")
     .argument("<file>")
-    .description("save everything that is committed; the file appears whole or not at all")
+    .description("back up the coordinators' state to a file, which is written atomically")
     .action((file: string, _options, command: Command) =>
       inSession(context, command, async (session) => {
         await assertWritablePlace(file);
@@ -68,7 +68,7 @@ async function assertWritablePlace(file: string): Promise<void> {
   };
   if (file.endsWith("/") || (await isFolder(file))) {
     throw new ClusterduckError("INVALID_ARGUMENT", `Cannot write "${file}": it is a directory`, {
-      hint: `name a file in it, such as ${file.replace(/(?<!\/)\/+$/, "")}/tier.snapshot`,
+      hint: `give a file name, such as ${file.replace(/(?<!\/)\/+$/, "")}/clusterduck.snapshot`,
     });
   }
   const irregular = irregularFile(file);
@@ -76,14 +76,14 @@ async function assertWritablePlace(file: string): Promise<void> {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
       `Cannot write "${file}": it is ${irregular}, which a snapshot would replace`,
-      { hint: "name a new file, or a regular one" },
+      { hint: "give the path of a new or regular file" },
     );
   }
   const folder = dirname(file);
   if (!(await isFolder(folder))) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
-      `Cannot write "${file}": there is no directory "${folder}"`,
+      `Cannot write "${file}": directory "${folder}" does not exist`,
     );
   }
 }

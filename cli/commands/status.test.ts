@@ -26,6 +26,6 @@ test("status has a row for each proxy of a balancer, not for the first alone", a
 
   const { out } = await runDuckctl(["-s", server.address, "status"], { width: 300 });
 
-  assert.match(out, /^edge +envoy +e1 +converged /m);
+  assert.match(out, /^edge +envoy +e1 +in sync /m);
   assert.match(out, /^edge +envoy +e2 +unreachable .* It is connected to no coordinator$/m);
 });

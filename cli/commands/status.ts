@@ -2,6 +2,7 @@ import { Option } from "commander";
 import type { Command } from "commander";
 
 import { messageOf } from "../../common/errors.js";
+import { counted } from "../../common/plural.js";
 import { toPlain } from "../../common/wire/plain.js";
 import { GetStatusResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { GetStatusResponse, Problem } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -28,11 +29,9 @@ const FAILOVERS_SHOWN = 5;
 
 export function defineStatus(status: Command, context: CommandContext): void {
   status
-    .option("-w, --watch", "go on: again at every event, until Ctrl-C")
+    .option("-w, --watch", "refresh on every event, until Ctrl-C")
     .addOption(
-      new Option("--check", `exit with ${EXIT.degraded} when there is a problem of severity error`).conflicts(
-        "watch",
-      ),
+      new Option("--check", `exit with code ${EXIT.degraded} if any problem is an error`).conflicts("watch"),
     )
     .action((options: { watch?: true; check?: true }, command: Command) =>
       inSession(context, command, async (session) => {
@@ -76,7 +75,7 @@ async function watchStatus(session: Session): Promise<void> {
     } catch (thrown) {
       if (call.signal.aborted) return;
       if (!isPassing(thrown)) throw thrown;
-      if (!isAway) io.err(`warning: ${messageOf(thrown)}; still trying\n`);
+      if (!isAway) io.err(`warning: ${messageOf(thrown)}; retrying\n`);
       isAway = true;
       await untilReconnect(call.signal);
     }
@@ -101,41 +100,43 @@ async function nextEvent(session: Session, index: number): Promise<void> {
 
 function describeStatus(status: GetStatusResponse, io: CliIo): string {
   const leader = status.leaderId === "" ? paint("no leader", "red", io) : `leader ${status.leaderId}`;
-  const old = status.leaderId === "" ? `This is what ${knownWhen(status, io)}\n` : "";
+  const old = status.leaderId === "" ? `Showing stale ${knownWhen(status, io)}\n` : "";
   const headline = status.headline === "" ? "" : `${paint(status.headline, "bold", io)}\n`;
   const head =
     headline +
     `clusterduck ${status.version}, coordinator ${status.coordinatorId}, ${leader}, term ${status.term}, ` +
     `index ${status.appliedIndex}, up ${formatAge(status.uptimeSeconds * 1000)}\n${old}`;
-  const problems =
-    status.problems.length === 0
-      ? `${paint("No problems", "green", io)}\n`
-      : status.problems
-          .map(
-            (each) =>
-              `${paintState(each.severity, io)}: ${each.subject}: ${each.message}${sinceWords(each, io)}\n` +
-              `${each.consequence === "" ? "" : `    ${each.consequence}\n`}    try: ${each.hint}\n`,
-          )
-          .join("");
   const sections = [
     section("Clusters", CLUSTERS, status.clusters, io),
-    section("Balancers", BALANCERS, perProxy(status.balancers), io),
+    section("Load balancers", BALANCERS, perProxy(status.balancers), io),
     section("Agents", AGENTS, status.agents, io),
     // One alone is the one that answers.
     status.coordinators.length < 2 ? "" : section("Coordinators", COORDINATORS, status.coordinators, io),
   ];
-  return [head, problems, recentFailovers(status, io), ...sections].filter((text) => text !== "").join("\n");
+  return [head, describeProblems(status.problems, io), recentFailovers(status, io), ...sections]
+    .filter((text) => text !== "")
+    .join("\n");
 }
 
 function recentFailovers({ recentFailovers: all }: GetStatusResponse, io: CliIo): string {
   if (all.length === 0) return "";
   const lines = all.slice(0, FAILOVERS_SHOWN).map(({ text }) => oneLine(text));
-  const more = all.length > FAILOVERS_SHOWN ? ["Earlier ones: duckctl failovers list"] : [];
+  const more = all.length > FAILOVERS_SHOWN ? ["Earlier failovers: duckctl failovers list"] : [];
   return [paint("Recent failovers", "bold", io), ...lines, ...more, ""].join("\n");
 }
 
-function sinceWords({ since }: Problem, io: CliIo): string {
-  return since === undefined ? "" : ` (${age(since, io)})`;
+function describeProblems(problems: readonly Problem[], io: CliIo): string {
+  if (problems.length === 0) return `${paint("No problems", "green", io)}\n`;
+  const counts = ["error", "warning"].flatMap((severity) => {
+    const count = problems.filter((each) => each.severity === severity).length;
+    return count === 0 ? [] : [counted(count, severity)];
+  });
+  const lines = problems.flatMap(({ severity, subject, message, since, consequence, hint }) => [
+    `${paintState(severity, io)}: ${subject}: ${message}${since === undefined ? "" : ` (for ${age(since, io)})`}`,
+    ...(consequence === "" ? [] : [`    ${consequence}`]),
+    ...(hint === "" ? [] : [`    try: ${hint}`]),
+  ]);
+  return [paint(`Problems (${counts.join(", ")})`, "bold", io), ...lines, ""].join("\n");
 }
 
 function section<Desc extends DescMessage>(

@@ -25,24 +25,26 @@ export function addTlsCommands(tls: Command, context: CommandContext): void {
   withFolder(tls.command("issue"))
     .addArgument(new Argument("<role>").choices(TLS_ROLES))
     .addArgument(
-      new Argument("<name>", "the id of the coordinator or agent, or whose it is").argParser(parseName),
+      new Argument("<name>", "the ID of the coordinator or agent, or the name of the user").argParser(
+        parseName,
+      ),
     )
     .addOption(hostOption())
-    .option("--out <directory>", "where to put it; default: beside the authority")
-    .option("--replace", "when there is one already")
-    .addOption(roleOption("for a client: what its holder may do (default: admin)"))
-    .addOption(clusterOption("for a client: in these clusters only; for an agent: it hears of no others"))
-    .description("make a certificate; on the host with the authority's key")
+    .option("--out <directory>", "output directory (default: --dir)")
+    .option("--replace", "overwrite an existing certificate")
+    .addOption(roleOption("the role of a client (default: admin)"))
+    .addOption(clusterOption("limit a client or an agent to these clusters"))
+    .description("issue a certificate; run this on the host that has the CA key")
     .action((role: TlsRole, name: string, _options, self: Command) => {
       const options = self.optsWithGlobals<IssueOptions & Partial<GrantOptions>>();
       return issueOne(io, { role, name, ...grantFor(role, options) }, options);
     });
 
   withFolder(tls.command("renew"))
-    .argument("[file...]", "certificates to renew; default: those that end soon")
-    .option("--all", "all certificates of the folder")
-    .option("--authority", "the authority's own certificate: its key and all that it signed stay good")
-    .description("make certificates anew, with new keys, for the same holders")
+    .argument("[file...]", "certificates to renew (default: those that expire soon)")
+    .option("--all", "renew all certificates in the directory")
+    .option("--authority", "renew the CA certificate; its key and the certificates it signed stay valid")
+    .description("renew certificates, with new keys and the same identities")
     .action((files: string[], _options, self: Command) =>
       renewCertificates(io, files, self.optsWithGlobals<RenewOptions>()),
     );
@@ -50,7 +52,7 @@ export function addTlsCommands(tls: Command, context: CommandContext): void {
   tls
     .command("show")
     .argument("<file...>")
-    .description("tell whose a certificate is, its names and its end")
+    .description("show a certificate's identity, host names and expiry")
     .action(async (files: string[], _options, self: Command) => {
       const found = await Promise.all(files.map((file) => readCertificateFile(file)));
       const { output } = self.optsWithGlobals<GlobalOptions>();
@@ -61,7 +63,7 @@ export function addTlsCommands(tls: Command, context: CommandContext): void {
 
   withFolder(tls.command("list"), false)
     .alias("ls")
-    .description("list the certificates of a folder, and what should be renewed")
+    .description("list the certificates in a directory, and which are due for renewal")
     .action(async (_options, self: Command) => {
       const { output, dir } = self.optsWithGlobals<FolderOptions>();
       printCertificates(io, output, await listCertificates(dir));
@@ -74,29 +76,37 @@ function grantFor(role: TlsRole, options: Partial<GrantOptions>): { readonly gra
   if (role === "client") return { grant: { role: grantedRole, clusters: cluster ?? null } };
   if (role === "agent" && options.role === undefined && cluster !== undefined)
     return { grant: { role: "viewer", clusters: cluster } };
-  throw new ClusterduckError("INVALID_ARGUMENT", `--role and --cluster are for clients, not for ${role}s`, {
-    hint: "duckctl tls issue client NAME --role viewer",
-  });
+  throw new ClusterduckError(
+    "INVALID_ARGUMENT",
+    `--role applies only to clients, and --cluster only to clients and agents`,
+    {
+      hint: "duckctl tls issue client NAME --role viewer",
+    },
+  );
 }
 
 export function defineTlsInit(init: Command, { io }: CommandContext): void {
   withFolder(init)
-    .description("make an authority, and certificates for this host's coordinator and agent and for duckctl")
-    .addOption(
-      new Option("--cluster <name>", "what the tier is called").default("clusterduck").argParser(parseTier),
+    .description(
+      "create a certificate authority (CA) and certificates for this host's coordinator, agent and duckctl",
     )
-    .addOption(nameOption("--name <name>", "id of this host's coordinator and agent").default(hostname()))
+    .addOption(
+      new Option("--cluster <name>", "the name of this installation")
+        .default("clusterduck")
+        .argParser(parseTier),
+    )
+    .addOption(nameOption("--name <name>", "ID of this host's coordinator and agent").default(hostname()))
     .addOption(hostOption())
     .action((_options, self: Command) => initCertificates(io, self.optsWithGlobals<InitOptions>()));
 }
 
 function withFolder(command: Command, hasLifetime = true): Command {
-  command.option("--dir <directory>", "where authority and certificates lie", DEFAULT_TLS_FOLDER);
+  command.option("--dir <directory>", "directory of the CA and the certificates", DEFAULT_TLS_FOLDER);
   return hasLifetime
     ? command.addOption(
         durationOption(
           "--lifetime <duration>",
-          "how long certificates hold (default: 397d, and the authority ten years)",
+          "how long certificates are valid (default: 397d; ten years for the CA)",
         ),
       )
     : command;
@@ -105,10 +115,10 @@ function withFolder(command: Command, hasLifetime = true): Command {
 function hostOption(): Option {
   return new Option(
     "--host <host...>",
-    "names and addresses under which a coordinator is reached (default: its name, and of this host its addresses)",
+    "host names and IP addresses of a coordinator (default: its ID, plus this host's addresses if it runs here)",
   ).argParser((text: string, before: readonly string[] | undefined) => {
     if (!isHostName(text))
-      throw new InvalidArgumentError("expected a host's name or an IP address, without a port");
+      throw new InvalidArgumentError("expected a host name or an IP address, without a port");
     return [...(before ?? []), text];
   });
 }

@@ -18,12 +18,12 @@ const TOKENS: Listing<typeof JoinTokenSchema> = {
       value: ({ coordinatorId, agents }) =>
         agents === undefined
           ? `coordinator ${coordinatorId}`
-          : `agents ${agents.names}, ${agents.used} of ${agents.uses}`,
+          : `agents ${agents.names}, ${agents.used} of ${agents.uses} used`,
     },
     { header: "STATE", value: (each) => each.state },
     { header: "EXPIRES", value: (each) => dateOf(each.expiresAt) },
     { header: "ENDED", value: (each) => dateOf(each.endedAt), isWide: true },
-    { header: "MADE", value: (each) => dateOf(each.madeAt), isWide: true },
+    { header: "CREATED", value: (each) => dateOf(each.madeAt), isWide: true },
     { header: "BY", value: (each) => each.madeBy, isWide: true },
   ],
 };
@@ -32,9 +32,9 @@ const TOKENS: Listing<typeof JoinTokenSchema> = {
 export function addTokenCommands(tokens: Command, context: CommandContext): void {
   tokens
     .command("create")
-    .argument("<id>", "of the coordinator that is to join")
+    .argument("<id>", "the ID of the new coordinator")
     .addOption(validOption())
-    .description("make a join token for a coordinator; this is the only time that it is shown")
+    .description("create a join token for a coordinator; it is shown only once")
     .action((id: string, options: { valid: number }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
         const made = await makeToken({ control, call }, id, options.valid);
@@ -44,14 +44,14 @@ export function addTokenCommands(tokens: Command, context: CommandContext): void
         }
         io.out(`${made.token}\n`);
         if (format === "name") return;
-        io.err(`On the host of ${id}, until ${made.expiresAt}: ${joinCommand(made)}\n`);
+        io.err(`Run this on the host of ${id} (valid until ${made.expiresAt}): ${joinCommand(made)}\n`);
       }),
     );
 
   tokens
     .command("list")
     .alias("ls")
-    .description("list join tokens: who may join, how many have")
+    .description("list join tokens and their use")
     .action((_options, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
         const { tokens: found } = await control.listJoinTokens({}, call);
@@ -61,8 +61,8 @@ export function addTokenCommands(tokens: Command, context: CommandContext): void
 
   tokens
     .command("revoke")
-    .argument("<token>", "its id from `tokens list`, or the token itself")
-    .description("nobody joins with it any more")
+    .argument("<token>", "a token ID from `tokens list`, or the token itself")
+    .description("revoke a join token")
     .action((token: string, _options, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
         const { id } = await control.revokeJoinToken({ id: token }, call);

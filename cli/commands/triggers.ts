@@ -22,7 +22,7 @@ const TESTED: Listing<typeof TriggerActionSchema> = {
   columns: (io) => [
     { header: "ACTION", value: (action) => action.does },
     { header: "OUTCOME", value: (action) => paintState(action.outcome, io) },
-    { header: "ANSWER", value: (action) => action.error || (action.outputTail.split("\n", 1)[0] ?? "") },
+    { header: "RESPONSE", value: (action) => action.error || (action.outputTail.split("\n", 1)[0] ?? "") },
   ],
 };
 
@@ -31,7 +31,7 @@ export function addTriggerCommands(triggers: Command, context: CommandContext): 
     .command("list")
     .alias("ls")
     .argument("[cluster]")
-    .description("list triggers with how their newest run went")
+    .description("list triggers with the outcome of their last run")
     .action((cluster: string | undefined, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const answer = await session.control.listTriggers({ cluster: cluster ?? "" }, session.call);
@@ -43,8 +43,8 @@ export function addTriggerCommands(triggers: Command, context: CommandContext): 
     .command("runs")
     .argument("[cluster]")
     .argument("[trigger]")
-    .addOption(countOption("--limit <count>", "how many, newest first", 1).default(RUNS_SHOWN))
-    .description("list executions with their exit code and the end of their output")
+    .addOption(countOption("--limit <count>", "maximum number of runs", 1).default(RUNS_SHOWN))
+    .description("list trigger runs with exit code and last output line, newest first")
     .action(
       (
         cluster: string | undefined,
@@ -63,8 +63,8 @@ export function addTriggerCommands(triggers: Command, context: CommandContext): 
     .command("run")
     .argument("<cluster>")
     .argument("<trigger>")
-    .option("--dry-run", "run nothing; print what would run, and what it would be told")
-    .description("run a trigger now, though nothing has happened")
+    .option("--dry-run", "only print the actions, their environment and the event")
+    .description("run a trigger manually")
     .action((cluster: string, trigger: string, { dryRun }: { dryRun?: true }, command: Command) =>
       inSession(context, command, async (session) => {
         const isDryRun = dryRun === true;
@@ -76,7 +76,7 @@ export function addTriggerCommands(triggers: Command, context: CommandContext): 
           forPeople: () =>
             isDryRun
               ? planOf(answer)
-              : `trigger ${cluster}/${trigger} runs ${answer.run === "" ? "on each of its hosts" : `as ${answer.run}`}: duckctl triggers runs ${cluster} ${trigger}\n`,
+              : `trigger ${cluster}/${trigger} started ${answer.run === "" ? "on each of its hosts" : `as run ${answer.run}`}; see duckctl triggers runs ${cluster} ${trigger}\n`,
         });
       }),
     );
@@ -84,7 +84,7 @@ export function addTriggerCommands(triggers: Command, context: CommandContext): 
   triggers
     .command("test")
     .argument("<trigger>", "its name, or CLUSTER/NAME")
-    .description("send its messages now, each of which says that it is a test; runs no command")
+    .description("send a trigger's notifications, marked as a test; runs no commands")
     .action((name: string, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const found = await findTrigger(session, name);
@@ -99,7 +99,7 @@ function planOf({ actions, event }: RunTriggerResponse): string {
   const planned = actions.map(({ does, env }) =>
     [does, ...Object.entries(env).map(([name, value]) => `  ${name}=${value}`)].join("\n"),
   );
-  return `${planned.join("\n")}\n\nThe event, as commands read it and webhooks get it:\n${event}`;
+  return `${planned.join("\n")}\n\nEvent passed to commands and webhooks:\n${event}`;
 }
 
 /** @throws ClusterduckError NOT_FOUND, or INVALID_ARGUMENT where several clusters have one of that name. */
@@ -119,6 +119,6 @@ async function findTrigger(
   const names = found.map(({ cluster, id }) => `${cluster}/${id}`).join(" or ");
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
-    `Several clusters have a trigger "${written}": write ${names}`,
+    `Several clusters have a trigger "${written}": use ${names}`,
   );
 }

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { ClusterduckError } from "../../common/errors.js";
 import { formatDuration } from "../../common/duration.js";
 import { EXIT } from "../../common/exit-code.js";
-import { stateWord } from "../listings.js";
+import { rotationLabel, stateWord } from "../listings.js";
 import { resolveScope } from "../node-argument.js";
 import type { Session } from "../session.js";
 import { inSession } from "./command.js";
@@ -21,15 +21,15 @@ const ANSWER_MS = 5_000;
 const NAMED = 5;
 
 export function defineWait(wait: Command, context: CommandContext): void {
-  wait.addHelpText("after", "\n--timeout says how long (10s); exit code 5 when it is not so by then");
+  wait.addHelpText("after", "\nWaits for --timeout (default: 10s), then exits with code 5.");
   wait
     .command("nodes")
     .alias("node")
     .argument("<cluster-or-node>")
     .argument("[addr]")
-    .description("until the node, or each node of the cluster, is as wanted")
+    .description("wait until a node, or every node of a cluster, meets a condition")
     .addOption(
-      new Option("--for <condition>", "a state, or a place in rotation")
+      new Option("--for <condition>", "a node state, or in or out of rotation")
         .choices(NODE_CONDITIONS)
         .default("in" satisfies NodeCondition),
     )
@@ -45,7 +45,10 @@ export function defineWait(wait: Command, context: CommandContext): void {
           return nodes
             .filter((node) => stateWord(node.state) !== options.for && node.rotation !== options.for)
             .filter(({ rotationRule }) => !isServed || rotationRule !== "standby")
-            .map((node) => `${node.cluster}/${node.addr} is ${stateWord(node.state)} and ${node.rotation}`);
+            .map(
+              (node) =>
+                `${node.cluster}/${node.addr} is ${stateWord(node.state)} and ${rotationLabel(node.rotation)}`,
+            );
         });
       }),
     );
@@ -53,7 +56,7 @@ export function defineWait(wait: Command, context: CommandContext): void {
     .command("balancers")
     .alias("balancer")
     .argument("[balancer]")
-    .description("until every proxy runs what it should")
+    .description("wait until every proxy is in sync")
     .action((name: string | undefined, _options, command: Command) =>
       inSession(context, command, (session) =>
         untilNone(session, context, async (call) => {
@@ -97,7 +100,7 @@ async function untilNone(
     if (performance.now() + LOOK_EVERY_MS >= deadlineMs) {
       const more = found.length > NAMED ? `; and ${found.length - NAMED} more` : "";
       io.err(
-        `error: Not so within ${formatDuration(call.timeoutMs)}: ${found.slice(0, NAMED).join("; ")}${more}\n`,
+        `error: Timed out after ${formatDuration(call.timeoutMs)}: ${found.slice(0, NAMED).join("; ")}${more}\n`,
       );
       exit(EXIT.degraded);
       return;

@@ -32,10 +32,27 @@ const STYLES: Readonly<Record<string, Style>> = {
   settling: "yellow",
 };
 
-/** A state's word in its colour; the word stays, so colour is never the only sign. */
+/** States that people read under another name than the one in JSON. */
+const LABELS: Readonly<Record<string, string>> = {
+  converged: "in sync",
+  answers: "healthy",
+  missing: "unreachable",
+  "etcd-away": "etcd-unreachable",
+  lost: "disconnected",
+  "under way": "in progress",
+  undone: "aborted",
+  settling: "recovering",
+  over: "resolved",
+};
+
+export function stateLabel(word: string): string {
+  return LABELS[word] ?? word;
+}
+
+/** A state's label in its colour; the word stays, so colour is never the only sign. */
 export function paintState(word: string, io: Pick<CliIo, "hasColours">): string {
   const style = STYLES[word];
-  return style === undefined ? word : paint(word, style, io);
+  return style === undefined ? stateLabel(word) : paint(stateLabel(word), style, io);
 }
 
 export function paint(text: string, style: Style, io: Pick<CliIo, "hasColours">): string {

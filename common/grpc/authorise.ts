@@ -27,14 +27,14 @@ export function authorise({
   const needed = callers?.[0] ?? "client";
   if (caller === null) {
     return denied(
-      `it says not whose it is: it has no name like clusterduck://${own.cluster}/${needed}/NAME`,
-      `Make another with ${issueCommand(needed)}`,
+      `it contains no clusterduck identity, such as clusterduck://${own.cluster}/${needed}/NAME`,
+      `Issue a new certificate with ${issueCommand(needed)}`,
     );
   }
   if (caller.cluster !== own.cluster) {
     return denied(
-      `it is for ${describeIdentity(caller)} of "${caller.cluster}", and this is "${own.cluster}"`,
-      "Check the address: it leads to another tier",
+      `it is for ${describeIdentity(caller)} of installation "${caller.cluster}", but this is "${own.cluster}"`,
+      "Check the address: this coordinator belongs to a different installation",
     );
   }
   if (callers === null || callers.includes(caller.role)) return null;
@@ -42,10 +42,10 @@ export function authorise({
   if (isForSelf && caller.role === own.role && caller.name === own.name) return null;
   const short = service.split(".").at(-1) ?? service;
   return denied(
-    `it is for ${describeIdentity(caller)}, and ${short} wants ${callers.length === 0 ? "none at all" : `one for ${withArticle(callers)}`}`,
+    `it is for ${describeIdentity(caller)}, but ${short} ${callers.length === 0 ? "accepts no callers" : `requires a certificate for ${withArticle(callers)}`}`,
     callers.length === 0
       ? "Check that both programs have the same version"
-      : `Make one with ${issueCommand(needed)}`,
+      : `Issue one with ${issueCommand(needed)}`,
   );
 }
 

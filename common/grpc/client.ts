@@ -277,7 +277,7 @@ async function* messagesOf(
       if (length > messageBytesMax) {
         throw new ClusterduckError(
           "INVALID_ARGUMENT",
-          `A message from ${address} is too large: it has ${length} bytes, and ${messageBytesMax} are taken`,
+          `A message from ${address} is too large: ${length} bytes, the limit is ${messageBytesMax}`,
         );
       }
       const next = PREFIX_BYTES + length;

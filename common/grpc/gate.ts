@@ -74,7 +74,7 @@ export function gate(way: Way, held: HeldMessages, options: GateOptions): Server
       caller,
       own: tls.material.identity,
     });
-    const certificate = caller === null ? "none of ours" : describeIdentity(caller);
+    const certificate = caller === null ? "no clusterduck identity" : describeIdentity(caller);
     if (denied === null) return certificate;
     refusalLog.tell(`${certificate} ${service}`, "tls.denied", {
       from: call.getPeer(),
@@ -113,8 +113,8 @@ function isCompressed(call: object): boolean {
 }
 
 function compressedError(): ClusterduckError {
-  return new ClusterduckError("INVALID_ARGUMENT", "Cannot take compressed requests", {
-    hint: "Call without grpc-encoding",
+  return new ClusterduckError("INVALID_ARGUMENT", "Compressed requests are not supported", {
+    hint: "Send the request without grpc-encoding",
   });
 }
 

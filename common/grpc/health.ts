@@ -15,7 +15,7 @@ export function healthOf(services: readonly BoundService[]): BoundService {
   return bindService(Health, {
     check: async ({ service }) => {
       if (names.includes(service)) return serving;
-      throw new ClusterduckError("NOT_FOUND", `There is no service "${service}" here`);
+      throw new ClusterduckError("NOT_FOUND", `Unknown service "${service}"`);
     },
     watch: async function* ({ service }, { signal }) {
       yield names.includes(service) ? serving : { status: ServingStatus.SERVICE_UNKNOWN };

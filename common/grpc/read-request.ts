@@ -16,7 +16,7 @@ export function readRequest(desc: DescMessage, bytes: Uint8Array): Message {
     if (bytes.length > COUNTED_FROM_BYTES) assertFewParts(desc, bytes);
     return fromBinary(desc, bytes);
   } catch (cause) {
-    const why = cause instanceof TooManyParts ? `has more than ${PARTS_MAX} parts` : "is malformed";
+    const why = cause instanceof TooManyParts ? `has more than ${PARTS_MAX} fields` : "is malformed";
     throw new ClusterduckError("INVALID_ARGUMENT", `Cannot read a ${desc.name}: the message ${why}`, {
       cause,
     });

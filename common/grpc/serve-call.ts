@@ -201,9 +201,13 @@ function statusOf(thrown: unknown, method: DescMethod, options: ServeOptions): E
 export function errorForCaller(thrown: unknown, { name }: DescMethod, logger: Logger): ClusterduckError {
   if (thrown instanceof ClusterduckError) return thrown;
   logger.error("grpc.handler_failed", { method: name, error: thrown });
-  return new ClusterduckError("COMMAND_FAILED", `${name} failed inside the server: ${messageOf(thrown)}`, {
-    hint: "The server's log has the details",
-  });
+  return new ClusterduckError(
+    "COMMAND_FAILED",
+    `${name} failed with an internal server error: ${messageOf(thrown)}`,
+    {
+      hint: "See the server's log for details",
+    },
+  );
 }
 
 export function grpcStatus(error: ClusterduckError): StatusObject {

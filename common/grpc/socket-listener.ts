@@ -59,7 +59,7 @@ export async function listenAtSocket(
         `Cannot listen on ${paths().join(" or ")}: ${messageOf(cause)}`,
         {
           cause,
-          ...(gid === null ? {} : { hint: `The user that runs this has to be in group ${group}` }),
+          ...(gid === null ? {} : { hint: `The coordinator's user must be a member of group ${group}` }),
         },
       );
     }
@@ -104,7 +104,7 @@ async function listenAtFirstFree(acceptor: NetServer, paths: readonly string[]):
       if ((thrown as NodeJS.ErrnoException).code !== "EADDRINUSE") throw thrown;
     }
   }
-  throw new Error("another coordinator listens there");
+  throw new Error("another coordinator is listening there");
 }
 
 /** Whether somebody is there; a socket that nobody listens on is removed. */
@@ -113,7 +113,8 @@ async function isAnswered(path: string): Promise<boolean> {
   if (connection === "open") return true;
   // Whoever starts beside us removes it, too.
   if (connection === "ECONNREFUSED") rmSync(path, { force: true });
-  else if (connection !== "ENOENT") throw new Error(`what is there is no socket of ours (${connection})`);
+  else if (connection !== "ENOENT")
+    throw new Error(`the path exists and is not a usable socket (${connection})`);
   return false;
 }
 
@@ -135,7 +136,7 @@ function groupId(group: string): number {
   const lines = readFileSync("/etc/group", "utf8").split("\n");
   const found = lines.map((line) => line.split(":")).find(([name]) => name === group)?.[2];
   if (found !== undefined) return Number(found);
-  throw new ClusterduckError("LISTEN_FAILED", `There is no group "${group}" in /etc/group`, {
-    hint: "Name another one as coordinator.control_group, or its number",
+  throw new ClusterduckError("LISTEN_FAILED", `Group "${group}" is not in /etc/group`, {
+    hint: "Set coordinator.control_group to an existing group name or a numeric group ID",
   });
 }

@@ -87,7 +87,7 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
   limitConnections(front, {
     isForFleet: options.isForFleet,
     onFull: (message) => {
-      const hint = "If these are agents, raise the limit of open files: LimitNOFILE, or ulimit -n";
+      const hint = "If these are agents, raise the open file limit (LimitNOFILE or ulimit -n)";
       refusalLog.tell("full", "grpc.connection_refused", { port: port(), message, hint });
     },
   });
@@ -241,7 +241,8 @@ function wordsFor(error: Error): string {
     code === "ERR_SSL_WRONG_VERSION_NUMBER" ||
     code === "ERR_SSL_PACKET_LENGTH_TOO_LONG"
   )
-    return "it speaks no TLS: its configuration names no certificates";
-  if (code === "ECONNRESET") return "it went away during the handshake: it may not trust our certificate";
+    return "the client does not use TLS: it has no certificates configured";
+  if (code === "ECONNRESET")
+    return "the client disconnected during the TLS handshake: it may not trust this server's certificate";
   return messageOf(error);
 }
