@@ -71,7 +71,7 @@ test("a check with an unknown type or address is inconclusive and reports why", 
   await clock.advance(2_000);
 
   const [sql, tcp] = schedule.latest().map(({ observation }) => JSON.stringify(observation));
-  assert.match(sql ?? "", /"inconclusive".*does not know the type \\"sql\\". Upgrade/);
+  assert.match(sql ?? "", /"inconclusive".*does not support type \\"sql\\". Upgrade/);
   assert.match(tcp ?? "", /"inconclusive".*Invalid address \\"vsock:/);
 });
 

@@ -11,7 +11,7 @@ test("a second agent with the same state is refused, and the first one still ans
 
   await assert.rejects(
     serveStatus(folder, () => ({ id: "second" }) as AgentStatus),
-    { code: "ALREADY_RUNNING", message: /^An agent runs already with state_dir / },
+    { code: "ALREADY_RUNNING", message: /^An agent is already running with state_dir / },
   );
 
   assert.equal((await readStatus(folder)).id, "first");

@@ -66,10 +66,13 @@ test("broken markers are refused with what would work", () => {
   assert.match(problemOf("#</servers>\n"), /without a "#<servers>" before it/);
   assert.match(
     problemOf("#<servers api>\n#</servers>\n"),
-    /cluster "api", which the balancer does not serve: use one of web/,
+    /cluster "api", which this load balancer does not serve; use one of web/,
   );
   const two = new Map([...web, ["api", []]]);
-  assert.match(problemOf("#<servers>\n#</servers>\n", null, two), /names no cluster, and the balancer has 2/);
+  assert.match(
+    problemOf("#<servers>\n#</servers>\n", null, two),
+    /names no cluster, but the load balancer has 2 clusters/,
+  );
   assert.match(problemOf("#<servers web>\n#</servers>\n", null, two), /no marker block for cluster "api"/);
 });
 

@@ -72,11 +72,8 @@ test("a pipe in the file's place is refused rather than read for ever, and a lin
   execFileSync("mkfifo", [join(dir, "pipe")]);
   await symlink("loop", join(dir, "loop"));
 
-  await assert.rejects(
-    readOrNull(join(dir, "pipe")),
-    /pipe": it is no ordinary file: remove what stands there/,
-  );
-  await assert.rejects(readOrNull(join(dir, "loop")), /the symbolic link leads back to itself/);
+  await assert.rejects(readOrNull(join(dir, "pipe")), /pipe": it is not a regular file; remove it/);
+  await assert.rejects(readOrNull(join(dir, "loop")), /the symbolic link forms a loop/);
 });
 
 test("a place that cannot be written or read is named, with what would work", async (t) => {

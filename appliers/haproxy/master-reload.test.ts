@@ -71,7 +71,7 @@ test("a master that says why it refuses is quoted, without all that it says besi
   const outcome = await reloadOf(t, () => answer);
 
   const problem =
-    "HAProxy refused to reload: parsing [/etc/haproxy.cfg:27] : unknown keyword 'nonsense' in 'backend' section";
+    "HAProxy failed to reload: parsing [/etc/haproxy.cfg:27] : unknown keyword 'nonsense' in 'backend' section";
   assert.deepEqual(outcome, { kind: "rejected", problem });
 });
 

@@ -25,7 +25,7 @@ test("a server that HAProxy refuses waits behind a #, whatever its weight, and i
   );
   assert.equal(withRefused(rest), TEXT.replace("weight 5", "weight 0 disabled"));
   assert.deepEqual(refused.warnings, [
-    "server a is left out, as HAProxy refuses it: Couldn't open the ca-file '/x' (No such file or directory).",
+    "server a is omitted because HAProxy rejected it: Couldn't open the ca-file '/x' (No such file or directory).",
   ]);
   refused.begin();
   assert.notEqual(refused.without(TEXT), TEXT);
@@ -64,5 +64,5 @@ backend web
 
   assert.equal(refused.hasNews, true);
   assert.equal(refused.without(text), text.replace("server a 10.0.0.1:80 res", "# HAProxy refuses it: $&"));
-  assert.match(refused.warnings.join(), /^server a is left out.*unable to find required resolvers 'nobody'$/);
+  assert.match(refused.warnings.join(), /^server a is omitted.*unable to find required resolvers 'nobody'$/);
 });

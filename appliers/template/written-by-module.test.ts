@@ -54,7 +54,7 @@ test("a module writes files that belong together, and those before stay when it 
     [first.error, first.appliedGeneration, written],
     ["", first.wantedGeneration, ["a b", "10"]],
   );
-  assert.match(second.error, /kind\.mjs" wrote no files: nobody is left$/);
+  assert.match(second.error, /kind\.mjs" produced no files: nobody is left$/);
   assert.equal(second.appliedGeneration, first.wantedGeneration);
   assert.deepEqual(await onDisk(), written);
   assert.equal((await applier.observe()).appliedGeneration, first.wantedGeneration);

@@ -34,6 +34,9 @@ test("what a connected agent says counts before what is committed of it, and tha
 test("when nobody takes a balancer, it says whether the name or the labels are the reason", () => {
   const problem = (...committed: ReturnType<typeof agent>[]) => chosenAgents(WEB, [], committed).problem;
 
-  assert.match(problem(agent("a", WEB.agents, [])), /none has "lb" in the proxies of its own file/);
-  assert.match(problem(agent("a", {})), /1 declare it, and none .* labels {role: web, site: north}/);
+  assert.match(problem(agent("a", WEB.agents, [])), /add "lb" to agent\.proxies on the proxy's host/);
+  assert.match(
+    problem(agent("a", {})),
+    /agent\.proxies of 1 agent, but none has the labels {role: web, site: north}/,
+  );
 });

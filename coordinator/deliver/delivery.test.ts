@@ -64,7 +64,7 @@ test("nothing is ordered while a node of the cluster was never judged", async (t
   await until(() => delivery.balancers().length === 1);
   assert.match(
     delivery.balancers()[0]?.warnings.join() ?? "",
-    /Waiting for the first round of verdicts on web/,
+    /Waiting for the first health check results of web/,
   );
   assert.equal(bundles.length, 0);
 
@@ -87,7 +87,7 @@ test("a cluster that left the configuration and comes back has to be known anew"
   replica.nodes.set(`web/${A}`, nodeRecord("web", A, { state: "unknown" }));
   configure([LOCAL]);
 
-  assert.match(delivery.balancers()[0]?.warnings.join() ?? "", /Waiting for the first round of verdicts/);
+  assert.match(delivery.balancers()[0]?.warnings.join() ?? "", /Waiting for the first health check results/);
 });
 
 test("a cluster that loses all its nodes keeps what the proxy has", async (t) => {
@@ -97,7 +97,10 @@ test("a cluster that loses all its nodes keeps what the proxy has", async (t) =>
   replica.nodes.clear();
   replica.entry({ type: "removeNode", node: { cluster: "web", addr: A }, reason: "test" });
 
-  assert.match(delivery.balancers()[0]?.warnings.join() ?? "", /Not rendered: cluster "web" has no nodes/);
+  assert.match(
+    delivery.balancers()[0]?.warnings.join() ?? "",
+    /Cannot render the configuration: cluster "web" has no nodes/,
+  );
   assert.equal(bundles.length, 1);
 });
 
@@ -142,7 +145,7 @@ test("agents are chosen by their labels, also when those change", async (t) => {
   const targets = () => delivery.balancers()[0]?.proxies.map(({ target }) => target);
 
   fleet.connect("a1", ["front"]);
-  assert.match(delivery.balancers()[0]?.warnings.join() ?? "", /1 declare it, and none .* {role: edge}/);
+  assert.match(delivery.balancers()[0]?.warnings.join() ?? "", /of 1 agent, but none .* {role: edge}/);
   fleet.connect("a1", ["front"], null, { role: "edge" });
   await until(() => fleet.applied.length > 0);
   assert.deepEqual([targets(), delivery.balancers()[0]?.warnings], [["a1"], []]);

@@ -40,3 +40,11 @@ test("a proxy that is gone is not behind until something newer is wanted", () =>
 
   assert.deepEqual([lagOf("aa", 600_000), lagOf("bb", 5_000)], [0, 5_000]);
 });
+
+test("a disconnected proxy is recognized by the text that released versions store", () => {
+  const deliveries = new Map([["edge@edge-1", { ...TAKEN, error: "It is connected to no coordinator" }]]);
+
+  const { state, error } = committedLine("edge", PROXY, { deliveries, nowMs: 61_000 });
+
+  assert.deepEqual([state, error], ["unreachable", "The proxy is not connected to any coordinator"]);
+});

@@ -19,6 +19,7 @@ export function clustersTouched(applied: AppliedEntry): ReadonlySet<string> | "a
       break;
     case "applyConfig":
     case "moveRollout":
+    case "raiseFeatureLevel":
       return "all";
     case "cut":
       for (const { node } of command.transitions) clusters.add(node.cluster);
@@ -63,7 +64,6 @@ export function clustersTouched(applied: AppliedEntry): ReadonlySet<string> | "a
     case "noteLeader":
     case "noteOutage":
     case "noteCondition":
-    case "raiseFeatureLevel":
     case "addAccessToken":
     case "revokeAccess":
     case "noteAccess":

@@ -83,7 +83,7 @@ test("an agent that comes back with what is wanted is not ordered anything", () 
   target.lost();
   const { state, lagMs, error } = target.line();
   assert.deepEqual([state, lagMs], ["unreachable", 0]);
-  assert.match(error, /agent is not heard from/);
+  assert.match(error, /agent is disconnected/);
 
   target.report(outcome("A"));
   target.found(bundle("A"));
@@ -115,7 +115,7 @@ test("an order that is never answered is late first, then fails and is given aga
     [["behind", ""]],
   );
   assert.equal(run(), 50_000);
-  assert.equal(target.line().error, "No answer within 60 s");
+  assert.equal(target.line().error, "The update was not confirmed within 60 s");
   run();
 
   assert.deepEqual(sent, ["A", "A"]);

@@ -2,12 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { BalancerConfig } from "../../common/config/model.js";
+import { generationOf } from "../../common/model/generation.js";
 import { envoyConfig } from "../../test/support/envoy-golden.js";
 import { fakeReplica, nodeRecord } from "../../test/support/fake-replica.js";
 import { haproxyConfig } from "../../test/support/haproxy-views.js";
 import { nginxConfig } from "../../test/support/nginx-golden.js";
 import type { MemberRecord, NodeRecord, StateView } from "../state/model.js";
 import { balancerView } from "./balancer-view.js";
+import { ONCE_COMMENT, TUNNEL_COMMENT } from "./nginx/comments.js";
 import { renderBalancer } from "./render.js";
 
 const template = haproxyConfig({
@@ -70,4 +72,22 @@ test("a cluster that nobody can judge is used whole, but for what an operator to
   assert.deepEqual(placesOf(fakeReplica([haproxyConfig()], nodes).state), ["in", "out"]);
   const judged = [...nodes, nodeRecord("web", "10.0.0.3:80")];
   assert.deepEqual(placesOf(fakeReplica([haproxyConfig()], judged).state), ["out", "out", "in"]);
+});
+
+test("nginx files keep the comments of the last release until all coordinators are upgraded", () => {
+  const settings = nginxConfig();
+  const { state } = fakeReplica([settings], [nodeRecord("web", "10.0.0.1:80")]);
+  const commentsAt = (level: number): readonly string[] => {
+    const rendering = renderBalancer({ ...state, featureLevel: { level, version: "" } }, settings);
+    assert.equal(rendering.kind, "rendered");
+    const text = rendering.files[0]?.text ?? "";
+    assert.equal(rendering.generation, generationOf(text));
+    return text.match(/(?<=^ +)#.*/gm) ?? [];
+  };
+
+  assert.deepEqual(commentsAt(14), [
+    "# A WebSocket may be silent for long.",
+    "# What changes something is never sent twice.",
+  ]);
+  assert.deepEqual(commentsAt(15), [TUNNEL_COMMENT, ONCE_COMMENT]);
 });

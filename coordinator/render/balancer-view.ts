@@ -2,6 +2,7 @@ import type { BalancerConfig, ClusterConfig, ClusterType } from "../../common/co
 import type { Address } from "../../common/model/address.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import type { NodeAttributes, NodeRole, Rotation } from "../../common/model/node.js";
+import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { isJudged } from "../state/state.js";
 import { byRole } from "./by-role.js";
@@ -13,6 +14,8 @@ export type BalancerView = {
   readonly clusters: readonly ClusterSlice[];
   /** Clusters that the balancer names and the state does not have. */
   readonly missing: readonly string[];
+  /** Set while older coordinators may be members: rendered comments must then match theirs, or the generations would differ. */
+  readonly hasLegacyComments?: true;
 };
 
 export type ClusterSlice = {
@@ -75,7 +78,8 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     const slice = { name: cluster, type: config.type, visibleRole: visibleRoleOf(config), nodes };
     found.push(...sidesOf(slice, balancer, config, state));
   }
-  return { balancer, clusters: found, missing };
+  const view = { balancer, clusters: found, missing };
+  return allows(state, "rewordedComments") ? view : { ...view, hasLegacyComments: true };
 }
 
 /** A cluster as each of the frontends has it that lead to it. */

@@ -87,6 +87,8 @@ export const SINCE = {
   healthyCounts: 15,
   /** An open incident sends an update when a node fails that its last message did not cover. */
   incidentUpdates: 15,
+  /** Comments in nginx files are reworded. They are part of the generation, which all coordinators must agree on. */
+  rewordedComments: 15,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -72,7 +72,7 @@ longTest("an Envoy with a certificate goes on when the coordinator that it asked
   const asked = stranger.call.deltaAggregatedResources(only({ node: { id: "x1", cluster: "edge" } }));
   await assert.rejects(async () => {
     for await (const _ of asked) assert.fail("it got something");
-  }, /certificate is for balancer "other", and "x1" asks for "edge"/);
+  }, /certificate is for load balancer "other", but Envoy "x1" requested "edge"/);
 });
 
 test("an Envoy that subscribes to the state of the world is served as well", async (t) => {
@@ -141,7 +141,7 @@ test("what Envoy refuses is shown, and mended by a change", async (t) => {
   const { tier } = await startWithEnvoy(t, webYaml([first, second], taken), (text) => text, "failed");
 
   const { out } = await tier.duckctl("balancers", "get", "edge");
-  assert.match(out, new RegExp(`Envoy refuses its listeners: .*${taken}.*[Aa]ddress already in use`));
+  assert.match(out, new RegExp(`Envoy rejected its listeners: .*${taken}.*[Aa]ddress already in use`));
 
   const port = await freePort();
   const file = join(tier.folder, "next.yaml");
@@ -164,7 +164,7 @@ test("a certificate that is missing stays an error however often it is sent, unt
     await assert.rejects(certificatesAt(port));
     assert.match(
       (await tier.duckctl("balancers", "list", "edge")).out,
-      / failed .*Envoy refuses its secrets/,
+      / failed .*Envoy rejected its secrets/,
     );
   }
 

@@ -65,14 +65,16 @@ balancers:
     await told("config", "apply", file, "--yes");
   };
   await apply(yamlWith("", `, "127.0.0.1:${admin} ssl crt /nowhere.pem"`));
-  await tier.eventually(["balancers", "get", "edge"], ({ out }) => /Envoy refuses .*nowhere/.test(out));
+  await tier.eventually(["balancers", "get", "edge"], ({ out }) => /Envoy rejected .*nowhere/.test(out));
   await told("nodes", "undrain", "web", first.addr);
   await told("nodes", "drain", "web", second.addr, "--yes");
   await until(async () => !(await answers(10)).has(second.addr), "no more requests at the second");
 
   await envoy.stop();
   await apply(yamlWith(`, admin: "127.0.0.1:${admin}"`));
-  await tier.eventually(["balancers", "list", "edge"], ({ out }) => /failed .*does not answer/.test(out));
+  await tier.eventually(["balancers", "list", "edge"], ({ out }) =>
+    /failed .*Cannot reach Envoy's admin interface/.test(out),
+  );
   const again = await startEnvoy({ file: join(tier.folder, "envoy.yaml"), admin: `127.0.0.1:${admin}` });
   atEnd(t, () => again.stop());
   await told("wait", "balancers", "edge", "--timeout", "1m");
@@ -102,7 +104,9 @@ balancers:
 `;
   const tier = await startTestTier({ yaml: yamlWith("") });
   atEnd(t, () => tier.stop());
-  await tier.eventually(["balancers", "list", "edge"], ({ out }) => /failed .*does not answer/.test(out));
+  await tier.eventually(["balancers", "list", "edge"], ({ out }) =>
+    /failed .*Cannot reach Envoy's admin interface/.test(out),
+  );
   const envoy = await startEnvoy({ file: join(tier.folder, "envoy.yaml") });
   atEnd(t, () => envoy.stop());
   assert.equal((await tier.duckctl("wait", "balancers", "edge", "--timeout", "1m")).code, 0);
@@ -112,12 +116,12 @@ balancers:
   await writeFile(next, yamlWith(refused).replaceAll("FOLDER", tier.folder));
   assert.equal((await tier.duckctl("config", "apply", next, "--yes")).code, 0);
   await tier.eventually(["balancers", "get", "edge"], ({ out }) =>
-    /Envoy (refuses its|cannot load) .*nowhere/.test(out),
+    /Envoy (rejected the update of|cannot load) .*nowhere/.test(out),
   );
 
   assert.equal((await tier.duckctl("nodes", "drain", "web", first.addr, "--yes")).code, 0);
   await tier.eventually(["balancers", "get", "edge"], ({ out }) =>
-    out.includes("until that is mended, only servers change"),
+    out.includes("only its servers are updated"),
   );
   await until(async () => {
     const before = first.requests();

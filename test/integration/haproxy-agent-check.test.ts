@@ -142,7 +142,7 @@ test("an agent's word is no drift, and the tier's decision outlives an agent tha
   await until(async () => (await agentWordOf(masterSocket, addr)) === "L4CON", "the agent has gone");
   const missed = await applier.observe();
   const back = await applier.apply(order("in"), signal);
-  assert.match(missed.error, /not done: set server .* agent up/);
+  assert.match(missed.error, /not applied: set server .* agent up/);
   assert.deepEqual([back.error, back.method], ["", "runtime"]);
   assert.equal(await status(), "no check");
 });

@@ -92,7 +92,7 @@ test("an older order is refused after a restart too", async (t) => {
   const outcome = await make().apply(old, signal);
 
   assert.equal(outcome.method, "refused");
-  assert.match(outcome.error, /applied already/);
+  assert.match(outcome.error, /was already applied/);
   assert.equal(await readFile(path, "utf8"), before);
 });
 
@@ -143,7 +143,10 @@ test("a port in use is found before HAProxy is told, and the old file stays", as
     signal,
   );
 
-  assert.match(outcome.error, new RegExp(`Cannot bind 127.0.0.1:${port}: another process listens there`));
+  assert.match(
+    outcome.error,
+    new RegExp(`Cannot bind 127.0.0.1:${port}: the port is in use by another process`),
+  );
   assert.equal(await readFile(path, "utf8"), before);
   assert.equal(await workerOf(haproxy), worker);
 });
@@ -175,7 +178,7 @@ test("a file that HAProxy refuses never replaces the old one, where states and s
     signal,
   );
 
-  assert.match(outcome.error, /HAProxy refuses the configuration: .*nonsense/);
+  assert.match(outcome.error, /HAProxy rejected the configuration: .*nonsense/);
   assert.equal(outcome.method, "refused");
   assert.equal(unmarked(await readFile(path, "utf8")), unmarked(withOut(before, first)));
   assert.deepEqual(await answers(front.port, 6), new Set([String(second.port)]));
@@ -187,7 +190,7 @@ test("a file that HAProxy refuses never replaces the old one, where states and s
     signal,
   );
 
-  assert.match(added.error, /nonsense.*; until that is mended, only servers change/);
+  assert.match(added.error, /nonsense.*; until this is fixed, .* only its servers are updated/);
   assert.deepEqual(await answers(front.port, 6), new Set([String(third.port)]));
 });
 
@@ -206,7 +209,7 @@ test("a reload that fails puts the last good file back, and what was decided sti
   );
 
   assert.equal(outcome.method, "restored");
-  assert.match(outcome.error, /(failed|refused) to reload.* was put back/);
+  assert.match(outcome.error, /failed to reload.* was restored/);
   assert.equal(unmarked(await readFile(path, "utf8")), unmarked(withOut(before, first)));
   assert.deepEqual(await answers(front.port, 6), new Set([String(second.port)]));
   assert.notEqual(await workerOf(haproxy), "none", "the master waits for a good file");
@@ -223,7 +226,7 @@ test("when HAProxy is killed the new file waits for its return", async (t) => {
   atEnd(t, () => again.stop());
   const back = await applier.apply(bundle, signal);
 
-  assert.match(away.error, /is HAProxy running/);
+  assert.match(away.error, /check that HAProxy is running/);
   assert.equal(away.appliedGeneration, bundle.generation);
   assert.equal(away.observedGeneration, "");
   assert.equal(back.error, "");
@@ -251,7 +254,7 @@ test("a HAProxy that only its pid file tells of is missed when it was killed", a
     ["", "", "", ""],
   );
   assert.match(killed[0]?.error ?? "", /^HAProxy is not running: process \d+ of ".*\.pid" has ended$/);
-  assert.match(killed[1]?.error ?? "", /Cannot signal HAProxy's master/);
+  assert.match(killed[1]?.error ?? "", /Cannot signal HAProxy master process/);
 });
 
 test("a person's command to HAProxy is seen as drift and mended", async (t) => {
@@ -348,7 +351,7 @@ test("the stats socket and a reload command serve a marker block in the user's o
     bundle([nodeSlice(first.addr), nodeSlice(second.addr, { place: "out" })]),
     signal,
   );
-  assert.match(kept.error, /HAProxy refuses the configuration: .*nonsense/);
+  assert.match(kept.error, /HAProxy rejected the configuration: .*nonsense/);
   assert.equal(await readFile(path, "utf8"), broken);
   assert.deepEqual(await answers(port, 6), new Set([String(first.port)]));
 
@@ -419,7 +422,7 @@ test("with reload none the operator is told to reload, until HAProxy runs the fi
 
   assert.match(
     told.error,
-    /HAProxy does not run it yet .*: reload HAProxy by hand, because "reload" is none/,
+    /HAProxy has not loaded it .*; reload HAProxy manually, because "reload" is set to none/,
   );
   assert.deepEqual([after.error, after.observedGeneration], ["", after.wantedGeneration]);
 });
@@ -475,7 +478,7 @@ test("SIGUSR2 by pid file reloads, and an include file stands beside the user's 
     signal,
   );
 
-  assert.match(early.error, /is HAProxy running/);
+  assert.match(early.error, /check that HAProxy is running/);
   assert.equal(outcome.error, "");
   assert.equal(outcome.method, "reload");
   assert.equal(outcome.observedGeneration, outcome.wantedGeneration);

@@ -75,7 +75,7 @@ test("a server with an attribute that HAProxy refuses is left out alone", async 
   assert.deepEqual([outcome.error, outcome.observedGeneration], ["", bundle.generation]);
   assert.match(
     outcome.warnings.join("\n"),
-    /server 10\.0\.0\.1:80 is left out, as HAProxy refuses it: .*missing\.pem/,
+    /server 10\.0\.0\.1:80 is omitted because HAProxy rejected it: .*missing\.pem/,
   );
   assert.deepEqual(await answers(front.port, 4), new Set([String(webs[0]?.port)]));
   const seen = await applier.observe();
@@ -160,7 +160,7 @@ test("a validator that hangs does not keep a later death from HAProxy", async (t
   stop.abort();
   await later;
 
-  assert.match(refused.error, /hanging" took more than 5 s .* while a newer one waited/);
+  assert.match(refused.error, /hanging" was stopped after more than 5 s because a newer update was waiting/);
   assert.ok(tookMs < 15_000, `the dead server left HAProxy after ${tookMs} ms`);
 });
 

@@ -38,7 +38,7 @@ test("the master socket takes the place of a stats socket that is gone", { skip 
   assert.deepEqual([state.error, state.method, sameWorker], ["", "runtime", worker]);
   assert.deepEqual([structure.error, structure.method], ["", "reload"]);
   assert.equal(structure.observedGeneration, structure.wantedGeneration);
-  assert.match(structure.warnings.join(), /s\.sock".* the master socket serves instead: .*restart HAProxy/);
+  assert.match(structure.warnings.join(), /s\.sock".* using the master socket until you restart HAProxy/);
   assert.equal((await answering()).size, webs.length);
   assert.equal((await applier.observe()).error, "");
   assert.equal(existsSync(socket), false, "a reload brought it back: the warning is wrong");
@@ -111,7 +111,7 @@ test(
 
     assert.match(
       told.error,
-      /nothing can show that it did: if it runs, restart HAProxy, because a reload does/,
+      /cannot be verified; if HAProxy is running, restart HAProxy \(a reload does not/,
     );
     assert.equal(told.appliedGeneration, told.wantedGeneration);
     assert.match(await readFile(path, "utf8"), / disabled/);

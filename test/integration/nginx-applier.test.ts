@@ -77,9 +77,12 @@ test("what nginx refuses, and a port in use, change nothing", async (t) => {
   assert.equal(nonsense.method, "refused");
   assert.match(
     nonsense.error,
-    /nginx refuses the configuration: unknown directive "nonsense" in .*\/nginx\.conf:/,
+    /nginx rejected the configuration: unknown directive "nonsense" in .*\/nginx\.conf:/,
   );
-  assert.match(busy.error, new RegExp(`Cannot bind 127.0.0.1:${takenPort}: another process listens there`));
+  assert.match(
+    busy.error,
+    new RegExp(`Cannot bind 127.0.0.1:${takenPort}: the port is in use by another process`),
+  );
   assert.deepEqual([await readFile(path, "utf8"), await nginx.workers()], before);
   assert.equal((await answering()).size, webs.length);
 });
@@ -99,7 +102,7 @@ test("an nginx that takes another program's place finds its file before that one
   await start();
   const late = await make().apply(bundle, signal);
 
-  assert.match(early.error, /is nginx running\?/);
+  assert.match(early.error, /nginx is not running: no nginx process matches pid file/);
   assert.ok(isThere, early.error);
   assert.deepEqual([late.error, late.observedGeneration], ["", bundle.generation]);
   assert.equal((await answering()).size, webs.length);
@@ -119,10 +122,13 @@ test("a file that nginx refuses keeps no server in service that is out", async (
   const afterRestoring = await answering();
   const mended = await apply({ out: [1] });
 
-  assert.match(refused.error, /unknown directive "nonsense".*; until that is mended, only servers change/);
+  assert.match(
+    refused.error,
+    /unknown directive "nonsense".*; until this is fixed, .* only its servers are updated/,
+  );
   assert.deepEqual(afterRefusal, new Set([String(webs[1]?.port)]));
   assert.deepEqual([again.error, sameWorkers], [refused.error, workers]);
-  assert.match(restored.error, /was put back; until that is mended, only servers change/);
+  assert.match(restored.error, /was restored; until this is fixed, .* only its servers are updated/);
   assert.deepEqual(afterRestoring, new Set([String(webs[0]?.port)]));
   assert.deepEqual([mended.error, mended.observedGeneration], ["", mended.wantedGeneration]);
   assert.doesNotMatch(await readFile(path, "utf8"), /nonsense/);
@@ -137,7 +143,7 @@ test("a reload that fails puts the last good file back", async (t) => {
   const outcome = await apply({ changes: { backendOptions: ["nonsense word;"] } }, applier);
 
   assert.equal(outcome.method, "restored");
-  assert.match(outcome.error, /nginx still runs its old worker .* was put back/);
+  assert.match(outcome.error, /nginx did not start a new worker .* was restored/);
   assert.equal(await readFile(path, "utf8"), before);
   assert.equal((await answering()).size, webs.length);
 });
@@ -150,7 +156,7 @@ test("who was killed between writing and reloading owes the reload, and makes it
   const stillBoth = await answering();
   const made = await apply({ out: [0] }, make());
 
-  assert.match(written.error, /is written, but nginx does not run it yet/);
+  assert.match(written.error, /was written, but nginx has not loaded it/);
   assert.notEqual(await readFile(path, "utf8"), before);
   assert.equal(stillBoth.size, webs.length);
   assert.deepEqual([made.error, made.method], ["", "reload"]);
@@ -166,7 +172,7 @@ test("when nginx is killed the new file waits for its return", async (t) => {
   atEnd(t, () => again.stop());
   const back = await apply({ out: [0] });
 
-  assert.match(away.error, /is nginx running\?/);
+  assert.match(away.error, /nginx is not running: no nginx process matches pid file/);
   assert.equal(away.appliedGeneration, away.wantedGeneration);
   assert.deepEqual([back.error, back.observedGeneration], ["", back.wantedGeneration]);
   assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
@@ -219,7 +225,10 @@ test("a validator that hangs keeps no later change from nginx", async (t) => {
   await until(() => existsSync(`${program}.began`), "the program begins");
   const later = await apply({ out: [0] }, applier);
 
-  assert.match((await hanging).error, /hanging-once" took more than 5 s .* while a newer one waited/);
+  assert.match(
+    (await hanging).error,
+    /hanging-once" was stopped after more than 5 s because a newer update was waiting/,
+  );
   assert.deepEqual([later.error, later.observedGeneration], ["", later.wantedGeneration]);
   assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
 });
@@ -300,12 +309,12 @@ test("an include file is checked where it stands, and one that nginx does not re
 
   assert.match(
     unread.error,
-    /nginx does not read ".*upstreams\.conf": write "include .*upstreams\.conf;" in/,
+    /nginx does not include ".*upstreams\.conf"; add "include .*upstreams\.conf;" to/,
   );
   assert.deepEqual(notYet, new Set([String(webs[0]?.port)]));
   assert.deepEqual([read.error, read.method, read.observedGeneration], ["", "reload", read.wantedGeneration]);
   assert.deepEqual(changed, new Set([String(webs[1]?.port)]));
-  assert.match(refused.error, /unknown directive "nonsense".* was put back/);
+  assert.match(refused.error, /unknown directive "nonsense".* was restored/);
   assert.doesNotMatch(await readFile(path, "utf8"), /nonsense/);
 });
 
@@ -336,7 +345,10 @@ test("a server whose name nobody knows takes no other down, and is told of until
   const again = await make().apply(bundle, signal);
 
   assert.deepEqual([outcome.method, outcome.observedGeneration], ["reload", bundle.generation]);
-  assert.match(outcome.error, /nginx serves without nowhere\.invalid:80: this host knows no such name/);
+  assert.match(
+    outcome.error,
+    /nginx is running without nowhere\.invalid:80: host name not found on this host/,
+  );
   assert.equal(again.method, "unchanged");
   assert.equal((await make().observe()).error, outcome.error);
   assert.deepEqual(await answering(), new Set([String(webs[0]?.port)]));
@@ -419,7 +431,7 @@ async function serving(t: TestContext, home?: string) {
   };
   // nginx is not there yet: the file is written, and the first start reads it.
   const early = await apply({});
-  assert.match(early.error, /is nginx running\?/);
+  assert.match(early.error, /nginx is not running: no nginx process matches pid file/);
   const nginx = await start();
   const outcome = await apply({});
   // One that was forked just now does not call itself a worker yet.

@@ -39,14 +39,14 @@ test("settings under which most requests fail are taken back, the nodes are foll
 
   await apply(tier, yaml('"http-request deny deny_status 503"'));
   const { out } = await tier.eventually(["balancers", "list"], (seen) =>
-    /has its settings from before/.test(seen.out),
+    /Rolled back to the previous settings/.test(seen.out),
   );
-  assert.match(out, /edge +haproxy +local +failed .*requests failed since it took them/);
+  assert.match(out, /edge +haproxy +local +failed .*requests failed after the change/);
   assert.ok(load.fresh.failures.length > 0);
   await isServing(load);
   assert.match(
     (await tier.duckctl("events", "--type", "rollout")).out,
-    /"edge" at "local@c1" goes back to its settings from before revision \d+: \d+ of \d+ requests failed/,
+    /"edge": rolling back proxy "local@c1" to the settings from before revision \d+: \d+ of \d+ requests failed/,
   );
 
   await succeed(tier, "nodes", "drain", "web", first.addr, "--yes");
@@ -58,10 +58,7 @@ test("settings under which most requests fail are taken back, the nodes are foll
   await succeed(tier, "balancers", "rollback", "edge");
   await succeed(tier, "wait", "balancers", "--timeout", "1m");
   await isServing(load);
-  assert.match(
-    (await tier.duckctl("status")).out,
-    /settings from before revision \d+, as somebody asked for/,
-  );
+  assert.match((await tier.duckctl("status")).out, /An operator rolled back the settings of revision \d+/);
 });
 
 test("with a canary, what the first proxy refuses reaches no other, and what it bears reaches all", async (t) => {
@@ -83,9 +80,9 @@ test("with a canary, what the first proxy refuses reaches no other, and what it 
 
   await apply(tier, yaml(next));
   const refused = await tier.eventually(["balancers", "list"], ({ out }) =>
-    /has its settings from before/.test(out),
+    /Rolled back to the previous settings/.test(out),
   );
-  assert.match(refused.out, /has its settings from before, .* e1: .*127\.0\.0\.1:\d+/);
+  assert.match(refused.out, /Rolled back to the previous settings .* e1: .*127\.0\.0\.1:\d+/);
   assert.equal(await statusOf(port), 200);
 
   await new Promise((resolve) => rival.close(resolve));
@@ -101,7 +98,7 @@ test("with a canary, what the first proxy refuses reaches no other, and what it 
 
   await apply(tier, yaml(port));
   await tier.eventually(["events", "--type", "rollout"], ({ out }) =>
-    /"e1" takes the settings of revision \d+ first[^]*takes the settings of revision \d+ everywhere/.test(
+    /the settings of revision \d+ to the canary proxy "e1"[^]*the settings of revision \d+ to all proxies/.test(
       out,
     ),
   );
@@ -124,9 +121,12 @@ balancers:
   await apply(tier, yaml("goodbye"));
 
   const { out } = await tier.eventually(["events", "--type", "rollout"], (seen) =>
-    /goes back/.test(seen.out),
+    /rolling back/.test(seen.out),
   );
-  assert.match(out, /"motd" at "local@c1" goes back to its settings .*"grep hello .*motd" finds it unwell/);
+  assert.match(
+    out,
+    /"motd": rolling back proxy "local@c1" to the settings .*"grep hello .*motd" exited with code 1/,
+  );
   await until(
     async () => (await readFile(join(tier.folder, "motd"), "utf8")) === "hello\n",
     "the greeting from before",

@@ -117,7 +117,7 @@ longTest("whoever starts a server that nobody has join its cluster is told so", 
 
   const told = await keeper.event(({ event }) => event === "server.not_joined");
 
-  assert.match(JSON.stringify(told), /"cluster":"cache".*An agent has to run with /);
+  assert.match(JSON.stringify(told), /"cluster":"cache".*Check that an agent is running with /);
   keeper.signal("SIGTERM");
   assert.equal(await keeper.ended, 0, keeper.text());
 });

@@ -41,14 +41,14 @@ clusters:
   await becomes("upstream 127.0.0.1 2\n");
 
   await tier.duckctl("nodes", "add", "idle", "127.0.0.1:666");
-  await failed(/refuses the new file: it exited with 1/);
+  await failed(/The new file was rejected: check command ".*" exited with code 1/);
   assert.equal(await readFile(join(tier.folder, "app.conf"), "utf8"), "upstream 127.0.0.1 2\n");
   await tier.duckctl("nodes", "remove", "idle", "127.0.0.1:666", "--yes");
   await tier.duckctl("wait", "balancers", "app");
 
   await writeFile(join(tier.folder, "broken"), "");
   await tier.duckctl("nodes", "enable", "idle", "127.0.0.1:1");
-  await failed(/Reload command .* exited with 1; the file before it was put back/);
+  await failed(/Reload command .* exited with code 1; the previous file was restored/);
   // Each further attempt has the new one there for a moment.
   await until(
     async () => (await readFile(join(tier.folder, "app.conf"), "utf8")) === "upstream 127.0.0.1 2\n",

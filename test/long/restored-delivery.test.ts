@@ -50,7 +50,7 @@ async function serves(coordinator: CoordinatorProgram, addr: string): Promise<vo
   await eventually(`the proxy has ${addr}`, async () => {
     const { out } = await duckctl(coordinator, "balancers", "list", "-o", "json");
     const proxy = (JSON.parse(out) as readonly Balancer[])[0]?.proxies[0];
-    assert.doesNotMatch(proxy?.error ?? "", /was applied already/);
+    assert.doesNotMatch(proxy?.error ?? "", /was already applied/);
     if (proxy?.state !== "converged") return false;
     return (await readFile(join(coordinator.folder, "haproxy.cfg"), "utf8")).includes(addr);
   });

@@ -58,17 +58,17 @@ agent:
   await write("db");
   const first = start();
   atEnd(t, () => first.kill());
-  await failed(/1 declare it, and none of them has the labels {role: web}/);
+  await failed(/of 1 agent, but none has the labels {role: web}/);
   await write("web");
   first.signal("SIGHUP");
-  await failed(/make the directory ".*app"/);
+  await failed(/create the directory ".*app"/);
   assert.equal(await text("ports"), "");
   await mkdir(join(folder, "app"));
   await becomes(2, "1 2");
 
   // Refused by its check.
   await tier.duckctl("nodes", "add", "idle", "127.0.0.1:666");
-  await failed(/refuses the new file: it exited with 1/);
+  await failed(/The new file was rejected: check command ".*" exited with code 1/);
   assert.deepEqual([await text("app/count"), await text("ports")], ["2\n", "1 2 \n"]);
   await tier.duckctl("nodes", "remove", "idle", "127.0.0.1:666", "--yes");
   await tier.duckctl("wait", "balancers", "app");

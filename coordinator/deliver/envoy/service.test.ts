@@ -70,13 +70,13 @@ test("what Envoys call themselves, and why they refuse something, is kept up to 
   const { deliveries } = replica.state;
 
   await refuse(envoys, "edge1", { why: "x".repeat(1_000_000), isOver: () => deliveries.has("edge@edge1") });
-  assert.match(deliveries.get("edge@edge1")?.error ?? "", /^Envoy refuses its clusters: x{1000,1100}…$/);
+  assert.match(deliveries.get("edge@edge1")?.error ?? "", /^Envoy rejected its clusters: x{1000,1100}…$/);
 
   for (let at = 1; at < 5_000; at++) await record(`other${at}`, "g1", "");
   await refuse(envoys, "edge1", { why: "known ones may come again", isOver: () => true });
   await assert.rejects(refuse(envoys, "edge2", { why: "", isOver: () => true }), {
     code: "OVERLOADED",
-    message: /5000 Envoys already/,
+    message: /limit of 5000 Envoys/,
   });
 });
 

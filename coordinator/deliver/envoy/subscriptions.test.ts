@@ -323,7 +323,7 @@ test("an Envoy that subscribes to names without end is refused, and none are kep
 
   assert.throws(() => Array.from({ length: 10 }, (_, at) => ask(at * 10_000)), {
     code: "INVALID_ARGUMENT",
-    message: /more than any Envoy needs/,
+    message: /resource names?, which exceeds the size limit/,
   });
 });
 

@@ -49,7 +49,12 @@ test("what Envoy cannot do for a node is named, and no text leaves its place", (
   const rendering = renderEnvoy(viewOf(envoyConfig(), [clusterSlice(nodes)]));
 
   assert.equal(rendering.kind, "rendered");
-  for (const word of [/"cookie"/, /10.0.0.1:80.* "weight" is 70000/, /no IPv6 zones/, /one maxconn/])
+  for (const word of [
+    /"cookie"/,
+    /10.0.0.1:80.* "weight" is 70000/,
+    /does not support IPv6 zones/,
+    /maxconn is ignored/,
+  ])
     assert.ok(
       rendering.warnings.some((warning) => word.test(warning)),
       String(word),

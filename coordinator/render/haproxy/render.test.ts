@@ -109,7 +109,7 @@ test("a node with more parameters than HAProxy takes in a line is left out, and 
   assert.equal(rendering.kind, "rendered");
   assert.match(
     rendering.warnings.join(),
-    /10\.0\.0\.1:80.* are \d+ parameters, and HAProxy takes 29; the node is left out/,
+    /10\.0\.0\.1:80.* produce \d+ server parameters, but HAProxy accepts at most 29; the node is omitted/,
   );
   assert.deepEqual(rendering.files[0]?.text.match(/server 10\S+/g), ["server 10.0.0.2:80"]);
 });

@@ -72,8 +72,11 @@ test("what nginx cannot do with a cluster is a warning or refused in words", () 
   const empty = renderNginx(viewOf(nginxConfig(), [clusterSlice([])]));
 
   assert.equal(warned.kind, "rendered");
-  assert.match(warned.warnings.join("\n"), /"backup" is left out.*\n.*"cache": algorithm uri needs HTTP/);
-  assert.match(mixed.kind === "refused" ? mixed.problems.join() : "", /make a balancer for each/);
-  assert.match(colon.kind === "refused" ? colon.problems.join() : "", /"a:1" cannot name an upstream/);
+  assert.match(warned.warnings.join("\n"), /"backup" is ignored.*\n.*"cache": algorithm uri requires HTTP/);
+  assert.match(
+    mixed.kind === "refused" ? mixed.problems.join() : "",
+    /use a separate load balancer for each/,
+  );
+  assert.match(colon.kind === "refused" ? colon.problems.join() : "", /"a:1" is not a valid upstream name/);
   assert.match(empty.kind === "refused" ? empty.problems.join() : "", /cluster "web" has no nodes/);
 });

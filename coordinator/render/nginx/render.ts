@@ -6,6 +6,7 @@ import { frontendOf } from "../balancer-view.js";
 import type { BalancerView } from "../balancer-view.js";
 import { problemsOf } from "../problems.js";
 import type { Rendering } from "../rendering.js";
+import { withLegacyComments } from "./comments.js";
 import { beside, indented, isHeader } from "./lines.js";
 import { frontendsOf, serverBlocks } from "./server-blocks.js";
 import type { Frontend } from "./server-blocks.js";
@@ -24,7 +25,8 @@ export function renderNginx(view: BalancerView): Rendering {
   const all = [...problemsOf(view), ...problems, ...problemsOfNames(balancer, upstreams)];
   if (all.length > 0) return { kind: "refused", balancer: balancer.name, problems: all };
 
-  const file = assemble(balancer, upstreams, frontends);
+  const current = assemble(balancer, upstreams, frontends);
+  const file = view.hasLegacyComments ? { ...current, text: withLegacyComments(current.text) } : current;
   const generation = generationOf(file.text);
   return { kind: "rendered", balancer: balancer.name, generation, files: [file], ...found };
 }

@@ -1,6 +1,7 @@
 import { parseBind } from "../../../common/config/bind.js";
 import type { Bind, ListeningPlace } from "../../../common/config/bind.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
+import { ONCE_COMMENT, TUNNEL_COMMENT } from "./comments.js";
 import { beside, indented, isHeader } from "./lines.js";
 import type { Upstream } from "./upstream.js";
 import { frontendOf } from "../balancer-view.js";
@@ -127,9 +128,9 @@ function passing({ name, protocol }: Upstream, theirs: readonly string[]): reado
         "  if ($duck_once) { return 419; }",
         `  proxy_pass http://${name};`,
         "}",
-        "# A WebSocket may be silent for long.",
+        TUNNEL_COMMENT,
         `location @tunnel { proxy_read_timeout 1h; proxy_send_timeout 1h; proxy_pass http://${name}; }`,
-        "# What changes something is never sent twice.",
+        ONCE_COMMENT,
         `location @once { proxy_next_upstream off; proxy_pass http://${name}; }`,
       ];
   }

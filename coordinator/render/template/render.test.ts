@@ -40,7 +40,7 @@ test("what a text asks for and there is not, and what a node would smuggle in, r
 
   assert.match(refused("{{ cluster.nodez }}"), /undefined variable: cluster.nodez, line:1/);
   assert.match(refused("{% for x in %}"), /line:1/);
-  assert.match(refused("{{ cluster.nodes[2].attributes.room }}"), /"b\\n; rm" holds a control character/);
+  assert.match(refused("{{ cluster.nodes[2].attributes.room }}"), /"b\\n; rm" contains a control character/);
   assert.match(refused("{{ cluster.nodes[2].attributes.room | raw }}"), /undefined filter: raw/);
   assert.match(refused("{{ 'now' | date: '%s' }}"), /undefined filter: date/);
   assert.match(refused("{% include '/etc/passwd' %}"), /ENOENT|Failed to lookup/);
@@ -60,7 +60,7 @@ test("several texts are one generation, and each that is wrong is named", () => 
   assert.notEqual(first.generation, other.generation);
   assert.deepEqual(
     refused.problems.map((problem) => problem.slice(0, 18)),
-    ['its template "a": ', 'its template "c": '],
+    ['error in template "a": ', 'error in template "c": '],
   );
 });
 
