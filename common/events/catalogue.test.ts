@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { EVENTS } from "./catalogue.js";
 
 const PAGE = new URL("../../docs/reference/events.md", import.meta.url);
-const HEADING = "## The types\n";
+const HEADING = "## Event types\n";
 
 test("the reference page has every type of event, with what it tells", () => {
   const [introduction = "", types = ""] = readFileSync(PAGE, "utf8").split(HEADING);
