@@ -12,7 +12,7 @@ test("a join token is one word that says whom it lets in, and only its tier can 
   assert.deepEqual(readJoinToken(`${text}\n`, "secret", 9_999), TOKEN);
   assert.throws(() => readJoinToken(text, "another", 0), {
     code: "NOT_ADMITTED",
-    message: /not made by/,
+    message: /not issued by/,
   });
   assert.throws(() => readJoinToken(text, "", 0), { code: "NOT_ADMITTED" });
   assert.throws(() => readJoinToken(text, "secret", 10_000), { message: /expired at 1970-01-01T00:00:10/ });

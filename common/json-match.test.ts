@@ -62,10 +62,10 @@ test("only what the document itself holds is reached", () => {
 test("a triple that makes no sense is refused with what would work", () => {
   assert.throws(() => compileJsonMatcher(["a", "is", 1]), /unknown operator "is": use one of eq, ne/);
   assert.throws(() => compileJsonMatcher(["a", "eq"]), /eq without a value/);
-  assert.throws(() => compileJsonMatcher(["a", "gt", "1"]), /give a number/);
-  assert.throws(() => compileJsonMatcher(["a", "matches", "("]), /which is not a pattern/);
-  assert.throws(() => compileJsonMatcher(["a..b", "exists"]), /unreadable path/);
-  assert.throws(() => compileJsonMatcher(["a", "exists", 1]), /leave it out/);
+  assert.throws(() => compileJsonMatcher(["a", "gt", "1"]), /use a number/);
+  assert.throws(() => compileJsonMatcher(["a", "matches", "("]), /which is not a valid RE2/);
+  assert.throws(() => compileJsonMatcher(["a..b", "exists"]), /invalid path/);
+  assert.throws(() => compileJsonMatcher(["a", "exists", 1]), /omit the value/);
 });
 
 test("no document and no path make a matcher throw, and a mismatch stays short", () => {

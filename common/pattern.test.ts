@@ -29,9 +29,13 @@ test("a match is found where it ends, in characters as JavaScript counts them", 
 
 test("what cannot be matched in linear time is refused with what would work", () => {
   for (const source of ["(?=a)", "(?<!a)b", "(a)\\1", "\\u0041", "["]) {
-    assert.throws(() => new Pattern(source), /RE2's syntax \(.+\): use no slashes/, source);
+    assert.throws(
+      () => new Pattern(source),
+      /RE2 regular expression \(.+\): omit surrounding slashes/,
+      source,
+    );
   }
   for (const source of ["(.{30}){30}", "a{900}"]) {
-    assert.throws(() => new Pattern(source), /too large a pattern: use a shorter one/, source);
+    assert.throws(() => new Pattern(source), /too complex: use a shorter pattern/, source);
   }
 });

@@ -37,5 +37,5 @@ test("the keeper ends a run within its limit, even if the timeout of an action h
   });
 
   assert.equal(outcome.isSuccess, false);
-  assert.match(outcome.error, /^The run was stopped: it took longer than the timeouts of its actions/);
+  assert.match(outcome.error, /^The run was stopped: it exceeded the combined timeouts of its actions/);
 });

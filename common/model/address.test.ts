@@ -22,7 +22,7 @@ test("two spellings of an address give one canonical text", () => {
 test("a node's address has to lead somebody there", () => {
   assert.equal(nodeAddress("Web.Example:80"), "web.example:80");
   for (const text of ["0.0.0.0:80", "[::]:80", "[0:0::0]:80"])
-    assert.throws(() => nodeAddress(text), /nobody can be sent there; use .*127\.0\.0\.1:80/);
+    assert.throws(() => nodeAddress(text), /cannot connect to a wildcard address; use .*127\.0\.0\.1:80/);
 });
 
 test("addresses that cannot stand in a proxy's configuration are refused", () => {
@@ -77,6 +77,6 @@ test("a path that is too long for a socket is refused with its length and the li
   assert.equal(canonicalAddress(fits), `unix:${fits}`);
   assert.throws(
     () => canonicalAddress(`unix:${fits}x`),
-    /has 108 bytes, and that of a unix socket at most 107/,
+    /is 108 bytes long, and the limit for a Unix socket is 107/,
   );
 });

@@ -17,7 +17,7 @@ export function incidentMethods(context: ControlContext): IncidentMethods {
   const { replica, clock } = context;
   const answerTo = (id: string, { who }: CallContext) => {
     const record = replica.state.incidents.get(id);
-    const incident = record === undefined ? null : incidentView(record, clock.wallMs(), who);
+    const incident = record === undefined ? null : incidentView(replica.state, record, clock.wallMs(), who);
     return incident === null ? {} : { incident };
   };
   return {
@@ -29,7 +29,9 @@ export function incidentMethods(context: ControlContext): IncidentMethods {
         ({ clusters }) => cluster === "" || clusters.some(({ name }) => name === cluster),
       );
       const nowMs = clock.wallMs();
-      return { incidents: wanted.reverse().flatMap((each) => incidentView(each, nowMs, who) ?? []) };
+      return {
+        incidents: wanted.reverse().flatMap((each) => incidentView(replica.state, each, nowMs, who) ?? []),
+      };
     },
 
     acknowledgeIncident: async (request, call) => {

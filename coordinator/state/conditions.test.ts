@@ -41,8 +41,8 @@ test("a missing coordinator is told once, and once that it is back, whoever else
 
   assert.deepEqual([...kept.values()], [MISSING]);
   assert.deepEqual(told(), [
-    'coordinator.lost: Coordinator "c2" takes no part since 12:00:00 UTC',
-    'coordinator.found: Coordinator "c2" takes part again, after 4 min 12 s',
+    'coordinator.lost: Coordinator "c2" has been unavailable since 12:00:00 UTC',
+    'coordinator.found: Coordinator "c2" is available again after 4 min 12 s',
   ]);
   assert.equal(machine.view.conditions.size, 0);
 });
@@ -56,8 +56,8 @@ test("each certificate that ends soon is told once, also when the next one does"
   note(3, ENDING, true);
 
   assert.deepEqual(told(), [
-    'certificate.ending: The certificate of member "c2" ends in 29 days',
-    'certificate.ending: The certificate of member "c2" ends in 29 days',
+    'certificate.ending: The certificate of member "c2" expires in 29 days',
+    'certificate.ending: The certificate of member "c2" expires in 29 days',
     'certificate.renewed: The certificate of member "c2" was renewed',
   ]);
 });

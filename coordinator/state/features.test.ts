@@ -17,7 +17,7 @@ test("the level rises when all present members know it, and never falls", () => 
   assert.deepEqual(propose(raise(1)).result, {
     isAccepted: false,
     code: "CONFLICT",
-    message: 'Cannot go on to feature level 1: "c2" would not know it',
+    message: 'Cannot raise the feature level to 1: upgrade "c2" first',
   });
 
   propose({ type: "removeMember", memberId: "c2" });
@@ -40,7 +40,9 @@ test("whoever knows less than the tier's level does not become a member, nor com
     assert.equal(!result.isAccepted && result.code, "VERSION_UNSUPPORTED");
     assert.match(
       result.isAccepted ? "" : result.message,
-      new RegExp(`"${id}" is of version 0\\.9\\.0 \\(feature level 0\\).* level 1 with version 1\\.2\\.0`),
+      new RegExp(
+        `"${id}" runs version 0\\.9\\.0 \\(feature level 0\\).* level 1: upgrade it to version 1\\.2\\.0`,
+      ),
     );
   }
 });
@@ -57,14 +59,14 @@ test("a refusal never recommends 1.0.0-alpha.1, the version of all builds up to 
 
   const { result } = propose(member("c2", 13, version));
 
-  assert.match(result.isAccepted ? "" : result.message, /start version 1\.0\.0-alpha\.15 or a newer one/);
+  assert.match(result.isAccepted ? "" : result.message, /upgrade it to version 1\.0\.0-alpha\.15 or newer/);
 });
 
 test("a program stops at a level that it does not know, and names both versions", () => {
   const words = (thrown: unknown): boolean =>
     thrown instanceof Error &&
     thrown.message.includes(`version ${VERSION} (feature level ${FEATURE_LEVEL})`) &&
-    thrown.message.includes(`feature level ${FEATURE_LEVEL + 1} with version 1.2.0`);
+    thrown.message.includes(`feature level ${FEATURE_LEVEL + 1}, from version 1.2.0`);
   const { machine, propose } = tier();
   assert.throws(() => propose(raise(FEATURE_LEVEL + 1)), words);
 

@@ -49,9 +49,12 @@ test("the last node of a cluster is taken by force only, also where two hosts ar
   const refused = propose(drainOf("b", [web("b:1"), cache("b:3")]));
 
   assert.ok(!refused.isAccepted);
-  assert.match(refused.message, /^Cannot drain agent "b": cluster "web" would have no node left but b:1; /);
+  assert.match(
+    refused.message,
+    /^Cannot drain agent "b": cluster "web" would have no nodes in rotation without b:1; /,
+  );
   // The one that leads now is about to leave, too.
-  assert.match(refused.message, /cluster "cache" would have no node left but b:3$/);
+  assert.match(refused.message, /cluster "cache" would have no nodes in rotation without b:3$/);
   apply({ ...drainOf("b", [web("b:1"), cache("b:3")]), isForced: true });
   assert.deepEqual(Object.keys(overlays()), ["cache/b:3", "web/a:1", "web/a:2", "web/b:1"]);
 });
@@ -64,7 +67,7 @@ test("a primary that nobody elsewhere can follow is named", () => {
 
   assert.match(
     refused.isAccepted ? "" : refused.message,
-    /"cache" would have no primary: no node elsewhere can take over from a:3/,
+    /"cache" would have no primary: no replica on another host can take over from a:3/,
   );
 });
 

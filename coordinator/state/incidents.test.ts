@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { incidentWords } from "../../common/incident-words.js";
+import { toldWords } from "../../common/incident-words.js";
 import type { ClusterConfig, TriggerConfig } from "../../common/config/model.js";
 import type { NodeState, Overlay } from "../../common/model/node.js";
 import { clusterOf, nodeOf } from "../../test/support/cluster-config.js";
 import { restore, snapshotOf } from "../../test/support/snapshots.js";
+import { incidentView } from "../api/views/incident.js";
 import { nodeChores } from "../decide/housekeeping.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
@@ -13,6 +14,7 @@ import { StateMachine } from "./machine.js";
 
 const START_MS = Date.UTC(2026, 0, 1, 3, 7);
 const MINUTE_MS = 60_000;
+const BEGAN = "The incident began at 03:07:00 UTC.";
 
 test("an outage of 200 nodes in a minute is three messages, and each can be read aloud", () => {
   const tier = new Tier(cluster("web", 200));
@@ -27,9 +29,9 @@ test("an outage of 200 nodes in a minute is three messages, and each can be read
   tier.pass(10 * MINUTE_MS);
 
   assert.deepEqual(tier.told("people"), [
-    "33 of 200 nodes of web have been down since 03:07:00 UTC, such as 10.0.0.0:80 (refused). 167 of 200 nodes are healthy.",
-    "It got worse. All 200 nodes of web have been down since 03:07:00 UTC, such as 10.0.0.0:80 (refused). No healthy nodes remain.",
-    "web is healthy again after 4 min. Up to 200 nodes were down (refused).",
+    "10.0.0.0:80, 10.0.0.1:80 and 10.0.0.2:80 in web are down (refused); 30 more nodes are unhealthy. 167 of 200 nodes are healthy. The incident began at 03:07:00 UTC.",
+    "Update: 10.0.0.0:80, 10.0.0.1:80 and 10.0.0.2:80 in web are down (refused); 197 more nodes are unhealthy. No healthy nodes remain. The incident began at 03:07:00 UTC.",
+    "The incident in web was resolved after 4 min. At the worst point, 10.0.0.0:80, 10.0.0.1:80 and 10.0.0.2:80 in web were down (refused); 197 more nodes were unhealthy.",
   ]);
 });
 
@@ -76,8 +78,8 @@ test("a death is told with its own time and cause, not with those of a moment's 
   tier.pass(MINUTE_MS);
 
   assert.deepEqual(tier.told("people"), [
-    "10.0.0.0:80 of web has been down since 03:07:20 UTC (refused). 2 of 3 nodes are healthy.",
-    "web is healthy again after 1 min. 10.0.0.0:80 was down (refused).",
+    "10.0.0.0:80 in web is down (refused). 2 of 3 nodes are healthy. The incident began at 03:07:20 UTC.",
+    "The incident in web was resolved after 1 min. At the worst point, 10.0.0.0:80 in web was down (refused).",
   ]);
 });
 
@@ -93,8 +95,10 @@ test("clusters that fail together are one message to those who are told of all o
   for (const name of ["api", "shop", "web", "zoo"]) tier.judge(name, "down", addrs(1));
   tier.pass(15 * MINUTE_MS);
 
-  assert.match(tier.told("people").join("\n"), /^3 of 6 nodes of api, shop and web have been down [^\n]+$/);
-  assert.match(tier.told("others").join("\n"), /^10.0.0.0:80 of zoo has been down [^\n]+$/);
+  const down = (name: string): string =>
+    `10.0.0.0:80 in ${name} is down (refused). 1 of 2 nodes is healthy. `;
+  assert.deepEqual(tier.told("people"), [`${down("api")}${down("shop")}${down("web")}${BEGAN}`]);
+  assert.deepEqual(tier.told("others"), [`${down("zoo")}${BEGAN}`]);
 });
 
 test("an old trouble hides no new one", () => {
@@ -105,7 +109,61 @@ test("an old trouble hides no new one", () => {
   tier.judge("web", "down", addrs(4).slice(1));
   tier.pass(2 * MINUTE_MS);
 
-  assert.match(tier.told("people")[1] ?? "", /^It got worse\. 4 of 5 nodes/);
+  assert.match(
+    tier.told("people")[1] ?? "",
+    /^Update: .*; 1 more node is unhealthy\. 1 of 5 nodes is healthy/,
+  );
+});
+
+test("a second node that fails later is named in an update, once all coordinators support that", () => {
+  const messages = (level: number): readonly string[] => {
+    const tier = new Tier(cluster("web", 10), level);
+    tier.judge("web", "down", addrs(1));
+    tier.pass(2 * MINUTE_MS);
+    tier.judge("web", "down", ["10.0.0.1:80"]);
+    tier.pass(30 * MINUTE_MS);
+    return tier.told("people");
+  };
+
+  assert.deepEqual(messages(FEATURE_LEVEL).slice(1), [
+    `Update: 10.0.0.0:80 and 10.0.0.1:80 in web are down (refused). 8 of 10 nodes are healthy. ${BEGAN}`,
+  ]);
+  assert.equal(messages(SINCE.incidentUpdates - 1).length, 1);
+});
+
+test("a node that recovers sends no message, and another one that fails in its place does", () => {
+  const tier = new Tier(cluster("web", 10));
+  tier.judge("web", "down", addrs(2));
+  tier.pass(2 * MINUTE_MS);
+  tier.judge("web", "healthy", addrs(1));
+  tier.pass(10 * MINUTE_MS);
+  assert.equal(tier.told("people").length, 1);
+  const [incident] = tier.machine.view.incidents.values();
+  assert.ok(incident !== undefined);
+  assert.equal(
+    incidentView(tier.machine.view, incident, tier.atMs, { clusters: null })?.text,
+    `10.0.0.1:80 in web is down (refused). 9 of 10 nodes are healthy. ${BEGAN}`,
+  );
+
+  tier.judge("web", "down", ["10.0.0.7:80"]);
+  tier.pass(2 * MINUTE_MS);
+
+  assert.match(tier.told("people")[1] ?? "", /^Update: 10.0.0.1:80 and 10.0.0.7:80 in web are down/);
+});
+
+test("with many failed nodes, an update needs twice as many as were reported or have remained", () => {
+  const tier = new Tier(cluster("web", 200));
+  const messagesAfter = (to: NodeState, from: number, until: number): number => {
+    tier.judge("web", to, addrs(until).slice(from));
+    tier.pass(6 * MINUTE_MS);
+    return tier.told("people").length;
+  };
+
+  assert.equal(messagesAfter("down", 0, 10), 1);
+  assert.equal(messagesAfter("down", 10, 19), 1);
+  assert.equal(messagesAfter("down", 19, 80), 2);
+  assert.equal(messagesAfter("healthy", 1, 80), 2);
+  assert.equal(messagesAfter("down", 100, 101), 3);
 });
 
 test("whoever waits for an acknowledgement is told without one, and again when it has ended", () => {
@@ -115,23 +173,20 @@ test("whoever waits for an acknowledgement is told without one, and again when i
   tier.pass(14 * MINUTE_MS);
   assert.deepEqual([tier.told("people").length, tier.told("chief").length], [1, 0]);
   tier.pass(2 * MINUTE_MS);
-  assert.match(
-    tier.told("chief").join("\n"),
-    /^Nobody looks after this yet\. 10.0.0.0:80 of web has been down/,
-  );
+  assert.match(tier.told("chief").join("\n"), /^Not acknowledged: 10.0.0.0:80 in web is down/);
 
   const [id = ""] = tier.machine.view.incidents.keys();
   const untilMs = tier.atMs + 60 * MINUTE_MS;
   tier.propose({ type: "acknowledgeIncident", id, untilMs }, "api:anna");
   tier.pass(59 * MINUTE_MS);
-  assert.equal(tier.told("people")[1], "anna looks after web until 04:23:00 UTC.");
+  assert.equal(tier.told("people")[1], "anna acknowledged the incident in web until 04:23:00 UTC.");
   assert.equal(tier.told("chief").length, 2);
   tier.pass(2 * MINUTE_MS);
   assert.equal(tier.told("chief").length, 3);
 
   tier.judge("web", "healthy", addrs(1));
   tier.pass(10 * MINUTE_MS);
-  assert.match(tier.told("chief")[3] ?? "", /^web is healthy again after 1 h 17 min\./);
+  assert.match(tier.told("chief")[3] ?? "", /^The incident in web was resolved after 1 h 17 min\./);
   assert.equal(tier.propose({ type: "acknowledgeIncident", id, untilMs: null }).result.isAccepted, false);
 });
 
@@ -166,7 +221,7 @@ test("what operators set aside is not told as healthy again", () => {
 
   assert.match(
     tier.told("people").at(-1) ?? "",
-    /^web: over after 2 min[^,]*, because the node that failed is set aside\. /,
+    /^The incident in web was resolved after 2 min.* 1 unhealthy node is set aside\.$/,
   );
 });
 
@@ -203,7 +258,7 @@ test("who could not be told yet gets one message with the newest", () => {
   tier.wait(MINUTE_MS);
 
   assert.deepEqual(tier.told("people"), [
-    "web is healthy again after 1 min. 10.0.0.0:80 and 10.0.0.1:80 were down (refused).",
+    "The incident in web was resolved after 1 min. At the worst point, 10.0.0.0:80 and 10.0.0.1:80 in web were down (refused).",
   ]);
 });
 
@@ -287,7 +342,7 @@ class Tier {
     return [...runs.values()]
       .filter((run) => run.trigger === id)
       .flatMap(({ event }) =>
-        event.incident === undefined ? [] : [incidentWords(event.incident, event.atMs).text],
+        event.incident === undefined ? [] : [toldWords(event.incident, event.atMs).text],
       );
   }
 }

@@ -34,12 +34,12 @@ function why(result: CommandResult): string {
 test("a token lets in as many agents as it says, by the names that it says, while it lasts", () => {
   const { machine, join, apply } = tierWith();
 
-  assert.match(why(join("db-1", "aa")), /for agents called "web-\*", and this one calls itself "db-1"/);
+  assert.match(why(join("db-1", "aa")), /for agents named "web-\*", but this agent's ID is "db-1"/);
   assert.ok(join("web-1", "aa").isAccepted);
   assert.match(why(join("web-2", "bb", DAY_MS)), /expired at/);
   const { machine: other, join: joinOther } = tierWith("*", 1);
   assert.ok(joinOther("a", "aa").isAccepted);
-  assert.match(why(joinOther("b", "bb")), /has let in all agents that it was for \(1\)/);
+  assert.match(why(joinOther("b", "bb")), /has no uses left \(it was valid for 1 agent\)/);
   assert.equal(other.view.joinTokens.get("t1")?.end?.kind, "used");
 
   assert.equal(machine.view.joinTokens.get("t1")?.agents?.used, 1);
@@ -55,11 +55,11 @@ test("the same agent may ask again, as the answer may get lost, and another one 
   const thief = join("web-1", "bb");
 
   assert.ok(again.isAccepted);
-  assert.match(why(thief), /There is an agent "web-1" already: .*--id.*duckctl agents remove web-1/);
+  assert.match(why(thief), /Agent "web-1" already exists: .*--id.*duckctl agents remove web-1/);
   assert.equal(machine.view.joinTokens.get("t1")?.agents?.used, 1);
   // Once its certificate has ended it is nobody any more.
   assert.ok(join("web-2", "cc", 1_000, 2_000).isAccepted);
-  assert.match(why(join("web-2", "dd", 1_999)), /that it was for \(2\)/);
+  assert.match(why(join("web-2", "dd", 1_999)), /it was valid for 2 agents\)/);
 });
 
 test("the name of an agent with a certificate of an authority is taken, too", () => {
@@ -67,7 +67,7 @@ test("the name of an agent with a certificate of an authority is taken, too", ()
   const agent = { id: "web-1", bootId: "b", host: "web-1", zone: "", labels: {}, version: "1", proxies: [] };
   apply({ type: "agentFound", agent });
 
-  assert.match(why(join("web-1", "aa")), /There is an agent "web-1" already, on web-1/);
+  assert.match(why(join("web-1", "aa")), /Agent "web-1" already exists on web-1/);
 });
 
 test("an agent is known by its next certificate and the one that it has, and renews only its own", () => {
@@ -82,9 +82,9 @@ test("an agent is known by its next certificate and the one that it has, and ren
       shown: { certificate: from },
     });
 
-  assert.match(why(renew("web-1", "bb", "xx")), /"web-1" is not known by the certificate/);
+  assert.match(why(renew("web-1", "bb", "xx")), /certificate of agent "web-1" is not registered/);
   assert.ok(renew("web-1", "aa", "a2").isAccepted);
-  assert.match(why(renew("web-1", "aa", "a3")), /within the last day/);
+  assert.match(why(renew("web-1", "aa", "a3")), /in the last 24 hours/);
   // It could not keep that one, and tries again.
   assert.ok(renew("web-1", "aa", "a3", 92).isAccepted);
 
@@ -102,7 +102,7 @@ test("who removes an agent ends its certificate, which tidying up does not", () 
   apply({ type: "agentFound", agent });
   const remove = { type: "removeAgent", agentId: "web-1", isForGood: true } as const;
 
-  assert.match(why(apply(remove)), /it is connected/);
+  assert.match(why(apply(remove)), /it is still connected/);
   apply({ type: "agentLost", agentId: "web-1", bootId: "b", cause: "" });
   apply({ type: "removeAgent", agentId: "web-1" });
   assert.ok(machine.view.joinedAgents.has("web-1"));
@@ -122,6 +122,6 @@ test("who joined with which token is in the audit trail, and stays in snapshots"
 
   const lines = machine.view.audit.map(({ by, what }) => `${by}: ${what}`);
   assert.ok(lines.includes('agent "x" at 10.0.0.7:1: join as agent web-1 with token t1'), lines.join("\n"));
-  assert.ok(lines.some((line) => line.endsWith('make a join token for agents called "web-*" (at most 2)')));
+  assert.ok(lines.some((line) => line.endsWith('make a join token for up to 2 agents named "web-*"')));
   assert.deepEqual(restore(snapshotOf(machine)).view.joinedAgents, machine.view.joinedAgents);
 });

@@ -50,8 +50,8 @@ test("who leads is told once a term, with what became of the one before", () => 
 
   assert.equal(late.result.isAccepted, false);
   assert.deepEqual(messages(), [
-    'leader: Coordinator "c1" leads since 12:00:00 UTC (term 2)',
-    'leader: Coordinator "c2" leads since 12:00:10 UTC (term 3), after "c1": it handed over',
+    'leader: Coordinator "c1" was elected leader at 12:00:00 UTC (term 2)',
+    'leader: Coordinator "c2" was elected leader at 12:00:10 UTC (term 3), replacing "c1": it handed over',
   ]);
   assert.deepEqual(restore(snapshotOf(machine)).view.leader, machine.view.leader);
 });
@@ -65,7 +65,7 @@ test("a lost majority is told once, with who was missing from when to when", () 
   propose(3, 63, outage(3, 21));
 
   assert.deepEqual(messages().slice(2), [
-    'majority: No majority from 12:00:20 UTC to 12:01:00 UTC: nothing was decided; missing: "c1" from 12:00:20 UTC to 12:01:00 UTC, "c3" since 12:00:05 UTC',
+    'majority: No quorum from 12:00:20 UTC to 12:01:00 UTC, so no decisions were made; unavailable coordinators: "c1" from 12:00:20 UTC to 12:01:00 UTC, "c3" since 12:00:05 UTC',
   ]);
 });
 

@@ -160,7 +160,10 @@ test("a node that is added or declared as a spare, or disabled, begins as one", 
 
   assert.deepEqual(results, [true, true]);
   assert.deepEqual([tier.node(A).overlay?.kind, tier.node(A).attributes], ["spare", { weight: 2 }]);
-  assert.deepEqual([tier.node(B).overlay?.reason, tier.node(B).attributes], ['disabled says agent "a1"', {}]);
+  assert.deepEqual(
+    [tier.node(B).overlay?.reason, tier.node(B).attributes],
+    ['disabled as declared by agent "a1"', {}],
+  );
 });
 
 test("an agent's nodes are those of its last declaration, and other sources stay untouched", () => {
@@ -576,7 +579,7 @@ test("a lost agent can be removed, with the nodes it declared; a connected one c
   assert.deepEqual(
     lost.events.map(({ type, message }) => `${type}: ${message}`),
     [
-      `agent.removed: Agent "a1" on h was removed with what it had declared: "web/${B}"`,
+      `agent.removed: Agent "a1" on h was removed with the nodes it declared: "web/${B}"`,
       `nodes: removed "${B}"`,
     ],
   );
@@ -634,7 +637,7 @@ test("a reserve says when it is short and when it is full again, not that nobody
   assert.deepEqual(atFirst, []);
   assert.deepEqual(
     tier.lastEvents("spares").map(([, message]) => message),
-    ["The reserve is short: 0 spares, at least 1 wanted", "The reserve is full again: at least 1 spares"],
+    ["0 healthy spares, but min_spare_nodes is 1", "Enough healthy spares again (min_spare_nodes is 1)"],
   );
 });
 
@@ -750,7 +753,7 @@ test("a node remembers where its name leads, and another address alone is a chan
 
   tier.cut([[A, "healthy", "down"]]);
   assert.equal(tier.node(A).ip, "10.0.0.8");
-  assert.deepEqual(tier.lastEvents("state")[1], ["state", "healthy, now at 10.0.0.8"]);
+  assert.deepEqual(tier.lastEvents("state")[1], ["state", "healthy, now resolves to 10.0.0.8"]);
 });
 
 /** A state machine with a log that is as long as what was proposed. */

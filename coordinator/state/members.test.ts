@@ -31,7 +31,7 @@ test("the id of a removed coordinator is never used again", () => {
   tier.propose(joining("c2", "disk-1"));
   tier.propose({ type: "removeMember", memberId: "c2" });
 
-  assert.match(refusalOf(tier.propose(joining("c2", "disk-1"))), /was removed at .*no id is used twice/);
+  assert.match(refusalOf(tier.propose(joining("c2", "disk-1"))), /was removed at .*its ID cannot be reused/);
   assert.deepEqual(tier.propose({ type: "removeMember", memberId: "c2" }), { isAccepted: true });
   assert.match(refusalOf(tier.propose({ type: "removeMember", memberId: "c9" })), /no coordinator "c9"/);
 });
@@ -73,7 +73,7 @@ test("a join token works once, in its time, and again for the one that has used 
   assert.deepEqual(tier.propose({ ...joining("c2", "d2"), token }), { isAccepted: true });
   assert.match(
     refusalOf(tier.propose({ ...joining("c2", "d3"), token })),
-    /was used already, by coordinator "c2" at 1970-01-02.*works once: make another one/,
+    /single-use and was already used by coordinator "c2" at 1970-01-02.*: create a new one/,
   );
   assert.match(refusalOf(tier.propose({ ...joining("c3", "d3"), token })), /is for coordinator "c2"/);
   tier.propose(tokenFor("c3", "t2"));
@@ -93,7 +93,7 @@ test("nobody joins with a token that was revoked, or that this tier never made",
 
   const joinWith = (id: string): string => refusalOf(tier.propose({ ...joining("c2", "d2"), token: { id } }));
   assert.match(joinWith("t1"), /was revoked at 1970-01-02/);
-  assert.match(joinWith("t9"), /does not know the join token/);
+  assert.match(joinWith("t9"), /do not know this join token/);
   assert.match(refusalOf(tier.propose({ type: "revokeJoinToken", tokenId: "t9" })), /no join token "t9"/);
   assert.equal(tier.machine.view.members.size, 0);
 });
@@ -105,7 +105,7 @@ test("a token that was used is not revoked: its coordinator is a member", () => 
 
   const refusal = refusalOf(tier.propose({ type: "revokeJoinToken", tokenId: "t1" }));
 
-  assert.match(refusal, /was used already, by coordinator "c2".*coordinators remove c2/);
+  assert.match(refusal, /was already used by coordinator "c2".*coordinators remove c2/);
 });
 
 test("tokens are forgotten some days after they expired, and are not many", () => {
@@ -116,7 +116,7 @@ test("tokens are forgotten some days after they expired, and are not many", () =
 
   assert.deepEqual([...tier.machine.view.joinTokens.keys()], ["new"]);
   for (let at = 1; at < 1_000; at++) tier.propose(tokenFor(`c${at}`, `t${at}`, 11 * DAY_MS));
-  assert.match(refusalOf(tier.propose(tokenFor("c5", "more", 11 * DAY_MS))), /1000 join tokens already/);
+  assert.match(refusalOf(tier.propose(tokenFor("c5", "more", 11 * DAY_MS))), /limit of 1000 join tokens/);
 });
 
 function tokenFor(

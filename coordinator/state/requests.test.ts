@@ -53,7 +53,7 @@ test("one id for two changes is refused in words, and the first keeps its answer
   assert.deepEqual(propose(remove, "r1").result, {
     isAccepted: false,
     code: "CONFLICT",
-    message: `Request id "r1" belongs to another change (addNode at index ${position.index}): every change needs its own`,
+    message: `Request ID "r1" was already used for another change (addNode at index ${position.index}): use a new ID for each change`,
   });
   assert.equal(propose(add, "r1").result.isAccepted, true);
 });
@@ -63,7 +63,7 @@ test("a request that is closed before it was made comes too late; one that was m
   propose(add);
   propose({ type: "closeRequest" }, "r1");
 
-  assert.match(JSON.stringify(propose(remove, "r1").result), /"CONFLICT".*was refused already/);
+  assert.match(JSON.stringify(propose(remove, "r1").result), /"CONFLICT".*was already rejected/);
   assert.equal(machine.view.nodes.size, 1);
 
   propose(remove, "r2");

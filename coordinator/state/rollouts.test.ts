@@ -80,7 +80,7 @@ test("one proxy goes first; then all; one may go back alone, or all", () => {
       'Balancer "front" takes the settings of revision 3 everywhere',
       'Balancer "front" at "edge-2" goes back to its settings from before revision 3: it fell over',
       'Balancer "front" goes back to its settings from before revision 3',
-      'Balancer "front" takes the settings of revision 3 again, and keeps them',
+      'Load balancer "front": applying the settings of revision 3 again, without automatic rollback',
     ],
   );
 });

@@ -103,7 +103,7 @@ function announceSpares(context: Context, cluster: string, change: ClusterChange
   const message =
     missing === 0
       ? `Enough healthy spares again (min_spare_nodes is ${wanted})`
-      : `Only ${counted(wanted - missing, "healthy spare")}, but min_spare_nodes is ${wanted}`;
+      : `${counted(wanted - missing, "healthy spare")}, but min_spare_nodes is ${wanted}`;
   context.emit({ type: "spares", cluster, message, data: { missing, wanted } });
 }
 

@@ -39,7 +39,7 @@ test("a snapshot may be cut into pieces anywhere, and one that ends early change
 
   await assert.rejects(machine.load(bytes.slice(0, -2)), {
     code: "LOG_CORRUPT",
-    message: /ends after 1 records/,
+    message: /truncated after 1 record$/,
   });
   assert.equal(machine.view.events.length, 0);
   await machine.load(bytes);

@@ -142,7 +142,7 @@ test("a coordinator that died between a run's start and its command leaves it to
 
   assert.deepEqual(await lines(), ["ran"]);
   assert.deepEqual([finished(replica)[0]?.outcome, finished(replica)[0]?.attempts], ["succeeded", 1]);
-  assert.match(late.error, /It was not begun/);
+  assert.match(late.error, /The run was not started/);
 });
 
 test("a follower starts nothing, and records how a run of its earlier life ended", async (t) => {

@@ -169,7 +169,7 @@ for (const retries of [0, 1]) {
       assert.equal(run.attempts, retries + 1);
       assert.equal(run.outcome, retries === 0 ? "failed" : "succeeded");
       assert.equal(begun().length, retries + 1);
-      if (retries === 0) assert.match(run.error, /was killed; the command was ended too/);
+      if (retries === 0) assert.match(run.error, /was killed, so the command was stopped too/);
     },
   );
 }
@@ -202,6 +202,6 @@ test("a keeper that is killed under its coordinator fails the run, ends the comm
   await until(() => begun().length === 2, "the next run", PATIENCE_MS);
 
   assert.equal(run.outcome, "failed");
-  assert.match(run.error, /was killed; the command was ended too/);
+  assert.match(run.error, /was killed, so the command was stopped too/);
   await until(() => identify(shell) === null, "the command is ended", PATIENCE_MS);
 });

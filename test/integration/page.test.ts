@@ -43,22 +43,22 @@ test("a server dies, a proxy stands still, the coordinator ends: each is on the 
   await page.locator("ul.problems").getByRole("link", { name: first.addr }).click();
   await page.getByRole("heading", { level: 1 }).getByText(`${first.addr} is down`).waitFor();
   const verdict = page.getByRole("article");
-  await verdict.getByText("Who voted: 1 of 1").waitFor();
+  await verdict.getByText("Coordinator votes: 1 of 1").waitFor();
   await page.getByText("the proxy of edge may still send requests to it").waitFor();
   const explained = await tier.duckctl("explain", "web", first.addr);
   assert.match(explained.out, /Out of rotation, but the proxy of edge may still send requests to it/);
-  await page.getByRole("link", { name: "Proxies & runs" }).click();
+  await page.getByRole("link", { name: "Load balancers & triggers" }).click();
   await page
-    .getByText(/behind|failed/)
+    .getByText(/out of sync|failed/)
     .first()
     .waitFor();
 
   await page.goBack();
-  await verdict.getByText("edge at local has not answered").waitFor();
-  await verdict.getByText("edge at local did not take it").waitFor();
+  await verdict.getByText("edge on local has not responded").waitFor();
+  await verdict.getByText("edge on local failed to apply the change").waitFor();
   signalHaproxy("SIGCONT");
-  await verdict.getByText("edge at local has taken it").waitFor();
-  await page.getByText("It gets no traffic").waitFor();
+  await verdict.getByText("edge on local applied the change").waitFor();
+  await page.getByText(/^Out of rotation[:.]/).waitFor();
 
   await tier.coordinator.stop();
   await page
@@ -89,16 +89,16 @@ longTest("without a majority every page says until when it knows, and that nothi
   const title = page.getByRole("heading", { level: 1 });
   const nothing = /^c2 and c3 are missing\. Nothing has been decided since/;
   await title.getByText(nothing).waitFor();
-  await page.getByText("nobody leads").waitFor();
+  await page.getByText("no leader", { exact: true }).waitFor();
   await page.goto(`${address}/web`);
-  await title.getByText(/^Until \d\d:\d\d:\d\d: The only node of web is healthy/).waitFor();
+  await title.getByText(/^As of \d\d:\d\d:\d\d: The only node of web is healthy/).waitFor();
   await page.getByRole("alert").getByText(nothing).waitFor();
   await page.goto(`${address}/web/${server.addr}`);
-  await title.getByText(/^Until \d\d:\d\d:\d\d: .* is healthy/).waitFor();
+  await title.getByText(/^As of \d\d:\d\d:\d\d: .* is healthy/).waitFor();
   await page.getByRole("alert").getByText(nothing).waitFor();
   await page.goto(`${address}/coordinators`);
   await title.getByText(nothing).waitFor();
-  await page.getByText("is missing, last heard").first().waitFor();
+  await page.getByText("is unavailable, last seen").first().waitFor();
   await page.getByText("Start those that are missing").waitFor();
   assert.deepEqual(page.complaints, []);
 });
@@ -162,31 +162,31 @@ longTest(
     await page.getByRole("status").getByText("passed in").waitFor();
 
     await press("Drain");
-    await dialog.getByLabel("Why").fill("new disk");
-    await dialog.getByLabel("How long").selectOption("for 30 minutes");
+    await dialog.getByLabel("Reason").fill("new disk");
+    await dialog.getByLabel("Duration").selectOption("for 30 minutes");
     await dialog.getByRole("button", { name: "Drain" }).click();
     await title.getByText(`${addr} is being drained, until`).waitFor();
-    await page.getByText("It gets nothing new: new disk").waitFor();
+    await page.getByText("Draining, no new connections: new disk").waitFor();
     await press("Enable");
     await title.getByText(`${addr} is healthy`).waitFor();
 
     await press("Remove");
     await dialog.getByRole("button", { name: "Remove" }).click();
-    await page.getByText("There is no such node").waitFor();
+    await page.getByText("Node not found").waitFor();
 
     await page.getByRole("link", { name: "Coordinators" }).click();
-    await page.getByText("writes in its log").click();
+    await page.getByText("Log of coordinator").click();
     await page
       .getByRole("listitem")
       .filter({ hasText: "coordinator started" })
       .getByText("cluster id")
       .waitFor();
 
-    await page.getByText("writes in its log").click();
+    await page.getByText("Log of coordinator").click();
 
     // Whoever has signed out elsewhere is a guest here, too.
     await page.evaluate('fetch("/api/v1/session", { method: "DELETE" })');
-    await page.getByText("writes in its log").waitFor({ state: "detached" });
+    await page.getByText("Log of coordinator").waitFor({ state: "detached" });
     // Until it hears that the node is gone, or the session over, it may ask once more; the browser notes each refusal.
     const isOvertaken = (line: string): boolean => /of 404 .*\/explain$|of 40[13] /.test(line);
     assert.deepEqual(
@@ -222,7 +222,7 @@ longTest(
     await page.getByLabel("Access token").fill(token);
     await page.getByRole("button", { name: "Sign in" }).click();
     await page.getByRole("link", { name: "Coordinators" }).click();
-    await page.getByText("3 of 3 coordinators answer").first().waitFor();
+    await page.getByText("3 of 3 coordinators are available").first().waitFor();
     await page.locator("ul.problems").getByRole("link", { name: "c2" }).click();
     await page.getByText("live", { exact: true }).waitFor();
     assert.equal(new URL(page.url()).port, portOf(tier.of("c2")));

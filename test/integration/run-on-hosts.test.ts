@@ -85,7 +85,7 @@ longTest("whoever asks for a trigger has it run once on each of its hosts, and s
   });
 
   assert.deepEqual([nobody.code, plan.code, asked.code, before], [6, 0, 0, [1, 1]]);
-  assert.match(nobody.err, /no agent has the labels that it asks for/);
+  assert.match(nobody.err, /no agent has the labels in its run_on/);
   assert.match(plan.out, /command: note/);
   assert.deepEqual(
     [one, two, other].map((agent) => agent.told().length),

@@ -80,7 +80,7 @@ longTest(
     });
 
     assert.equal(runs[0]?.outcome, "failed");
-    assert.match(runs[0].error, /has not come back to tell how it ended/);
+    assert.match(runs[0].error, /did not report a result in time/);
     assert.deepEqual([runs[0].attempts, begun().length], [1, 2]);
   },
 );

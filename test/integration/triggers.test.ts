@@ -134,7 +134,7 @@ test("a command that outlives its timeout is ended with all its children, and sa
   const [run] = await runsWhen(tier, ([newest]) => hasEnded(newest));
 
   assert.deepEqual([run?.outcome, run?.exitCode, run?.outputTail], ["failed", null, "begun\n"]);
-  assert.match(run?.error ?? "", /timeout of 500 ms has passed/);
+  assert.match(run?.error ?? "", /exceeded the action's timeout of 500ms/);
   assert.ok(!existsSync(join(tier.folder, "never")));
   const child = readFileSync(join(tier.folder, "child"), "utf8").trim();
   const state = (): Promise<string> => readFile(`/proc/${child}/stat`, "utf8").catch(() => "gone");

@@ -53,19 +53,19 @@ test("whatever a module does wrong ends as its own run's failure, in words", asy
     [action('await Promise.reject("a word")'), /failed: a word$/],
     [action('setTimeout(() => { throw new Error("later") }); await new Promise(() => 0)'), /failed: later$/],
     [action('void Promise.reject(new Error("unseen")); await new Promise(() => 0)'), /failed: unseen$/],
-    [action("process.exit(0)"), /failed: it ended with exit code 0 before it was done$/],
-    [action("process.kill(process.pid, 'SIGSEGV'); await new Promise(() => 0)"), /was ended by SIGSEGV$/],
+    [action("process.exit(0)"), /failed: it exited with code 0 before it finished$/],
+    [action("process.kill(process.pid, 'SIGSEGV'); await new Promise(() => 0)"), /was killed by SIGSEGV$/],
     [action("const all = []; for (;;) all.push(Buffer.alloc(1e7, 1))"), /Array buffer allocation failed$/],
     [
       action("const all = []; for (;;) all.push(Array(1e5).fill(0.5))"),
-      /it took more than 128 MiB of memory$/,
+      /it exceeded the memory limit of 128 MiB$/,
     ],
-    ["export const action = { run() {} };", /write `export const apiVersion = 1`$/],
+    ["export const action = { run() {} };", /add `export const apiVersion = 1`$/],
     [
       "export const apiVersion = 2;",
-      /is for version 2 of clusterduck\/extension, and clusterduck \S+ knows 1/,
+      /requires extension API version 2, but clusterduck \S+ supports version 1/,
     ],
-    ["export const apiVersion = 1;", /it exports no action: write/],
+    ["export const apiVersion = 1;", /it does not export action: add/],
     ["this is no JavaScript", /failed: Unexpected identifier/],
   ];
 
@@ -84,7 +84,7 @@ test("a module that hangs or floods is ended", async (t) => {
   for (const { isSuccess, error, outputTail } of outcomes) {
     assert.equal(isSuccess, false);
     // One that floods may have filled its memory before.
-    assert.match(error, /(it was not done within the time limit|it took more than 128 MiB of memory)$/);
+    assert.match(error, /(it did not finish within the timeout|it exceeded the memory limit of 128 MiB)$/);
     assert.ok(outputTail.length < 5_000);
   }
 });

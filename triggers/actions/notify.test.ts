@@ -31,8 +31,8 @@ test("Slack gets text that it does not take for anything else, and a way to act"
   assert.deepEqual(received[0]?.body, {
     text: [
       "*web: 1 of 3 nodes down*",
-      "10.0.0.1:80 of web has been down since 03:07:00 UTC (&lt;refused&gt;). 2 of 3 are left.",
-      "To look after it: `duckctl incidents ack 41`",
+      "10.0.0.1:80 in web is down (&lt;refused&gt;). 2 of 3 nodes remain. The incident began at 03:07:00 UTC.",
+      "To acknowledge: `duckctl incidents ack 41`",
     ].join("\n"),
   });
 });
@@ -50,7 +50,7 @@ test("Teams gets a card", async (t) => {
     [type, attachments[0].contentType, attachments[0].content.type],
     ["message", "application/vnd.microsoft.card.adaptive", "AdaptiveCard"],
   );
-  assert.equal(attachments[0].content.body[0]?.text, "web is healthy again after 4 min 12 s");
+  assert.equal(attachments[0].content.body[0]?.text, "web: resolved after 4 min 12 s");
 });
 
 test("PagerDuty is told of one incident from its beginning to its end, with a key from a file", async (t) => {
@@ -87,9 +87,9 @@ test("what a receiver repeats of a secret, and where it is, stands in no record"
   const away = await run({ ...COMMON, via: "url", url: `http://127.0.0.1:${port}/hunter2secret` }, "opened");
   const nowhere = await run({ ...COMMON, via: "url", url_file: "/nowhere/url" }, "opened");
 
-  assert.match(refused.error, /^http:\/\/127\.0\.0\.1:\d+ answered 404 Not Found$/);
+  assert.match(refused.error, /^http:\/\/127\.0\.0\.1:\d+ returned 404 Not Found$/);
   assert.match(away.error, /^Cannot reach http:\/\/127\.0\.0\.1:\d+: .*ECONNREFUSED/);
-  assert.match(nowhere.error, /^Cannot read url_file "\/nowhere\/url": there is no such file/);
+  assert.match(nowhere.error, /^Cannot read url_file "\/nowhere\/url": no such file/);
   assert.match(refused.outputTail, /^404 Not Found\nno \(secret\)\n/);
   assert.doesNotMatch(JSON.stringify([refused, away]), /hunter2/);
 });
@@ -99,7 +99,7 @@ test("a receiver that does not answer is left at the time limit", async (t) => {
 
   const { error } = await run({ ...COMMON, via: "url", url, timeoutMs: 200 }, "opened");
 
-  assert.match(error, / did not answer within the timeout of 200ms$/);
+  assert.match(error, / did not respond within the timeout of 200ms$/);
 });
 
 test("a mail reaches its server, after a login", async (t) => {
@@ -118,7 +118,7 @@ test("a mail reaches its server, after a login", async (t) => {
   await run({ ...mail, password: "hunter2" }, "opened");
   await run({ ...mail, password: "hunter2" }, "over", SINCE_MS + 600_000);
 
-  assert.match(refused.error, /^Cannot send mail by 127\.0\.0\.1:\d+: Invalid login/);
+  assert.match(refused.error, /^Cannot send mail through 127\.0\.0\.1:\d+: Invalid login/);
   assert.deepEqual([isSuccess, error, mails.length], [true, "", 3]);
   const ids = mails.map((each) => /^Message-ID: (<run_42-0_1_0\..*>)\r$/m.exec(each)?.[1]);
   assert.ok(ids[0] !== undefined && ids[0] === ids[1], "another attempt is known for the same mail");
@@ -128,7 +128,7 @@ test("a mail reaches its server, after a login", async (t) => {
   );
   assert.match(mails[0] ?? "", /^Subject: web: 1 of 3 nodes down\r$/m);
   assert.match(mails[0] ?? "", /^To: ops@example\.com\r$/m);
-  assert.match(mails[0] ?? "", /10\.0\.0\.1:80 of web has been down since 03:07:00 UTC/);
+  assert.match(mails[0] ?? "", /10\.0\.0\.1:80 in web is down \(<refused>\)/);
 });
 
 test("a mail that is given up leaves no connection open", async (t) => {
@@ -146,7 +146,7 @@ test("a mail that is given up leaves no connection open", async (t) => {
     "opened",
   );
 
-  assert.match(error, /no answer within/);
+  assert.match(error, /no response within/);
   await until(() => isClosed, "its connection has ended");
 });
 

@@ -63,7 +63,7 @@ test("whoever never answers, refuses or talks without an end holds nobody up", a
   await once(closed, "close");
   const refused = await post(`http://127.0.0.1:${port}/token`);
 
-  assert.equal(silent.error, `${url} did not answer within the timeout of 50ms`);
+  assert.equal(silent.error, `${url} did not respond within the timeout of 50ms`);
   assert.equal(endless.isSuccess, true);
   assert.ok(endless.outputTail.length < OUTPUT_TAIL_BYTES + 100);
   assert.match(

@@ -42,7 +42,7 @@ test("a command that floods its output and ignores SIGTERM is ended, and the end
   });
 
   assert.equal(isSuccess, false);
-  assert.match(error, /was stopped: the action's timeout of 1000 ms has passed/);
+  assert.match(error, /was stopped: it exceeded the action's timeout of 1s/);
   assert.ok(outputTail.length > 0 && outputTail.length <= OUTPUT_TAIL_BYTES);
   assert.ok(performance.now() - startedMs < 15_000);
 });
@@ -62,7 +62,7 @@ test("the time limit covers all commands together and counts by the clock that i
   const { isSuccess, error } = await run({ commands: ["true", "sleep 30"], timeoutMs: 60_000 }, clock);
 
   assert.equal(isSuccess, false);
-  assert.match(error, /Command 2 \(sleep\) was stopped: the action's timeout of 60000 ms has passed/);
+  assert.match(error, /Command 2 \(sleep\) was stopped: it exceeded the action's timeout of 1m/);
 });
 
 test("an error names a command without its arguments", async () => {

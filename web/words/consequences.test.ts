@@ -24,8 +24,8 @@ test("a proxy is followed until it has taken a decision, and no further", () => 
   );
 
   assert.deepEqual(consequencesOf(events, { decidedAt: at(0), cluster: "web", balancers: ["edge"] }), [
-    { ms: 1_000, text: "edge at quick has taken it" },
-    { ms: 5_000, text: "edge at stuck did not take it" },
-    { ms: 90_000, text: "edge at stuck has taken it" },
+    { ms: 1_000, text: "edge on quick applied the change" },
+    { ms: 5_000, text: "edge on stuck failed to apply the change" },
+    { ms: 90_000, text: "edge on stuck applied the change" },
   ]);
 });

@@ -9,8 +9,9 @@ test("a coordinator follows only where it answers and somebody leads", () => {
   const words = (role: string, state: string, isLed: boolean): string =>
     memberWords({ role, state, lastHeardAt }, isLed, nowMs);
 
-  assert.equal(words("follower", "answers", true), "follows");
-  assert.equal(words("follower", "missing", true), "is missing, last heard 03:02:00");
-  assert.equal(words("follower", "answers", false), "waits for a leader");
-  assert.equal(words("voter", "unknown", false), "has yet to answer");
+  assert.equal(words("follower", "answers", true), "is a follower");
+  assert.equal(words("follower", "missing", true), "is unavailable, last seen 03:02:00");
+  assert.equal(words("follower", "answers", false), "is waiting for a leader election");
+  assert.equal(words("voter", "unknown", false), "has not responded yet");
+  assert.equal(words("follower", "disk-full", true), "is a follower, but its disk is full");
 });

@@ -16,10 +16,10 @@ test("a healthy node that is kept out is not called calm or healthy, and says un
 
   assert.deepEqual(
     [standingOf(keptOut), ageOf(keptOut, NOW_MS), kindNow(keptOut)],
-    ["kept out", "9 min", "degraded"],
+    ["flapping", "9 min", "degraded"],
   );
-  assert.equal(noteOf(keptOut, NOW_MS), "kept out until 03:13:00");
-  assert.equal(noteOf({ ...keptOut, rotationUntil: null }, NOW_MS), "kept out 9 min");
+  assert.equal(noteOf(keptOut, NOW_MS), "flapping, out until 03:13:00");
+  assert.equal(noteOf({ ...keptOut, rotationUntil: null }, NOW_MS), "flapping for 9 min");
 });
 
 test("other nodes are called by an operator's word, or by their state", () => {
@@ -27,6 +27,6 @@ test("other nodes are called by an operator's word, or by their state", () => {
     [standingOf(WELL), noteOf(WELL, NOW_MS), kindNow(WELL)],
     ["healthy", "healthy for 1 min", "calm"],
   );
-  assert.equal(noteOf({ ...WELL, overlay: "drain" }, NOW_MS), "drain 9 min");
-  assert.equal(noteOf({ ...WELL, state: "down", rotationRule: "damping" }, NOW_MS), "down 1 min");
+  assert.equal(noteOf({ ...WELL, overlay: "drain" }, NOW_MS), "drain for 9 min");
+  assert.equal(noteOf({ ...WELL, state: "down", rotationRule: "damping" }, NOW_MS), "down for 1 min");
 });

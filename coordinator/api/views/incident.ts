@@ -3,20 +3,30 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Grant } from "../../../common/access.js";
 import { callerWords, toldWords } from "../../../common/incident-words.js";
 import type { IncidentSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import type { IncidentRecord } from "../../state/model.js";
+import { affectedClusters } from "../../state/incidents.js";
+import type { IncidentRecord, StateView } from "../../state/model.js";
 
 /** An incident as far as it is about clusters that somebody may see; null: about none of them. */
 export function incidentView(
+  state: StateView,
   record: IncidentRecord,
   nowMs: number,
   grant: Pick<Grant, "clusters">,
 ): MessageInitShape<typeof IncidentSchema> | null {
-  const [first, ...others] = record.clusters.filter(({ name }) => grant.clusters?.includes(name) ?? true);
+  const isVisible = ({ name }: { readonly name: string }): boolean => grant.clusters?.includes(name) ?? true;
+  const [first, ...others] = record.clusters.filter(isVisible);
   if (first === undefined) return null;
   const clusters = [first, ...others] as const;
   const { id, openedAtMs, wellSinceMs, closedAtMs, acknowledged, news } = record;
   const told = { id, sinceMs: openedAtMs, untilMs: wellSinceMs, clusters, acknowledged };
-  const { text } = toldWords({ ...told, phase: wellSinceMs === null ? "opened" : "over" }, nowMs);
+  // The record holds the worst point, but an open incident is described as it is now.
+  const [affected, ...more] = wellSinceMs === null ? affectedClusters(state, record).filter(isVisible) : [];
+  const { text } = toldWords(
+    affected === undefined
+      ? { ...told, phase: "over" }
+      : { ...told, phase: "opened", clusters: [affected, ...more] },
+    nowMs,
+  );
   const isHeld = acknowledged !== null && (acknowledged.untilMs ?? Infinity) > nowMs;
   return {
     id,
