@@ -38,7 +38,7 @@ test("a server dies, a proxy stands still, the coordinator ends: each is on the 
   await first.stop();
   await page
     .getByRole("heading", { level: 1 })
-    .getByText(/1 of 2|behind since/)
+    .getByText(/1 of 2|out of sync since/)
     .waitFor();
   await page.locator("ul.problems").getByRole("link", { name: first.addr }).click();
   await page.getByRole("heading", { level: 1 }).getByText(`${first.addr} is down`).waitFor();
@@ -87,7 +87,7 @@ longTest("without a majority every page says until when it knows, and that nothi
   await server.stop();
 
   const title = page.getByRole("heading", { level: 1 });
-  const nothing = /^c2 and c3 are missing\. Nothing has been decided since/;
+  const nothing = /^No leader since .* c2 and c3 are unreachable\./;
   await title.getByText(nothing).waitFor();
   await page.getByText("no leader", { exact: true }).waitFor();
   await page.goto(`${address}/web`);
@@ -98,8 +98,8 @@ longTest("without a majority every page says until when it knows, and that nothi
   await page.getByRole("alert").getByText(nothing).waitFor();
   await page.goto(`${address}/coordinators`);
   await title.getByText(nothing).waitFor();
-  await page.getByText("is unavailable, last seen").first().waitFor();
-  await page.getByText("Start those that are missing").waitFor();
+  await page.getByText("is unreachable, last seen").first().waitFor();
+  await page.getByText("Start the unreachable coordinators").waitFor();
   assert.deepEqual(page.complaints, []);
 });
 

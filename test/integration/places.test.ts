@@ -267,7 +267,7 @@ test("a chroot that is not there is found before HAProxy is told, whose own chec
 
   const outcome = await applier.apply(front(nodes, { globalOptions: ["chroot /nowhere"] }), signal);
 
-  assert.match(outcome.error, /its chroot "\/nowhere" is no folder/);
+  assert.match(outcome.error, /chroot "\/nowhere" is not a directory/);
   assert.equal(await fetchText(front.port), String(webs[0]?.port));
 });
 

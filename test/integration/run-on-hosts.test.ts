@@ -56,7 +56,7 @@ longTest(
 
     assert.deepEqual(
       [away?.outcome, away?.error],
-      ["pending", "It is away, and told how things are when it returns"],
+      ["pending", "The agent is disconnected; it runs the trigger with the latest state when it reconnects"],
     );
     assert.deepEqual(
       two.told().map(({ allAddrs }) => allAddrs.length),

@@ -88,10 +88,10 @@ clusters:
   );
   assert.equal((JSON.parse(event) as { cluster: string }).cluster, "web");
   assert.equal(beforeTest, 0);
-  assert.match(tested.out, /succeeded +204 No Content\n.*skipped +A command cannot know/);
+  assert.match(tested.out, /succeeded +204 No Content\n.*skipped +Commands are not run in a test/);
   assert.deepEqual(JSON.parse(afterTest.out), []);
   const told = received.map(({ body }) => (JSON.parse(body) as { test?: string }).test);
-  assert.deepEqual(told, ["This is a test: nothing has happened", undefined]);
+  assert.deepEqual(told, ["This is a test, not a real event", undefined]);
   assert.match(run.out, /^trigger web\/tell runs as \d+\.0: /);
   assert.match(out, /10\.0\.0\.1:80/);
 });

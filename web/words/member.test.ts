@@ -10,7 +10,7 @@ test("a coordinator follows only where it answers and somebody leads", () => {
     memberWords({ role, state, lastHeardAt }, isLed, nowMs);
 
   assert.equal(words("follower", "answers", true), "is a follower");
-  assert.equal(words("follower", "missing", true), "is unavailable, last seen 03:02:00");
+  assert.equal(words("follower", "missing", true), "is unreachable, last seen 03:02:00");
   assert.equal(words("follower", "answers", false), "is waiting for a leader election");
   assert.equal(words("voter", "unknown", false), "has not responded yet");
   assert.equal(words("follower", "disk-full", true), "is a follower, but its disk is full");

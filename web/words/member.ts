@@ -14,7 +14,7 @@ export function memberWords(
   nowMs: number,
 ): string {
   if (state === "missing")
-    return `is unavailable${lastHeardAt === null ? "" : `, last seen ${clockTime(lastHeardAt, nowMs)}`}`;
+    return `is unreachable${lastHeardAt === null ? "" : `, last seen ${clockTime(lastHeardAt, nowMs)}`}`;
   if (!isLed && state === "unknown") return "has not responded yet";
   const does =
     role === "leader"
