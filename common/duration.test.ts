@@ -47,9 +47,12 @@ test("parseDuration() refuses what its library would skip over", () => {
 test("parseDuration() refuses negative and absurd durations and says which", () => {
   assert.throws(() => parseDuration("-1s"), /"-1s" is negative/);
   assert.throws(() => parseDuration(-5), /-5 is negative/);
-  assert.throws(() => parseDuration("90000d"), /is too long: at most 3650d/);
-  assert.throws(() => parseDuration("1ms", { minMs: 10, maxMs: 20 }), /"1ms" is too short: at least 10ms/);
-  assert.throws(() => parseDuration(21, { minMs: 10, maxMs: 20 }), /21 is too long: at most 20ms/);
+  assert.throws(() => parseDuration("90000d"), /is too long: the maximum is 3650d/);
+  assert.throws(
+    () => parseDuration("1ms", { minMs: 10, maxMs: 20 }),
+    /"1ms" is too short: the minimum is 10ms/,
+  );
+  assert.throws(() => parseDuration(21, { minMs: 10, maxMs: 20 }), /21 is too long: the maximum is 20ms/);
 });
 
 test("formatDuration() gives the shortest exact text", () => {

@@ -29,7 +29,7 @@ test(
       ["/dev/zero", "it is a device, not a regular file"],
       [folder, "it is a directory, not a regular file"],
       [pipe, "it is a named pipe, not a regular file"],
-      [large, "it has 16385 bytes, expected at most 16384"],
+      [large, "it is 16385 bytes long, and the limit is 16384"],
     ] as const) {
       await assert.rejects(readSecretFile(file, "passphrase_file"), {
         code: "CONFIG_INVALID",
@@ -39,7 +39,7 @@ test(
     }
     await assert.rejects(readSecretFile(join(folder, "none"), "passphrase_file"), {
       code: "CONFIG_UNREADABLE",
-      message: /passphrase_file ".*none": there is no such file/,
+      message: /passphrase_file ".*none": no such file/,
     });
   },
 );

@@ -12,7 +12,10 @@ test("readEventType() takes whole types, the part before a dot, and the seed's w
 
 test("readEventType() refuses a misspelt type, which would stay silent for ever", () => {
   for (const text of ["states", "agent.", "", "constructor"]) {
-    assert.throws(() => readEventType(text), { code: "INVALID_ARGUMENT", message: /expected state, active/ });
+    assert.throws(() => readEventType(text), {
+      code: "INVALID_ARGUMENT",
+      message: /expected one of state, active/,
+    });
   }
 });
 

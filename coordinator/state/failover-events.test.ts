@@ -107,13 +107,13 @@ test("reports for an unreachable receiver are bounded, and neither replace an in
   assert.equal(waiting().at(-1)?.event.incident?.phase, "opened");
 });
 
-test("beside older coordinators the state keeps their wording, and the previous primary is derived", () => {
+test("beside older coordinators the state keeps their event fields, and the previous primary is derived", () => {
   const { machine, change, runs } = cache(SINCE.failoverReports - 1);
   change({ to: "b:1", isDone: false });
 
   const { event } = change({ to: "b:1" });
 
-  assert.deepEqual([event?.message, event?.data["from"]], ['b:1 is the primary of "cache" now', null]);
+  assert.deepEqual([event?.message, event?.data["from"]], ['b:1 is now the primary of "cache"', null]);
   assert.deepEqual(runs(), []);
   assert.deepEqual(
     [...machine.view.failovers.values()]

@@ -113,7 +113,7 @@ test("who removes an agent ends its certificate, which tidying up does not", () 
   // A host that was never heard of again has its name back, too.
   join("web-2", "bb");
   assert.ok(apply({ ...remove, agentId: "web-2" }).isAccepted);
-  assert.match(why(apply({ ...remove, agentId: "web-2" })), /There is no agent "web-2"/);
+  assert.match(why(apply({ ...remove, agentId: "web-2" })), /Agent "web-2" not found/);
 });
 
 test("who joined with which token is in the audit trail, and stays in snapshots", () => {

@@ -37,7 +37,7 @@ test("without checks and with pass_without_checks nodes are healthy from the beg
   );
 
   assert.equal(tier.node(A).state, "healthy");
-  assert.deepEqual(tier.lastEvents("active"), [["active", `1 active; in: "${A}"`]]);
+  assert.deepEqual(tier.lastEvents("active"), [["active", `1 node in rotation; added "${A}"`]]);
 });
 
 test("a node that the API removed stays away until its own line in the file changes", () => {
@@ -136,11 +136,11 @@ test("adding a node says what would work when it cannot be done", () => {
 
   assert.equal(
     add("wbe", B),
-    `NOT_FOUND: Cannot add node "${B}": there is no cluster "wbe"; there are: "web"`,
+    `NOT_FOUND: Cannot add node "${B}": cluster "wbe" not found; known clusters: "web"`,
   );
   assert.match(add("web", "nonsense"), /^INVALID_ARGUMENT: .*expected host:port/);
-  assert.match(add("web", "tcp://10.0.0.9:80"), /must be written "10.0.0.9:80"/);
-  assert.match(add("web", A), /^CONFLICT: .*has it already, from the configuration$/);
+  assert.match(add("web", "tcp://10.0.0.9:80"), /must be written as "10.0.0.9:80"/);
+  assert.match(add("web", A), /^CONFLICT: .*already exists in cluster "web" \(source: configuration\)$/);
   assert.equal(add("web", A, true), "accepted");
   assert.match(add("constructor", A), /^NOT_FOUND/);
 });
@@ -323,8 +323,8 @@ test("a healthy spare steps in for a deficit, but not while others are merely un
     events.map(({ type, message }) => `${type} ${message}`),
     [
       "state healthy → down: test",
-      "overlay no longer spare: 0 healthy, at least 1 wanted",
-      `active 1 active; in: "${B}"; out: "${A}"`,
+      "overlay override removed (was spare): 0 healthy nodes, but min_active_nodes is 1",
+      `active 1 node in rotation; added "${B}"; removed "${A}"`,
     ],
   );
 });
@@ -574,7 +574,7 @@ test("a lost agent can be removed, with the nodes it declared; a connected one c
 
   assert.match(
     connected.result.isAccepted ? "" : connected.result.message,
-    /it is connected; stop it on h first/,
+    /it is still connected; stop it on h,/,
   );
   assert.deepEqual(
     lost.events.map(({ type, message }) => `${type}: ${message}`),

@@ -14,7 +14,7 @@ test("a coordinator that lost its disk may not come back under its old id, and i
 
   const result = tier.propose(joining("c2", "disk-2"));
 
-  assert.match(refusalOf(result), /lost its disk .*coordinators remove c2.*another id/);
+  assert.match(refusalOf(result), /lost its data .*coordinators remove c2.*different coordinator\.id/);
   assert.equal(tier.machine.view.members.get("c2")?.diskId, "disk-1");
 });
 
@@ -33,7 +33,10 @@ test("the id of a removed coordinator is never used again", () => {
 
   assert.match(refusalOf(tier.propose(joining("c2", "disk-1"))), /was removed at .*its ID cannot be reused/);
   assert.deepEqual(tier.propose({ type: "removeMember", memberId: "c2" }), { isAccepted: true });
-  assert.match(refusalOf(tier.propose({ type: "removeMember", memberId: "c9" })), /no coordinator "c9"/);
+  assert.match(
+    refusalOf(tier.propose({ type: "removeMember", memberId: "c9" })),
+    /Coordinator "c9" not found/,
+  );
 });
 
 test("a member tells something new without being added a second time", () => {
@@ -94,7 +97,10 @@ test("nobody joins with a token that was revoked, or that this tier never made",
   const joinWith = (id: string): string => refusalOf(tier.propose({ ...joining("c2", "d2"), token: { id } }));
   assert.match(joinWith("t1"), /was revoked at 1970-01-02/);
   assert.match(joinWith("t9"), /do not know this join token/);
-  assert.match(refusalOf(tier.propose({ type: "revokeJoinToken", tokenId: "t9" })), /no join token "t9"/);
+  assert.match(
+    refusalOf(tier.propose({ type: "revokeJoinToken", tokenId: "t9" })),
+    /Join token "t9" not found/,
+  );
   assert.equal(tier.machine.view.members.size, 0);
 });
 

@@ -76,10 +76,10 @@ test("one proxy goes first; then all; one may go back alone, or all", () => {
   assert.deepEqual(
     tier.machine.view.events.filter(({ type }) => type === "rollout").map(({ message }) => message),
     [
-      'Balancer "front" at "edge-1" takes the settings of revision 3 first',
-      'Balancer "front" takes the settings of revision 3 everywhere',
-      'Balancer "front" at "edge-2" goes back to its settings from before revision 3: it fell over',
-      'Balancer "front" goes back to its settings from before revision 3',
+      'Load balancer "front": applying the settings of revision 3 to the canary proxy "edge-1"',
+      'Load balancer "front": applying the settings of revision 3 to all proxies',
+      'Load balancer "front": rolling back proxy "edge-2" to the settings from before revision 3: it fell over',
+      'Load balancer "front": rolling back to the settings from before revision 3',
       'Load balancer "front": applying the settings of revision 3 again, without automatic rollback',
     ],
   );

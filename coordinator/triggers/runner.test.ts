@@ -74,7 +74,7 @@ test("a run whose coordinator died under it is recorded as failed and not execut
   await until(() => finished(replica).length === 1, "the record");
 
   assert.equal(finished(replica)[0]?.outcome, "failed");
-  assert.match(finished(replica)[0]?.error ?? "", /ended before it could record/);
+  assert.match(finished(replica)[0]?.error ?? "", /stopped before it could record/);
   assert.deepEqual(await lines(), []);
 });
 
@@ -157,7 +157,7 @@ test("a follower starts nothing, and records how a run of its earlier life ended
   run(t, bed, systemClock, { isLeader: () => false });
   await until(() => finished(replica).length === 1, "the record");
 
-  assert.match(finished(replica)[0]?.error ?? "", /ended before it could record/);
+  assert.match(finished(replica)[0]?.error ?? "", /stopped before it could record/);
   assert.deepEqual(
     [...replica.state.runs.values()].map(({ outcome }) => outcome),
     ["failed", "pending"],

@@ -34,11 +34,11 @@ test("an answer's status becomes the outcome, and its text the output", async (t
     [broken?.isSuccess, broken?.retryAfterMs, broken?.outputTail.split("\n")[1]],
     [false, 0, "oh"],
   );
-  assert.equal(broken?.error, `${url} answered 500 Internal Server Error`);
+  assert.equal(broken?.error, `${url} returned 500 Internal Server Error`);
   assert.equal(busy?.retryAfterMs, 7_000);
   assert.ok((limited?.retryAfterMs ?? 0) > 80_000, String(limited?.retryAfterMs));
   assert.equal(unknown?.retryAfterMs, null);
-  assert.match(moved?.error ?? "", /308 Permanent Redirect, which is not followed/);
+  assert.match(moved?.error ?? "", /308 Permanent Redirect; redirects are not followed/);
   assert.deepEqual([moved?.retryAfterMs, away?.retryAfterMs], [null, 0]);
   assert.deepEqual(received.map(({ body }) => body).join(""), "0123456");
 });
@@ -77,7 +77,7 @@ test("a program that stops ends the request", async (t) => {
   const stopping = new AbortController();
   const { url } = await startReceiver(t, [() => stopping.abort()]);
 
-  assert.match((await post(url, {}, stopping.signal)).error, /was stopped/);
+  assert.match((await post(url, {}, stopping.signal)).error, /was cancelled/);
 });
 
 test("what the receiver repeats of URL, headers and secrets is in no outcome", async (t) => {

@@ -31,7 +31,7 @@ test("an action whose directory is missing says so, and does not blame the shell
   const { isSuccess, error } = await run({ cwd: "/nowhere/at/all" });
 
   assert.equal(isSuccess, false);
-  assert.match(error, /Cannot run in cwd "\/nowhere\/at\/all": there is no such directory/);
+  assert.match(error, /Cannot run in cwd "\/nowhere\/at\/all": no such directory/);
 });
 
 test("a command that floods its output and ignores SIGTERM is ended, and the end of its output kept", async () => {

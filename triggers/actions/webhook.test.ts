@@ -86,6 +86,6 @@ test("while secrets are replaced both sign, and a file is read for each message"
     [unsigned.headers.authorization, unsigned.headers["content-type"]],
     ["Bearer x", "application/cloudevents+json"],
   );
-  assert.match(missing.error, /secret_file "\/nowhere": there is no such file/);
+  assert.match(missing.error, /secret_file "\/nowhere": no such file/);
   assert.equal(received.length, 3);
 });
