@@ -197,3 +197,23 @@ test("one that was told to follow nobody is not said to have a primary", () => {
 
   assert.match(found.outcome === "passed" ? "" : found.detail, /^is fenced until the coordinators/);
 });
+
+test("the detail of a problem, which becomes the node's cause, stays true while the problem lasts", () => {
+  const cases: readonly (readonly [role: unknown, info: string, options: object])[] = [
+    [replica, "loading:1\r\nloading_eta_seconds:N", {}],
+    [lost, "master_link_status:down\r\nmaster_link_down_since_seconds:N", {}],
+    [replica, "master_last_io_seconds_ago:N", { max_lag: "2s" }],
+    [replica, "slave_repl_offset:0\r\nslave_read_repl_offset:N", { max_lag_bytes: 1 }],
+  ];
+  for (const [role, info, options] of cases) {
+    const [early, late] = ["20", "900"].map((figure) => {
+      const fields = parseInfo(`${info.replace("N", figure)}\r\n`);
+      const answers = { role: parseRole(role), fields, minReplicasToWrite: null, pingSeconds: null };
+      const found = judgeInfo(answers, infoOptions.parse(options));
+      assert.ok(found.outcome !== "passed", info);
+      return found.detail;
+    });
+
+    assert.equal(early, late);
+  }
+});

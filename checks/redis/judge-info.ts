@@ -55,14 +55,11 @@ function inconclusive(detail: string): Problem {
   return { outcome: "inconclusive", reason: "mismatch", detail };
 }
 
+// A detail is stored as the cause of the node's state and shown for as long as that lasts. Figures that keep changing
+// (lag, time left) therefore belong in the facts.
 function isLoading({ fields }: InfoAnswers): Problem | null {
   if (fields.get("loading") !== "1" && fields.get("async_loading") !== "1") return null;
-  const eta = numberOf(fields, "loading_eta_seconds");
-  return {
-    outcome: "degraded",
-    reason: "loading",
-    detail: `loading its dataset${eta === undefined ? "" : `, ready in about ${eta} s`}`,
-  };
+  return { outcome: "degraded", reason: "loading", detail: "loading its dataset" };
 }
 
 function isInClusterDown({ fields }: InfoAnswers): Problem | null {
@@ -88,12 +85,10 @@ function neverSynced({ role, fields }: InfoAnswers): Problem | null {
 function lostPrimary({ role, fields }: InfoAnswers, rules: Rules): Problem | null {
   if (role.kind !== "replica" || rules.stale_replica === "allowed") return null;
   if (fields.get("master_link_status") !== "down") return null;
-  const seconds = linkDownSeconds(fields);
-  const since = seconds === undefined ? "" : ` for ${seconds} s`;
   // No server has port 0: it was told to follow nobody.
   const trouble = role.primary.endsWith(":0")
     ? "fenced until the coordinators assign a role"
-    : `disconnected from the primary ${role.primary}${since} (link: ${role.link})`;
+    : `disconnected from the primary ${role.primary} (link: ${role.link})`;
   return {
     outcome: rules.stale_replica,
     reason: "staleReplica",
@@ -106,7 +101,7 @@ function hasStaleData(answers: InfoAnswers, { max_lag: maxLagMs }: Rules): Probl
   const seconds = lagSeconds(fields);
   if (role.kind !== "replica" || maxLagMs === undefined || seconds === undefined) return null;
   if (seconds * 1000 <= maxLagMs || (isLinked(fields) && seconds <= silenceSeconds(answers))) return null;
-  const detail = `last contact with the primary was ${seconds} s ago (max_lag: ${formatDuration(maxLagMs)})`;
+  const detail = `no contact with the primary for longer than max_lag (${formatDuration(maxLagMs)})`;
   return { outcome: "degraded", reason: "staleReplica", detail };
 }
 
@@ -114,7 +109,7 @@ function lagsBehind({ role, fields }: InfoAnswers, { max_lag_bytes: maxBytes }: 
   const bytes = lagBytes(fields);
   if (role.kind !== "replica" || maxBytes === undefined || bytes === undefined || bytes <= maxBytes)
     return null;
-  const detail = `has not applied ${counted(bytes, "byte")} received from the primary (max_lag_bytes: ${maxBytes})`;
+  const detail = `more than max_lag_bytes (${maxBytes}) of the data received from the primary is not applied yet`;
   return { outcome: "degraded", reason: "staleReplica", detail };
 }
 

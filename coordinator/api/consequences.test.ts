@@ -37,11 +37,11 @@ function told(node: NodeRecord, line: Partial<LedgerLine>): readonly unknown[] {
 }
 
 const MAY_SEND = [
-  "Out of rotation, but its proxy may still send requests to it",
+  "Out of rotation, but the load balancer may still send requests to it",
   "It may still send requests to 10.0.0.1:80",
   ["the proxy of edge"],
 ];
-const LEAVES_OUT = ["Its proxy leaves it out", "", []];
+const LEAVES_OUT = ["The load balancer has taken it out of rotation", "", []];
 
 test("a proxy that stands still may send to whom it has lost since, in every place alike", () => {
   assert.deepEqual(told(lostAgo(5_000), { state: "behind", lagMs: 8_000 }), MAY_SEND);

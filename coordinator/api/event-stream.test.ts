@@ -136,7 +136,7 @@ test("a stream says so when the history has gone on without its reader, and not 
     }
   };
 
-  await assert.rejects(reading, { code: "NOT_FOUND", message: /after 3\.1 .* after entry 8, from 1970/ });
+  await assert.rejects(reading, { code: "NOT_FOUND", message: /after 3\.1 .* after log index 8 \(1970/ });
   assert.deepEqual(names(seen), ["1.0", "2.0", "3.0", "3.1"]);
 });
 

@@ -44,7 +44,7 @@ test("a certificate outlives membership: who was removed passes nothing on", asy
 
   await assert.rejects(answer(forwarded("addNode"), callBy(member("c3"))), {
     code: "PERMISSION_DENIED",
-    message: /member "c3" is no member of this tier/,
+    message: /member "c3": it is not a member/,
   });
   assert.deepEqual(asked, []);
 });

@@ -36,7 +36,7 @@ const gone = (name: string, minutesAgo = 3) => ({ name, sinceMs: NOW_MS - minute
 const LOSS = {
   nodes: [gone("10.0.4.27:8080")],
   state: "down",
-  consequence: "Both proxies leave it out",
+  consequence: "Both proxies have taken it out of rotation",
 };
 const LATE = {
   name: "edge-2",
@@ -68,7 +68,7 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
       ],
       lateProxies: [LATE],
     },
-    "2 of 3 nodes of sessions are healthy. No primary is available. 10.0.3.11:6379 has been down since 03:07:00 UTC. Both proxies leave it out.",
+    "2 of 3 nodes of sessions are healthy. No primary is available. 10.0.3.11:6379 has been down since 03:07:00 UTC. Both proxies have taken it out of rotation.",
   ],
   [
     "two Redis clusters, one without a primary",
@@ -88,27 +88,27 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
   [
     "a proxy that is behind",
     { clusters: [{ ...WEB, healthy: 11, lost: 1 }], lateProxies: [LATE] },
-    "edge-2 has been behind since 03:08:00 UTC. It may still send requests to 10.0.4.27:8080.",
+    "Load balancer out of sync since 03:08:00 UTC: edge-2. It may still send requests to 10.0.4.27:8080.",
   ],
   [
     "several proxies behind",
     { lateProxies: [LATE, { ...LATE, name: "edge-3" }] },
-    "edge-2 and edge-3 are behind.",
+    "Load balancers out of sync: edge-2 and edge-3.",
   ],
   [
     "a host that is behind with two balancers",
     { lateProxies: [{ ...LATE, sinceMs: LATE.sinceMs + 1_000, consequence: "" }, LATE] },
-    "edge-2 has been behind since 03:08:00 UTC. It may still send requests to 10.0.4.27:8080.",
+    "Load balancer out of sync since 03:08:00 UTC: edge-2. It may still send requests to 10.0.4.27:8080.",
   ],
   [
     "several proxies on the coordinator's host behind",
     {
       lateProxies: [
-        { ...LATE, name: "The proxy of edge" },
-        { ...LATE, name: "The proxy of shop" },
+        { ...LATE, name: "the proxy of edge" },
+        { ...LATE, name: "the proxy of shop" },
       ],
     },
-    "The proxy of edge and the proxy of shop are behind.",
+    "Load balancers out of sync: the proxy of edge and the proxy of shop.",
   ],
   [
     "nodes lost in two clusters",
@@ -118,15 +118,15 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
         { ...SESSIONS, healthy: 2, lost: 1, loss: { ...LOSS, nodes: [gone("10.0.3.11:6379")] } },
       ],
     },
-    "2 of 3 nodes of sessions are healthy. 10.0.3.11:6379 has been down since 03:07:00 UTC. Both proxies leave it out. Also affected: web.",
+    "2 of 3 nodes of sessions are healthy. 10.0.3.11:6379 has been down since 03:07:00 UTC. Both proxies have taken it out of rotation. Also affected: web.",
   ],
   [
     "a majority lost",
     {
       clusters: [{ ...WEB, healthy: 0, lost: 12 }],
-      leaderless: { missing: ["a", "c"], sinceMs: NOW_MS - 8 * MINUTE_MS },
+      leaderless: { missing: [{ name: "a" }, { name: "c" }], sinceMs: NOW_MS - 8 * MINUTE_MS },
     },
-    "a and c are missing. Nothing has been decided since 03:02:00 UTC; proxies keep what they have.",
+    "No leader since 03:02:00 UTC. Coordinators a and c are unreachable. Load balancers keep their current configuration.",
   ],
   [
     "clusters that are down or set aside as a whole",
@@ -146,16 +146,16 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
           ...WEB,
           healthy: 10,
           lost: 2,
-          loss: { ...LOSS, nodes: [gone("a:1"), gone("b:1")], state: "kept out" },
+          loss: { ...LOSS, nodes: [gone("a:1"), gone("b:1")], state: "flapping" },
         },
       ],
     },
-    "10 of 12 nodes of web are healthy. a:1 and b:1 have been kept out since 03:07:00 UTC. Both proxies leave it out.",
+    "10 of 12 nodes of web are healthy. a:1 and b:1 have been flapping since 03:07:00 UTC. Both proxies have taken it out of rotation.",
   ],
   [
     "nodes that went one after the other",
     { clusters: [{ ...WEB, healthy: 10, lost: 2, loss: { ...LOSS, nodes: [gone("b:1", 2), gone("a:1")] } }] },
-    "10 of 12 nodes of web are healthy. a:1 and b:1 are down, the first since 03:07:00 UTC. Both proxies leave it out.",
+    "10 of 12 nodes of web are healthy. a:1 (since 03:07:00 UTC) and b:1 are down. Both proxies have taken it out of rotation.",
   ],
   [
     "clusters that were lost one after the other, each with its last node",
@@ -165,7 +165,7 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
         { ...SESSIONS, healthy: 0, lost: 3, loss: LOSS },
       ],
     },
-    "No healthy nodes in sessions and web, the first since 03:07:00 UTC.",
+    "No healthy nodes in sessions (since 03:07:00 UTC) and web.",
   ],
   [
     "a cluster that is set aside as a whole",
@@ -185,27 +185,37 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
   [
     "a coordinator that is gone",
     { missing: [gone("c2", 1)], subjects: ["coordinators"] },
-    "All 15 nodes are healthy. Coordinator c2 has been missing since 03:09:00 UTC.",
+    "All 15 nodes are healthy. Coordinator c2 has been unreachable since 03:09:00 UTC.",
   ],
   [
     "coordinators that went one after the other",
     { missing: [gone("c2", 1), gone("c3", 2)], subjects: ["coordinators"] },
-    "All 15 nodes are healthy. Coordinators c3 and c2 are missing, the first since 03:08:00 UTC.",
+    "All 15 nodes are healthy. Coordinators c3 (since 03:08:00 UTC) and c2 are unreachable.",
+  ],
+  [
+    "a coordinator with a full disk, and one that is gone",
+    { missing: [gone("c3"), { ...gone("c2"), trouble: "disk-full" }] },
+    "All 15 nodes are healthy. Coordinator c2 has a full disk. Coordinator c3 has been unreachable since 03:07:00 UTC.",
+  ],
+  [
+    "a fault that only a newer version knows",
+    { missing: [{ ...gone("c2"), trouble: "read-only" }] },
+    "All 15 nodes are healthy. Coordinator c2 cannot write its log (read-only).",
   ],
   [
     "an etcd that fails",
-    { leaderless: { missing: [], withoutEtcd: "c1", sinceMs: NOW_MS - MINUTE_MS } },
-    "c1 cannot use etcd. Nothing has been decided since 03:09:00 UTC; proxies keep what they have.",
+    { leaderless: { missing: [{ name: "c1", trouble: "etcd-away" }], sinceMs: NOW_MS - MINUTE_MS } },
+    "No leader since 03:09:00 UTC. Coordinator c1 cannot use etcd. Load balancers keep their current configuration.",
   ],
   [
     "a leader without a majority",
     { missing: [gone("c2"), gone("c3")], isMajorityAway: true },
-    "c2 and c3 have been missing since 03:07:00 UTC. No majority is left to call a node down.",
+    "Coordinators c2 and c3 have been unreachable since 03:07:00 UTC. Without a quorum, failed nodes cannot be marked down.",
   ],
   [
     "an election",
     { leaderless: { missing: [], sinceMs: NOW_MS } },
-    "The coordinators are choosing a leader. Nothing is decided; proxies keep what they have.",
+    "A leader election is in progress. Load balancers keep their current configuration.",
   ],
   [
     "something beside the nodes",

@@ -19,7 +19,7 @@ test("whoever has to be upgraded is named, and whoever has told nothing is no ol
   const { clock, replica, tell } = await tier();
   const silent = assert.rejects(knownToAll({ clock, replica }, "access", "access tokens"), {
     code: "UNREACHABLE",
-    message: "There are no access tokens before all coordinators know them, and not all have told yet",
+    message: "Cannot use access tokens yet: not all coordinators have reported their feature level",
   });
   await clock.advance(60_000);
   await silent;
@@ -28,7 +28,7 @@ test("whoever has to be upgraded is named, and whoever has told nothing is no ol
 
   await assert.rejects(knownToAll({ clock, replica }, "access", "access tokens"), {
     code: "VERSION_UNSUPPORTED",
-    message: 'There are no access tokens before all coordinators know them, and "c1" does not',
+    message: 'Cannot use access tokens until all coordinators are upgraded: "c1" runs an older version',
   });
 });
 

@@ -90,7 +90,7 @@ test("nobody can add nodes without end", async () => {
   await assert.rejects(
     async () =>
       methods.addNode({ $typeName: "clusterduck.v1.AddNodeRequest", ...named(), isIdempotent: false }, CALL),
-    { code: "CONFLICT", message: /has 10000 nodes already/ },
+    { code: "CONFLICT", message: /already has 10000 nodes/ },
   );
 
   assert.deepEqual(replica.proposed, []);

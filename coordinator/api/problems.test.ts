@@ -1,26 +1,45 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import type { ClusterConfig } from "../../common/config/model.js";
+import { clusterOf, triggerOf } from "../../test/support/cluster-config.js";
 import { StateMachine } from "../state/machine.js";
+import type { RunRecord } from "../state/model.js";
 import { newRun } from "../state/new-run.js";
 import type { ControlContext } from "./context.js";
 import { runProblems } from "./problems.js";
 
-test("a run that keeps failing is a problem before its last attempt", () => {
-  const event = {
-    type: "active",
-    cluster: "web",
-    index: 7,
-    atMs: 0,
-    activeAddrs: [],
-    allAddrs: [],
-    node: null,
-  } as const;
-  const toldAfter = (attempts: number): readonly unknown[] => {
-    const run = { ...newRun({ id: "7.0", trigger: "hook" }, event, 0), attempts, error: "refused" };
-    const state = { ...new StateMachine().view, runs: new Map([[run.id, run]]) };
-    return runProblems({ replica: { state } } as unknown as ControlContext).map(({ message }) => message);
-  };
+const EVENT = {
+  type: "active",
+  cluster: "web",
+  index: 7,
+  atMs: 0,
+  activeAddrs: [],
+  allAddrs: [],
+  node: null,
+} as const;
+const WITH_HOOK = { web: clusterOf({ name: "web", triggers: [triggerOf("hook", ["active"])] }) };
 
-  assert.deepEqual([toldAfter(2), toldAfter(3)], [[], ["Run 7.0 keeps failing: refused"]]);
+test("a run that keeps failing is a problem before its last attempt", () => {
+  assert.deepEqual(messagesOf({ attempts: 2 }, WITH_HOOK), []);
+  assert.deepEqual(messagesOf({ attempts: 3 }, WITH_HOOK), ["Run 7.0 keeps failing: refused"]);
 });
+
+test("a failed run stops being a problem when its trigger or cluster is removed", () => {
+  const failed = { outcome: "failed", attempts: 1 } as const;
+
+  assert.deepEqual(messagesOf(failed, WITH_HOOK), ["Run 7.0 failed: refused"]);
+  assert.deepEqual(messagesOf(failed, { web: clusterOf({ name: "web" }) }), []);
+  assert.deepEqual(messagesOf(failed, {}), []);
+});
+
+function messagesOf(
+  changes: Partial<RunRecord>,
+  clusters: Readonly<Record<string, ClusterConfig>>,
+): readonly unknown[] {
+  const run = { ...newRun({ id: "7.0", trigger: "hook" }, EVENT, 0), error: "refused", ...changes };
+  const { view } = new StateMachine();
+  const config = { ...view.config, value: { clusters, balancers: {} } };
+  const state = { ...view, config, runs: new Map([[run.id, run]]) };
+  return runProblems({ replica: { state } } as unknown as ControlContext).map(({ message }) => message);
+}

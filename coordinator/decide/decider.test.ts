@@ -107,7 +107,7 @@ test("a cut holds the ballots that led to it, and the node is not proposed twice
   );
   const [ballot] = cut?.[0]?.ballots ?? [];
   assert.equal(ballot?.voter, "c1");
-  assert.equal(ballot?.rule, "the coordinator's own probe: failed 3 times in a row");
+  assert.equal(ballot?.rule, "coordinator probe: failed 3 times in a row");
   assert.deepEqual(
     ballot?.evidence.map((each) => each.threshold),
     [3],
@@ -126,7 +126,7 @@ test("a new leader takes nobody down on timeouts before it has heard a full roun
   it.see(OWN, TIMED_OUT, 5_900, 4);
 
   assert.equal(it.until(5_900), null);
-  assert.match(it.explain(1_000).hold, /has to hear everybody first, for another 5 s/);
+  assert.match(it.explain(1_000).hold, /warming up and collects check results for another 5 s/);
   assert.equal(it.until(6_300)?.[0]?.to, "down");
 });
 
@@ -135,7 +135,7 @@ test("silence for ten seconds makes a node unknown, with no verdict against it",
   settle(it, 10_000);
 
   assert.equal(it.until(24_000), null);
-  assert.match(it.explain(24_000).hold, /only 0 of 1 coordinators have fresh evidence/);
+  assert.match(it.explain(24_000).hold, /recent check results on only 0 of 1 coordinator:/);
   const cut = it.until(27_000);
   assert.equal(cut?.[0]?.to, "unknown");
   assert.equal(cut[0].isConclusive, false);
@@ -265,7 +265,7 @@ test("explain says what is awaited", () => {
   assert.equal(said.verdict, "unknown");
   assert.match(
     said.hold,
-    /agent a1: failed 3 times in a row; waiting for the coordinator's own probe \(1 of 3\)/,
+    /agent a1: failed 3 times in a row; waiting for the coordinator probe \(1 of 3 failures\)/,
   );
 });
 

@@ -63,7 +63,7 @@ test("what an agent guards is recorded, and whether it has ended or may only be 
   const guarding = { ...SEEN, guards: ["cache/h1:6379"] } as const;
   const away = { ...guarding, isConnected: false };
   const lost = (seen: readonly SeenAgent[]): unknown => commands(RECORD, seen, AGENT_GRACE_MS)[0];
-  const command = { type: "agentLost", agentId: "a1", bootId: "b1", cause: "it did not connect" };
+  const command = { type: "agentLost", agentId: "a1", bootId: "b1", cause: "it did not reconnect" };
 
   assert.deepEqual(chores(RECORD, [guarding]), ["agentFound"]);
   assert.deepEqual(chores({ ...RECORD, guards: guarding.guards }, [guarding]), []);

@@ -148,7 +148,7 @@ test("a lone coordinator waits for its own probe before it believes the agent", 
   ]);
 
   assert.equal(verdict.state, "unknown");
-  assert.match(verdict.rule, /waiting for the coordinator's own probe \(1 of 3\)/);
+  assert.match(verdict.rule, /waiting for the coordinator probe \(1 of 3 failures\)/);
   assert.equal(verdict.isProbeWanted, true);
 });
 
@@ -181,7 +181,7 @@ test("a check that only the agent can run is decided by the agent", () => {
   ]);
 
   assert.equal(verdict.state, "down");
-  assert.match(verdict.rule, /nobody else can run this check/);
+  assert.match(verdict.rule, /no other observer can run this check/);
 });
 
 test("agent killed, service alive: its silence says nothing, the probe keeps the node healthy", () => {
@@ -325,17 +325,17 @@ test("a rule never says that nobody has looked at what has answered", () => {
   const rule = (word: Partial<Word>): string =>
     judged([{ role: "local", sees: PASSED, ...word }], { isLocalExpected: false }).rule;
 
-  assert.equal(judged([]).rule, "no observer has looked yet");
+  assert.equal(judged([]).rule, "not checked yet");
   assert.equal(rule({ times: 1 }), "agent local: passed 1 of 2");
-  assert.equal(rule({ isAway: true }), "agent local is away; its last word: passed 3 times in a row");
+  assert.equal(rule({ isAway: true }), "agent local is disconnected; last result: passed 3 times in a row");
   assert.equal(
     rule({ ageMs: 60_000 }),
-    "agent local has been silent for 60 s; its last word: passed 3 times in a row",
+    "agent local has stopped reporting this check; last result: passed 3 times in a row",
   );
-  assert.equal(rule({ sees: CANNOT_TELL }), "agent local cannot judge it: http: auth (NOAUTH)");
+  assert.equal(rule({ sees: CANNOT_TELL }), "agent local has an inconclusive result: http: auth (NOAUTH)");
   assert.equal(
     rule({ sees: TIMED_OUT, doubtLevel: ABSTAIN_LEVEL }),
-    "agent local hears nothing from it, and may hear nobody",
+    "agent local gets no response, but may be isolated itself",
   );
 });
 

@@ -270,9 +270,9 @@ test("bundles reach declared proxies only, and an older order after a newer one 
   assert.deepEqual(heard.events.slice(0, 3), ["found a1", "a1 unchanged web g0", "a1 reload web g2"]);
   assert.match(
     heard.events[3] ?? "",
-    /a1 refused web g2 .*ordered at term 1, index 8.*newer one at term 1, index 9/,
+    /a1 refused web g2 .*\(term 1, index 8\) is older than one already received \(term 1, index 9\)/,
   );
-  assert.match(heard.events[4] ?? "", /a1 refused other .*declares no proxy for balancer "other"/);
+  assert.match(heard.events[4] ?? "", /a1 refused other .*has no entry "other"/);
   assert.equal(fleet.apply("a9", bundle("web", "g4", 11)), false);
 });
 
@@ -341,7 +341,7 @@ test("garbage from a peer ends its stream with words and disturbs nobody else", 
   const cases: readonly (readonly [Request[], RegExp])[] = [
     [[{ message: { case: "heartbeat", value: {} } }], /first message is heartbeat, expected hello/],
     [[{ message: { case: undefined } }], /first message is empty, expected hello/],
-    [[], /No hello within 300 ms/],
+    [[], /sent no hello within 300ms/],
     [[hello("a b")], /id is "a b", expected/],
     [[hello("b1", { version: "9.0.0" })], /"9\.0\.0", this coordinator 1\.0\.0/],
     [[hello("b1", { nodes: [{ node: { cluster: "web", addr: "nowhere" } }] })], /Invalid address "nowhere"/],
@@ -370,7 +370,7 @@ test("a second agent with the same id is refused on another host, and takes over
   await assert.rejects(converse(address, [hello("a1", { bootId: "other", networkIdentity: "elsewhere" })]), {
     code: "CONFLICT",
     message: /Agent id "a1" is in use by host/,
-    hint: /own id/,
+    hint: /unique id/,
   });
 
   const first = converse(address, [hello("d1", { bootId: "boot-1" })]);
@@ -473,7 +473,7 @@ test("an agent that falls silent is lost, and the log has no more to say about i
     for await (const _answer of answers);
   }, /silent for \d+ ms/);
 
-  await until(() => heard.events.some((event) => event.startsWith("lost silent: silent for")), "it is lost");
+  await until(() => heard.events.some((event) => event.startsWith("lost silent: it missed ")), "it is lost");
   assert.deepEqual(heard.errors, []);
 });
 

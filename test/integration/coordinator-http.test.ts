@@ -219,7 +219,7 @@ test("an address that is taken is refused with the setting that helps", async ()
   await assert.rejects(startHttpServer({ host: "127.0.0.1", port }, partsOf(context)), {
     code: "LISTEN_FAILED",
     message: `Cannot listen on 127.0.0.1:${port} (HTTP): the address is in use`,
-    hint: "set another port with `coordinator: {http: HOST:PORT}`",
+    hint: "Set another port with `coordinator: {http: HOST:PORT}`",
   });
   taken.close();
 });

@@ -9,6 +9,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { parse } from "yaml";
 
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
@@ -28,6 +29,30 @@ type Dashboard = {
     readonly targets?: readonly { readonly expr: string }[];
   }[];
 };
+
+type Rule = {
+  readonly alert: string;
+  readonly labels: { readonly severity: string };
+  readonly annotations: { readonly runbook?: string };
+};
+
+test("each alert links to its own section of the troubleshooting page, which gives its severity", () => {
+  const { groups } = parse(readFileSync(RULES, "utf8")) as { groups: readonly { rules: readonly Rule[] }[] };
+  const page = readFileSync(join(ROOT, "docs/troubleshooting.md"), "utf8");
+
+  const sections = [...page.matchAll(/^### (Clusterduck\w+)\n\n(\w+)\./gm)].map(
+    ([, name = "", severity = ""]) => [
+      name,
+      severity.toLowerCase(),
+      `docs/troubleshooting.md#${name.toLowerCase()}`,
+    ],
+  );
+
+  const alerts = groups.flatMap(({ rules }) =>
+    rules.map(({ alert, labels, annotations }) => [alert, labels.severity, annotations.runbook]),
+  );
+  assert.deepEqual(sections, alerts);
+});
 
 test("the rules fire for what they name, and for nothing else", async () => {
   await promisify(execFile)("promtool", ["test", "rules", join(ROOT, "test/support/alerts.yaml")]);

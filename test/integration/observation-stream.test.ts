@@ -153,7 +153,7 @@ test("what one stream says in numbers is kept up to a measure, and no fact beyon
   assert.equal(long?.observation.facts?.["role"]?.length, 1_024);
 
   const most = Object.fromEntries(Array.from({ length: 128 }, (_, at) => [at, "x".repeat(1_024)]));
-  assert.throws(() => Array.from({ length: 1_000 }, (_, at) => take(at + 1, most)), /hold more than/);
+  assert.throws(() => Array.from({ length: 1_000 }, (_, at) => take(at + 1, most)), /observations exceed/);
 });
 
 function reportOf(addr: string, takenAtMs: number): ObservationReport {
@@ -177,6 +177,6 @@ test("a repeat of what was never said, or of lists that do not match, is refused
     return reader.read(batch, NOW_MS);
   };
 
-  assert.throws(() => read([7], [1]), /number 7 is repeated, which was not said on this stream/);
-  assert.throws(() => read([7, 8], [1]), /repeats are lists of 2, 1, 1, 1 entries, expected equally many/);
+  assert.throws(() => read([7], [1]), /observation 7 is repeated, but was never sent on this stream/);
+  assert.throws(() => read([7, 8], [1]), /repeats have 2, 1, 1, 1 entries, expected equal lengths/);
 });

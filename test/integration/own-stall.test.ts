@@ -67,7 +67,7 @@ test("a gRPC call and its connection attempt", async (t) => {
   t.after(() => client.close());
 
   const call = outcomeAfterStall(clock, 1_000, client.call.removeNode({}, { timeoutMs: 1_000 }));
-  assert.match(await call, /No answer from/);
+  assert.match(await call, /No response from/);
   client.close();
 
   const other = createGrpcClient(ControlService, addr, { connectMs: 2_000 });
@@ -101,7 +101,7 @@ test("a request to HAProxy", async (t) => {
   await silentPeer(t, createServer({ allowHalfOpen: true }), path);
   const clock = useVirtualTime(t);
 
-  assert.match(await outcomeAfterStall(clock, 5_000, ask(path, "show info")), /did not answer within 5 s/);
+  assert.match(await outcomeAfterStall(clock, 5_000, ask(path, "show info")), /did not respond within 5 s/);
 });
 
 test("a request to Envoy", async (t) => {
@@ -119,7 +119,7 @@ test("a webhook", async (t) => {
   const sent = send(message, { clock, signal: new AbortController().signal });
   await reached;
 
-  assert.match(await outcomeAfterStall(clock, 1_000, sent), /did not answer within the timeout/);
+  assert.match(await outcomeAfterStall(clock, 1_000, sent), /did not respond within the timeout/);
 });
 
 test("a child command", async (t) => {
@@ -184,7 +184,7 @@ test("an agent gives up on a silent coordinator, also when each of its own heart
   assert.equal(session.signal.aborted, false);
   await beatLate();
 
-  assert.match(String(session.signal.reason), /The coordinator has been silent/);
+  assert.match(String(session.signal.reason), /No message from the coordinator/);
 });
 
 /** A driver whose server replies when the test says so. */
@@ -211,7 +211,7 @@ type PendingReply = { readonly resolve: (reply: string) => void; readonly reject
 test("a Redis status, which is requested again when its reply has waited out the stall", async () => {
   const clock = new VirtualClock();
   const { driver, reply } = redisDriver(clock);
-  assert.match(await outcomeAfterStall(clock, 1_000, driver.status()), /no reply within 1000 ms/);
+  assert.match(await outcomeAfterStall(clock, 1_000, driver.status()), /no response within 1000 ms/);
 
   const status = driver.status();
   clock.stall(HOUR_MS);
@@ -241,7 +241,7 @@ test("the timeout of a Redis role change is a safety limit, which a stall does n
   const { driver, reply } = redisDriver(clock);
   await Promise.all([driver.status(), reply(1)]);
 
-  const rejected = assert.rejects(driver.promote(), /no reply within 1000 ms/);
+  const rejected = assert.rejects(driver.promote(), /no response within 1000 ms/);
   clock.stall(HOUR_MS);
   await clock.advance(0);
   await reply(1);

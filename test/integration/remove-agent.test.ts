@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { atEnd } from "../support/at-end.js";
+import { openPage, startBrowser } from "../support/browser.js";
+import { longTest } from "../support/effort.js";
 import { startTestAgent } from "../support/test-agent.js";
 import { startTestTier } from "../support/test-tier.js";
 
@@ -19,9 +21,24 @@ test("duckctl forgets a lost agent with the nodes it declared, but not a connect
   const again = await tier.duckctl("agents", "remove", "old");
 
   assert.equal(connected.code, 6);
-  assert.match(connected.err, /Cannot remove agent "old": it is connected; stop it on /);
+  assert.match(connected.err, /Cannot remove agent "old": it is still connected; stop it on /);
   assert.match(removed.out, /^agent old removed \(index \d+\)\n$/);
   assert.equal(again.code, 3);
   assert.equal((await tier.duckctl("agents", "list", "-o", "name")).out, "");
   assert.equal((await tier.duckctl("nodes", "list", "-o", "name")).out, "");
+});
+
+longTest("status and the web UI blame a lost agent, not its host, where the leader still runs", async (t) => {
+  const tier = await startTestTier({ yaml: "clusters: {}" });
+  atEnd(t, () => tier.stop());
+  const stop = startTestAgent(t, tier, "agent: {id: old}");
+  await tier.eventually(["agents", "list", "-o", "name"], ({ out }) => out.includes("old"));
+
+  await stop();
+
+  await tier.eventually(["status"], ({ out }) =>
+    /agent old: The agent on host \S+ is disconnected/.test(out),
+  );
+  const page = await openPage(await startBrowser(t), `http://${tier.coordinator.httpAddress}/coordinators`);
+  await page.getByText(/^old on \S+ is disconnected/).waitFor();
 });

@@ -35,7 +35,7 @@ test("ten servers that all answer 500 are down at once, and go on getting their 
   assert.equal(status.code, 5);
   assert.match(
     status.out,
-    /error: cluster web: 10 of 10 nodes of web are in rotation although they are down: with most of a/,
+    /error: cluster web: 10 of 10 nodes of web are in rotation although they are down: the cluster is in panic mode/,
   );
   assert.match(status.out, /error: cluster web: 10 nodes are down: http: badStatus \(status 500/);
 });
@@ -87,7 +87,7 @@ test("a primary at maxmemory is counted as unhealthy everywhere, and said to get
     status.out,
     /^1 of 2 nodes of cache is healthy\. .* degraded .* the primary are still routed to it\.\n/,
   );
-  assert.doesNotMatch(status.out, /No nodes in rotation|Out of rotation|leaves it out/);
+  assert.doesNotMatch(status.out, /No nodes in rotation|Out of rotation|taken it out of rotation/);
   assert.match((await tier.say("explain", "cache")).out, /1 of 2 nodes is healthy\n/);
   assert.match(
     (await tier.say("explain", "cache", primary.addr)).out,
@@ -118,9 +118,12 @@ test("status --check tells of two primaries, of a cluster that was taken out, an
 
   const { code, out } = await tier.say("status", "--check");
   assert.equal(code, 5);
-  assert.match(out, /error: cluster cache: 2 primaries that replicate from nobody/);
+  assert.match(out, /error: cluster cache: Split brain: 2 nodes are primaries/);
   assert.match(out, /error: cluster web: No nodes in rotation: its only node was set aside/);
-  assert.match(out, /error: balancer empty-haproxy: Nothing can be rendered: cluster "empty" has no nodes/);
+  assert.match(
+    out,
+    /error: balancer empty-haproxy: Cannot render the configuration: cluster "empty" has no nodes/,
+  );
 });
 
 async function tierOf(t: TestContext, clusters: string) {

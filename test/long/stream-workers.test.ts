@@ -58,7 +58,10 @@ test("a worker that dies or stands still is replaced, and what its agents see co
   assert.equal((await logged(coordinator, "worker.lost"))["cause"], "SIGKILL");
   await logged(agent, "stream.connected", 2);
   process.kill(await worker(2), "SIGSTOP");
-  assert.match(String((await logged(coordinator, "worker.lost", 2))["cause"]), /did not answer for 10 s/);
+  assert.match(
+    String((await logged(coordinator, "worker.lost", 2))["cause"]),
+    /killed after 10 s without a response/,
+  );
   await logged(agent, "stream.connected", 3);
 
   await web.stop();
@@ -79,7 +82,7 @@ test("heartbeats that tell nothing new keep an agent; a worker neither speaks fo
   assert.ok(!quiet.events.some(({ wasWelcomed }) => wasWelcomed === true));
 
   coordinator.signal("SIGSTOP");
-  await quiet.event(({ error }) => /coordinator has been silent/.test(JSON.stringify(error)));
+  await quiet.event(({ error }) => /No message from the coordinator/.test(JSON.stringify(error)));
   const pid = await worker();
   await coordinator.kill();
   await until(() => identify(pid) === null, "the worker has ended");
@@ -117,7 +120,7 @@ test("a worker keeps only so much for a coordinator that stands still", async (t
   await until(() => Promise.race([answerTo(open()), sleep(500, null)]), "a new stream is refused", 20_000);
   early.write(message);
 
-  assert.match(await answerTo(early), /behind with reading/);
+  assert.match(await answerTo(early), /overloaded and cannot keep up/);
   session.destroy();
   coordinator.signal("SIGCONT");
   await until(
@@ -132,7 +135,7 @@ for (const workers of [0, 1]) {
 
     await (await startAgent("killed")).kill();
 
-    assert.equal((await logged(coordinator, "agent.lost"))["cause"], "the stream broke");
+    assert.equal((await logged(coordinator, "agent.lost"))["cause"], "the connection was lost");
     (await startAgent("stopped")).signal("SIGTERM");
     assert.equal((await logged(coordinator, "agent.lost", 2))["cause"], "the agent stopped");
   });

@@ -24,7 +24,7 @@ type Status = {
 /** A segment of the log and what stays free beside it, and some more. */
 const DISK_MIB = 64;
 const FULL =
-  /^Its disk is full since \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC: Cannot extend the log in ".*data": \d+ bytes are free, \d+ are needed/;
+  /^Disk full since \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC: Cannot extend the log in ".*data": [\d.]+ \w+ free, [\d.]+ \w+ needed/;
 
 test("a member whose disk is full is shown with that, wherever one asks, until there is room", async (t) => {
   // Each new leadership learns of it anew, and tells of it again.
@@ -58,7 +58,11 @@ test("a member whose disk is full is shown with that, wherever one asks, until t
   // On a busy machine another one may lead by now.
   const leading = await tier.leader();
   const words = (await problemsOf(tier, leading.id)).find(({ subject }) => subject === "coordinators");
-  assert.match(words?.message ?? "", /is there, but does not take part .*disk-full/);
+  assert.match(words?.message ?? "", /is running but has been unavailable since .*disk full/);
+  assert.match(
+    (await tier.ask(leading.id, "status")).out,
+    new RegExp(`Coordinator ${follower.id} has a full disk\\.`),
+  );
   const metrics = await (await fetch(`http://${leading.http}/metrics`)).text();
   assert.match(
     metrics,
@@ -99,14 +103,15 @@ test("with the disks of a majority full nobody leads, and each of them says that
     );
     assert.match(
       problem.message,
-      new RegExp(`Coordinator "${id}" itself takes no part. Its disk is full since`),
+      new RegExp(`coordinator "${id}" cannot take part in elections. Disk full since`),
     );
     assert.match(problem.hint, /Free space/);
+    assert.match((await tier.ask(id, "status")).out, new RegExp(`Coordinator ${id} has a full disk\\.`));
     const { out } = await tier.ask(id, "coordinators", "list", "--stale", "-o", "wide");
     assert.match(out, new RegExp(`${id} +\\w+ +disk-full`));
     // Until its write has hung for an election timeout, the other one still confirms a leader.
     await eventually(`${id} warns that its answer may be old`, async () =>
-      /Its disk is full since/.test((await tier.ask(id, "coordinators", "list")).err),
+      /Disk full since/.test((await tier.ask(id, "coordinators", "list")).err),
     );
   }
 

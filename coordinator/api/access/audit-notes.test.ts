@@ -11,7 +11,7 @@ test("nobody hides somebody else's refusal behind many of their own", async () =
   const { clock, replica, notes, logged } = await scene();
   const refuse = (by: string, what: string) => notes.add({ by, what, why: "", isRefused: true });
 
-  for (let at = 0; at < 5_000; at++) refuse(`page of somebody else at 10.0.0.${at % 200}`, `GET /${at}`);
+  for (let at = 0; at < 5_000; at++) refuse(`another website at 10.0.0.${at % 200}`, `GET /${at}`);
   for (let at = 0; at < 30; at++) refuse("guest at 127.0.0.1", `disable ${at}`);
   refuse('token "viewer" at 127.0.0.1', "setNodeIntent web/a:1");
   await clock.advance(60_000);

@@ -80,3 +80,18 @@ test("what was counted for a trigger leaves with it, and does not come back with
   assert.deepEqual(before, ["first"]);
   assert.deepEqual(await counted(), []);
 });
+
+test("a lost agent has a heartbeat age on a coordinator that has no session with it", async () => {
+  const replica = machineReplica(systemClock);
+  const agents = new Map([["a1", { id: "a1", state: "lost", sinceMs: 1_000 }]]);
+  const { registry } = createMetrics({
+    replica: { ...replica, state: { ...replica.state, agents } },
+    version: "1",
+    fleet: { sessions: () => [] },
+    clock: { wallMs: () => 7_201_000 },
+  } as unknown as ControlContext);
+
+  const text = await registry.getSingleMetricAsString("clusterduck_agent_heartbeat_age_seconds");
+
+  assert.match(text, /\{agent="a1"\} 7200$/);
+});

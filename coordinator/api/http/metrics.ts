@@ -157,6 +157,9 @@ function addTierGauges(registry: Registry, context: ControlContext): void {
     ["agent"],
     (self) => {
       self.reset();
+      // A lost agent has no session after an hour or a restart, and its alert must keep firing.
+      for (const { id, state, sinceMs } of replica.state.agents.values())
+        if (state === "lost") self.set({ agent: id }, Math.max(0, clock.wallMs() - sinceMs) / 1000);
       for (const { id, lastHeartbeatMs } of fleet.sessions()) {
         self.set({ agent: id }, (clock.monotonicMs() - lastHeartbeatMs) / 1000);
       }

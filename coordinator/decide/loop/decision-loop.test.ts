@@ -199,7 +199,7 @@ test("beside an agent it looks only when there is doubt, and goes on while the n
   assert.deepEqual(bench.probes, [NODE]);
   for (const consecutive of [2, 3]) bench.agentSees(TIMED_OUT, consecutive);
   await bench.clock.advance(50);
-  assert.match(bench.loop.holdOf(NODE), /waiting for the coordinator's own probe \(0 of 3\)/);
+  assert.match(bench.loop.holdOf(NODE), /waiting for the coordinator probe \(0 of 3 failures\)/);
   for (const consecutive of [1, 2, 3]) bench.ownSees(TIMED_OUT, consecutive);
   await bench.clock.advance(20);
 

@@ -54,7 +54,7 @@ test("nobody votes for another coordinator", () => {
 
   assert.throws(() => decodeVote(wire, "c3"), {
     code: "INVALID_ARGUMENT",
-    message: /"c3" sends a vote of "c2"/,
+    message: /"c3" sent a vote in the name of "c2"/,
   });
 });
 
