@@ -222,7 +222,7 @@ test("with three coordinators two must agree, and old votes do not count for a n
   }
   fail(it, 10_000);
   assert.equal(it.until(11_000), null);
-  assert.match(it.explain(11_000).tally, /no quorum: 1 down, 0 degraded, 1 healthy of 3/);
+  assert.match(it.explain(11_000).tally, /no quorum: 1 down, 0 degraded and 1 healthy of 3 votes/);
 
   it.decider.vote(NODE, voted("down", 7), 11_000);
   assert.equal(it.until(11_500), null);

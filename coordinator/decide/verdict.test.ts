@@ -82,7 +82,7 @@ test("a process that exited is down for certain, on the agent's word alone", () 
 
   assert.equal(verdict.state, "down");
   assert.equal(verdict.isConclusive, true);
-  assert.match(verdict.rule, /process exited and its port is closed, seen by local/);
+  assert.match(verdict.rule, /process exited and its port is closed, reported by local/);
 });
 
 test("an answer after the exit refutes it: a supervisor has restarted the service", () => {
@@ -326,7 +326,7 @@ test("a rule never says that nobody has looked at what has answered", () => {
     judged([{ role: "local", sees: PASSED, ...word }], { isLocalExpected: false }).rule;
 
   assert.equal(judged([]).rule, "not checked yet");
-  assert.equal(rule({ times: 1 }), "agent local: passed 1 of 2");
+  assert.equal(rule({ times: 1 }), "agent local: passed 1 of the required 2 times");
   assert.equal(rule({ isAway: true }), "agent local is disconnected; last result: passed 3 times in a row");
   assert.equal(
     rule({ ageMs: 60_000 }),

@@ -24,7 +24,7 @@ test("nobody hides somebody else's refusal behind many of their own", async () =
     [["setNodeIntent web/a:1", 1]],
   );
   assert.ok(logged.includes('token "viewer" at 127.0.0.1'));
-  assert.deepEqual([all("page"), all("guest")], [5_000, 30]);
+  assert.deepEqual([all("another website"), all("guest")], [5_000, 30]);
   assert.ok(refusals.length < 130, `${refusals.length} lines`);
 });
 
