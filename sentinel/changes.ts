@@ -2,9 +2,10 @@
 import { messageOf } from "../common/errors.js";
 import { OK } from "./answer.js";
 import type { Answer } from "./answer.js";
+import type { Endpoint, Instance, Watched } from "./known-clusters.js";
 import { isMatch } from "./pattern.js";
 import { NO_SUCH_MASTER, cannotSet } from "./questions.js";
-import { primaryRecord } from "./records.js";
+import { DEFAULT_PRIORITY, primaryRecord } from "./records.js";
 import type { InstanceRecord, View } from "./records.js";
 import type { ChangeName } from "./syntax.js";
 
@@ -16,8 +17,16 @@ const FAILOVER_REPLIES = {
 
 /** Executes the commands of authenticated clients. */
 export interface Operations {
-  /** Switches over to a replica, and resolves when that is complete. `from` is the client's address. @throws ClusterduckError */
-  failOver(cluster: string, from: string): Promise<keyof typeof FAILOVER_REPLIES>;
+  /**
+   * Switches over to the first of `candidates` that can be promoted, and resolves when that is complete.
+   * @param from The client's address.
+   * @throws ClusterduckError
+   */
+  failOver(
+    cluster: string,
+    candidates: readonly Endpoint[],
+    from: string,
+  ): Promise<keyof typeof FAILOVER_REPLIES>;
   /** Checks the nodes of these clusters immediately. */
   lookAgain(clusters: readonly string[]): void;
 }
@@ -39,10 +48,18 @@ export async function change(
   if (!args.every((option) => /^coordinated$/i.test(option)))
     return { error: "ERR Unknown failover option specified" };
   try {
-    return FAILOVER_REPLIES[await operations.failOver(target, from)];
+    return FAILOVER_REPLIES[await operations.failOver(target, candidatesOf(cluster), from)];
   } catch (thrown) {
     return { error: `ERR ${messageOf(thrown)}` };
   }
+}
+
+/** As in Sentinel, the lowest `replica-priority` comes first, and 0 means "never promote". */
+function candidatesOf({ replicas }: Watched): readonly Endpoint[] {
+  const priorityOf = ({ info }: Instance): number => info?.priority ?? DEFAULT_PRIORITY;
+  return replicas
+    .filter((replica) => priorityOf(replica) > 0)
+    .toSorted((left, right) => priorityOf(left) - priorityOf(right));
 }
 
 const SET_OPTIONS = new Set([

@@ -37,7 +37,7 @@ export type InstanceRecord = { readonly record: Readonly<Record<string, string>>
 
 /** clusterduck has no such settings. Clients that parse them get Sentinel's defaults. */
 const UNUSED_SETTINGS = { "failover-timeout": 180_000, "parallel-syncs": 1 };
-const DEFAULT_PRIORITY = 100;
+export const DEFAULT_PRIORITY = 100;
 
 export function primaryRecord(cluster: Watched, view: View): InstanceRecord {
   return toRecord({

@@ -125,6 +125,17 @@ test("a request does not fail because a replica was slow to respond once", async
   assert.equal((await checked).wouldPromote, REPLICA);
 });
 
+test("an agent that cannot see the Redis process is said to delay a failover, not to cause one", async () => {
+  const { world, configure, readiness } = await setUp();
+  world.isProcessVisible = false;
+
+  const { items } = await readiness.check(await configure("auto"));
+
+  const item = items.find(({ check }) => check === "busy-detection");
+  assert.match(item?.message ?? "", /a hung primary is replaced only after busy_timeout \(30s\)$/);
+  assert.match(item?.hint ?? "", /lower failover_policy\.busy_timeout$/);
+});
+
 async function setUp() {
   const clock = new VirtualClock({ turns: 1 });
   const replica = machineReplica(clock);
@@ -148,14 +159,15 @@ async function setUp() {
   const world = {
     isEligible: true,
     isConnected: true,
+    isProcessVisible: true,
     fencing: "agent" as Assessment["nodes"][number]["fencing"],
     uninspected: [] as Inspection["uninspected"],
     /** For each inspection, whether it probed denied commands too. */
     inspections: [] as boolean[],
   };
   const assess = async (): Promise<Assessment> => {
-    const { isEligible, fencing } = world;
-    const node = { isProcessVisible: true, ineligibleBecause: "first sync" };
+    const { isEligible, fencing, isProcessVisible } = world;
+    const node = { isProcessVisible, ineligibleBecause: "first sync" };
     return {
       primary: PRIMARY,
       wouldPromote: isEligible ? REPLICA : null,

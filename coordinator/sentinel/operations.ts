@@ -2,6 +2,7 @@ import { create } from "@bufbuild/protobuf";
 
 import { ClusterduckError } from "../../common/errors.js";
 import type { BoundService, ServiceHandlers } from "../../common/grpc/service.js";
+import { parseAddress } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { PromoteNodeRequestSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -25,7 +26,7 @@ export function operationsOf({
 }): Operations {
   const promote = control.handlers["promoteNode"] as Promote;
   return {
-    failOver: async (cluster, from) => {
+    failOver: async (cluster, candidates, from) => {
       if (failoverUnderWay(state, cluster) !== undefined) return "inProgress";
       const name = "client of Redis Sentinel";
       const who = { role: "operator", clusters: [cluster], name, from } as const;
@@ -35,8 +36,12 @@ export function operationsOf({
         identity: null,
         who,
       };
-      for (const node of clusterNodes(state, cluster)) {
-        if (node.role !== "replica" || heldStateOf(node) !== "healthy") continue;
+      for (const { host, port } of candidates) {
+        const node = clusterNodes(state, cluster).find(({ addr }) => {
+          const address = parseAddress(addr);
+          return address.kind === "tcp" && address.host === host && address.port === port;
+        });
+        if (node?.role !== "replica" || heldStateOf(node) !== "healthy") continue;
         try {
           await promote(create(PromoteNodeRequestSchema, { node: { cluster, addr: node.addr } }), call);
           return "done";
