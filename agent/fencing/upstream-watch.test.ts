@@ -10,7 +10,7 @@ import { UpstreamWatch } from "./upstream-watch.js";
 type Primary = string | ConnectionError;
 
 const REFUSED = new ConnectionError("socket", "refused", { code: "ECONNREFUSED" });
-const HUNG_UP = new ConnectionError("closed", "the service closed the connection");
+const HUNG_UP = new ConnectionError("closed", "the server closed the connection");
 const UNREACHABLE = new ConnectionError("socket", "no route", { code: "EHOSTUNREACH" });
 
 function watched(first: Primary, memory: FencingMemory = { runId: "" }) {

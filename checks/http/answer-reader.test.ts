@@ -169,7 +169,10 @@ test("headers may end with the connection, for want of an empty line", () => {
   const { status, isReusable } = read([Buffer.from("HTTP/1.0 200 OK\r\n")], { isClosed: true });
 
   assert.deepEqual([status, isReusable], [200, false]);
-  assert.match(read([Buffer.from("HTTP/1.0 200 OK\r\nno\r\n")], { isClosed: true }).problem, /no header/);
+  assert.match(
+    read([Buffer.from("HTTP/1.0 200 OK\r\nno\r\n")], { isClosed: true }).problem,
+    /invalid HTTP header/,
+  );
 });
 
 test("an answer cut short by a close has not ended", () => {
@@ -182,17 +185,18 @@ test("what is no answer is refused, however it is cut, and without waiting for m
   const ok = "HTTP/1.1 200 OK\r\n";
   const bad: Readonly<Record<string, RegExp>> = {
     "SSH-2.0-OpenSSH_9.2\r\n": /^ProtocolError: .*not HTTP/,
-    "ICY 200 OK\r\n\r\n": /^ProtocolError: the answer begins/,
+    "ICY 200 OK\r\n\r\n": /^ProtocolError: invalid HTTP status line/,
     "HTTP/1.1 abc\r\n\r\n": /^ProtocolError/,
     "HTTP/1.1 101 Switching\r\nUpgrade: x\r\n\r\n": /^ProtocolError/,
-    [`${ok}no colon\r\n\r\n`]: /^ProtocolError: .*no header/,
-    [`${ok}Content-Length: 3\r\nContent-Length: 4\r\n\r\nabcd`]: /^ProtocolError: Content-Length/,
-    [`${ok}Content-Length: -3\r\n\r\n`]: /^ProtocolError: Content-Length/,
-    [`${ok}Content-Length: 3, 4\r\n\r\nabcd`]: /^ProtocolError: Content-Length is " 4" and 3/,
-    [`${ok}Content-Length: ${"9".repeat(20)}\r\n\r\n`]: /^ProtocolError: Content-Length/,
-    [`${ok}Transfer-Encoding: chunked\r\n\r\nxyz\r\n`]: /^ProtocolError: a chunk/,
-    [`${ok}Transfer-Encoding: chunked\r\n\r\n1\r\nabc0\r\n\r\n`]: /^ProtocolError: a chunk/,
-    [`${ok}Content-Length: 1\r\n\r\nab`]: /^ProtocolError: .*more than its answer/,
+    [`${ok}no colon\r\n\r\n`]: /^ProtocolError: invalid HTTP header/,
+    [`${ok}Content-Length: 3\r\nContent-Length: 4\r\n\r\nabcd`]: /^ProtocolError: invalid Content-Length/,
+    [`${ok}Content-Length: -3\r\n\r\n`]: /^ProtocolError: invalid Content-Length/,
+    [`${ok}Content-Length: 3, 4\r\n\r\nabcd`]:
+      /^ProtocolError: invalid Content-Length: " 4" \(an earlier header has 3\)/,
+    [`${ok}Content-Length: ${"9".repeat(20)}\r\n\r\n`]: /^ProtocolError: invalid Content-Length/,
+    [`${ok}Transfer-Encoding: chunked\r\n\r\nxyz\r\n`]: /^ProtocolError: invalid chunked encoding/,
+    [`${ok}Transfer-Encoding: chunked\r\n\r\n1\r\nabc0\r\n\r\n`]: /^ProtocolError: invalid chunked encoding/,
+    [`${ok}Content-Length: 1\r\n\r\nab`]: /^ProtocolError: .*extra data after the response/,
     [`${ok}X: ${"y".repeat(20_000)}\r\n\r\n`]: /^HeadersTooLargeError/,
   };
   for (const [text, expected] of Object.entries(bad)) {

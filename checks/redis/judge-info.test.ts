@@ -74,7 +74,7 @@ test("INFO and ROLE tell the states of a server apart", () => {
     [{ info: { min_slaves_good_slaves: 0 } }, "degraded/notWritable"],
     [{ info: { paused_actions: "write" } }, "degraded/notWritable"],
     [{ info: { connected_clients: 5, maxclients: 5 } }, "degraded/connectionLimit"],
-    [{ options: { require_role: "replica" } }, "it is a primary, and the check asks for a replica"],
+    [{ options: { require_role: "replica" } }, "it is a primary, and the health check requires a replica"],
     [
       {
         role: lost,
@@ -161,7 +161,7 @@ test("a replica that refuses a write is well, and says why it serves nothing her
 
   assert.equal(found.outcome, "passed");
   assert.equal(found.facts?.["role"], "replica");
-  assert.match(found.facts?.["standby"] ?? "", /^it refuses writes \(READONLY/);
+  assert.match(found.facts?.["standby"] ?? "", /^it rejects writes \(READONLY/);
 });
 
 test("error replies have the meaning of their first word", () => {

@@ -155,7 +155,7 @@ test("a late reply cancels the miss, counts as slow, and nothing fails", async (
   assert.deepEqual([...new Set(seen().map((report) => report.observation.outcome))], ["passed"]);
   const [first] = seen();
   assert.ok(first?.observation.outcome === "passed");
-  assert.match(first.observation.warnings?.join() ?? "", /slow: answered after 600 ms/);
+  assert.match(first.observation.warnings?.join() ?? "", /slow: the response took 600 ms/);
 });
 
 test("one lost request is not a miss when a standby connection is answered", async () => {
@@ -172,7 +172,7 @@ test("one lost request is not a miss when a standby connection is answered", asy
   const remarks = seen().flatMap((report) =>
     report.observation.outcome === "passed" ? (report.observation.warnings ?? []) : [],
   );
-  assert.match(remarks.join(), /slow: an earlier look is unanswered for 1[23]\d ms/);
+  assert.match(remarks.join(), /slow: an earlier check has had no response for 1[23]\d ms/);
   assert.equal(service.aborted, 1);
 });
 
@@ -203,7 +203,7 @@ test("a reply that waits in the socket when the timeout passes wins", async () =
   assert.equal(expired, 1);
   const [first] = seen();
   assert.ok(first?.observation.outcome === "passed");
-  assert.match(first.observation.warnings?.join() ?? "", /slow: answered after 1\d\d\d ms/);
+  assert.match(first.observation.warnings?.join() ?? "", /slow: the response took 1\d\d\d ms/);
 });
 
 test("a refusal is looked at again 100 ms later, then at the fast interval until fall", async () => {
@@ -543,7 +543,7 @@ test("runOnce() looks on a connection of its own and changes no counters", async
   await clock.advance(310);
   const observation = await silent;
   assert.ok(observation.outcome === "failed" && observation.reason === "timedOut");
-  assert.equal(observation.detail, "no answer within 300 ms");
+  assert.equal(observation.detail, "no response within 300 ms");
 
   service.broken = new Error("no such option");
   assert.equal((await schedule.runOnce(node, fakeCheckConfig())).outcome, "inconclusive");
@@ -612,7 +612,7 @@ test("a busy observer looks less often at what passes steadily, until it is well
   echoMs = 400;
   await clock.advance(20_000);
   assert.equal(schedule.selfDoubt().level, 3);
-  assert.equal(schedule.selfDoubt().cause, "echo on loopback after 400 ms");
+  assert.equal(schedule.selfDoubt().cause, "the loopback self-test took 400 ms");
   service.startedMs.length = 0;
   await clock.advance(40_000);
   assert.ok(
@@ -647,7 +647,7 @@ test("evidence of an exit goes with the first refusal, or follows as soon as it 
   const processWatcher = {
     watch: () => {},
     relearn: () => {},
-    evidence: () => ({ state, detail: "process 7 has exited and nobody listens" }),
+    evidence: () => ({ state, detail: "process 7 exited, and nothing is listening" }),
     close: () => {},
   };
   const setup = await setUpPassing({ everyMs: 10_000 }, { processWatcher });
@@ -663,7 +663,7 @@ test("evidence of an exit goes with the first refusal, or follows as soon as it 
   assert.equal(told?.hasProcessExited, true);
   assert.equal(told.consecutive, 1);
   assert.ok(told.observation.outcome === "failed");
-  assert.equal(told.observation.detail, "refused; process 7 has exited and nobody listens");
+  assert.equal(told.observation.detail, "refused; process 7 exited, and nothing is listening");
 
   state = "running";
   await clock.advance(110);

@@ -15,11 +15,16 @@ function stepTimes(times: number, signs: DoubtSigns, from = NO_DOUBT): SelfDoubt
 
 test("being late makes patient, a step at a time; hearing nobody makes abstain at once", () => {
   const signs: readonly [Partial<DoubtSigns>, RegExp, first: number, most: number][] = [
-    [{ loopDelayP99Ms: 51 }, /event loop late by 51 ms/, 1, 3],
+    [{ loopDelayP99Ms: 51 }, /event loop delay 51 ms/, 1, 3],
     [{ cpuPressure: 75, loopDelayP99Ms: 40 }, /CPU pressure 75 %/, 1, 3],
-    [{ canaryMs: 300 }, /echo on loopback after 300 ms/, 1, 3],
-    [{ canaryMs: Infinity }, /no echo on loopback/, ABSTAIN_LEVEL, ABSTAIN_LEVEL],
-    [{ massLoss: "lost 3 of 5 hosts at once" }, /lost 3 of 5 hosts at once/, ABSTAIN_LEVEL, ABSTAIN_LEVEL],
+    [{ canaryMs: 300 }, /the loopback self-test took 300 ms/, 1, 3],
+    [{ canaryMs: Infinity }, /the loopback self-test got no response/, ABSTAIN_LEVEL, ABSTAIN_LEVEL],
+    [
+      { massLoss: "3 of 5 hosts stopped responding at the same time" },
+      /3 of 5 hosts stopped responding at the same time/,
+      ABSTAIN_LEVEL,
+      ABSTAIN_LEVEL,
+    ],
   ];
   for (const [sign, cause, first, most] of signs) {
     const once = stepSelfDoubt(NO_DOUBT, { ...CALM, ...sign });
@@ -38,7 +43,7 @@ test("it decays a step at a time, keeps the cause while any is left, and forgets
 
   const calmer = stepSelfDoubt(doubtful, CALM);
   assert.equal(calmer.level, 3);
-  assert.equal(calmer.cause, "no echo on loopback");
+  assert.equal(calmer.cause, "the loopback self-test got no response");
   assert.deepEqual(stepTimes(9, CALM, doubtful), { level: 0, cause: "", loopDelayP99Ms: 2, cpuPressure: 10 });
 });
 
@@ -86,7 +91,7 @@ test("more than half of at least four hosts falling silent within ten seconds is
   fail(losses, "2/0", 1_500, "refused");
   assert.equal(losses.massLoss(2_000), null);
   fail(losses, "2/0", 1_500);
-  assert.equal(losses.massLoss(2_000), "lost 3 of 4 hosts at once");
+  assert.equal(losses.massLoss(2_000), "3 of 4 hosts stopped responding at the same time");
   assert.equal(losses.massLoss(20_000), null);
 });
 
@@ -105,7 +110,7 @@ test("one dead host with many services, a dead zone of several, or three hosts i
   for (const host of [0, 1, 2]) fail(zoned, `${host}/0`, 1_000);
   assert.equal(zoned.massLoss(1_100), null);
   fail(zoned, "3/0", 1_050);
-  assert.equal(zoned.massLoss(1_100), "lost 4 of 5 hosts at once");
+  assert.equal(zoned.massLoss(1_100), "4 of 5 hosts stopped responding at the same time");
 
   const few = lossesOf([{ nodes: 1 }, { nodes: 1 }, { nodes: 1 }]);
   for (const host of [0, 1, 2]) fail(few, `${host}/0`, 1_000);

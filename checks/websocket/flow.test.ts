@@ -64,7 +64,7 @@ test("with skip_forward messages are passed over until one fits, and the wait re
   assert.equal(play(options, [message("b"), message("c"), message("ab")]).result?.outcome, "passed");
   assert.equal(
     play(options, [message("b"), message("c")]).wait,
-    'no fitting message for step 1 of 1, 2 skipped: message is "c", expected it to match "^a"',
+    'step 1 of 1: timed out waiting for a matching message (2 skipped): message is "c", expected it to match "^a"',
   );
 });
 

@@ -35,5 +35,8 @@ test("certificates come from flags, then from Sentinel's client certificate, the
     key_file: "/c.key",
   });
   assert.throws(() => planTls(FILES, { tlsCert: "/x" }), /--tls-cert and --tls-key must be given together/);
-  assert.throws(() => planTls("tls-port 1\ntls-ca-cert-dir /ca", {}), /Cannot use tls-ca-cert-dir/);
+  assert.throws(
+    () => planTls("tls-port 1\ntls-ca-cert-dir /ca", {}),
+    /tls-ca-cert-dir in sentinel\.conf is not supported/,
+  );
 });

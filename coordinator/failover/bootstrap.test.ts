@@ -31,7 +31,7 @@ const CHOSEN: readonly (readonly [what: string, nodes: readonly ServerView[], ad
       "b",
       /already the primary when discovered/,
     ],
-    ["a server alone", [primary("a", 5)], "a", /only one with data/],
+    ["a server alone", [primary("a", 5)], "a", /only node with data/],
     ["an empty server alone", [primary("a")], "a", /already the primary when discovered/],
     ["several empty servers", [primary("a"), primary("b"), primary("c")], "a", /first of 3 empty servers/],
     [
@@ -40,8 +40,8 @@ const CHOSEN: readonly (readonly [what: string, nodes: readonly ServerView[], ad
       "a",
       /first of 2 empty servers/,
     ],
-    ["one that waits, and has the data", [waiting("a"), waiting("b", 3)], "b", /only one with data/],
-    ["one with data", [primary("a"), primary("b", 1), silent("c")], "b", /only one with data/],
+    ["one that waits, and has the data", [waiting("a"), waiting("b", 3)], "b", /only node with data/],
+    ["one with data", [primary("a"), primary("b", 1), silent("c")], "b", /only node with data/],
     [
       "one with data rather than an empty one with replicas",
       [primary("a"), replica("c", "a"), primary("b", 1)],
@@ -84,7 +84,7 @@ const OPEN: readonly (readonly [what: string, nodes: readonly ServerView[], prob
   ["a silent one may have the data", [primary("a"), silent("b")], /data may be on b \(refused\)/],
   ["one is still loading", [primary("a"), LOADING], /data may be on b \(it is loading/],
   ["all follow a stranger", [replica("a", "x"), replica("b", "x")], /they replicate from x$/],
-  ["all are of a Redis Cluster", [SHARD], /No node is a primary or a replica/],
+  ["all are of a Redis Cluster", [SHARD], /No node reports the role of primary or replica/],
 ];
 
 for (const [why, nodes, problem] of OPEN) {

@@ -248,7 +248,7 @@ test("a switchover needs one primary and a replica that is in sync", () => {
   assert.match(promote({ role: "other" }), /^refuse: b:1 is not a standalone/);
   assert.match(
     promote({ isLinkUp: true }, aServer("c:1", { role: "primary" })),
-    /^refuse: a:1 and c:1 are all primaries/,
+    /^refuse: a:1 and c:1 are each a primary/,
   );
   assert.equal(planned([healthy], { request: { ...request, addr: "a:1" } }), "wait");
   assert.match(planned([healthy, aServer("b:1", null)], { request }), /^refuse: b:1 does not respond/);

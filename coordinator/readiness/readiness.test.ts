@@ -61,7 +61,10 @@ test("an unguarded primary is reported until its agent can fence it again", asyn
 
   world.fencing = "noAgent";
   await clock.advance(8_000);
-  assert.match(problems().join(), /^The primary 10.0.0.1:6379 is unguarded .* not be replaced unattended$/);
+  assert.match(
+    problems().join(),
+    /^No fencing for the primary 10.0.0.1:6379: .* there is no automatic failover$/,
+  );
 
   world.fencing = "agent";
   await clock.advance(1_000);
@@ -79,7 +82,7 @@ test("an agent that has disconnected is reported as lost before its loss is comm
   world.isConnected = false;
   await clock.advance(1_000);
 
-  assert.match(problems().join(), /agent a1 is lost or hung/);
+  assert.match(problems().join(), /agent a1 is disconnected or hung/);
 });
 
 test("a server problem is reported with the first inspection, and cleared within 10 s of its repair", async () => {

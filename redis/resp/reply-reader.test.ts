@@ -91,7 +91,7 @@ test("what no server may send is refused however it is cut: huge arrays, deep on
     "$abc\r\n": /^protocol/,
     "$2\r\nlong\r\n": /^protocol: .*length/,
     "+OK\rx": /^protocol/,
-    ["+".padEnd(70_000, "x")]: /^protocol: .*without an end/,
+    ["+".padEnd(70_000, "x")]: /^protocol: .*a line is too long/,
     "$999999999\r\n": /^tooLarge/,
   };
   for (const [text, expected] of Object.entries(bad)) {

@@ -104,7 +104,7 @@ test("a failed readiness item stops the adoption and leaves nothing behind, unle
 
   assert.notEqual(code, 0);
   assert.match(out, /failed +commands +REPLICAOF is renamed or disabled/);
-  assert.match(err, /No Sentinel was removed: the failover checklist failed for cache\n.*--force/);
+  assert.match(err, /Failover stays with the Sentinels: the failover checklist failed for cache\n.*--force/);
   assert.equal(await succeed(tier, "config", "show"), before);
   assert.equal(existsSync(saved), false);
   assert.notEqual(await sentinel.call("SENTINEL", "get-master-addr-by-name", "cache"), null);
@@ -195,7 +195,7 @@ longTest("a Sentinel that cannot be told keeps all of them in charge", async (t)
   assert.equal(code, 1);
   assert.match(
     err,
-    new RegExp(`^error: Sentinel 127.0.0.1:${other} does not answer: .*ECONNREFUSED.*\n.*SENTINEL RESET`),
+    new RegExp(`^error: Sentinel 127.0.0.1:${other} does not respond: .*ECONNREFUSED.*\n.*SENTINEL RESET`),
   );
   assert.notEqual(await asked.call("SENTINEL", "get-master-addr-by-name", "cache"), null);
 });

@@ -126,7 +126,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
     type: "info",
     answer: (asked, socket) =>
       /CLIENT|INFO|ROLE/.test(asked) ? socket.destroy() : redis({ other: "+PONG" })(asked, socket),
-    word: /only PING is judged/,
+    word: /only PING is checked/,
   },
   "redis/RedisDesktopManager 5270: a user without the right to INFO": {
     type: "info",
@@ -232,8 +232,8 @@ balancers:
       async () => (await readFile(join(tier.folder, file), "utf8").catch(() => "")).includes("127.0.0.1:81"),
       `${file} has the server that there is`,
     );
-  const { out } = await tier.eventually(["status"], (result) => /serves without gone/.test(result.out));
-  assert.match(out, /gone\.invalid:81: this host knows no such name/);
+  const { out } = await tier.eventually(["status"], (result) => /is running without gone/.test(result.out));
+  assert.match(out, /gone\.invalid:81: host name not found on this host/);
 });
 
 test("grpc-ecosystem/grpc-health-probe 2, hashicorp/consul 3959: a server without the health service is up", async (t) => {
@@ -252,7 +252,7 @@ test("grpc-ecosystem/grpc-health-probe 2, hashicorp/consul 3959: a server withou
   const seen = await runOnce(check);
 
   assert.equal(seen.outcome, "passed");
-  assert.match("warnings" in seen ? (seen.warnings?.join() ?? "") : "", /does not offer grpc\.health/);
+  assert.match("warnings" in seen ? (seen.warnings?.join() ?? "") : "", /does not implement grpc\.health/);
 });
 
 test("a healthy node that can no longer be judged stays in use, and status says why", async (t) => {
@@ -270,6 +270,8 @@ test("a healthy node that can no longer be judged stays in use, and status says 
   await admin.config("SET", "requirepass", "new");
   await admin.call("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes");
 
-  const { out } = await tier.eventually(["status"], (result) => /cannot judge it any more/.test(result.out));
+  const { out } = await tier.eventually(["status"], (result) =>
+    /is inconclusive, so the node stays/.test(result.out),
+  );
   assert.match(out, /stays healthy: NOAUTH/);
 });

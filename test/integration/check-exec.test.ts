@@ -70,7 +70,7 @@ test("exit 0 passes, 1 is degraded, anything else fails, with the end of the out
   const failed = await runOnce(script(t, "echo broken >&2; exit 7"));
   assert.deepEqual([summary(failed), detail(failed)], ["failed/exitCode", "exit code 7: broken"]);
   const killed = await runOnce(script(t, "kill -SEGV $$"));
-  assert.deepEqual([summary(killed), detail(killed)], ["failed/exitCode", "ended by SIGSEGV"]);
+  assert.deepEqual([summary(killed), detail(killed)], ["failed/exitCode", "killed by SIGSEGV"]);
 });
 
 test("the command sees the node and its own environment, and no other of this process's", async (t) => {
@@ -181,7 +181,7 @@ test("a name that this host does not allow is inconclusive, and so is one of Obj
     const seen = await runOnce(made);
 
     assert.equal(summary(seen), "inconclusive/internal");
-    assert.match(detail(seen), /it allows probe/);
+    assert.match(detail(seen), /defined: probe/);
   }
 });
 

@@ -103,7 +103,7 @@ test("a server without the health service is up, and a warning says what to do",
   const seen = await run(check(t, port));
 
   assert.equal(seen.outcome, "passed");
-  assert.match("warnings" in seen ? (seen.warnings?.join() ?? "") : "", /add that service/);
+  assert.match("warnings" in seen ? (seen.warnings?.join() ?? "") : "", /Add that service/);
 });
 
 test("a silent server times out, and overlapping runs each settle", async (t) => {

@@ -82,7 +82,10 @@ test("a module that hangs or ends its process is started again, and no node suff
   assert.deepEqual([summary(ended), summary(beside)], ["inconclusive/internal", "inconclusive/internal"]);
   assert.match(told(ended), /it ended with exit code 0/);
   for (const seen of [hung, behind])
-    assert.deepEqual([summary(seen), told(seen)], ["inconclusive/internal", 'extension "look": it hangs']);
+    assert.deepEqual(
+      [summary(seen), told(seen)],
+      ["inconclusive/internal", 'extension "look": it is not responding'],
+    );
 });
 
 test("a host whose configuration does not name the module says so", async () => {
@@ -92,5 +95,5 @@ test("a host whose configuration does not name the module says so", async () => 
   const seen = await runOnce(createModuleCheck(context));
 
   assert.equal(summary(seen), "inconclusive/internal");
-  assert.match(told(seen), /^this host has no check "mysql": add it to "extensions"/);
+  assert.match(told(seen), /^module "mysql" is not in agent\.extensions on this host/);
 });

@@ -94,9 +94,9 @@ test("a command that the server has renamed, or that does not fit its data, is n
   const primary = await server(t);
   await client(t, primary).call("LPUSH", "list", "1");
   const cases: readonly (readonly ["basic" | "info", string, JsonObject, RegExp])[] = [
-    ["info", renamed.addr, {}, /INFO is refused.*unknown command/],
-    ["info", renamed.addr, { require_role: "primary" }, /INFO is refused/],
-    ["basic", renamed.addr, { commands: [["SET", "x", "y"]] }, /only PING is judged.*unknown command/],
+    ["info", renamed.addr, {}, /the server rejects INFO.*unknown command/],
+    ["info", renamed.addr, { require_role: "primary" }, /the server rejects INFO/],
+    ["basic", renamed.addr, { commands: [["SET", "x", "y"]] }, /only PING is checked.*unknown command/],
     ["basic", primary.addr, { commands: [["PING"], ["GET", "list"]] }, /WRONGTYPE.*GET/],
     ["basic", primary.addr, { commands: [["GET"]] }, /wrong number of arguments/],
   ];
@@ -298,7 +298,7 @@ test("a hung server is told as one that does not reply, however often one looks:
 
   for (const seen of await Promise.all(looks)) {
     assert.equal(summary(seen), "failed/timedOut");
-    assert.match("detail" in seen ? seen.detail : "", /no reply/);
+    assert.match("detail" in seen ? seen.detail : "", /timed out waiting for a response/);
   }
 });
 
@@ -311,7 +311,7 @@ test("a password that new connections need, and the check does not have, is a wa
   await until(async () => {
     const seen = await run(made);
     assert.equal(summary(seen), "passed");
-    return "warnings" in seen && /new connections need a password/.test(seen.warnings?.join() ?? "");
+    return "warnings" in seen && /requires a password for new connections/.test(seen.warnings?.join() ?? "");
   }, "the warning came");
 });
 
@@ -331,7 +331,7 @@ test("wrong or missing credentials are inconclusive; right ones pass, from a fil
   assert.equal(summary(await run(check(t, "basic", redis.addr, limited))), "passed");
   const restricted = await run(check(t, "info", redis.addr, limited));
   assert.equal(summary(restricted), "passed");
-  assert.match(warningsOf(restricted), /INFO is refused.*NOPERM/);
+  assert.match(warningsOf(restricted), /the server rejects INFO.*NOPERM/);
   assert.equal(summary(await run(byFile)), "passed");
 
   await admin.call("CONFIG", "SET", "requirepass", "new");
@@ -346,7 +346,7 @@ test("wrong or missing credentials are inconclusive; right ones pass, from a fil
 test("a server that knows only the old password, or only the new one, passes, and the old one is told of", async (t) => {
   const redis = await server(t, { config: { requirepass: "old" } });
   const both = check(t, "basic", redis.addr, { password: ["new", "old"] });
-  assert.match(warningsOf(await run(both)), /still has an old password/);
+  assert.match(warningsOf(await run(both)), /still accepts an older one/);
 
   await client(t, redis, "old").call("CONFIG", "SET", "requirepass", "new");
 
@@ -359,7 +359,7 @@ test("a server that knows only the old password, or only the new one, passes, an
   await writeFile(byFile, "newest\nnew\n");
   assert.match(
     warningsOf(await run(check(t, "info", redis.addr, { password_file: byFile }))),
-    /old password/,
+    /still accepts an older one/,
   );
 });
 
@@ -369,7 +369,7 @@ test("a password that the server does not need is a warning", async (t) => {
   const seen = await run(check(t, "basic", redis.addr, { password: "needless" }));
 
   assert.equal(seen.outcome, "passed");
-  assert.match(seen.outcome === "passed" ? (seen.warnings?.join() ?? "") : "", /needs none/);
+  assert.match(seen.outcome === "passed" ? (seen.warnings?.join() ?? "") : "", /requires none/);
 });
 
 test("OOM and NOREPLICAS are degraded: not writable; a replica that refuses writes is well, and only a replica", async (t) => {

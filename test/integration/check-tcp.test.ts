@@ -145,7 +145,7 @@ test("TLS is verified, warns of a certificate that ends soon, and can be told no
 
   const soon = await run(check(t, addr, { tls: trusted, expect: "hello" }));
   assert.equal(summary(soon), "passed");
-  assert.match(soon.outcome === "passed" ? (soon.warnings ?? []).join() : "", /ends in [45] days/);
+  assert.match(soon.outcome === "passed" ? (soon.warnings ?? []).join() : "", /expires in [45] days/);
   const quiet = await run(check(t, addr, { tls: trusted, certificate_expiry_days: 3 }));
   assert.deepEqual([quiet.outcome, "warnings" in quiet], ["passed", false]);
   assert.equal(summary(await run(check(t, addr, { tls: true }))), "failed/tls");

@@ -37,9 +37,11 @@ test("status is clean while failover would work, and warns of revoked rights and
   assert.match(JSON.stringify(await problems()), new RegExp(`forbids REPLICAOF on ${replica.addr}`));
 
   await primary.stopAgent();
-  const { out } = await tier.eventually(["status"], (status) => status.out.includes("is unguarded"));
-  assert.match(out, new RegExp(`The primary ${primary.addr} is unguarded .*agent first is lost`));
-  assert.match(out, /would not be replaced\s+unattended/);
+  const { out } = await tier.eventually(["status"], (status) =>
+    status.out.includes("No fencing for the primary"),
+  );
+  assert.match(out, new RegExp(`No fencing for the primary ${primary.addr}: agent first is disconnected`));
+  assert.match(out, /there\s+is\s+no\s+automatic\s+failover/);
 });
 
 test("removing the primary's agent asks, switches over without losing a write, and refuses without a replica", async (t) => {
@@ -51,7 +53,7 @@ test("removing the primary's agent asks, switches over without losing a write, a
     tier.eventually(["agents", "list"], ({ out }) => new RegExp(`^${id} +lost`, "m").test(out));
 
   const connected = await answering("y");
-  assert.match(connected.err, /it is connected/);
+  assert.match(connected.err, /it is still connected/);
   await primary.stopAgent();
   await untilLost("first");
   const declined = await answering("n");

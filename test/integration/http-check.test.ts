@@ -244,12 +244,12 @@ test("endless headers are cut off", async (context) => {
 });
 
 for (const [what, start, detail] of [
-  ["silence", "", "no answer in time"],
-  ["trickled headers", "HTTP/1.1 200 OK\r\n", "no answer in time"],
+  ["silence", "", "connected, but timed out waiting for a response"],
+  ["trickled headers", "HTTP/1.1 200 OK\r\n", "connected, but timed out waiting for a response"],
   [
     "a trickled body",
     "HTTP/1.1 200 OK\r\ncontent-length: 1000\r\n\r\n",
-    /did not end in time, after \d+ bytes/,
+    /timed out after \d+ bytes? of the response body/,
   ],
 ] as const) {
   test(`${what} times out at the signal, and the connection goes with it`, async (context) => {
@@ -283,7 +283,7 @@ test("a TLS handshake that nobody answers times out at the signal", async (conte
   assert.deepEqual(gist(observation), {
     outcome: "failed",
     reason: "timedOut",
-    detail: "no connection in time",
+    detail: "timed out while connecting",
   });
   await until(() => sockets.size === 0, "the connection is closed");
 });
@@ -475,7 +475,7 @@ test("a service that takes one connection at a time is left to its users, and th
   await until(async () => {
     const observation = await runOnce(check);
     const warnings = observation.outcome === "passed" ? (observation.warnings ?? []) : [];
-    return warnings.some((text) => text.includes("serves nobody else"));
+    return warnings.some((text) => text.includes("handles no other client"));
   }, "it was noticed");
 
   await until(() => server.sockets.size === 0, "nobody holds a connection");
@@ -545,7 +545,7 @@ test("a certificate that ends soon warns, or degrades when asked to", async (con
   const degraded = await run({ certificate_expiry_days: { warn: 30, degrade: 7 } });
   const silent = await run({ certificate_expiry_days: 2 });
 
-  assert.match(warned.outcome === "passed" ? String(warned.warnings) : "", /certificate ends in 4 days/);
+  assert.match(warned.outcome === "passed" ? String(warned.warnings) : "", /certificate expires in 4 days/);
   assert.equal(degraded.outcome === "degraded" && degraded.reason, "certificateExpiry");
   assert.equal(silent.outcome === "passed" && silent.warnings, undefined);
 });

@@ -79,7 +79,7 @@ test("a slow script gets its reply through HAProxy, and its server is degraded b
   assert.equal(reply, 1);
   await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
   const events = await succeed(tier, "events", "-o", "json");
-  assert.match(events, /info: busy \(no reply/);
+  assert.match(events, /info: busy \(timed out while the Redis process was running/);
   assert.doesNotMatch(events, /(healthy|degraded) → down/);
   await connectTo(t, port, first);
 });

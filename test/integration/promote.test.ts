@@ -38,7 +38,7 @@ balancers:
   const preview = await succeed(tier, "nodes", "promote", "cache", second.addr, "--dry-run");
   assert.match(
     preview,
-    new RegExp(`^${second.addr} would be the primary of cache in place of ${first.addr}\\. Writes wait`),
+    new RegExp(`^${second.addr} would replace ${first.addr} as the primary of cache\\. Writes would pause`),
   );
   assert.doesNotMatch((await tier.duckctl("failovers", "list")).out, / done /);
   for (const next of [second, third, first]) {
@@ -47,7 +47,7 @@ balancers:
     const out = await succeed(tier, "nodes", "promote", "cache", next.addr);
     assert.match(
       out,
-      new RegExp(`^${next.addr} is the primary of cache now, in place of .*waited for \\d+ ms\n$`),
+      new RegExp(`^${next.addr} is now the primary of cache, replacing .*paused for \\d+ ms\n$`),
     );
     await writer.more(200);
   }

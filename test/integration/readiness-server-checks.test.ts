@@ -157,7 +157,10 @@ test("mixed persistence and obstacles to a backup are advice", async (t) => {
 
   const { items } = await check([durable, volatile], {}, { policy: { maxBackupBytes: 10_000_000 } });
 
-  assert.match(only(items, "persistence").message, new RegExp(`off on ${volatile.addr} but on elsewhere`));
+  assert.match(
+    only(items, "persistence").message,
+    new RegExp(`off on ${volatile.addr} but enabled on other nodes`),
+  );
   const [size, stale] = items.filter(({ check: name }) => name === "backups");
   assert.match(size?.message ?? "", new RegExp(`on ${durable.addr} is larger than max_backup_size`));
   assert.match(stale?.message ?? "", new RegExp(`^replica-serve-stale-data is "no" on ${volatile.addr}`));

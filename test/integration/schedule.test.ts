@@ -189,7 +189,7 @@ test(
 
     const told = seen.find(({ report }) => report.hasProcessExited);
     assert.ok(told?.report.observation.outcome === "failed");
-    assert.match(told.report.observation.detail, /process \d+ has exited and nobody listens/);
+    assert.match(told.report.observation.detail, /process \d+ exited, and nothing is listening/);
   },
 );
 
@@ -295,7 +295,7 @@ const LATENESS_MS = 14;
 
 const isSlow = ({ report: { observation } }: Observed): boolean =>
   observation.outcome === "passed" &&
-  (observation.warnings ?? []).some((words) => words.startsWith("slow: answered after"));
+  (observation.warnings ?? []).some((words) => words.startsWith("slow: the response took"));
 
 test("an observer that stalls while 300 replies wait believes no timeout", async () => {
   const checks = Array.from({ length: 300 }, (_, index) =>

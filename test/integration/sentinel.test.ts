@@ -65,7 +65,7 @@ test("questions are answered as Sentinel answers them, and subscribers hear of t
   await assert.rejects(sentinel("replicas", "other"), /^ReplyError: ERR No such master with that name$/);
   await assert.rejects(
     sentinel("failover", "cache"),
-    /^ReplyError: NOPERM SENTINEL FAILOVER needs a password/,
+    /^ReplyError: NOPERM SENTINEL FAILOVER requires authentication/,
   );
   assert.match(String(await sentinel("ckquorum", "cache")), /^OK 1 usable Sentinels\. /);
   assert.deepEqual(await sentinel("is-master-down-by-addr", "127.0.0.1", String(old.port), "0", "*"), [
@@ -87,7 +87,7 @@ test("questions are answered as Sentinel answers them, and subscribers hear of t
   );
   assert.match(await inline(port, "PING"), /^\+PONG\r\n$/);
   assert.match(await inline(port, "*2\r\n$5\r\nHELLO\r\n$1\r\n3"), /^%6\r\n\$6\r\nserver/);
-  assert.match(await inline(port, `PSUBSCRIBE ${"*".repeat(201)}`), /^-ERR Too much to remember/);
+  assert.match(await inline(port, `PSUBSCRIBE ${"*".repeat(201)}`), /^-ERR Too many subscriptions/);
   assert.match(await inline(port, `*1\r\n$99999\r\n${"a".repeat(99_999)}`), /^-ERR Protocol error/);
 
   await promote();
@@ -113,7 +113,7 @@ test("whoever knows the password may ask and have another primary lead, and it c
   assert.match(await talk("AUTH other first"), /^-WRONGPASS /);
   assert.match(await talk("HELLO 3 AUTH default first SETNAME a"), /^%6\r\n/);
   assert.match(await talk("SENTINEL set cache quorum 1"), /^\+OK/);
-  assert.match(await talk("SENTINEL set cache quorum 2"), /^-ERR Cannot set 'quorum' here: .*config edit/);
+  assert.match(await talk("SENTINEL set cache quorum 2"), /^-ERR Cannot set 'quorum': .*config edit/);
   assert.match(await talk("SENTINEL reset c*"), /^:1\r\n$/);
 
   writeFileSync(file, "first\nsecond\n");
@@ -177,7 +177,7 @@ test("an agent answers as the coordinators do, also when they are gone and it is
   const [beside] = (await sentinel("sentinels", "cache")) as readonly (readonly string[])[];
   assert.deepEqual(beside?.slice(2, 6), ["ip", "127.0.0.1", "port", String(coordinatorPort)]);
   assert.match(String(await sentinel("ckquorum", "cache")), /^OK 1 usable/);
-  await assert.rejects(sentinel("failover", "cache"), /NOPERM .*an agent only answers questions/);
+  await assert.rejects(sentinel("failover", "cache"), /NOPERM .*is not available on an agent/);
   await promote();
   await tells(next);
 

@@ -104,7 +104,7 @@ test("without a flow, the handshake and a ping are the check", async (context) =
   assert.deepEqual(gist(await makeCheck(context, mute.address).run(pinged.signal)), {
     outcome: "failed",
     reason: "timedOut",
-    detail: "no answer to the ping of step 1 of 1",
+    detail: "step 1 of 1: timed out waiting for a pong",
   });
 });
 
@@ -169,7 +169,7 @@ test("each way to refuse has its reason", async (context) => {
   assert.deepEqual(gist(closed), {
     outcome: "failed",
     reason: "closed",
-    detail: 'the server closed the session with code 1008 "go away"',
+    detail: 'the server closed the WebSocket with code 1008 "go away"',
   });
   assert.equal(
     await reasonOf(makeCheck(context, big.address, { ...expectAny, max_payload: "1KiB" })),
@@ -202,7 +202,7 @@ test("waiting in vain ends at the signal, says for what, and takes the connectio
   assert.equal(observation.outcome === "failed" && observation.reason, "timedOut");
   assert.match(
     observation.outcome === "failed" ? observation.detail : "",
-    /^no fitting message for step 1 of 1, \d+ skipped: tock is absent$/,
+    /^step 1 of 1: timed out waiting for a matching message \(\d+ skipped\): tock is absent$/,
   );
   await until(() => sockets.size === 0, "the connection is closed");
 });
@@ -223,7 +223,7 @@ test("a handshake that nobody answers times out at the signal", async (context) 
   assert.deepEqual(gist(observation), {
     outcome: "failed",
     reason: "timedOut",
-    detail: "no answer to the handshake",
+    detail: "timed out waiting for the WebSocket handshake",
   });
 });
 
@@ -313,7 +313,7 @@ test("over TLS the certificate must be for the URL's host, and its end is warned
   const right = await runOnce(makeCheck(context, address, { url: "wss://duck.test/", tls }));
   const wrong = await reasonOf(makeCheck(context, address, { url: "wss://goose.test/", tls }));
 
-  assert.match(right.outcome === "passed" ? String(right.warnings) : "", /certificate ends in 2 days/);
+  assert.match(right.outcome === "passed" ? String(right.warnings) : "", /certificate expires in 2 days/);
   assert.equal(wrong, "tls");
   assert.deepEqual(names, ["duck.test", "goose.test"]);
 });

@@ -55,7 +55,7 @@ export function aServer(
     addr,
     node: nodeRecord("cache", addr, { hasJoined: true }),
     status: status === null ? null : aStatus(status),
-    failure: status === null ? { kind: "silent", message: "no reply" } : null,
+    failure: status === null ? { kind: "silent", message: "no response" } : null,
     isRejectingWrites: false,
     respondedMs,
     probedMs: respondedMs,

@@ -45,7 +45,7 @@ export class SimulatedLine implements RedisLine {
 
   send(name: string, args: readonly string[]): Promise<Reply> {
     return new Promise((resolve, reject) => {
-      if (this.isEnded) return reject(new ConnectionError("closed", "the service closed the connection"));
+      if (this.isEnded) return reject(new ConnectionError("closed", "the server closed the connection"));
       this.#waiters.push({ resolve, reject });
       this.#up.send(() => this.#arrive(name, args));
     });
@@ -55,7 +55,7 @@ export class SimulatedLine implements RedisLine {
     if (this.isEnded) return;
     this.isEnded = true;
     for (const { reject } of this.#waiters.splice(0))
-      reject(why ?? new ConnectionError("closed", "the service closed the connection"));
+      reject(why ?? new ConnectionError("closed", "the server closed the connection"));
   }
 
   #arrive(name: string, args: readonly string[]): void {
