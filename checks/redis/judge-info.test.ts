@@ -195,7 +195,7 @@ test("one that was told to follow nobody is not said to have a primary", () => {
     infoOptions.parse({}),
   );
 
-  assert.match(found.outcome === "passed" ? "" : found.detail, /^is fenced until the coordinators/);
+  assert.match(found.outcome === "passed" ? "" : found.detail, /^fenced until the coordinators/);
 });
 
 test("the detail of a problem, which becomes the node's cause, stays true while the problem lasts", () => {

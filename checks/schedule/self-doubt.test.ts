@@ -16,7 +16,7 @@ function stepTimes(times: number, signs: DoubtSigns, from = NO_DOUBT): SelfDoubt
 test("being late makes patient, a step at a time; hearing nobody makes abstain at once", () => {
   const signs: readonly [Partial<DoubtSigns>, RegExp, first: number, most: number][] = [
     [{ loopDelayP99Ms: 51 }, /event loop delay 51 ms/, 1, 3],
-    [{ cpuPressure: 75, loopDelayP99Ms: 40 }, /CPU pressure 75 %/, 1, 3],
+    [{ cpuPressure: 75, loopDelayP99Ms: 40 }, /CPU pressure 75%/, 1, 3],
     [{ canaryMs: 300 }, /the loopback self-test took 300 ms/, 1, 3],
     [{ canaryMs: Infinity }, /the loopback self-test got no response/, ABSTAIN_LEVEL, ABSTAIN_LEVEL],
     [

@@ -58,7 +58,7 @@ export async function adopt(session: Session, options: AdoptOptions): Promise<vo
     // An invalid final configuration is refused before anything changes.
     await control.applyConfig({ yaml: final, isDryRun: true, ifRevision: config.revision }, call);
     if (options.isDryRun) {
-      io.err("Dry run: nothing was changed\n");
+      io.err("Nothing was done (--dry-run)\n");
       return;
     }
     await takeOver(session, { sentinels, saved, found, config, staged, final }, options);

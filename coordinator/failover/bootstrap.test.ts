@@ -79,7 +79,7 @@ const OPEN: readonly (readonly [what: string, nodes: readonly ServerView[], prob
   [
     "two have data",
     [primary("a", 5), primary("b", 1), primary("c")],
-    /^a \(5 keys\) and b \(1 key\) are primaries/,
+    /^Cannot choose a primary: a \(5 keys\) and b \(1 key\) are each a primary/,
   ],
   ["a silent one may have the data", [primary("a"), silent("b")], /data may be on b \(refused\)/],
   ["one is still loading", [primary("a"), LOADING], /data may be on b \(it is loading/],

@@ -233,7 +233,7 @@ test("the operator needs --force to promote a replica that has less than another
       request: { kind: "promote", addr: "b:1", isForced },
     });
 
-  assert.match(promote({ offset: 990 }, false), /^refuse: c:1 has 10 bytes that b:1 lacks/);
+  assert.match(promote({ offset: 990 }, false), /^refuse: c:1 has 10 bytes of writes that b:1 lacks/);
   assert.match(promote(EMPTY, false), /^refuse: c:1 has 100 keys, and b:1 has 0/);
   assert.equal(promote(EMPTY, true), "begin b:1");
 });
