@@ -68,6 +68,6 @@ agent: {id: a1, state_dir: agent, extensions: {memcached: ${EXAMPLES}/memcached.
       () => told.at(-1) === JSON.stringify({ cache: rest }),
       () => `the router knows: ${told.join(" ")}`,
     );
-    await assert.rejects(control.applyConfig({ yaml: yaml("{}") }), /url is missing: where the router/);
+    await assert.rejects(control.applyConfig({ yaml: yaml("{}") }), /url is missing: set it to the router/);
   },
 );

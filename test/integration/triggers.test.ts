@@ -226,7 +226,7 @@ test("a command whose directory is not there fails with the directory's name", a
   await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
   const [run] = await runsWhen(tier, ([newest]) => hasEnded(newest));
 
-  assert.match(run?.error ?? "", /Cannot run in cwd ".*\/none": there is no such directory/);
+  assert.match(run?.error ?? "", /Cannot run in cwd ".*\/none": no such directory/);
 });
 
 test("a run whose coordinator stops is ended, recorded, and not repeated after a restart", async (t) => {
@@ -242,6 +242,6 @@ test("a run whose coordinator stops is ended, recorded, and not repeated after a
   const [run] = await runsWhen(tier, ([newest]) => hasEnded(newest));
 
   assert.equal(run?.outcome, "failed");
-  assert.match(run?.error ?? "", /the coordinator is stopping/);
+  assert.match(run?.error ?? "", /clusterduck is shutting down/);
   assert.equal(readFileSync(join(tier.folder, "begun"), "utf8"), "x\n");
 });

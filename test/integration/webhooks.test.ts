@@ -92,6 +92,6 @@ clusters:
   assert.deepEqual(JSON.parse(afterTest.out), []);
   const told = received.map(({ body }) => (JSON.parse(body) as { test?: string }).test);
   assert.deepEqual(told, ["This is a test, not a real event", undefined]);
-  assert.match(run.out, /^trigger web\/tell runs as \d+\.0: /);
+  assert.match(run.out, /^trigger web\/tell started as run \d+\.0; /);
   assert.match(out, /10\.0\.0\.1:80/);
 });
