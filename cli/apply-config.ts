@@ -1,17 +1,12 @@
 import { ClusterduckError } from "../common/errors.js";
 import { counted } from "../common/plural.js";
-import type {
-  ApplyConfigResponse,
-  BalancerChange,
-  ConfigChange,
-} from "../proto/gen/clusterduck/v1/control_pb.js";
+import type { ApplyConfigResponse, BalancerChange } from "../proto/gen/clusterduck/v1/control_pb.js";
 import { ApplyConfigResponseSchema } from "../proto/gen/clusterduck/v1/control_pb.js";
+import { formatChange } from "./format-change.js";
 import type { CliIo } from "./io.js";
 import { paint } from "./output/paint.js";
 import { printOne } from "./output/print.js";
 import type { Session } from "./session.js";
-
-const NODES_SHOWN = 8;
 
 /** A text, or the revision that had it. */
 type Wish = { readonly reason: string } & (
@@ -128,36 +123,4 @@ function formatPrice(change: BalancerChange, io: CliIo): string {
       ? "applies this at runtime; no connections are closed"
       : `reloads; ${connections === 0n ? "open connections" : counted(Number(connections), "open connection")} may finish ${latest}`;
   return `> load balancer ${name}: ${type} ${how}\n`;
-}
-
-export function formatChange(change: ConfigChange, io: CliIo): string {
-  const whole = wholeThing(change);
-  if (whole !== null) {
-    const [sign, colour] = change.kind === "add" ? (["+", "green"] as const) : (["-", "red"] as const);
-    return paint(`${sign} ${whole}\n`, colour, io);
-  }
-  switch (change.kind) {
-    case "add":
-      return paint(`+ ${change.path}: ${change.after}\n`, "green", io);
-    case "remove":
-      return paint(`- ${change.path}: ${change.before}\n`, "red", io);
-    default:
-      return paint(`~ ${change.path}: ${change.before} → ${change.after}\n`, "yellow", io);
-  }
-}
-
-/** A cluster, a node or a balancer that comes or goes, by name; null: something else. */
-function wholeThing({ kind, path, before, after }: ConfigChange): string | null {
-  const [, section, name = "", addr] =
-    /^(clusters|balancers)\.("[^"]+"|[^."]+)(?:\.nodes\.(.+))?$/.exec(path) ?? [];
-  // What lies below a node's address is a change of it.
-  if (kind === "change" || section === undefined || /"\./.test(addr ?? "")) return null;
-  const plain = (text: string): string => text.replaceAll('"', "");
-  if (addr !== undefined) return `node ${plain(name)}/${plain(addr)}`;
-  if (section === "balancers") return `load balancer ${plain(name)}`;
-  const { nodes = {} } = JSON.parse(kind === "add" ? after : before) as { nodes?: object };
-  const addrs = Object.keys(nodes);
-  const listed = addrs.slice(0, NODES_SHOWN);
-  const more = addrs.length > NODES_SHOWN ? ` and ${addrs.length - NODES_SHOWN} more` : "";
-  return `cluster ${plain(name)} with ${listed.length === 0 ? "no nodes" : `${counted(addrs.length, "node")}: ${listed.join(", ")}${more}`}`;
 }

@@ -4,12 +4,14 @@ import { ClusterduckError, messageOf } from "../common/errors.js";
 import { VERSION } from "../common/version.js";
 import type { CommandContext } from "./commands/command.js";
 import { loadCommand, outlineCommands, tellHelp } from "./commands/commands.js";
+import { examplesText } from "./commands/examples.js";
 import { EXIT, exitCodeOf } from "../common/exit-code.js";
 import type { CliIo } from "./io.js";
 import { DEFAULT_SERVER, durationOption } from "./options.js";
 import { cleanIo } from "./output/clean.js";
 import { FORMATS } from "./output/format.js";
 import type { Format } from "./output/format.js";
+import type { GlobalOptions } from "./session.js";
 
 const TIMEOUT_MS = 10_000;
 /** For the shells' scripts (completion-script.ts), not for people: the word before the cursor may be empty. */
@@ -18,16 +20,45 @@ const COMPLETE_COMMAND = "__complete";
 /** Runs one command line and gives its exit code. Never rejects: whatever is thrown is told on standard error. */
 export async function runCli(args: readonly string[], terminal: CliIo): Promise<number> {
   const io = cleanIo(terminal);
-  let exitCode: number = EXIT.ok;
   try {
-    const program = buildProgram({ io, exit: (code) => void (exitCode = code) });
-    await program.parseAsync([...args], { from: "user" });
+    const exitCode = await run(args, io);
     return io.signal.aborted ? EXIT.interrupted : exitCode;
   } catch (thrown) {
-    if (thrown instanceof CommanderError) return thrown.exitCode === 0 ? EXIT.ok : EXIT.usage;
     if (io.signal.aborted) return EXIT.interrupted;
     tellError(thrown, io);
     return exitCodeOf(thrown);
+  }
+}
+
+/** Commander rejects a command line before any action runs. It may then be a habit from another tool. */
+async function run(args: readonly string[], io: CliIo): Promise<number> {
+  let exitCode: number = EXIT.ok;
+  let complaint = "";
+  const program = buildProgram(
+    { io, exit: (code) => void (exitCode = code) },
+    (text) => void (complaint += text),
+  );
+  try {
+    await program.parseAsync([...args], { from: "user" });
+    return exitCode;
+  } catch (thrown) {
+    if (!(thrown instanceof CommanderError)) throw thrown;
+    if (thrown.exitCode === 0) return EXIT.ok;
+    const { translate } = await import("./habits/translate.js");
+    const habit = await translate({
+      args,
+      program,
+      isUnknownCommand: thrown.code === "commander.unknownCommand",
+      findReplica: async (cluster) =>
+        (await import("./habits/find-replica.js")).findReplica(io, program.opts<GlobalOptions>(), cluster),
+    });
+    if (habit?.kind === "alias") return run(habit.args, io);
+    if (habit === null) io.err(complaint);
+    else
+      io.err(
+        `error: Not a duckctl command. ${habit.reason}\n${habit.commands.map((line) => `  try: ${line}\n`).join("")}`,
+      );
+    return EXIT.usage;
   }
 }
 
@@ -43,8 +74,11 @@ function defaultFormat({ env }: CliIo): Format {
   );
 }
 
-/** All commands by name; what is called is loaded then. */
-export function buildProgram(context: CommandContext): Command {
+/**
+ * All commands by name; what is called is loaded then.
+ * @param writeErr Receives commander's own errors.
+ */
+export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = context.io.err): Command {
   const { io } = context;
   const program = new Command("duckctl")
     .description("Inspect and control clusterduck: health checks, Redis failover and load balancers")
@@ -77,7 +111,8 @@ export function buildProgram(context: CommandContext): Command {
       durationOption("--timeout <duration>", "how long to wait for a response").default(TIMEOUT_MS, "10s"),
     )
     .enablePositionalOptions(false)
-    .configureOutput({ writeOut: io.out, writeErr: io.err })
+    .configureOutput({ writeOut: io.out, writeErr })
+    .addHelpText("afterAll", ({ command }) => examplesText(command))
     .exitOverride();
 
   outlineCommands(program);

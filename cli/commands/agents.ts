@@ -7,6 +7,7 @@ import { countOption } from "../options.js";
 import { printData, printList } from "../output/print.js";
 import { addDrainCommands } from "./agent-drain.js";
 import { inSession } from "./command.js";
+import { printNamed } from "./print-named.js";
 import type { CommandContext } from "./command.js";
 
 export function addAgentCommands(agents: Command, context: CommandContext): void {
@@ -18,6 +19,17 @@ export function addAgentCommands(agents: Command, context: CommandContext): void
       inSession(context, command, async (session) => {
         const answer = await session.control.listAgents({}, session.call);
         printList(session.io, session.format, AGENTS, answer.agents);
+      }),
+    );
+
+  agents
+    .command("get")
+    .argument("<agent>")
+    .description("show one agent")
+    .action((name: string, _options, command: Command) =>
+      inSession(context, command, async (session) => {
+        const answer = await session.control.listAgents({}, session.call);
+        printNamed(session, AGENTS, answer.agents, { kind: "agent", name });
       }),
     );
 

@@ -1,10 +1,9 @@
 import type { Command } from "commander";
 
-import { ClusterSummarySchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { CLUSTERS } from "../listings.js";
-import { printList, printOne } from "../output/print.js";
+import { printList } from "../output/print.js";
 import { inSession } from "./command.js";
-import { notFound } from "./not-found.js";
+import { printNamed } from "./print-named.js";
 import type { CommandContext } from "./command.js";
 
 export function addClusterCommands(clusters: Command, context: CommandContext): void {
@@ -26,23 +25,7 @@ export function addClusterCommands(clusters: Command, context: CommandContext): 
     .action((name: string, _options, command: Command) =>
       inSession(context, command, async (session) => {
         const answer = await session.control.listClusters({}, session.call);
-        const cluster = answer.clusters.find((each) => each.name === name);
-        if (cluster === undefined)
-          throw notFound(
-            "cluster",
-            name,
-            answer.clusters.map((each) => each.name),
-          );
-        if (session.format === "table" || session.format === "wide") {
-          printList(session.io, "wide", CLUSTERS, [cluster]);
-          return;
-        }
-        printOne(session.io, session.format, {
-          schema: ClusterSummarySchema,
-          message: cluster,
-          name: cluster.name,
-          forPeople: () => "",
-        });
+        printNamed(session, CLUSTERS, answer.clusters, { kind: "cluster", name });
       }),
     );
 }

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 
 import type { CommandContext } from "./command.js";
+import { pathOf } from "./examples.js";
 
 /** What the top-level help says of a command, and where its rest is: options, subcommands and what it does. */
 type Outline = {
@@ -221,7 +222,5 @@ export async function loadCommand(command: Command, context: CommandContext): Pr
 
 /** A wrong command line is answered as every other error is: with the next command. */
 export function tellHelp(command: Command): void {
-  const path: string[] = [];
-  for (let at: Command | null = command; at !== null; at = at.parent) path.unshift(at.name());
-  command.showHelpAfterError(`  try: ${path.join(" ")} --help`);
+  command.showHelpAfterError(`  try: ${pathOf(command)} --help`);
 }

@@ -12,8 +12,9 @@ import {
   ConfigRevisionSchema,
   GetConfigResponseSchema,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { applyWish, formatChange, isForPeople, printPlan } from "../apply-config.js";
+import { applyWish, isForPeople, printPlan } from "../apply-config.js";
 import { editText } from "../edit-text.js";
+import { formatChange } from "../format-change.js";
 import { readText } from "../read-text.js";
 import { EXIT } from "../../common/exit-code.js";
 import type { CliIo } from "../io.js";

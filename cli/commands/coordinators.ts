@@ -14,6 +14,7 @@ import { printData, printList, printStreamed } from "../output/print.js";
 import type { Listing } from "../output/print.js";
 import type { Session } from "../session.js";
 import { inSession } from "./command.js";
+import { printNamed } from "./print-named.js";
 import type { CommandContext } from "./command.js";
 
 export const COORDINATORS: Listing<typeof CoordinatorSchema> = {
@@ -56,6 +57,17 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
       inSession(context, command, async (session) => {
         const answer = await session.control.listCoordinators({}, session.call);
         printList(session.io, session.format, COORDINATORS, answer.coordinators);
+      }),
+    );
+
+  coordinators
+    .command("get")
+    .argument("<id>")
+    .description("show one coordinator")
+    .action((name: string, _options, command: Command) =>
+      inSession(context, command, async (session) => {
+        const answer = await session.control.listCoordinators({}, session.call);
+        printNamed(session, COORDINATORS, answer.coordinators, { kind: "coordinator", name });
       }),
     );
 

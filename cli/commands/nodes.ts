@@ -13,11 +13,12 @@ import { durationOption } from "../options.js";
 import { printData, printList, printOne } from "../output/print.js";
 import type { Session } from "../session.js";
 import { addPrimaryCommands } from "./primary.js";
+import { watchNodes } from "./watch-nodes.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
 const STATES = ["healthy", "degraded", "down", "unknown"] as const;
-type ListOptions = { readonly state?: (typeof STATES)[number] };
+type ListOptions = { readonly state?: (typeof STATES)[number]; readonly watch?: true };
 
 export function addNodeCommands(nodes: Command, context: CommandContext): void {
   nodes
@@ -27,13 +28,15 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
     .argument("[addr]")
     .description("list nodes")
     .addOption(new Option("--state <state>", "only nodes in this state").choices(STATES))
+    .option("-w, --watch", "after listing, print a row whenever a node changes, until Ctrl-C")
     .action((first: string | undefined, second: string | undefined, options: ListOptions, command: Command) =>
       inSession(context, command, async (session) => {
         const scope = await resolveScope(session, first, second);
+        const isWanted = (node: Node): boolean =>
+          options.state === undefined || stateWord(node.state) === options.state;
+        if (options.watch === true) return watchNodes(session, scope, isWanted);
         const { nodes } = await session.control.listNodes(scope, session.call);
-        const { state } = options;
-        const wanted = state === undefined ? nodes : nodes.filter((node) => stateWord(node.state) === state);
-        printList(session.io, session.format, NODES, wanted);
+        printList(session.io, session.format, NODES, nodes.filter(isWanted));
       }),
     );
 

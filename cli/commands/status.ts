@@ -1,7 +1,6 @@
 import { Option } from "commander";
 import type { Command } from "commander";
 
-import { messageOf } from "../../common/errors.js";
 import { counted } from "../../common/plural.js";
 import { toPlain } from "../../common/wire/plain.js";
 import { GetStatusResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -17,14 +16,12 @@ import { oneLine } from "../output/clean.js";
 import { paint, paintState } from "../output/paint.js";
 import { printOne, printStreamed, tableWidth } from "../output/print.js";
 import { formatTable } from "../output/table.js";
-import { isPassing, untilReconnect } from "../reconnect.js";
 import type { Session } from "../session.js";
+import { watch } from "../watch.js";
 import { inSession } from "./command.js";
 import { COORDINATORS } from "./coordinators.js";
 import type { CommandContext } from "./command.js";
 
-/** Ages go on even when nothing happens. */
-const REFRESH_MS = 2_000;
 const FAILOVERS_SHOWN = 5;
 
 export function defineStatus(status: Command, context: CommandContext): void {
@@ -52,9 +49,9 @@ export function defineStatus(status: Command, context: CommandContext): void {
     );
 }
 
-async function watchStatus(session: Session): Promise<void> {
+function watchStatus(session: Session): Promise<void> {
   const { io, format, call } = session;
-  const show = async (): Promise<number> => {
+  return watch(session, async () => {
     const status = await session.control.getStatus({}, call);
     if (format === "json" || format === "yaml") {
       printStreamed(io, format, toPlain(GetStatusResponseSchema, status));
@@ -62,40 +59,8 @@ async function watchStatus(session: Session): Promise<void> {
       io.clear();
       io.out(describeStatus(status, io));
     }
-    return Number(status.appliedIndex);
-  };
-  // The first answer must come; after it a coordinator's restart is part of what is watched.
-  let index = await show();
-  let isAway = false;
-  while (!call.signal.aborted) {
-    try {
-      await nextEvent(session, index);
-      index = await show();
-      isAway = false;
-    } catch (thrown) {
-      if (call.signal.aborted) return;
-      if (!isPassing(thrown)) throw thrown;
-      if (!isAway) io.err(`warning: ${messageOf(thrown)}; retrying\n`);
-      isAway = true;
-      await untilReconnect(call.signal);
-    }
-  }
-}
-
-/** Resolves at the first event after `index`, or when ages have to be drawn again. */
-async function nextEvent(session: Session, index: number): Promise<void> {
-  const turn = new AbortController();
-  const signal = AbortSignal.any([session.call.signal, turn.signal]);
-  const timer = setTimeout(() => turn.abort(), REFRESH_MS);
-  try {
-    const request = { sinceIndex: BigInt(index), follow: true };
-    for await (const _event of session.control.watchEvents(request, { signal })) break;
-  } catch (thrown) {
-    if (!signal.aborted) throw thrown;
-  } finally {
-    clearTimeout(timer);
-    turn.abort();
-  }
+    return status.appliedIndex;
+  });
 }
 
 function describeStatus(status: GetStatusResponse, io: CliIo): string {

@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import { agentDaemon } from "../../agent/daemon.js";
 import { buildProgram } from "../../cli/command-line.js";
 import { loadCommand } from "../../cli/commands/commands.js";
+import { EXAMPLES, pathOf } from "../../cli/commands/examples.js";
 import { SILENT_IO } from "../../cli/io.js";
 import { daemonCommands } from "../../common/daemon/command-line.js";
 import { VERSION } from "../../common/version.js";
@@ -41,12 +42,28 @@ function manualPage(program: Command, section: number, others: readonly string[]
     `.B ${text(usageOf(program))}`,
     ".SH OPTIONS",
     ...wordsOf(program),
-    ".SH COMMANDS",
-    ...commandsOf(program).flatMap(describe),
+    ...(examplesOf(program).length === 0 ? [] : [".SH EXAMPLES", ...examplesOf(program)]),
+    ...commandSections(program),
     ".SH SEE ALSO",
     text([...others, "https://github.com/kakserpom/clusterduck"].join(", ")),
     "",
   ].join("\n");
+}
+
+/** One section for each group of the program's help. */
+function commandSections(program: Command): readonly string[] {
+  const headings = new Set(commandsOf(program).map((command) => command.helpGroup()));
+  return [...headings].flatMap((heading) => [
+    heading === "" ? ".SH COMMANDS" : `.SH ${text(heading.replace(/:$/, "").toUpperCase())}`,
+    ...commandsOf(program)
+      .filter((command) => command.helpGroup() === heading)
+      .flatMap(describe),
+  ]);
+}
+
+function examplesOf(command: Command): readonly string[] {
+  const examples = EXAMPLES[pathOf(command)] ?? [];
+  return examples.flatMap(([purpose, line]) => [".TP", text(purpose), `.B ${text(line)}`]);
 }
 
 function describe(command: Command): readonly string[] {
@@ -54,6 +71,7 @@ function describe(command: Command): readonly string[] {
     `.SS ${text(usageOf(command))}`,
     text(command.description()),
     ...wordsOf(command),
+    ...(examplesOf(command).length === 0 ? [] : [".PP", "Examples:", ...examplesOf(command)]),
     ...commandsOf(command).flatMap(describe),
   ];
 }

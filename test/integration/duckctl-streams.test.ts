@@ -131,3 +131,36 @@ test("following begins with an error when nobody is there", async () => {
   assert.equal((await runDuckctl(["events", "--follow"], { env })).code, 4);
   assert.equal((await runDuckctl(["status", "--watch"], { env })).code, 4);
 });
+
+test("nodes list --watch prints the nodes, then one row for each change, also after a restart", async () => {
+  await tier.duckctl("nodes", "add", "cache", "10.0.1.1:80");
+  await tier.duckctl("wait", "nodes", "cache");
+  const table = running(["get", "nodes", "cache", "-w"]);
+  const json = running(["nodes", "list", "cache/10.0.1.1:80", "--watch", "-o", "json"]);
+  const rows = (count: number) =>
+    until(() => table.lines().length > count && json.lines().length >= count, `${count} rows`);
+  await rows(1);
+
+  await tier.restart();
+  await tier.duckctl("nodes", "disable", "cache", "10.0.1.1:80");
+  await rows(2);
+  await tier.duckctl("nodes", "delete", "cache", "10.0.1.1:80");
+  await rows(3);
+  table.interrupt();
+  json.interrupt();
+
+  assert.deepEqual([await table.code(), await json.code()], [130, 130]);
+  assert.match(
+    table.seen.out,
+    /^CLUSTER +ADDR +STATE .*\ncache +10.0.1.1:80 +healthy +in .*\ncache +10.0.1.1:80 +healthy +out \(disabled\) .*\ncache +10.0.1.1:80 +removed\n$/,
+  );
+  const changes = json.lines().map((line) => JSON.parse(line) as { rotation: string; isRemoved: boolean });
+  assert.deepEqual(
+    changes.map(({ rotation, isRemoved }) => [rotation, isRemoved]),
+    [
+      ["in", false],
+      ["out", false],
+      ["out", true],
+    ],
+  );
+});

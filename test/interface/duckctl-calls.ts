@@ -26,6 +26,7 @@ export const DUCKCTL_CALLS: readonly (string | readonly [line: string, depth: "a
   "balancers config edge",
   "balancers reload edge",
   "agents list",
+  "agents get a1",
   "agents drain a1 --dry-run",
   "coordinators list",
   "failovers list",

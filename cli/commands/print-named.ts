@@ -1,0 +1,19 @@
+import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
+
+import { printList, printOne } from "../output/print.js";
+import type { Listing } from "../output/print.js";
+import type { Session } from "../session.js";
+import { notFound } from "./not-found.js";
+
+/** Prints one row of a list, with all columns. @throws ClusterduckError NOT_FOUND */
+export function printNamed<Desc extends DescMessage>(
+  { io, format }: Session,
+  listing: Listing<Desc>,
+  rows: readonly MessageShape<Desc>[],
+  { kind, name }: { readonly kind: string; readonly name: string },
+): void {
+  const message = rows.find((row) => listing.name(row) === name);
+  if (message === undefined) throw notFound(kind, name, rows.map(listing.name));
+  if (format === "table" || format === "wide") printList(io, "wide", listing, [message]);
+  else printOne(io, format, { schema: listing.schema, message, name, forPeople: () => "" });
+}

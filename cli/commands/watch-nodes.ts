@@ -1,0 +1,78 @@
+import type { NodeRef } from "../../common/model/node.js";
+import { toPlain } from "../../common/wire/plain.js";
+import { NodeSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import { NODES } from "../listings.js";
+import { printStreamed, tableWidth } from "../output/print.js";
+import { displayWidth, formatTable } from "../output/table.js";
+import type { Session } from "../session.js";
+import { watch } from "../watch.js";
+
+type Row = { readonly node: Node; readonly isRemoved: boolean };
+
+/** Prints the nodes, then a row whenever one is added, changes or is removed. A node that stops being wanted gets a last row. */
+export function watchNodes(
+  session: Session,
+  scope: NodeRef,
+  isWanted: (node: Node) => boolean,
+): Promise<void> {
+  const print = rowPrinter(session);
+  let known: ReadonlyMap<string, Node> = new Map();
+  return watch(session, async () => {
+    // A request for one node would fail once the node is removed.
+    const request = known.size === 0 ? scope : { cluster: scope.cluster };
+    const { nodes, index } = await session.control.listNodes(request, session.call);
+    const current = new Map(
+      nodes
+        .filter(({ addr }) => scope.addr === "" || addr === scope.addr)
+        .map((node) => [NODES.name(node), node]),
+    );
+    const rows: Row[] = [];
+    for (const [name, node] of new Map([...known, ...current])) {
+      const [before, isRemoved] = [known.get(name), !current.has(name)];
+      const hasChanged = before === undefined || isRemoved || signatureOf(before) !== signatureOf(node);
+      if (hasChanged && (isWanted(node) || (before !== undefined && isWanted(before))))
+        rows.push({ node, isRemoved });
+    }
+    print(rows);
+    known = current;
+    return index;
+  });
+}
+
+/** Latency and replication lag change with every health check, and do not count. */
+function signatureOf({ state, rotation, rotationRule, role, attributes }: Node): string {
+  return JSON.stringify([state, rotation, rotationRule, role, attributes]);
+}
+
+function rowPrinter({ io, format }: Session): (rows: readonly Row[]) => void {
+  if (format === "name") return (rows) => rows.forEach(({ node }) => io.out(`${NODES.name(node)}\n`));
+  if (format === "json" || format === "yaml")
+    return (rows) =>
+      rows.forEach(({ node, isRemoved }) =>
+        printStreamed(io, format, { ...toPlain(NodeSchema, node), isRemoved }),
+      );
+  const columns = NODES.columns(io).filter((column) => format === "wide" || column.isWide !== true);
+  const headers = columns.map(({ header }) => header);
+  /** The widest cell of each column so far: columns stay aligned with earlier rows. */
+  let widest: readonly string[] | null = null;
+  return (rows) => {
+    const cells = rows.map(({ node, isRemoved }) =>
+      isRemoved ? [node.cluster, node.addr, "removed"] : columns.map(({ value }) => value(node)),
+    );
+    const [header, , ...lines] = formatTable(
+      headers,
+      [widest ?? headers, ...cells],
+      tableWidth(io, format),
+    ).split("\n");
+    if (widest === null) io.out(`${header}\n`);
+    io.out(lines.join("\n"));
+    widest = cells.reduce(wider, widest ?? headers);
+  };
+}
+
+function wider(left: readonly string[], right: readonly string[]): readonly string[] {
+  return left.map((cell, at) =>
+    displayWidth(right[at] ?? "") > displayWidth(cell) ? (right[at] ?? "") : cell,
+  );
+}

@@ -1,0 +1,52 @@
+import { NOUNS } from "./table.js";
+
+export type Match = {
+  /** By placeholder: `$NODE`. */
+  readonly values: Readonly<Record<string, readonly string[]>>;
+  readonly rest: readonly string[];
+};
+
+/** Matches the first words against a pattern of table.ts. */
+export function match(pattern: string, words: readonly string[]): Match | null {
+  const values: Record<string, readonly string[]> = {
+    $VERB: words.slice(0, 1).map((word) => word.toLowerCase()),
+  };
+  let rest = words;
+  for (const part of pattern.split(" ")) {
+    if (part === "...") return { values, rest: [] };
+    const token = part.replace(/\?$/, "");
+    const taken = rest.slice(0, lengthOf(token, rest));
+    if (taken.length === 0 && token === part) return null;
+    if (token === "NODE" || token === "NAME") values[`$${token}`] = taken;
+    else if (NOUNS.includes(pluralOf(taken[0]))) values["$NOUN"] = [pluralOf(taken[0])];
+    rest = rest.slice(taken.length);
+  }
+  return { values, rest };
+}
+
+/** The words of a target, with its placeholders replaced. */
+export function fill(target: string, { values }: Match): readonly string[] {
+  return target.split(" ").flatMap((word) => values[word] ?? word);
+}
+
+/** How many words the token matches; 0: none. */
+function lengthOf(token: string, [first, second]: readonly string[]): number {
+  if (token === "NAME") return isArgument(first) ? 1 : 0;
+  if (token === "NODE") return isAddress(first) ? 1 : isArgument(first) && isAddress(second) ? 2 : 0;
+  const choices = token === "NOUN" ? NOUNS : token.split("|");
+  const word = first?.toLowerCase() ?? "";
+  return choices.includes(word) || (NOUNS.includes(`${word}s`) && choices.includes(`${word}s`)) ? 1 : 0;
+}
+
+function pluralOf(word: string = ""): string {
+  return word.toLowerCase().replace(/s?$/, "s");
+}
+
+/** `-` is standard input. */
+function isArgument(word: string | undefined): word is string {
+  return word !== undefined && (word === "-" || !word.startsWith("-"));
+}
+
+function isAddress(word: string | undefined): boolean {
+  return isArgument(word) && word.includes(":");
+}
