@@ -40,7 +40,7 @@ test("parseAttributes() keeps digits that a number could not hold", () => {
 test("parseAttributes() refuses what is no attribute, with what would work", () => {
   assert.throws(() => parseAttributes(["weight"]), {
     code: "INVALID_ARGUMENT",
-    message: /NAME=VALUE, as in weight=10/,
+    message: /NAME=VALUE, for example weight=10/,
   });
   assert.throws(() => parseAttributes(["=1"]), { code: "INVALID_ARGUMENT" });
   assert.throws(() => parseAttributes(["a=1", "a=2"]), {
@@ -56,6 +56,6 @@ test("parseAttributes() refuses control characters before anything is sent", () 
 });
 
 test("parseAttributes() refuses the one name that would vanish on the way", () => {
-  assert.throws(() => parseAttributes(["__proto__=5"]), /"__proto__=5": no attribute can have that name/);
+  assert.throws(() => parseAttributes(["__proto__=5"]), /"__proto__=5": this name is reserved/);
   assert.deepEqual(parseAttributes(["constructor=5"]), { constructor: 5 });
 });

@@ -68,7 +68,7 @@ test("init by any of its names is for this host and never replaces an authority"
 
   assert.equal(read(`member-${hostname()}.crt`).identity?.name, hostname());
   assert.equal(answer.code, 6);
-  assert.match(answer.err, /Cannot make a certificate authority: ".*ca\.key" is there already/);
+  assert.match(answer.err, /Cannot create a certificate authority: ".*ca\.key" already exists/);
   assert.equal(readFileSync(join(dir, "ca.crt"), "utf8"), before);
 
   rmSync(join(dir, "ca.key"));
@@ -112,7 +112,7 @@ test("what cannot be issued is refused with the reason", async (t) => {
   assert.match((await run("tls", "issue", "member", "c2", "--host", "c2:7400")).err, /without a port/);
   rmSync(join(dir, "ca.key"));
   const answer = await run("tls", "issue", "agent", "a1");
-  assert.match(answer.err, /the authority's key ".*ca\.key" is not on this host/);
+  assert.match(answer.err, /the CA key ".*ca\.key" does not exist/);
   assert.equal(answer.code, 3);
 });
 
@@ -123,7 +123,7 @@ test("renew takes what ends soon, keeps holder and hosts, and changes the key", 
   const later = NOW + 380 * DAY_MS;
   const before = read("member-c1.crt");
   const key = readFileSync(join(dir, "member-c1.key"), "utf8");
-  assert.match((await run("tls", "renew")).err, /Nothing ends soon/);
+  assert.match((await run("tls", "renew")).err, /No certificate expires soon/);
 
   const answer = await at(later, "tls", "renew", "-o", "name");
 
@@ -180,7 +180,7 @@ test("show tells names and end, and what is no certificate", async (t) => {
   assert.match((await at(NOW - DAY_MS, "tls", "list")).out, /not yet valid/);
 
   writeFileSync(join(dir, "x.crt"), "no certificate");
-  assert.match((await show(NOW, join(dir, "x.crt"))).err, /holds no certificate in PEM form/);
+  assert.match((await show(NOW, join(dir, "x.crt"))).err, /contains no PEM certificate/);
   assert.equal((await show(NOW, join(dir, "none.crt"))).code, 3);
 });
 
@@ -200,7 +200,7 @@ test("a lifetime that is too short, or longer than the authority's, is refused w
   const late = NOW + 3_600 * DAY_MS;
   const long = await at(late, "tls", "issue", "client", "alice", "--lifetime", "51d");
   assert.equal(long.code, 2);
-  assert.match(long.err, /of 51d: the authority itself holds for another 50d\n.*tls renew --authority/);
+  assert.match(long.err, /of 51d: the CA certificate expires in 50d\n.*tls renew --authority/);
   const renewing = await at(late, "tls", "renew", "--authority", "--all", "--lifetime", "1m");
   assert.equal(renewing.code, 2);
   assert.equal(read("ca.crt").notAfterMs, NOW + 3_650 * DAY_MS);

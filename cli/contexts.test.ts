@@ -71,8 +71,8 @@ test("a file that is none of contexts is refused with its name", async (t) => {
 
   for (const [text, message] of [
     ["contexts: {a: {sever: x}}", /contexts\.a: .*"sever"/],
-    ["current: b\ncontexts: {a: {}}", /there is no context "b"/],
-    ["[", /Cannot use contexts of/],
+    ["current: b\ncontexts: {a: {}}", /context "b" does not exist/],
+    ["[", /Invalid contexts file/],
   ] as const) {
     writeFileSync(file, text);
     await assert.rejects(readContexts(env), { code: "CONFIG_INVALID", message });

@@ -34,7 +34,7 @@ test("subtree() says what there is instead, and where", () => {
     message: 'Nothing named "api" below clusters: there is web',
     hint: "duckctl ls clusters",
   });
-  assert.throws(() => subtree(TREE, ["agents", "a1"]), { message: /below agents: there is nothing/ });
+  assert.throws(() => subtree(TREE, ["agents", "a1"]), { message: /below agents \(available: none\)/ });
   assert.throws(() => subtree(TREE, ["constructor"]), { code: "NOT_FOUND" });
 });
 

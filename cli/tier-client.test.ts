@@ -67,7 +67,7 @@ test("what each server did is said of that server alone", async (t) => {
   const { code, err } = await runDuckctl(["-s", `${stopped},${nobody}`, "ls"]);
 
   assert.equal(code, 4);
-  assert.match(err, new RegExp(`${stopped}: the host does not answer; ${nobody}: connection refused`));
+  assert.match(err, new RegExp(`${stopped}: the host does not respond; ${nobody}: connection refused`));
 });
 
 test("a coordinator that waits for a leader is heard out when the others are gone", async (t) => {
@@ -170,6 +170,6 @@ test("a change that nobody answers in time is told as unknown; one that was neve
   const unsent = await add(await startStopped(t));
 
   assert.deepEqual([unknown.code, unsent.code], [4, 4]);
-  assert.match(unknown.err, /No answer from .* in time to this change: it may or may not have happened/);
-  assert.match(unsent.err, /No answer from .* within 1s/);
+  assert.match(unknown.err, /No response from .* in time: the change may or may not have been applied/);
+  assert.match(unsent.err, /No response from .* within 1s/);
 });

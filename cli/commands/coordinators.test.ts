@@ -47,7 +47,7 @@ test("a removal after which the tier bears no further loss needs --yes where nob
   assert.equal(refused.code, 2);
   assert.match(
     refused.err,
-    /Nothing was done: nobody can be asked here\. Of 2 voting coordinators that this leaves 2 answer, and 2 are needed: the loss of one more of them stops the tier\n.*coordinators remove c3 --yes/,
+    /Not removed: confirmation is required\. This leaves 2 voting coordinators \(2 healthy, quorum 2\): one more failure would lose the quorum\n.*coordinators remove c3 --yes/,
   );
   assert.equal((await duckctl(["remove", "c3"], async () => "c1")).code, 1);
   assert.deepEqual(removed, []);
@@ -67,7 +67,7 @@ test("one that leaves no majority says so; one that the tier bears, and that of 
 
   assert.match(
     (await dead.duckctl(["remove", "c2"])).err,
-    /leaves 1 answer, and 2 are needed: the tier stops/,
+    /\(1 healthy, quorum 2\): the quorum would be lost immediately/,
   );
   assert.equal((await dead.duckctl(["remove", "c9"])).code, 0);
   assert.equal((await well.duckctl(["remove", "c5"])).code, 0);

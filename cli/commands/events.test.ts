@@ -22,10 +22,10 @@ test("--since says what would work, before anybody is asked", async () => {
   const since = (text: string) => runDuckctl(["-s", "127.0.0.1:1", "events", "--since", text]);
 
   for (const [text, words] of [
-    ["yesterday", /'yesterday' is invalid. expected how long ago \(1h, .*2026-.*id of an event/],
-    ["2026-02-31T25:00:00Z", /there is no such time/],
-    ["2999-01-01", /ahead: nothing has happened then/],
-    ["-1h", /how long ago|ahead/],
+    ["yesterday", /'yesterday' is invalid. expected an age \(1h, .*2026-.*an event ID/],
+    ["2026-02-31T25:00:00Z", /not a valid date or time/],
+    ["2999-01-01", /that time is \w+ in the future/],
+    ["-1h", /expected an age|in the future/],
   ] as const) {
     const { code, err } = await since(text);
     assert.equal(code, 2, text);

@@ -32,7 +32,7 @@ test("a service takes its own callers and no others, and says what it wants", ()
 
 test("a service whose callers nobody named takes nobody, one for all takes every holder", () => {
   for (const role of TLS_ROLES) {
-    assert.match(ask([], who(role))?.message ?? "", /wants none at all/);
+    assert.match(ask([], who(role))?.message ?? "", /accepts no callers/);
     assert.equal(ask(null, who(role)), null);
   }
 });
@@ -53,8 +53,8 @@ test("neither another tier nor a certificate without identity is let in, whateve
   for (const callers of [null, ["client"]] as const) {
     assert.match(
       ask(callers, who("client", "test"))?.message ?? "",
-      /client "x1" of "test", and this is "prod"/,
+      /client "x1" of installation "test", but this is "prod"/,
     );
-    assert.match(ask(callers, null)?.message ?? "", /no name like clusterduck:\/\/prod\/client\/NAME/);
+    assert.match(ask(callers, null)?.message ?? "", /no clusterduck identity, such as clusterduck:\/\/prod\/client\/NAME/);
   }
 });

@@ -65,7 +65,7 @@ test("nothing is unpacked: a few bytes would become many", async (t) => {
   call.end(framed(packed, packed.length, 1));
 
   const [headers] = (await once(call, "response")) as [IncomingHttpHeaders];
-  assert.match(decodeURI(String(headers["grpc-message"])), /Cannot take compressed requests/);
+  assert.match(decodeURI(String(headers["grpc-message"])), /Compressed requests are not supported/);
 });
 
 /** `take` answers with nothing. The others are streams that read nothing: `give` writes a large answer, `flood` three. */

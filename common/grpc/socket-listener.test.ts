@@ -25,7 +25,7 @@ test("whoever comes second, from another network namespace, takes the next name;
   );
   await assert.rejects(
     listenAtSocket(new Server(), () => paths, null),
-    /another coordinator listens there/,
+    /another coordinator is listening there/,
   );
 });
 

@@ -150,7 +150,7 @@ test("each kind of wrong certificate of a caller is refused with what is wrong a
     {
       files: await tier.issue("client", "old", { wallMs: Date.now() - 10 * DAY_MS }),
       code: "UNAUTHENTICATED",
-      message: /the certificate of client "old" ended at .*Z, and it is .*Z here/,
+      message: /the certificate of client "old" expired at .*Z \(the time on this host is .*Z\)/,
       hint: /duckctl tls renew/,
     },
     {
@@ -164,8 +164,8 @@ test("each kind of wrong certificate of a caller is refused with what is wrong a
       of: foreign,
       code: "UNAUTHENTICATED",
       message:
-        /the certificate of client "mallory" is signed by "clusterduck CA test \w+", which is not trusted here/,
-      hint: /certificates of one authority/,
+        /the certificate of client "mallory" is signed by "clusterduck CA test \w+", which is not a trusted CA/,
+      hint: /certificates from the same CA/,
     },
     {
       files: await tier.issue("agent", "a1"),
@@ -188,7 +188,7 @@ test("each kind of wrong certificate of a caller is refused with what is wrong a
 
     assert.equal(error.code, code, error.message);
     assert.match(error.message, message);
-    assert.ok(error.message.includes(`refuses our certificate "${files.cert}"`), error.message);
+    assert.ok(error.message.includes(`rejected the certificate "${files.cert}"`), error.message);
     assert.match(error.hint ?? "", hint);
   }
   const told = events().map(({ event, certificate }) => `${String(event)} ${String(certificate)}`);
@@ -211,7 +211,7 @@ test("each kind of wrong certificate of a coordinator is refused by who calls it
     [
       await tier.issue("member", "c1", { wallMs: Date.now() - 10 * DAY_MS }),
       "member",
-      /its certificate, or that of its authority, has ended/,
+      /its certificate or its CA certificate has expired/,
       /duckctl tls renew/,
     ],
     [
@@ -224,7 +224,7 @@ test("each kind of wrong certificate of a coordinator is refused by who calls it
       await tier.issue("member", "c1", { cluster: "prod" }),
       "member",
       /it is member "c1" of "prod", not of "test"/,
-      /another tier/,
+      /a different installation/,
     ],
     [
       await tier.issue("agent", "a1"),
@@ -235,8 +235,8 @@ test("each kind of wrong certificate of a coordinator is refused by who calls it
     [
       await foreign.issue("member", "c1"),
       "member",
-      /is not signed by an authority in ".*client-admin-.*\.ca"/,
-      /Name the ca\.crt of that tier/,
+      /is not signed by a CA in ".*client-admin-.*\.ca"/,
+      /Use the coordinators' ca\.crt/,
     ],
   ];
 
@@ -258,9 +258,9 @@ test("who speaks no TLS, and who finds none, is told so", async (t) => {
   const error = await refusal(plain.call.getConfig({}, { timeoutMs: 10_000 }));
 
   assert.equal(error.code, "UNREACHABLE");
-  assert.match(error.hint ?? "", /with TLS .* name certificates/);
+  assert.match(error.hint ?? "", /may require TLS: connect with certificates/);
   assert.ok(
-    events().some(({ reason }) => /speaks no TLS/.test(String(reason))),
+    events().some(({ reason }) => /does not use TLS/.test(String(reason))),
     JSON.stringify(events()),
   );
 
@@ -268,7 +268,7 @@ test("who speaks no TLS, and who finds none, is told so", async (t) => {
   t.after(() => open.close(0));
   const other = await refusal(callWith(t, open.address, { files: await tier.issue("client", "admin") }));
   assert.equal(other.code, "UNREACHABLE");
-  assert.match(other.message, /what listens there speaks none/);
+  assert.match(other.message, /the server does not use TLS/);
 });
 
 test("without a certificate no method answers, health included, and the connection ends by itself", async (t) => {
@@ -293,7 +293,7 @@ test("without a certificate no method answers, health included, and the connecti
     );
 
     assert.equal(answer.code, status.UNAUTHENTICATED, path);
-    assert.match(answer.details, /no certificate was presented/);
+    assert.match(answer.details, /a client certificate is required, and none was presented/);
   }
   const idle = connectTls({
     port: server.port,
@@ -398,7 +398,7 @@ test("new certificates are shown to new connections, and open streams go on whil
 
   await assert.rejects(answers.next(), { code: "UNREACHABLE" });
   const old = await refusal(callWith(t, server.address, { files: await tier.issue("client", "admin") }));
-  assert.match(old.message, /not signed by an authority/);
+  assert.match(old.message, /not signed by a CA/);
 });
 
 test("a client that stays connects again with the certificate that is the newest then", async (t) => {

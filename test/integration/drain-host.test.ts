@@ -50,8 +50,8 @@ balancers:
     await tier.eventually(["agents", "list"], ({ out }) => /^a1 /m.test(out));
     const alone = await tier.duckctl(...drain);
     assert.equal(alone.code, 6);
-    assert.match(alone.err, new RegExp(`cluster "echo" would have no node left but ${here}`));
-    assert.match(alone.err, new RegExp(`"cache" would have no node left but ${primary.addr}`));
+    assert.match(alone.err, new RegExp(`cluster "echo" would have no nodes in rotation without ${here}`));
+    assert.match(alone.err, new RegExp(`"cache" would have no nodes in rotation without ${primary.addr}`));
     await tier.eventually(["balancers", "list"], ({ out }) => / failed /.test(out));
     const haproxy = await SERVED_PROXIES.haproxy.start(tier);
     atEnd(t, () => haproxy.stop());
@@ -72,8 +72,8 @@ balancers:
     await succeed(tier, "wait", "balancers", "--timeout", "1m");
 
     const plan = await succeed(tier, ...drain, "--dry-run");
-    assert.match(plan, new RegExp(`^cache/${primary.addr}: hands over to another one first$`, "m"));
-    assert.match(plan, /^idle\/127\.0\.0\.1:1: stays as it is, disabled already$/m);
+    assert.match(plan, new RegExp(`^cache/${primary.addr}: switches over to a replica first$`, "m"));
+    assert.match(plan, /^idle\/127\.0\.0\.1:1: unchanged, already disabled$/m);
     assert.match(await succeed(tier, "nodes", "list", "echo"), new RegExp(`${here} +healthy +in `));
 
     const drained = tier.duckctl(...drain, "--reason", "new disk");

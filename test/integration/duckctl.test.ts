@@ -148,7 +148,7 @@ test("a node is added once, and again only with --if-absent", async () => {
   assert.deepEqual([first.code, first.out], [0, "node idle/127.0.0.1:3 added\n"]);
   assert.equal(again.code, 6);
   assert.match(again.err, /^error: Cannot add node "127.0.0.1:3": cluster "idle" has it already/);
-  assert.deepEqual([ifAbsent.code, ifAbsent.out], [0, "node idle/127.0.0.1:3 is there already\n"]);
+  assert.deepEqual([ifAbsent.code, ifAbsent.out], [0, "node idle/127.0.0.1:3 already exists\n"]);
   assert.equal(otherwise.code, 6);
   assert.deepEqual(node?.["attributes"], { weight: 5, comment: "a b" });
   assert.equal((parse(removed.out) as Json)["removed"], "idle/127.0.0.1:3");
@@ -168,14 +168,14 @@ test("intents set and end overlays, and say when there was nothing to do", async
   };
 
   assert.match(await say("disable", node, "--reason", "disk swap"), /node idle\/127.0.0.1:2 disabled\n/);
-  assert.match(await say("disable", node, "--reason", "disk swap"), /is disabled already/);
+  assert.match(await say("disable", node, "--reason", "disk swap"), /is already disabled/);
   assert.match(await say("get", node), /Rotation: {5}out for .* \(disabled: disk swap\)\n/);
   assert.match(
     await say("undrain", node),
-    /is not draining\nwarning: No traffic goes to it: disabled \(disk swap\)/,
+    /is not draining\nwarning: The node still has an override and receives no traffic: disabled \(disk swap\)/,
   );
   assert.match(await say("enable", node), /enabled\n/);
-  assert.match(await say("enable", node), /is enabled already\n/);
+  assert.match(await say("enable", node), /is already enabled\n/);
   assert.match(await say("drain", node), /draining\n/);
   assert.match(await say("undrain", node), /undrained\n/);
   assert.match(await say("maintenance", node, "--for", "30m"), /under maintenance\n/);
@@ -198,7 +198,7 @@ test("where somebody can answer, taking the last node away is asked about", asyn
   const unasked = await runDuckctl(["nodes", "enable", "127.0.0.1:2", "-o", "name"], io("no"));
 
   assert.equal(refused.code, 1);
-  assert.match(asked[0] ?? "", /leaves 0 of 1 nodes of cluster "idle" active/);
+  assert.match(asked[0] ?? "", /leaves 0 of 1 node of cluster "idle" in rotation/);
   assert.equal(agreed.code, 0);
   assert.deepEqual([unasked.code, unasked.out, asked.length], [0, "idle/127.0.0.1:2\n", 2]);
 });
@@ -219,8 +219,8 @@ test("errors say what, why and what to try, on standard error alone, with an exi
     [["nodes", "disable", "127.0.0.1:2", "--for", "soon"], 2, /"soon" is not a duration/],
     [["triggers", "list", "api"], 3, /No cluster "api"/],
     [["triggers", "runs", "web", "none"], 3, /No trigger "none" in cluster "web": there are "note"/],
-    [["balancers", "list", "none"], 3, /No balancer "none": there are "edge"/],
-    [["balancers", "config", "none"], 3, /No balancer "none"/],
+    [["balancers", "list", "none"], 3, /No load balancer "none": the load balancers are "edge"/],
+    [["balancers", "config", "none"], 3, /No load balancer "none"/],
     [
       ["checks", "run", "web", addr(0), "--check", "none"],
       3,
@@ -236,7 +236,7 @@ test("errors say what, why and what to try, on standard error alone, with an exi
       /unknown command 'lst'\n\(Did you mean one of list, ls\?\)\n {2}try: duckctl nodes --help/,
     ],
     [["config", "validate", "/nowhere.yaml"], 2, /Cannot read .*nowhere\.yaml/],
-    [["nodes", "list", ""], 2, /<cluster-or-node> is empty: leave it out, or give it a value/],
+    [["nodes", "list", ""], 2, /<cluster-or-node> is empty: give it a value or omit it/],
     [["triggers", "list", ""], 2, /<cluster> is empty/],
     [["events", "--cluster="], 2, /--cluster is empty/],
     [["checks", "run", "web", addr(0), "--check="], 2, /--check is empty/],
@@ -244,7 +244,7 @@ test("errors say what, why and what to try, on standard error alone, with an exi
     [
       ["snapshot", "save", tier.folder],
       2,
-      /Cannot write ".*": it is a directory\n {2}try: name a file in it/,
+      /Cannot write ".*": it is a directory\n {2}try: give a file name/,
     ],
     [["--server", "a b", "status"], 2, /Invalid server "a b"/],
   ];
@@ -273,7 +273,7 @@ test("a coordinator that cannot be reached is exit code 4, whatever the reason",
     refused.err,
     /Cannot reach a coordinator at 127.0.0.1:1: connection refused\n {2}try: start one/,
   );
-  assert.match(timedOut.err, /No answer from .* within 50ms\n {2}try: give it longer/);
+  assert.match(timedOut.err, /No response from .* within 50ms\n {2}try: wait longer/);
   assert.match(http.err, /does not speak gRPC/);
   assert.deepEqual([refused.code, timedOut.code, http.code], [4, 4, 4]);
 });
@@ -325,30 +325,30 @@ test("status tells all at a glance, and --check exits with 5 for an error", asyn
   const bad = await tier.eventually(
     ["status", "--check"],
     ({ code, out }) =>
-      code === 5 && /127\.0\.0\.1:1: down: .*\n +(Out of rotation|Its proxy leaves)/.test(out),
+      code === 5 && /127\.0\.0\.1:1: down: .*\n +(Out of rotation|The load balancer has taken it out)/.test(out),
   );
   await tier.duckctl("nodes", "remove", "web/127.0.0.1:1");
 
   assert.equal(good.code, 0, good.out);
   assert.match(good.out, /^\S.*\.\nclusterduck .*, coordinator c1, leader c1, term \d+, index \d+, up /);
-  for (const title of ["Clusters", "Balancers", "Agents"])
+  for (const title of ["Clusters", "Load balancers", "Agents"])
     assert.match(good.out, new RegExp(`^${title}$`, "m"));
   assert.match(
     bad.out,
-    /error: node web\/127.0.0.1:1: down: .*\n {4}(Out of rotation|Its proxy leaves it out).*\n {4}try: duckctl explain web 127.0.0.1:1/,
+    /error: node web\/127.0.0.1:1: down: .*\n {4}(Out of rotation|The load balancer has taken it out).*\n {4}try: duckctl explain web 127.0.0.1:1/,
   );
 });
 
 test("explain names observers, the ballot, the cut and the rules", async () => {
   const { out } = await tier.eventually(["explain", addr(0)], (result) =>
-    / is healthy for /.test(result.out),
+    / is healthy \(for /.test(result.out),
   );
 
-  assert.match(out, new RegExp(`^web/${addr(0)} is healthy for `));
-  for (const title of ["Seen now", "Decided", "Followed from it", "Rules"])
+  assert.match(out, new RegExp(`^web/${addr(0)} is healthy \\(for `));
+  for (const title of ["Latest health checks", "Decisions", "Actions after the last decision", "Rules"])
     assert.match(out, new RegExp(`^${title}$`, "m"));
-  assert.match(out, /^ {2}cut \d+ \(term \d+, 20.*\): unknown → healthy/m);
-  assert.match(out, /^ {4}ballot of c1: healthy/m);
+  assert.match(out, /^ {2}decision \d+ \(term \d+, 20.*\): unknown → healthy/m);
+  assert.match(out, /^ {4}vote of c1: healthy/m);
 });
 
 test("balancers config prints the text that proxies should run", async () => {
@@ -368,13 +368,13 @@ test("balancers list has a row per proxy; wait ends when they run what they shou
   const never = await tier.duckctl("wait", "nodes", "web", "--for", "down", "--timeout", "300ms");
 
   assert.deepEqual([waited.code, node.code], [0, 0], waited.err + node.err);
-  assert.match(list.out, /^edge +haproxy +local +converged +(\w{12}) +\1 /m);
+  assert.match(list.out, /^edge +haproxy +local +in sync +(\w{12}) +\1 /m);
   const [proxy] = data[0]?.["proxies"] as Json[];
   assert.match(String(proxy?.["wanted"]), /^[0-9a-f]{64}$/);
   assert.deepEqual([proxy?.["acknowledged"], proxy?.["error"]], [proxy?.["wanted"], ""]);
-  assert.match(one.out, /^balancer edge at local: converged, /m);
+  assert.match(one.out, /^load balancer edge at local: in sync, /m);
   assert.equal(never.code, 5);
-  assert.match(never.err, /Not so within 300ms: web\/\S+ is healthy and in; web\/\S+ is healthy and in\n/);
+  assert.match(never.err, /Timed out after 300ms: web\/\S+ is healthy and in rotation; web\/\S+ is healthy and in rotation\n/);
 });
 
 test("explain finds the node behind a line of a balancer's configuration", async () => {
@@ -384,16 +384,16 @@ test("explain finds the node behind a line of a balancer's configuration", async
 
   assert.match(
     known.out,
-    new RegExp(`^edge has: server ${addr(1)} ${addr(1)} weight 10.*\\n\\nweb/${addr(1)} is healthy`),
+    new RegExp(`^In the configuration of edge: server ${addr(1)} ${addr(1)} weight 10.*\\n\\nweb/${addr(1)} is healthy`),
   );
   for (const words of written) {
     const { out } = await tier.duckctl("explain", "--balancer", "edge", ...words);
-    assert.match(out, new RegExp(`^edge has: server ${addr(1)} `), words.join(" "));
+    assert.match(out, new RegExp(`^In the configuration of edge: server ${addr(1)} `), words.join(" "));
   }
   // Every port begins with a shorter one.
   const shorter = await tier.duckctl("explain", "--balancer", "edge", addr(1).slice(0, -1));
   assert.deepEqual([unknown.code, shorter.code], [3, 3]);
-  assert.match(unknown.err, /Balancer "edge" has no server "127.0.0.9:80"/);
+  assert.match(unknown.err, /Load balancer "edge" has no server "127.0.0.9:80"/);
 });
 
 test("balancers reload gives proxies their configuration anew", async () => {
@@ -445,11 +445,11 @@ test("a configuration is shown, compared and applied, and not over somebody else
   assert.equal(diff.code, 1);
   assert.match(
     steady(diff.out),
-    /^~ clusters\.web\.nodes.*10\.0\.0\.2:80.*weight: 10 → 11\n> balancer edge: haproxy takes it as it runs, and no connection ends\n$/,
+    /^~ clusters\.web\.nodes.*10\.0\.0\.2:80.*weight: 10 → 11\n> load balancer edge: haproxy applies this at runtime; no connections are closed\n$/,
   );
   assert.match(rendered.out, /^-  server .* weight 10 .*\n\+  server .* weight 11 /m);
-  assert.match(reloaded.out, /^> balancer edge: haproxy takes it by a reload: /m);
-  assert.match(replaced.out, /^! balancer edge needs other proxies: stop those of before, and start nginx /m);
+  assert.match(reloaded.out, /^> load balancer edge: haproxy reloads; /m);
+  assert.match(replaced.out, /^! load balancer edge needs new proxies: stop the old ones and start nginx /m);
   assert.match(dryRun.err, /Nothing was applied/);
   assert.equal(stale.code, 6);
   assert.equal(applied.code, 0);
@@ -499,7 +499,7 @@ test("config edit applies what was saved and keeps the text when it is refused",
 
   assert.deepEqual([unchanged.code, unchanged.err], [0, "Nothing was changed\n"]);
   assert.equal(refused.code, 2);
-  const kept = /Your text is kept in (\S+)/.exec(refused.err)?.[1] ?? "";
+  const kept = /Your edits are saved in (\S+)/.exec(refused.err)?.[1] ?? "";
   assert.match(readFileSync(kept, "utf8"), /type: htp/);
   assert.equal(applied.code, 0, applied.err);
   assert.match(applied.out, /weight: 11 → 12/);
@@ -530,5 +530,5 @@ test("snapshot save writes a file that only its owner may read", async () => {
   assert.deepEqual(JSON.parse(saved.out), { file, bytes: size });
   assert.equal(mode & 0o777, 0o600);
   assert.equal(impossible.code, 2);
-  assert.match(impossible.err, /Cannot write ".*such": there is no directory ".*no"/);
+  assert.match(impossible.err, /Cannot write ".*such": directory ".*no" does not exist/);
 });

@@ -39,7 +39,7 @@ test("a coordinator that was removed is passed over by changes and questions; a 
   atEnd(t, () => void follower.program().signal("SIGCONT"));
   const unknown = await tier.ask(leader.id, "--timeout", "2s", "nodes", "add", "web", "10.0.0.2:80");
   assert.equal(unknown.code, 4, unknown.err);
-  assert.match(unknown.err, /may or may not have happened/);
+  assert.match(unknown.err, /may or may not have been applied/);
   assert.match(unknown.err, /duckctl events/);
 });
 
@@ -70,7 +70,7 @@ for (const role of ["leader", "follower"]) {
     assert.equal(added.code, 0, added.err);
     assert.match((await tier.duckctl("nodes", "list", "web", "-o", "name")).out, /10\.0\.0\.1:80/);
     assert.equal(nobody.code, 0);
-    assert.match(nobody.err, new RegExp(`No leader in term \\d+: ${lost[0]?.id ?? ""} .*has not answered`));
-    assert.match(nobody.err, new RegExp(`this is what ${left.id} knew at`));
+    assert.match(nobody.err, new RegExp(`No leader in term \\d+: ${lost[0]?.id ?? ""} .*has been unreachable`));
+    assert.match(nobody.err, new RegExp(`showing stale data from ${left.id} as of`));
   });
 }
