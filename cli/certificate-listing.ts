@@ -72,10 +72,11 @@ function plain({ file, certificate }: FoundCertificate, wallMs: number) {
 /** All of it, for people. */
 export function describeFound({ file, certificate }: FoundCertificate, wallMs: number): string {
   const { hosts, uris, notBeforeMs, notAfterMs, fingerprint, issuer } = certificate;
+  const [state, left] = [stateOf(certificate, wallMs), remaining(certificate, wallMs)];
   const lines = [
     ["File:", file],
     ["For:", purposeOf(certificate)],
-    ["State:", `${stateOf(certificate, wallMs)} (${remaining(certificate, wallMs)})`],
+    ["State:", state === "expired" ? left : `${state} (${left})`],
     ["Starts:", new Date(notBeforeMs).toISOString()],
     ["Expires:", new Date(notAfterMs).toISOString()],
     ["Hosts:", hosts.join(", ") || "none"],

@@ -104,7 +104,7 @@ test("what cannot be issued is refused with the reason", async (t) => {
 
   assert.match(
     (await run("tls", "issue", "agent", "a1")).err,
-    /No certificate authority.*\n {2}try: duckctl tls init/,
+    /No certificate authority.*\n {2}try: Create one with `duckctl tls init`/,
   );
   await run("tls", "init");
   assert.match((await run("tls", "issue", "boss", "a1")).err, /Allowed choices are member, agent, client/);
@@ -176,7 +176,7 @@ test("show tells names and end, and what is no certificate", async (t) => {
   assert.match(shown.out, /For: +member "c1"\nState: +valid \(397d\)/);
   assert.match(shown.out, /Hosts: +c1\.example, localhost/);
   assert.match(shown.out, /URIs: +clusterduck:\/\/clusterduck\/member\/c1/);
-  assert.match((await show(NOW + 398 * DAY_MS, join(dir, "member-c1.crt"))).out, /expired \(ended 1d ago\)/);
+  assert.match((await show(NOW + 398 * DAY_MS, join(dir, "member-c1.crt"))).out, /State: +expired 1d ago\n/);
   assert.match((await at(NOW - DAY_MS, "tls", "list")).out, /not yet valid/);
 
   writeFileSync(join(dir, "x.crt"), "no certificate");
@@ -188,14 +188,14 @@ test("a lifetime that is too short, or longer than the authority's, is refused w
   const { dir, run, at, read } = folder(t);
   const short = await run("tls", "init", "--lifetime", "0s");
   assert.equal(short.code, 2);
-  assert.match(short.err, /a lifetime of 0s: it must be at least 10m, .*\n.*--lifetime 10m, or longer/);
+  assert.match(short.err, /a lifetime of 0s: the minimum is 10m, .*\n.*--lifetime 10m or longer/);
   assert.deepEqual(readdirSync(dir), []);
   assert.equal((await run("tls", "init", "--cluster", "prod", "--lifetime", "3650d")).code, 0);
 
   for (const lifetime of ["0s", "599s"]) {
     const refused = await run("tls", "issue", "client", "alice", "--lifetime", lifetime);
     assert.equal(refused.code, 2, lifetime);
-    assert.match(refused.err, /a lifetime of (0s|9m59s): it must be at least 10m/);
+    assert.match(refused.err, /a lifetime of (0s|9m59s): the minimum is 10m/);
   }
   const late = NOW + 3_600 * DAY_MS;
   const long = await at(late, "tls", "issue", "client", "alice", "--lifetime", "51d");

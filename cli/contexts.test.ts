@@ -62,7 +62,7 @@ test("a context that there is not is told with those that there are", async (t) 
   const answer = await run("status", "--context", "prd");
 
   assert.equal(answer.code, 3);
-  assert.match(answer.err, /No context "prd": there are "prod"/);
+  assert.match(answer.err, /No context "prd" \(available: "prod"\)/);
 });
 
 test("a file that is none of contexts is refused with its name", async (t) => {

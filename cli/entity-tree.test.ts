@@ -31,7 +31,7 @@ test("subtree() finds names that hold slashes and colons", () => {
 test("subtree() says what there is instead, and where", () => {
   assert.throws(() => subtree(TREE, ["clusters", "api"]), {
     code: "NOT_FOUND",
-    message: 'Nothing named "api" below clusters: there is web',
+    message: 'Nothing named "api" below clusters (available: web)',
     hint: "duckctl ls clusters",
   });
   assert.throws(() => subtree(TREE, ["agents", "a1"]), { message: /below agents \(available: none\)/ });

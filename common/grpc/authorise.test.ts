@@ -23,7 +23,10 @@ test("a service takes its own callers and no others, and says what it wants", ()
       else {
         assert.equal(refusal?.code, "PERMISSION_DENIED");
         const article = needed === "agent" ? "an agent" : `a ${needed}`;
-        assert.equal(refusal.message, `it is for ${role} "x1", and AgentService wants one for ${article}`);
+        assert.equal(
+          refusal.message,
+          `it is for ${role} "x1", but AgentService requires a certificate for ${article}`,
+        );
         assert.match(refusal.hint ?? "", new RegExp(`duckctl tls issue ${needed} NAME`));
       }
     }
@@ -43,7 +46,7 @@ test("a coordinator may ask itself how it is and no more, another member may not
   assert.equal(ask(["client"], itself, true), null);
   assert.match(
     ask(["client"], itself)?.message ?? "",
-    /is for member "c1", and AgentService wants one for a client/,
+    /is for member "c1", but AgentService requires a certificate for a client/,
   );
   assert.notEqual(ask(["client"], { ...itself, name: "c2" }, true), null);
   assert.notEqual(ask(["client"], { ...itself, role: "agent" }, true), null);
@@ -55,6 +58,9 @@ test("neither another tier nor a certificate without identity is let in, whateve
       ask(callers, who("client", "test"))?.message ?? "",
       /client "x1" of installation "test", but this is "prod"/,
     );
-    assert.match(ask(callers, null)?.message ?? "", /no clusterduck identity, such as clusterduck:\/\/prod\/client\/NAME/);
+    assert.match(
+      ask(callers, null)?.message ?? "",
+      /no clusterduck identity, such as clusterduck:\/\/prod\/client\/NAME/,
+    );
   }
 });

@@ -33,7 +33,7 @@ for (const [what, desc, bytes] of [
   test(`readRequest() refuses millions of ${what} before it makes anything of them`, () => {
     assert.throws(() => readRequest(desc, bytes), {
       code: "INVALID_ARGUMENT",
-      message: /has more than 100000 parts/,
+      message: /has more than 100000 fields/,
     });
   });
 }

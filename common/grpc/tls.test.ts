@@ -156,7 +156,7 @@ test("each kind of wrong certificate of a caller is refused with what is wrong a
     {
       files: await tier.issue("client", "young", { wallMs: Date.now() + 10 * DAY_MS }),
       code: "UNAUTHENTICATED",
-      message: /the certificate of client "young" begins at/,
+      message: /the certificate of client "young" is not valid before/,
       hint: /clocks/,
     },
     {
@@ -171,14 +171,14 @@ test("each kind of wrong certificate of a caller is refused with what is wrong a
       files: await tier.issue("agent", "a1"),
       role: "agent",
       code: "PERMISSION_DENIED",
-      message: /it is for agent "a1", and ControlService wants one for a client/,
+      message: /it is for agent "a1", but ControlService requires a certificate for a client/,
       hint: /duckctl tls issue client NAME/,
     },
     {
       files: await tier.issue("member", "c2"),
       role: "member",
       code: "PERMISSION_DENIED",
-      message: /it is for member "c2", and ControlService wants one for a client/,
+      message: /it is for member "c2", but ControlService requires a certificate for a client/,
       hint: /duckctl tls issue client NAME/,
     },
   ];
@@ -205,7 +205,7 @@ test("each kind of wrong certificate of a coordinator is refused by who calls it
     [
       await tier.issue("member", "c1", { hosts: ["c1.example", "10.9.8.7"] }),
       "member",
-      /its certificate, of member "c1", is for c1\.example, 10\.9\.8\.7, not for 127\.0\.0\.1$/,
+      /the certificate of member "c1" is valid for c1\.example, 10\.9\.8\.7, not for 127\.0\.0\.1$/,
       /duckctl tls issue member c1 --host 127\.0\.0\.1 --replace/,
     ],
     [
@@ -229,7 +229,7 @@ test("each kind of wrong certificate of a coordinator is refused by who calls it
     [
       await tier.issue("agent", "a1"),
       "agent",
-      /its certificate is not a member's/,
+      /its certificate is not a coordinator certificate/,
       /duckctl tls issue member/,
     ],
     [

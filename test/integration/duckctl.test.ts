@@ -241,11 +241,7 @@ test("errors say what, why and what to try, on standard error alone, with an exi
     [["events", "--cluster="], 2, /--cluster is empty/],
     [["checks", "run", "web", addr(0), "--check="], 2, /--check is empty/],
     [["--server", "", "status"], 2, /--server is empty/],
-    [
-      ["snapshot", "save", tier.folder],
-      2,
-      /Cannot write ".*": it is a directory\n {2}try: give a file name/,
-    ],
+    [["snapshot", "save", tier.folder], 2, /Cannot write ".*": it is a directory\n {2}try: give a file name/],
     [["--server", "a b", "status"], 2, /Invalid server "a b"/],
   ];
 
@@ -325,7 +321,8 @@ test("status tells all at a glance, and --check exits with 5 for an error", asyn
   const bad = await tier.eventually(
     ["status", "--check"],
     ({ code, out }) =>
-      code === 5 && /127\.0\.0\.1:1: down: .*\n +(Out of rotation|The load balancer has taken it out)/.test(out),
+      code === 5 &&
+      /127\.0\.0\.1:1: down: .*\n +(Out of rotation|The load balancer has taken it out)/.test(out),
   );
   await tier.duckctl("nodes", "remove", "web/127.0.0.1:1");
 
@@ -374,7 +371,10 @@ test("balancers list has a row per proxy; wait ends when they run what they shou
   assert.deepEqual([proxy?.["acknowledged"], proxy?.["error"]], [proxy?.["wanted"], ""]);
   assert.match(one.out, /^load balancer edge at local: in sync, /m);
   assert.equal(never.code, 5);
-  assert.match(never.err, /Timed out after 300ms: web\/\S+ is healthy and in rotation; web\/\S+ is healthy and in rotation\n/);
+  assert.match(
+    never.err,
+    /Timed out after 300ms: web\/\S+ is healthy and in rotation; web\/\S+ is healthy and in rotation\n/,
+  );
 });
 
 test("explain finds the node behind a line of a balancer's configuration", async () => {
@@ -384,7 +384,9 @@ test("explain finds the node behind a line of a balancer's configuration", async
 
   assert.match(
     known.out,
-    new RegExp(`^In the configuration of edge: server ${addr(1)} ${addr(1)} weight 10.*\\n\\nweb/${addr(1)} is healthy`),
+    new RegExp(
+      `^In the configuration of edge: server ${addr(1)} ${addr(1)} weight 10.*\\n\\nweb/${addr(1)} is healthy`,
+    ),
   );
   for (const words of written) {
     const { out } = await tier.duckctl("explain", "--balancer", "edge", ...words);
