@@ -206,7 +206,7 @@ export function assertSameCluster(
   if (hello.clusterId === "" || hello.clusterId === own.clusterId) return;
   throw new ClusterduckError(
     "CONFLICT",
-    `Coordinator "${own.id}" and agent "${hello.id}" belong to different installations (cluster ids ${own.clusterId} and ${JSON.stringify(hello.clusterId)})`,
+    `Coordinator "${own.id}" and agent "${hello.id}" belong to different installations (cluster ids "${own.clusterId}" and ${JSON.stringify(hello.clusterId)})`,
     { hint: "To move the agent to these coordinators, stop it, remove its state_dir and start it again" },
   );
 }

@@ -321,7 +321,7 @@ test("an agent of another cluster is refused without being taken for found or lo
   assert.equal(second.schedule.assigned.length, 1);
   assert.match(
     (await streamOf())?.error ?? "",
-    /"x1" belongs to cluster cluster-2, agent "a2" to "cluster-1"/,
+    /"x1" and agent "a2" belong to different installations \(cluster ids "cluster-2" and "cluster-1"/,
   );
   assert.deepEqual(theirs.heard.events, []);
   await assert.rejects(converse(theirs.address, [hello("a3", { clusterId: "cluster-1" })]), {
@@ -343,7 +343,7 @@ test("garbage from a peer ends its stream with words and disturbs nobody else", 
     [[{ message: { case: undefined } }], /first message is empty, expected hello/],
     [[], /sent no hello within 300ms/],
     [[hello("a b")], /id is "a b", expected/],
-    [[hello("b1", { version: "9.0.0" })], /"9\.0\.0", this coordinator 1\.0\.0/],
+    [[hello("b1", { version: "9.0.0" })], /"9\.0\.0" is incompatible with coordinator version 1\.0\.0/],
     [[hello("b1", { nodes: [{ node: { cluster: "web", addr: "nowhere" } }] })], /Invalid address "nowhere"/],
     [[good, good], /second hello/],
     [
@@ -471,7 +471,7 @@ test("an agent that falls silent is lost, and the log has no more to say about i
 
   await assert.rejects(async () => {
     for await (const _answer of answers);
-  }, /silent for \d+ ms/);
+  }, /it missed 3 heartbeats/);
 
   await until(() => heard.events.some((event) => event.startsWith("lost silent: it missed ")), "it is lost");
   assert.deepEqual(heard.errors, []);

@@ -67,7 +67,7 @@ test("a gRPC call and its connection attempt", async (t) => {
   t.after(() => client.close());
 
   const call = outcomeAfterStall(clock, 1_000, client.call.removeNode({}, { timeoutMs: 1_000 }));
-  assert.match(await call, /No response from/);
+  assert.match(await call, /Timed out connecting to/);
   client.close();
 
   const other = createGrpcClient(ControlService, addr, { connectMs: 2_000 });

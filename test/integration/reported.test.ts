@@ -169,7 +169,7 @@ for (const { hidden, isPossible } of [
 
     const { code, out, err } = await tier.duckctl("nodes", "promote", "cache", replica.addr);
 
-    if (isPossible) assert.match(out, /is the primary of cache now/, err);
+    if (isPossible) assert.match(out, /is now the primary of cache/, err);
     else assert.match(err, /rejected REPLICAOF .*unknown command/, out);
     assert.equal(code === 0, isPossible);
     const writer = new Redis((isPossible ? replica : primary).port, "127.0.0.1");

@@ -91,7 +91,7 @@ test("a primary at maxmemory is counted as unhealthy everywhere, and said to get
   assert.match((await tier.say("explain", "cache")).out, /1 of 2 nodes is healthy\n/);
   assert.match(
     (await tier.say("explain", "cache", primary.addr)).out,
-    /ask for the primary are routed to it/,
+    /request the primary are routed to it/,
   );
   await until(
     async () =>

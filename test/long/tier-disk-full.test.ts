@@ -59,9 +59,8 @@ test("a member whose disk is full is shown with that, wherever one asks, until t
   const leading = await tier.leader();
   const words = (await problemsOf(tier, leading.id)).find(({ subject }) => subject === "coordinators");
   assert.match(words?.message ?? "", /is running but has been unavailable since .*disk full/);
-  assert.match(
-    (await tier.ask(leading.id, "status")).out,
-    new RegExp(`Coordinator ${follower.id} has a full disk\\.`),
+  await eventually("the headline names the full disk", async () =>
+    (await tier.ask(leading.id, "status")).out.includes(`Coordinator ${follower.id} has a full disk.`),
   );
   const metrics = await (await fetch(`http://${leading.http}/metrics`)).text();
   assert.match(
