@@ -60,7 +60,7 @@ longTest("an Envoy with a certificate goes on when the coordinator that it asked
 
   await until(async () => await leavesAlone(port, first), `no more requests at ${first.addr}`);
   await until(
-    async () => /^edge +envoy +e1 +converged /m.test((await tier.duckctl("balancers", "list")).out),
+    async () => /^edge +envoy +e1 +in sync /m.test((await tier.duckctl("balancers", "list")).out),
     "another coordinator's word",
   );
 
@@ -304,7 +304,7 @@ async function startWithEnvoy(
   t: TestContext,
   yaml: string,
   change: (bootstrap: string) => string = (text) => text,
-  state = "converged",
+  state = "in sync",
 ): Promise<{ readonly tier: TestTier; readonly envoy: EnvoyServer }> {
   const tier = await startTestTier({ withAgent: true, yaml });
   atEnd(t, () => tier.stop());

@@ -107,7 +107,7 @@ clusters:
   await writeFile(file, await told("balancers", "bootstrap", "edge"));
   const envoy = await startEnvoy({ file });
   atEnd(t, () => envoy.stop());
-  await tier.eventually(["balancers", "list", "edge"], ({ out }) => / converged /.test(out));
+  await tier.eventually(["balancers", "list", "edge"], ({ out }) => / in sync /.test(out));
   return told;
 }
 

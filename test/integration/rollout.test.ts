@@ -73,7 +73,7 @@ test("with a canary, what the first proxy refuses reaches no other, and what it 
     await writeFile(file, await succeed(tier, "balancers", "bootstrap", "edge", "--id", name));
     const envoy = await startEnvoy({ file });
     atEnd(t, () => envoy.stop());
-    await tier.eventually(["balancers", "list"], ({ out }) => new RegExp(`${name} +converged`).test(out));
+    await tier.eventually(["balancers", "list"], ({ out }) => new RegExp(`${name} +in sync`).test(out));
   }
   const rival = createServer().listen({ port: next, host: "127.0.0.1", exclusive: true });
   atEnd(t, () => void rival.close());
