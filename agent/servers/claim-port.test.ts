@@ -13,10 +13,10 @@ test("two servers never get one port, nor that of somebody else", async (t) => {
   const [port = 0] = await freePorts(1);
 
   const { claim } = await claimPort(notes, { first: port, last: port });
-  await assert.rejects(claimPort(notes, { first: port, last: port }), /All ports from \d+ to \d+ are taken/);
+  await assert.rejects(claimPort(notes, { first: port, last: port }), /All ports from \d+ to \d+ are in use/);
   claim.remove();
   const other = createServer().listen(port, "127.0.0.1");
   atEnd(t, () => other.close());
   await once(other, "listening");
-  await assert.rejects(claimPort(notes, { first: port, last: port }), /All ports from \d+ to \d+ are taken/);
+  await assert.rejects(claimPort(notes, { first: port, last: port }), /All ports from \d+ to \d+ are in use/);
 });

@@ -91,7 +91,7 @@ test("a slow command of the user's is asked again while changed settings are sti
   await clock.advance(5_000);
 
   assert.equal(first.problem, "");
-  assert.match((await look()).problem, /health command ".*" exited with code 1$/);
+  assert.match((await look()).problem, /health command ".*" exited with code 1: mkdir: /);
 });
 
 test("the user's command is not asked before there is a file", async () => {

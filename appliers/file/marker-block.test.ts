@@ -47,7 +47,7 @@ test("a person's edit inside is refused, and an emptied block is taken back", ()
   const first = replaced("#<servers>\n#</servers>\n");
   const edited = first.text.replace("10.0.0.1", "10.0.0.9");
 
-  assert.match(problemOf(edited, first.adopted), /line 1 were edited by hand: .*empty the block/);
+  assert.match(problemOf(edited, first.adopted), /line 1 were edited by hand; .*empty the block/);
   assert.match(problemOf(first.text.replace(/# clusterduck.*\n/, ""), first.adopted), /edited by hand/);
   assert.equal(replaced("#<servers>\n#</servers>\n", first.adopted).text, first.text);
 });
@@ -60,10 +60,10 @@ test("lines of a file that was never ours are taken over, also when they are put
 });
 
 test("broken markers are refused with what would work", () => {
-  assert.match(problemOf("backend x\n"), /no marker block: add the lines/);
+  assert.match(problemOf("backend x\n"), /no marker block; add the lines/);
   assert.match(problemOf("#<servers>\n#<servers>\n#</servers>\n"), /line 2 opens a marker block inside/);
-  assert.match(problemOf("#<servers>\n"), /line 1 has no "#<\/servers>"/);
-  assert.match(problemOf("#</servers>\n"), /without a "#<servers>" before it/);
+  assert.match(problemOf("#<servers>\n"), /line 1 has no closing "#<\/servers>"/);
+  assert.match(problemOf("#</servers>\n"), /without a preceding "#<servers>"/);
   assert.match(
     problemOf("#<servers api>\n#</servers>\n"),
     /cluster "api", which this load balancer does not serve; use one of web/,

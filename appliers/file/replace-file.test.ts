@@ -81,11 +81,11 @@ test("a place that cannot be written or read is named, with what would work", as
 
   await assert.rejects(stageFile(join(dir, "missing", "x.cfg"), "new", 0o640), {
     code: "DISK_FAILED",
-    message: /Cannot write ".*x\.cfg": ENOENT.*: make the directory ".*missing", or change the path/,
+    message: /Cannot write ".*x\.cfg": ENOENT.*; create the directory ".*missing", or change the path/,
   });
   await assert.rejects(readOrNull(dir), {
     code: "DISK_FAILED",
-    message: /Cannot read ".*": EISDIR.*: give the path of a file, this is a directory/,
+    message: /Cannot read ".*": EISDIR.*; the path is a directory, give the path of a file/,
   });
 });
 

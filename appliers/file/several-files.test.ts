@@ -94,7 +94,7 @@ test("a disk that is full at any step leaves the files that were there", async (
     disk.free();
     if (outcome === null) break;
     refusals++;
-    assert.match(outcome, /ENOSPC.*free space on the disk/);
+    assert.match(outcome, /ENOSPC.*free up disk space/);
     assert.deepEqual(await texts(), { a: "old", b: "old", c: "old" });
   }
 

@@ -91,7 +91,7 @@ test("what no command mends is an obstacle", () => {
 
   assert.deepEqual(plan.commands, []);
   assert.deepEqual(plan.obstacles, [
-    "server web/gone is not in the running HAProxy",
+    "server web/gone is missing from the running HAProxy",
     "server web/moved has a different port in the running HAProxy",
     "server web/zero was started with weight 0",
   ]);

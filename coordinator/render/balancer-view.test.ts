@@ -75,7 +75,7 @@ test("a cluster that nobody can judge is used whole, but for what an operator to
 });
 
 test("nginx files keep the comments of the last release until all coordinators are upgraded", () => {
-  const settings = nginxConfig();
+  const settings = nginxConfig({ frontends: { web: { bind: [":80"], options: [] } } });
   const { state } = fakeReplica([settings], [nodeRecord("web", "10.0.0.1:80")]);
   const commentsAt = (level: number): readonly string[] => {
     const rendering = renderBalancer({ ...state, featureLevel: { level, version: "" } }, settings);

@@ -245,7 +245,7 @@ for (const form of ["changes", "all"] as const) {
     client.refuses.set("clusters a", "no such thing");
     client.drain();
 
-    assert.match(client.stream.error, /refuses its clusters: no such thing/);
+    assert.match(client.stream.error, /rejected its clusters: no such thing/);
     assert.equal(client.stream.acknowledged, "");
     assert.deepEqual(client.drain(), [], "it is not sent again and again");
 

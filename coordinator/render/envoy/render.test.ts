@@ -51,7 +51,7 @@ test("what Envoy cannot do for a node is named, and no text leaves its place", (
   assert.equal(rendering.kind, "rendered");
   for (const word of [
     /"cookie"/,
-    /10.0.0.1:80.* "weight" is 70000/,
+    /10.0.0.1:80.* "weight" is ignored: got 70000/,
     /does not support IPv6 zones/,
     /maxconn is ignored/,
   ])

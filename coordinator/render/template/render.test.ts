@@ -59,7 +59,7 @@ test("several texts are one generation, and each that is wrong is named", () => 
   ]);
   assert.notEqual(first.generation, other.generation);
   assert.deepEqual(
-    refused.problems.map((problem) => problem.slice(0, 18)),
+    refused.problems.map((problem) => problem.slice(0, 23)),
     ['error in template "a": ', 'error in template "c": '],
   );
 });
