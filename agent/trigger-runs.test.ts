@@ -68,7 +68,10 @@ test("a coordinator chooses neither another command nor its variables", async (t
   await until(() => ends.length === 2, "the refusal");
 
   assert.deepEqual(host.lines(), ["1own"]);
-  assert.match(ends[1]?.outcome.error ?? "", /agent\.commands on this host has no command "rm" \(available: note\)/);
+  assert.match(
+    ends[1]?.outcome.error ?? "",
+    /agent\.commands on this host has no command "rm" \(available: note\)/,
+  );
 });
 
 function order(index: number): RunOrder {

@@ -253,7 +253,10 @@ test("a HAProxy that only its pid file tells of is missed when it was killed", a
     [...running, ...back].map(({ error }) => error),
     ["", "", "", ""],
   );
-  assert.match(killed[0]?.error ?? "", /^HAProxy is not running: process \d+ of ".*\.pid" has ended$/);
+  assert.match(
+    killed[0]?.error ?? "",
+    /^HAProxy is not running: process \d+ \(pid file ".*\.pid"\) has exited$/,
+  );
   assert.match(killed[1]?.error ?? "", /Cannot signal HAProxy master process/);
 });
 

@@ -25,7 +25,10 @@ test("a directory in the file's place is named, and a server that died goes all 
   const bundle = front([nodeSlice(dead, { place: "out" }), nodeSlice(alive)]);
   const refused = await applier.apply(bundle, signal);
 
-  assert.match(refused.error, /Cannot read ".*haproxy\.cfg": .*give the path of a file, this is a directory/);
+  assert.match(
+    refused.error,
+    /Cannot read ".*haproxy\.cfg": .*the path is a directory, give the path of a file/,
+  );
   assert.deepEqual(await answers(front.port, 4), new Set([String(webs[1]?.port)]));
   await rmdir(path);
   const mended = await applier.apply(bundle, signal);
@@ -52,7 +55,7 @@ test("a full disk keeps no dead server in HAProxy, and the file catches up when 
   disk.free();
   const mended = await applier.apply(bundle, signal);
 
-  assert.match(refused.error, /Cannot write ".*haproxy\.cfg": ENOSPC.*free space on the disk/);
+  assert.match(refused.error, /Cannot write ".*haproxy\.cfg": ENOSPC.*free up disk space/);
   assert.equal(whileFull, before);
   assert.deepEqual(answered, new Set([String(webs[1]?.port)]));
   assert.deepEqual([mended.error, mended.observedGeneration], ["", bundle.generation]);
@@ -102,7 +105,10 @@ test("a program that is not HAProxy is named with its last words, and the old fi
     signal,
   );
 
-  assert.match(refused.error, /other -c" ended with exit code 127 .*what is this; is "program" HAProxy\?/);
+  assert.match(
+    refused.error,
+    /other -c" exited with code 127 .*what is this; check that "program" points to HAProxy/,
+  );
   assert.equal(await readFile(path, "utf8"), before);
 });
 
@@ -130,7 +136,9 @@ test("of two that manage one file the second is refused, until the first has gon
 
   assert.match(
     refused.error,
-    new RegExp(`process ${process.pid} does already \\(state directory ".*state"\\); stop one of the two`),
+    new RegExp(
+      `process ${process.pid} \\(state directory ".*state"\\) already manages it; stop one of the two`,
+    ),
   );
   assert.deepEqual([still.error, still.method], ["", "unchanged"]);
   assert.equal(takenOver.error, "");

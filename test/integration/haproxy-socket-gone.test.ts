@@ -63,7 +63,7 @@ for (const [name, reload] of [
       assert.deepEqual([removed.error, removed.method], ["", "reload"]);
       assert.match(
         removed.warnings.join(),
-        /s\.sock".*HAProxy runs.* restart HAProxy, because a reload does not/,
+        /s\.sock".*HAProxy is running.* restart HAProxy \(a reload does not/,
       );
       assert.equal(removed.appliedGeneration, removed.wantedGeneration);
       assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));

@@ -208,7 +208,7 @@ test("whichever step of a change meets a full disk, nginx serves, and the outcom
   }
 
   assert.ok(errors.length > 2, errors.join("\n"));
-  for (const error of errors.slice(0, -1)) assert.match(error, /ENOSPC.*free space on the disk/);
+  for (const error of errors.slice(0, -1)) assert.match(error, /ENOSPC.*free up disk space/);
 });
 
 test("a validator that hangs keeps no later change from nginx", async (t) => {
@@ -332,7 +332,10 @@ test("an nginx that runs another file is named", async (t) => {
     signal,
   );
 
-  assert.match(outcome.error, new RegExp(`it runs "${main}": start it with "nginx -c ${path}"`));
+  assert.match(
+    outcome.error,
+    new RegExp(`nginx was started with "${main}"; start it with "nginx -c ${path}"`),
+  );
   assert.equal(outcome.observedGeneration, "");
 });
 

@@ -65,7 +65,7 @@ export async function serving(
   // HAProxy is not there yet: the file is written, and the first start reads it.
   const first = front(webs.map((web) => nodeSlice(web.addr)));
   const early = await make().apply(first, signal);
-  assert.match(early.error, /is HAProxy running/);
+  assert.match(early.error, /check that HAProxy is running/);
   const haproxy = await startHaproxy({ files: [path], masterSocket });
   atEnd(t, () => haproxy.stop());
   const applier = make();
