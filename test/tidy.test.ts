@@ -43,6 +43,7 @@ const COORDINATOR_LAYERS = [
   "coordinator/discovery",
   "coordinator/api",
   "coordinator/offline",
+  "coordinator/setup",
   "coordinator/main",
 ];
 for (const [place, folder] of COORDINATOR_LAYERS.entries()) {

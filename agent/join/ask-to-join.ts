@@ -6,9 +6,9 @@ import { createGrpcClient } from "../../common/grpc/client.js";
 import { peekJoinToken } from "../../common/join-token.js";
 import { silentLogger } from "../../common/logger.js";
 import type { Random } from "../../common/random.js";
-import { parseCertificates } from "../../common/tls/certificate.js";
 import type { Certificate } from "../../common/tls/certificate.js";
 import { identityUri } from "../../common/tls/identity.js";
+import { STRANGERS_BYTES_MAX, pinnedAuthority } from "../../common/tls/pinned-authority.js";
 import { readTlsOnce } from "../../common/tls/source.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
@@ -32,8 +32,6 @@ export type AskOptions = {
 };
 
 const CALL_TIMEOUT_MS = 10_000;
-/** From whom nobody knows yet: authorities have some thousand. */
-const STRANGERS_BYTES_MAX = 256 * 1024;
 /** Coordinators take few strangers at one time, and a whole fleet may join in one minute. Milliseconds. */
 const TRY_AGAIN_MS = [1_000, 2_000, 4_000, 8_000] as const;
 
@@ -137,20 +135,10 @@ async function meet(
   });
   try {
     const { tier, authorities } = await client.call.getTier({}, { timeoutMs: CALL_TIMEOUT_MS });
-    const trusted = parseCertificates(authorities, `the response from ${address}`).find(
-      ({ fingerprint }) => fingerprint === authority,
-    );
-    if (trusted !== undefined) return { tier, trusted };
+    return { tier, trusted: pinnedAuthority(address, authorities, authority) };
   } finally {
     client.close();
   }
-  throw new ClusterduckError(
-    "UNAUTHENTICATED",
-    `Cannot trust ${address}: its certificate authority (CA) is not the one in the join token`,
-    {
-      hint: "The token was not sent. Check the address and the token; if both are right, another server is answering at this address",
-    },
-  );
 }
 
 /**

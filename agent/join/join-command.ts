@@ -10,16 +10,16 @@ import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-li
 import { configOf } from "../../common/daemon/command-line.js";
 import { readToken, withJoinToken } from "../../common/daemon/join-token-options.js";
 import type { TokenFlags } from "../../common/daemon/join-token-options.js";
+import { isSystemdThere, runWithSystemd } from "../../common/daemon/run-with-systemd.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
+import { addressTowards } from "../../common/net/address-towards.js";
 import { systemRandom } from "../../common/random.js";
 import { readPem, replaceFile } from "../../common/tls/folder.js";
-import { addressTowards } from "../servers/address-towards.js";
 import { askToJoin, hasJoined } from "./ask-to-join.js";
 import { nameTier } from "./name-tier.js";
 import { joinedFiles } from "./own-certificate.js";
-import { isSystemdThere, runWithSystemd } from "./run-with-systemd.js";
 
 type JoinFlags = CommonFlags &
   TokenFlags & { readonly id?: string; readonly node?: readonly WantedNode[]; readonly start: boolean };
@@ -58,7 +58,7 @@ export function addJoinCommand({ program, io, withFile, launch }: DaemonCommands
       if (!flags.start) {
         io.err(`Start the agent: duck-agent -d -c ${file}\n`);
       } else if (isSystemdThere() && file === DEFAULT_CONFIG_PATH) {
-        await runWithSystemd();
+        await runWithSystemd("duck-agent");
         io.err("The agent runs as a systemd service: systemctl status duck-agent\n");
       } else await launch(file);
     });

@@ -6,7 +6,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import type { PoolOrder, PoolOrders, PoolWord } from "../../common/model/pool.js";
 import { underEither } from "../../common/under-either.js";
-import { addressTowards } from "./address-towards.js";
+import { addressTowards } from "../../common/net/address-towards.js";
 import { KeptServer } from "./kept-server.js";
 import { ServerNotes } from "./server-notes.js";
 import type { ServerNote } from "./server-notes.js";

@@ -11,7 +11,7 @@ import { parseDuration } from "../../common/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import { readStatus } from "../status.js";
-import { addressTowards } from "./address-towards.js";
+import { addressTowards } from "../../common/net/address-towards.js";
 import { KeptServer } from "./kept-server.js";
 import { ServerNotes } from "./server-notes.js";
 

@@ -12,7 +12,7 @@ import type { Grant } from "../../common/access.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { clusterOption, roleOption } from "../grant-options.js";
 import type { GrantOptions } from "../grant-options.js";
-import { isHostName } from "../host-name.js";
+import { isHostName } from "../../common/net/host-name.js";
 import { durationOption } from "../options.js";
 import type { GlobalOptions } from "../session.js";
 import type { CommandContext } from "./command.js";

@@ -384,6 +384,8 @@ export type CoordinatorConfig = {
   readonly sentinel: SentinelConfig | null;
   /** What the HTTP side shows instead of `tls`, so that browsers trust it; null: nothing. Absolute paths. */
   readonly httpTls: Pick<TlsConfig, "cert" | "key"> | null;
+  /** Path of the CA's private key, which joining coordinators receive; null: they must bring a certificate. */
+  readonly caKey: string | null;
   /** Where agents reach it, `host:port`; null: where it listens. */
   readonly advertise: string | null;
   /** null: none, and then only loopback is listened on. */

@@ -204,6 +204,7 @@ function toCoordinator(file: FileEntries, around: Surroundings, paths: Paths): C
     httpTls: toShown(coordinator.http_tls, paths),
     advertise: coordinator.advertise ?? null,
     tls: toTls(coordinator.tls ?? tlsOfRaft(raft), paths),
+    caKey: paths.localOrNull(coordinator.ca_key),
     raft: {
       // Those that meet in etcd still tell each other their votes.
       isEnabled: raft !== undefined || coordinator.store !== undefined,

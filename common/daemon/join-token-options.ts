@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { Option } from "commander";
 import { ClusterduckError, messageOf } from "../errors.js";
 
-const TOKEN_VARIABLE = "DUCK_JOIN_TOKEN";
+export const TOKEN_VARIABLE = "DUCK_JOIN_TOKEN";
 /** A join token has some hundred. */
 const TOKEN_CHARS_MAX = 16 * 1024;
 

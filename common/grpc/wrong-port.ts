@@ -9,6 +9,7 @@ const RAFT = CONFIG_DEFAULTS.raft.address.port;
 const AMONG_COORDINATORS: ReadonlySet<string> = new Set([
   "clusterduck.v1.TierService",
   "clusterduck.v1.RaftService",
+  "clusterduck.v1.EnrollService",
 ]);
 
 /**

@@ -169,7 +169,7 @@ async function joinIn(
   closers: Closers,
 ): Promise<Tier> {
   const { logger, file } = options;
-  const { raft } = file.config.coordinator;
+  const { raft, caKey } = file.config.coordinator;
   const { tls, passphrase, log, replica, watch, clock } = opened;
   const { clusterId, incarnation, founders } = membership.file;
   const tier = startTier({
@@ -186,6 +186,9 @@ async function joinIn(
     clients: served.clients,
     control: served.control,
     tls,
+    caKey,
+    allowances: served.allowances,
+    notes: served.notes,
     passphrase,
     fileTrouble,
     replaceDeadAfterMs: raft.replaceDeadAfterMs,
@@ -195,7 +198,7 @@ async function joinIn(
   closers.add(() => tier.close());
   const server = await serveTier({
     listen: raft.address,
-    services: [...(membership.transport === null ? [] : [membership.transport.service]), tier.service],
+    services: [...(membership.transport === null ? [] : [membership.transport.service]), ...tier.services],
     tls,
     logger: logger.child("raft"),
   });

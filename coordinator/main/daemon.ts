@@ -6,6 +6,7 @@ import { counted } from "../../common/plural.js";
 import { addMaintenanceCommands } from "../offline/maintenance-commands.js";
 import { addStatusCommand } from "../offline/status-command.js";
 import { addTierCommands } from "../offline/tier-commands.js";
+import { addSetupCommands } from "../setup/commands.js";
 
 const PROGRAM = "duck-coordinator";
 
@@ -36,6 +37,7 @@ export const coordinatorDaemon: DaemonProgram = {
     options["dev"] === true && !process.argv.some((word) => /^(-c|--config)/.test(word)),
   run,
   addCommands: (context) => {
+    addSetupCommands(context);
     addStatusCommand(context);
     addMaintenanceCommands(context);
     addTierCommands(context);

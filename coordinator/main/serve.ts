@@ -56,6 +56,9 @@ export type Served = {
   /** The control service as this coordinator itself answers it. */
   readonly control: BoundService;
   readonly clients: MemberClients;
+  /** Rate limits and the audit log, shared by all ports. */
+  readonly allowances: Allowances;
+  readonly notes: AuditNotes;
   /** What this coordinator itself knows of its proxies. */
   readonly ledger: () => readonly BalancerLine[];
   /** How all stands after an entry of the log, as the page says it. */
@@ -172,6 +175,8 @@ export async function serve(parts: ServeParts, closers: Closers): Promise<Served
     metrics,
     control,
     clients,
+    allowances,
+    notes,
     ledger,
     headline: headlines(context),
   };

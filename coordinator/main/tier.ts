@@ -31,6 +31,8 @@ import type { Presence } from "../decide/loop/vote-receiver.js";
 import { VoteSender } from "../decide/loop/vote-sender.js";
 import type { TierPassphrase } from "../members/tier-passphrase.js";
 import type { TierWatch } from "../members/tier-watch.js";
+import { enrollService } from "../setup/enroll-service.js";
+import type { EnrollOptions } from "../setup/enroll-service.js";
 import type { ToldProxies } from "../decide/loop/vote-receiver.js";
 
 export type TierOptions = {
@@ -51,6 +53,10 @@ export type TierOptions = {
   /** The control service as this coordinator itself answers it. */
   readonly control: BoundService;
   readonly tls: TlsSource | null;
+  /** As `CoordinatorConfig.caKey`. */
+  readonly caKey: string | null;
+  readonly allowances: EnrollOptions["allowances"];
+  readonly notes: EnrollOptions["notes"];
   readonly passphrase: TierPassphrase;
   /** As `ReporterOptions.fileTrouble`. */
   readonly fileTrouble: () => FileTrouble | null;
@@ -62,7 +68,7 @@ export type TierOptions = {
 
 export interface Tier {
   /** For the server that the other coordinators reach. */
-  readonly service: BoundService;
+  readonly services: readonly BoundService[];
   /** This coordinator's votes on these nodes were formed anew. */
   voted(nodes: readonly NodeRef[]): void;
   /** Of another coordinator, while this one leads. */
@@ -131,8 +137,10 @@ export function startTier(options: TierOptions): Tier {
     },
     ["member"],
   );
+  const { tls, caKey } = options;
+  const enrolling = tls === null || caKey === null ? [] : [enrollService({ ...options, keeper, tls, caKey })];
   return {
-    service,
+    services: [service, ...enrolling],
     voted: (nodes) => sender.voted(nodes),
     presenceOf: (member) => receiver.presenceOf(member),
     fileTroubles: () => receiver.fileTroubles(),

@@ -3,6 +3,7 @@ import type { ErrorCode } from "../../common/errors.js";
 import { isAnswer } from "../../common/grpc/status.js";
 import { networkIdentity } from "../../common/net/host-identity.js";
 import type { TlsSource } from "../../common/tls/source.js";
+import type { JoinResponse } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { FEATURE_LEVEL } from "../state/features.js";
 import type { Founder } from "./founding.js";
 import { encodeMember } from "./identity.js";
@@ -36,24 +37,43 @@ export async function joinDurably(
   const { directory, file, address, version } = options;
   // First of all durable: whoever is let in must come back with the same name for its disk.
   await writeTierFile(directory, file);
-  const { clusterId, incarnation, members, membershipKey } = await askToJoin({
-    ...options,
-    member: {
-      id: file.coordinatorId,
-      raftAddress: address,
-      agentAddress: "",
-      httpAddress: "",
-      version,
-      networkIdentity: networkIdentity(),
-      diskId: file.diskId,
-      featureLevel: FEATURE_LEVEL,
-      bootId: "",
-    },
-  });
-  const introducedTo = members.map(({ id }) => id);
-  const joined = { ...file, clusterId, incarnation, introducedTo, membershipKey };
+  const answer = await askToJoin({ ...options, member: newcomer(file, { address, version }) });
+  const joined = joinedFile(file, answer);
   await writeTierFile(directory, joined);
-  return { joined, members };
+  return { joined, members: answer.members };
+}
+
+/** What a coordinator reports about itself before it has started. */
+export function newcomer(
+  file: TierFile,
+  { address, version }: Pick<JoinOptions, "address" | "version">,
+): LivingMember {
+  return {
+    id: file.coordinatorId,
+    raftAddress: address,
+    agentAddress: "",
+    httpAddress: "",
+    version,
+    networkIdentity: networkIdentity(),
+    diskId: file.diskId,
+    featureLevel: FEATURE_LEVEL,
+    bootId: "",
+  };
+}
+
+/** The tier file of a coordinator that was admitted with this response. */
+export function joinedFile(
+  file: TierFile,
+  { clusterId, incarnation, members, membershipKey }: JoinResponse,
+): TierFile {
+  const introducedTo = members.map(({ id }) => id);
+  return {
+    ...file,
+    clusterId,
+    incarnation,
+    introducedTo,
+    membershipKey: Buffer.from(membershipKey).toString("base64url"),
+  };
 }
 
 /** What a proof of the passphrase covers of a join. */
@@ -76,11 +96,7 @@ type AskOptions = {
  * Asks a tier to let this coordinator in.
  * @throws ClusterduckError UNREACHABLE, or with the tier's reason and remedy.
  */
-async function askToJoin(
-  options: AskOptions,
-): Promise<
-  Pick<TierFile, "clusterId" | "incarnation" | "membershipKey"> & { readonly members: readonly Founder[] }
-> {
+async function askToJoin(options: AskOptions): Promise<JoinResponse> {
   const { addresses, token, member, tls, passphrase, signal } = options;
   if (token !== null) assertFits(token, member, tls);
   const clients = new MemberClients(() => null, tls);
@@ -107,9 +123,7 @@ async function askToJoin(
           call,
         );
         assertConfirmed(answer.confirmation);
-        const { clusterId, incarnation, members } = answer;
-        const membershipKey = Buffer.from(answer.membershipKey).toString("base64url");
-        return { clusterId, incarnation, members, membershipKey };
+        return answer;
       } catch (thrown) {
         if (!(thrown instanceof ClusterduckError) || !MAY_BE_BETTER_ELSEWHERE.has(thrown.code)) throw thrown;
         // It runs, so naming another one is not what helps.

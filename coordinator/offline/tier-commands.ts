@@ -6,7 +6,7 @@ import { readFileConfig } from "../../common/config/load.js";
 import type { CoordinatorConfig } from "../../common/config/model.js";
 import { configOf } from "../../common/daemon/command-line.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
-import { readToken, withJoinToken } from "../../common/daemon/join-token-options.js";
+import { readToken } from "../../common/daemon/join-token-options.js";
 import type { TokenFlags } from "../../common/daemon/join-token-options.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { createLogger } from "../../common/logger.js";
@@ -83,41 +83,39 @@ export function addTierCommands(context: DaemonCommands): void {
       io.out(`Bootstrapped coordinator tier ${founded.clusterId}:\n${names}`);
       io.err(`Start this coordinator now: duck-coordinator -d -c ${configOf(command)}\n`);
     });
+}
 
-  withJoinToken(withFile(program.command("join")), "duckctl tokens create")
-    .argument("<address...>", "Raft address (host:port) of an existing coordinator; one is enough")
-    .description("add this coordinator to the existing coordinators; start it afterwards")
-    .action(async (addresses: readonly string[], flags: CommonFlags & TokenFlags, command: Command) => {
-      const config = readFileConfig(configOf(command)).coordinator;
-      const { file, address, tls, passphrase } = await fresh(config);
-      if (file.clusterId !== "") {
-        io.out(`Coordinator "${config.id}" already belongs to coordinator tier ${file.clusterId}\n`);
-        return;
-      }
-      const token = await readToken(flags);
-      if (token === null && !passphrase.isSet) throw nothingToShow(config.id);
-      const { joined, members } = await joinDurably({
-        directory: config.dataDir,
-        file,
-        address,
-        version: VERSION,
-        addresses: addresses.map(readAddress),
-        token,
-        tls,
-        passphrase,
-        signal: interruption(),
-      });
-      const others = members
-        .map(({ id }) => id)
-        .filter((id) => id !== config.id)
-        .sort();
-      io.out(
-        `Coordinator "${config.id}" joined ${others.join(", ")} in coordinator tier ${joined.clusterId}\n`,
-      );
-      io.err(
-        `Start it now. It becomes a voter when it has caught up: duck-coordinator -d -c ${configOf(command)}\n`,
-      );
-    });
+/** `join` for a coordinator whose configuration and certificates the operator has provided. */
+export async function joinConfigured(
+  addresses: readonly string[],
+  flags: CommonFlags & TokenFlags,
+  io: DaemonCommands["io"],
+): Promise<void> {
+  const config = readFileConfig(flags.config).coordinator;
+  const { file, address, tls, passphrase } = await fresh(config);
+  if (file.clusterId !== "") {
+    io.out(`Coordinator "${config.id}" already belongs to coordinator tier ${file.clusterId}\n`);
+    return;
+  }
+  const token = await readToken(flags);
+  if (token === null && !passphrase.isSet) throw nothingToShow(config.id);
+  const { joined, members } = await joinDurably({
+    directory: config.dataDir,
+    file,
+    address,
+    version: VERSION,
+    addresses: addresses.map(readAddress),
+    token,
+    tls,
+    passphrase,
+    signal: interruption(),
+  });
+  const others = members
+    .map(({ id }) => id)
+    .filter((id) => id !== config.id)
+    .sort();
+  io.out(`Coordinator "${config.id}" joined ${others.join(", ")} in coordinator tier ${joined.clusterId}\n`);
+  io.err(`Start it now. It becomes a voter when it has caught up: duck-coordinator -d -c ${flags.config}\n`);
 }
 
 /** The last resort, for a majority that is lost for good. */
@@ -243,7 +241,7 @@ function nothingToShow(id: string): ClusterduckError {
   });
 }
 
-function readAddress(text: string): string {
+export function readAddress(text: string): string {
   const bare = text.replace(/^(tls|grpcs?):\/\//, "");
   const isHostAlone = /^([A-Za-z0-9_.-]+|\[[0-9A-Fa-f:.%]+\])$/.test(bare);
   return canonicalAddress(isHostAlone ? `${bare}:${DEFAULT_RAFT_PORT}` : bare);

@@ -71,6 +71,11 @@ export const coordinator = z.strictObject({
     .describe("Unix group that may control this coordinator locally. Default: only the user that runs it"),
   advertise: peer.optional().describe("host:port that agents connect to. Default: the listen address"),
   tls: tls.optional().describe("mTLS certificates. Required to listen on a non-loopback address"),
+  ca_key: path
+    .optional()
+    .describe(
+      "Private key of the CA in `tls`. A new coordinator with a valid join token receives a copy. Default: none",
+    ),
   log_dir: path.optional().describe("Directory for log files. Default: standard error"),
   pid_file: path.optional().describe("PID file, written when ready and removed on exit. Default: none"),
   snapshot_entries: z

@@ -27,7 +27,7 @@ function fakeSystemctl(t: TestContext): { readonly folder: string; readonly told
 test("systemd gets the unit that the package has not brought, with the path of this program, once", async (t) => {
   const { folder, told } = fakeSystemctl(t);
 
-  await runWithSystemd(folder);
+  await runWithSystemd("duck-agent", folder);
 
   const unit = readFileSync(join(folder, "duck-agent.service"), "utf8");
   assert.match(unit, new RegExp(`^ExecStart=${process.execPath} \\S+ run -c /etc/clusterduck`, "m"));
@@ -36,6 +36,6 @@ test("systemd gets the unit that the package has not brought, with the path of t
   const first = ["cat duck-agent.service", "daemon-reload", enable, restart];
   assert.deepEqual(told().trim().split("\n"), first);
 
-  await runWithSystemd(folder);
+  await runWithSystemd("duck-agent", folder);
   assert.deepEqual(told().trim().split("\n"), [...first, "cat duck-agent.service", enable, restart]);
 });

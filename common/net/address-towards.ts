@@ -1,8 +1,8 @@
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { isIPv6 } from "node:net";
-import { ClusterduckError } from "../../common/errors.js";
-import { parseAddress } from "../../common/model/address.js";
+import { ClusterduckError } from "../errors.js";
+import { parseAddress } from "../model/address.js";
 
 /** This host's own address on the way to a coordinator: others reach it there. Nothing is sent. */
 export async function addressTowards(coordinator: string): Promise<string> {

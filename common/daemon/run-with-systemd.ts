@@ -1,0 +1,64 @@
+import { execFile } from "node:child_process";
+import { existsSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { ClusterduckError, messageOf } from "../errors.js";
+import { packageRoot } from "../package-root.js";
+import { replaceFile } from "../tls/folder.js";
+
+const TIMEOUT_MS = 120_000;
+
+/** As sd_booted(3) tells it. */
+export function isSystemdThere(): boolean {
+  return existsSync("/run/systemd/system") && process.getuid?.() === 0;
+}
+
+/**
+ * Starts the program as a systemd service, now and after every boot. If no package has installed the unit, this installs
+ * ours, with the path of the running program.
+ * @throws ClusterduckError COMMAND_FAILED with the output of systemctl.
+ */
+export async function runWithSystemd(
+  program: "duck-agent" | "duck-coordinator",
+  unitFolder = "/etc/systemd/system",
+): Promise<void> {
+  const unit = `${program}.service`;
+  const systemctl = async (...args: readonly string[]): Promise<void> => {
+    try {
+      await promisify(execFile)("systemctl", [...args], { timeout: TIMEOUT_MS });
+    } catch (cause) {
+      throw new ClusterduckError(
+        "COMMAND_FAILED",
+        `systemctl ${args.join(" ")} failed: ${messageOf(cause)}`,
+        {
+          cause,
+          hint: `See the log: journalctl -u ${unit}`,
+        },
+      );
+    }
+  };
+  try {
+    await systemctl("cat", unit);
+  } catch {
+    const packaged = `/usr/bin/${program}`;
+    const command = `${process.execPath} ${process.argv[1] ?? packaged}`;
+    await replaceFile(join(unitFolder, unit), (await readUnit(program)).replaceAll(packaged, command), 0o644);
+    await systemctl("daemon-reload");
+  }
+  await systemctl("enable", unit);
+  // A running service is not interrupted.
+  await systemctl("reload-or-restart", unit);
+}
+
+/** @throws ClusterduckError NOT_FOUND for the single executable, which has no deploy folder. */
+async function readUnit(program: string): Promise<string> {
+  try {
+    return await readFile(join(packageRoot(), "deploy", "systemd", `${program}.service`), "utf8");
+  } catch (cause) {
+    throw new ClusterduckError("NOT_FOUND", `Cannot start ${program} with systemd: no unit is installed`, {
+      cause,
+      hint: `Install deploy/systemd/${program}.service, or run: ${program} -d`,
+    });
+  }
+}

@@ -1,0 +1,37 @@
+import { authorityFiles, withLoopback } from "../../common/tls/folder.js";
+import { issueCertificate } from "../../common/tls/issue.js";
+import type { KeyPair } from "../../common/tls/issue.js";
+import type { HostChanges } from "./host-changes.js";
+import { tlsFiles } from "./host-plan.js";
+import type { HostPlan } from "./host-plan.js";
+
+export type Issuer = {
+  /** The name of the coordinator tier in certificates. */
+  readonly tier: string;
+  readonly authority: KeyPair;
+  readonly wallMs: number;
+};
+
+/** Writes the CA, the coordinator's certificate and an admin's, in the layout that `duckctl tls` works on. */
+export async function writeCertificates(plan: HostPlan, issuer: Issuer, changes: HostChanges): Promise<void> {
+  const { tier: cluster, authority, wallMs } = issuer;
+  const member = await issueCertificate(authority, {
+    identity: { role: "member", name: plan.id, cluster },
+    hosts: withLoopback("member", [plan.host]),
+    wallMs,
+  });
+  const admin = await issueCertificate(authority, {
+    identity: { role: "client", name: "admin", cluster },
+    hosts: [],
+    wallMs,
+  });
+  await changes.directory(plan.tlsDir, { mode: 0o755 });
+  for (const [files, pair, isForService] of [
+    [authorityFiles(plan.tlsDir), authority, true],
+    [tlsFiles(plan, "member"), member, true],
+    [tlsFiles(plan, "client"), admin, false],
+  ] as const) {
+    await changes.create(files.key, pair.key, { mode: 0o600, service: isForService ? "owns" : undefined });
+    await changes.create(files.cert, pair.cert, { mode: 0o644 });
+  }
+}

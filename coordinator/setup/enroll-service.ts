@@ -1,0 +1,140 @@
+import { createPrivateKey } from "node:crypto";
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { bindService } from "../../common/grpc/service.js";
+import type { BoundService } from "../../common/grpc/service.js";
+import { readJoinToken } from "../../common/join-token.js";
+import type { JoinToken } from "../../common/join-token.js";
+import { readPem } from "../../common/tls/folder.js";
+import type { TlsSource } from "../../common/tls/source.js";
+import { EnrollService } from "../../proto/gen/clusterduck/v1/enroll_pb.js";
+import { JoinRequestSchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
+import type { Allowances } from "../api/access/allowances.js";
+import type { AuditNotes } from "../api/access/audit-notes.js";
+import { byOf } from "../api/access/guard.js";
+import { answerJoin } from "../members/answer-join.js";
+import type { AnswerJoinOptions } from "../members/answer-join.js";
+import { decodeMember } from "../members/identity.js";
+import type { LivingMember } from "../members/identity.js";
+import type { StateView } from "../state/model.js";
+
+export type EnrollOptions = AnswerJoinOptions & {
+  readonly tls: TlsSource;
+  /** Path of the CA's private key. */
+  readonly caKey: string;
+  readonly allowances: Pick<Allowances, "request">;
+  readonly notes: Pick<AuditNotes, "add">;
+};
+
+const AUDITED_AS = "join as a coordinator";
+
+/**
+ * Admits a new coordinator that has a join token and no certificate. The CA key is returned only after the leader has
+ * committed the use of the token, so a token yields the key to one host.
+ */
+export function enrollService(options: EnrollOptions): BoundService {
+  const { replica, tls, allowances, notes, clock } = options;
+  return bindService(
+    EnrollService,
+    {
+      getAuthorities: async (_request, { who }) => {
+        allowances.request(who);
+        return { authorities: tls.material.ca };
+      },
+
+      enroll: async (request, context) => {
+        const { from } = context.who;
+        allowances.request(context.who);
+        try {
+          const token = readJoinToken(request.token, replica.state.joinSecret, clock.wallMs());
+          const member = decodeMember(request.member);
+          assertMayEnroll(replica.state, token, member);
+          // Read first: a missing key must not cost the token.
+          const authorityKey = await readAuthorityKey(options);
+          const join = create(JoinRequestSchema, { member: request.member, token: request.token });
+          const joined = await answerJoin(options, join, { ...context, identity: null });
+          const by = byOf({ name: `coordinator "${member.id}"`, from });
+          notes.add({
+            by,
+            what: AUDITED_AS,
+            why: `received the CA key for token ${token.id}`,
+            isRefused: false,
+          });
+          const { identity, ca: authorities } = tls.material;
+          return {
+            joined,
+            tier: identity.cluster,
+            authorities,
+            authorityKey,
+            now: timestampFromMs(tls.wallMs()),
+          };
+        } catch (thrown) {
+          // Not under the claimed name: the audit log reserves space for each name.
+          notes.add({
+            by: byOf({ name: "unknown", from }),
+            what: AUDITED_AS,
+            why: messageOf(thrown),
+            isRefused: true,
+          });
+          throw thrown;
+        }
+      },
+    },
+    "anybody",
+  );
+}
+
+/** The checks that an ordinary join leaves to the caller's certificate, or does not need. */
+function assertMayEnroll(state: Pick<StateView, "members">, token: JoinToken, member: LivingMember): void {
+  const hint = "Create a token for a new coordinator: duckctl coordinators add NEW_ID";
+  if (token.coordinatorId === "")
+    throw new ClusterduckError("NOT_ADMITTED", "The join token is for agents, not for a coordinator", {
+      hint,
+    });
+  if (token.coordinatorId !== member.id)
+    throw new ClusterduckError("NOT_ADMITTED", `The join token is for coordinator "${token.coordinatorId}"`);
+  // A coordinator reports this address when it starts. From then on, not even its disk ID revives the token.
+  if ((state.members.get(member.id)?.agentAddress ?? "") !== "")
+    throw new ClusterduckError(
+      "NOT_ADMITTED",
+      `The join token was already used by coordinator "${member.id}"`,
+      { hint },
+    );
+  const other = [...state.members.values()].find(
+    ({ id, raftAddress, removedAtMs }) =>
+      id !== member.id && removedAtMs === null && raftAddress === member.raftAddress,
+  );
+  if (other === undefined) return;
+  throw new ClusterduckError(
+    "CONFLICT",
+    `Cannot join: coordinator "${other.id}" has the address ${member.raftAddress}`,
+    {
+      hint: `If this host replaces it, remove it first: duckctl coordinators remove ${other.id}`,
+    },
+  );
+}
+
+/** @throws ClusterduckError CONFIG_INVALID unless it is the key of the CA that join tokens pin. */
+async function readAuthorityKey({ caKey, tls, self }: EnrollOptions): Promise<string> {
+  let problem = "the file does not exist";
+  try {
+    const pem = await readPem(caKey);
+    if (pem !== null) {
+      const key = createPrivateKey(pem);
+      if (tls.material.authorities[0]?.x509.checkPrivateKey(key) !== true)
+        problem = "it is not the key of the first CA in tls.ca";
+      else if (key.asymmetricKeyDetails?.namedCurve !== "prime256v1") problem = "it is not an EC P-256 key";
+      else return pem;
+    }
+  } catch (thrown) {
+    problem = messageOf(thrown);
+  }
+  throw new ClusterduckError(
+    "CONFIG_INVALID",
+    `Coordinator "${self().id}" cannot use its ca_key "${caKey}": ${problem}`,
+    {
+      hint: "The token is still valid: restore the key, or join through another coordinator",
+    },
+  );
+}

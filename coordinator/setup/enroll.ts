@@ -1,0 +1,111 @@
+import { timestampMs } from "@bufbuild/protobuf/wkt";
+import type { Clock } from "../../common/clock.js";
+import { ClusterduckError } from "../../common/errors.js";
+import type { ErrorCode } from "../../common/errors.js";
+import { createGrpcClient } from "../../common/grpc/client.js";
+import { isUnknownCall } from "../../common/grpc/status.js";
+import { STRANGERS_BYTES_MAX, pinnedAuthority } from "../../common/tls/pinned-authority.js";
+import { VERSION } from "../../common/version.js";
+import { EnrollService } from "../../proto/gen/clusterduck/v1/enroll_pb.js";
+import { encodeMember } from "../members/identity.js";
+import { joinedFile, newcomer } from "../members/join-tier.js";
+import type { TierFile } from "../members/tier-file.js";
+import type { Issuer } from "./certificates.js";
+
+/** A coordinator, and the pinned CA that it must prove to belong to. */
+export type Contact = { readonly address: string; readonly authority: string };
+
+const FIRST_CONTACT_TIMEOUT_MS = 10_000;
+const ENROLL_TIMEOUT_MS = 30_000;
+/** Long enough for a leader election. */
+const RETRY_AFTER_MS = [1_000, 2_000, 4_000] as const;
+const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
+  "UNREACHABLE",
+  "TIMED_OUT",
+  "NOT_LEADER",
+  "OVERLOADED",
+  "OUTCOME_UNKNOWN",
+  "STOPPING",
+]);
+
+/** After such an error, the coordinators may or may not have admitted this host. */
+export function isTransient(thrown: unknown): boolean {
+  return thrown instanceof ClusterduckError && TRANSIENT.has(thrown.code);
+}
+
+/**
+ * Finds the first coordinator that has the pinned CA. Sends no secret.
+ * @throws ClusterduckError with the problem of the first address.
+ */
+export async function findContact(addresses: readonly string[], fingerprint: string): Promise<Contact> {
+  const problems: unknown[] = [];
+  for (const address of addresses) {
+    const client = createGrpcClient(EnrollService, address, {
+      authority: null,
+      messageBytesMax: STRANGERS_BYTES_MAX,
+    });
+    try {
+      const { authorities } = await client.call.getAuthorities({}, { timeoutMs: FIRST_CONTACT_TIMEOUT_MS });
+      return { address, authority: pinnedAuthority(address, authorities, fingerprint).x509.toString() };
+    } catch (thrown) {
+      problems.push(explain(thrown, address));
+    } finally {
+      client.close();
+    }
+  }
+  throw problems[0];
+}
+
+function explain(thrown: unknown, address: string): unknown {
+  if (!(thrown instanceof ClusterduckError)) return thrown;
+  if (thrown.cause instanceof ClusterduckError && isUnknownCall(thrown.cause)) {
+    return new ClusterduckError(
+      "INVALID_ARGUMENT",
+      `Cannot join through ${address}: it is not the Raft port of a coordinator that has ca_key set`,
+      {
+        cause: thrown,
+        hint: "Use the address that `duckctl coordinators add ID` prints. If the coordinators were set up manually, write this host's configuration first, and pass it with -c",
+      },
+    );
+  }
+  if (!isTransient(thrown) || thrown.hint !== undefined) return thrown;
+  const hint = "Check the address, that the coordinator is running, and that no firewall blocks the port";
+  return new ClusterduckError(thrown.code, thrown.message, { cause: thrown, hint });
+}
+
+export type EnrollRequest = {
+  readonly token: string;
+  /** Already on disk, so that a repeated request has the same disk ID. */
+  readonly file: TierFile;
+  readonly raftAddress: string;
+  readonly clock: Clock;
+};
+
+/** Spends the token. @throws ClusterduckError with the coordinators' reason. */
+export async function enroll(
+  { address, authority }: Contact,
+  { token, file, raftAddress, clock }: EnrollRequest,
+): Promise<{ readonly joined: TierFile; readonly issuer: Issuer }> {
+  const member = encodeMember(newcomer(file, { address: raftAddress, version: VERSION }));
+  for (let attempt = 0; ; attempt++) {
+    const client = createGrpcClient(EnrollService, address, { authority });
+    try {
+      const { joined, tier, authorities, authorityKey, now } = await client.call.enroll(
+        { token, member },
+        { timeoutMs: ENROLL_TIMEOUT_MS },
+      );
+      if (joined === undefined || now === undefined)
+        throw new ClusterduckError("OUTCOME_UNKNOWN", `The response from ${address} is incomplete`);
+      return {
+        joined: joinedFile(file, joined),
+        issuer: { tier, authority: { cert: authorities, key: authorityKey }, wallMs: timestampMs(now) },
+      };
+    } catch (thrown) {
+      const waitMs = RETRY_AFTER_MS[attempt];
+      if (waitMs === undefined || !isTransient(thrown)) throw thrown;
+      await clock.sleep(waitMs);
+    } finally {
+      client.close();
+    }
+  }
+}

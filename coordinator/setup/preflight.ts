@@ -1,0 +1,112 @@
+/** Checks that run before `init` or `join` changes anything. */
+import { existsSync } from "node:fs";
+import { readdir } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { parse } from "yaml";
+import { parseConfigText } from "../../common/config/load.js";
+import { isWritable } from "../../common/config/state-dir.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { assertCanListen } from "../../common/grpc/server.js";
+import { packageRoot } from "../../common/package-root.js";
+import { parseCertificates } from "../../common/tls/certificate.js";
+import { readPem } from "../../common/tls/folder.js";
+import { readTierFile } from "../members/tier-file.js";
+import type { TierFile } from "../members/tier-file.js";
+import type { HostPlan } from "./host-plan.js";
+
+const SAMPLES = [
+  join(packageRoot(), "examples", "clusterduck.yaml"),
+  "/usr/share/doc/clusterduck/examples/clusterduck.yaml",
+];
+
+/** The text of a configuration file. Null: it is missing, empty, or the untouched sample. */
+export async function readOwnConfig(file: string): Promise<string | null> {
+  const text = await readPem(file);
+  if (text === null || text.trim() === "") return null;
+  return (await Promise.all(SAMPLES.map(readPem))).includes(text) ? null : text;
+}
+
+/** Whether the file configures an agent and nothing else. */
+export function isAgentOnly(text: string): boolean {
+  try {
+    return Object.keys(parse(text) as object).join() === "agent";
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * @param authority Fingerprint of the CA that is being joined; null for `init`.
+ * @returns The file of an agent that has joined the same coordinators; null if there is no configuration to keep.
+ * @throws ClusterduckError CONFLICT for any other configuration.
+ */
+export async function assertNoConfig(file: string, authority: string | null): Promise<string | null> {
+  const text = await readOwnConfig(file);
+  if (text === null) return null;
+  if (authority !== null && isAgentOnly(text) && (await agentTrusts(text, file, authority))) return text;
+  throw new ClusterduckError(
+    "CONFLICT",
+    `Cannot set up a coordinator: the configuration "${file}" already exists`,
+    {
+      hint: "Nothing was changed. If this host is already set up, `duckctl coordinators add ID` prints a join command for another host. Otherwise move the file away, or use --dir",
+    },
+  );
+}
+
+async function agentTrusts(text: string, file: string, authority: string): Promise<boolean> {
+  const { tls } = parseConfigText(text, file).agent;
+  const pem = tls === null ? null : await readPem(tls.ca);
+  return (
+    pem !== null && parseCertificates(pem, "agent.tls.ca").some((each) => each.fingerprint === authority)
+  );
+}
+
+/**
+ * @returns What an interrupted `join` left in the data directory; null if the directory is empty.
+ * @throws ClusterduckError CONFLICT, DISK_FAILED, INVALID_ARGUMENT, LISTEN_FAILED
+ */
+export async function assertHostIsFree(plan: HostPlan): Promise<TierFile | null> {
+  const { configFile, tlsDir, dataDir, listen } = plan;
+  for (const folder of [dirname(configFile), tlsDir, dataDir]) assertWritable(folder);
+  const known = await readTierFile(dataDir);
+  const unfinished = known?.hasLog === false && known.promised === null ? known : null;
+  await assertEmpty(dataDir, "the data directory", unfinished === null ? [] : ["tier.json"]);
+  await assertEmpty(tlsDir, "the certificate directory", []);
+  const ports = Object.values(listen).flatMap(({ port }) => (port === 0 ? [] : [port]));
+  if (new Set(ports).size < ports.length)
+    throw new ClusterduckError("INVALID_ARGUMENT", "--port, --raft-port and --http-port must be different");
+  for (const [flag, place] of [
+    ["--port", listen.grpc],
+    ["--raft-port", listen.raft],
+    ["--http-port", listen.http],
+  ] as const) {
+    await assertCanListen(place).catch((cause: unknown) => {
+      const hint = `Free the port, or choose another one with ${flag}`;
+      throw new ClusterduckError("LISTEN_FAILED", messageOf(cause), { cause, hint });
+    });
+  }
+  return unfinished;
+}
+
+function assertWritable(folder: string): void {
+  if (!existsSync(folder)) return assertWritable(dirname(folder));
+  if (isWritable(folder)) return;
+  throw new ClusterduckError(
+    "DISK_FAILED",
+    `Cannot set up a coordinator: no permission to write to "${folder}"`,
+    {
+      hint: "Run this as root, or choose a directory of your own with --dir",
+    },
+  );
+}
+
+async function assertEmpty(folder: string, what: string, allowed: readonly string[]): Promise<void> {
+  const names = await readdir(folder).catch((cause: NodeJS.ErrnoException) => {
+    if (cause.code === "ENOENT") return [];
+    throw new ClusterduckError("DISK_FAILED", `Cannot read "${folder}": ${messageOf(cause)}`, { cause });
+  });
+  if (names.every((name) => name === "lost+found" || allowed.includes(name))) return;
+  throw new ClusterduckError("CONFLICT", `Cannot set up a coordinator: ${what} "${folder}" is not empty`, {
+    hint: "Nothing was changed. If no coordinator uses it, move it away; or use --dir",
+  });
+}

@@ -1,0 +1,41 @@
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { isSystemdThere } from "../../common/daemon/run-with-systemd.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { packageRoot } from "../../common/package-root.js";
+
+export type ServiceUser = { readonly uid: number; readonly gid: number };
+
+/** As in deploy/systemd/duck-coordinator.service. */
+const NAME = "clusterduck";
+
+const run = promisify(execFile);
+
+/**
+ * The user that the systemd unit runs the coordinator as. The Debian package creates it; after an npm installation,
+ * this does. Null: there is neither systemd nor such a user.
+ * @throws ClusterduckError COMMAND_FAILED
+ */
+export async function ensureServiceUser(): Promise<ServiceUser | null> {
+  const found = await lookUp();
+  if (found !== null || !isSystemdThere()) return found;
+  try {
+    await run("systemd-sysusers", [join(packageRoot(), "deploy", "systemd", `${NAME}.sysusers`)]);
+  } catch (cause) {
+    throw new ClusterduckError("COMMAND_FAILED", `Cannot create the user "${NAME}": ${messageOf(cause)}`, {
+      cause,
+      hint: `Create it, then run this command again: useradd --system --user-group ${NAME}`,
+    });
+  }
+  return lookUp();
+}
+
+async function lookUp(): Promise<ServiceUser | null> {
+  try {
+    const [, , uid, gid] = (await run("getent", ["passwd", NAME])).stdout.split(":");
+    return { uid: Number(uid), gid: Number(gid) };
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,255 @@
+/** `duck-coordinator init` and `join`: check the host, write the files (all or none), start the services. */
+import { rm } from "node:fs/promises";
+import { isIP } from "node:net";
+import { dirname, join } from "node:path";
+import { systemClock } from "../../common/clock.js";
+import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
+import { parseConfigText } from "../../common/config/load.js";
+import type { DaemonCommands } from "../../common/daemon/command-line.js";
+import { TOKEN_VARIABLE, readToken } from "../../common/daemon/join-token-options.js";
+import type { TokenFlags } from "../../common/daemon/join-token-options.js";
+import { supervisorOf } from "../../common/daemon/supervisor.js";
+import { formatDuration } from "../../common/duration.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { peekJoinToken } from "../../common/join-token.js";
+import { addressTowards } from "../../common/net/address-towards.js";
+import { localAddresses } from "../../common/net/host-identity.js";
+import { isLoopbackHost } from "../../common/net/loopback.js";
+import { counted } from "../../common/plural.js";
+import { createAuthority } from "../../common/tls/issue.js";
+import { assertCoordinatorId } from "../members/identity.js";
+import { newTierFile, writeTierFile } from "../members/tier-file.js";
+import type { TierFile } from "../members/tier-file.js";
+import { writeCertificates } from "./certificates.js";
+import { enroll, findContact, isTransient } from "./enroll.js";
+import { HostChanges } from "./host-changes.js";
+import { configFileIn, configText, planHost, publicAddress } from "./host-plan.js";
+import type { HostPlan, PlanOptions } from "./host-plan.js";
+import { assertHostIsFree, assertNoConfig } from "./preflight.js";
+import { ensureServiceUser } from "./service-user.js";
+import { CALL, connectAsAdmin, joinAgent, startService, untilVoter, usesSystemd } from "./start-up.js";
+import type { Control } from "./start-up.js";
+
+export type SetupFlags = PlanOptions & {
+  readonly host?: string;
+  readonly start: boolean;
+  readonly agent: boolean;
+};
+export type InitFlags = SetupFlags & { readonly id: string; readonly peers: readonly string[] };
+
+/** In certificates, as with `duckctl tls init`. */
+const TIER = "clusterduck";
+const TOKEN_VALID_MS = 3_600_000;
+
+export async function initHost(flags: InitFlags, context: DaemonCommands): Promise<void> {
+  const { io } = context;
+  const { id } = flags;
+  for (const each of [id, ...flags.peers]) assertCoordinatorId(each, "coordinator ID");
+  const peers = [...new Set(flags.peers)].filter((peer) => peer !== id);
+  await assertNoConfig(configFileIn(flags.dir), null);
+  const plan = planHost(id, flags.host ?? onlyAddress(localAddresses()), flags);
+  const text = checkedConfig(plan, null);
+  if ((await assertHostIsFree(plan)) !== null) {
+    throw new ClusterduckError(
+      "CONFLICT",
+      `Cannot set up a coordinator: "${plan.dataDir}" has an unfinished join`,
+      {
+        hint: "Run the join command again, or move the directory away",
+      },
+    );
+  }
+  await changeHost(plan, async (changes) => {
+    const wallMs = systemClock.wallMs();
+    const authority = await createAuthority({ cluster: TIER, wallMs });
+    await writeCertificates(plan, { tier: TIER, authority, wallMs }, changes);
+    await changes.replace(plan.configFile, text, { mode: 0o640, service: "reads" });
+  });
+  io.err(
+    `Created coordinator "${id}" at ${plan.host}: configuration in ${plan.configFile}, CA and certificates in ${plan.tlsDir}\n`,
+  );
+  const later =
+    peers.length === 0
+      ? []
+      : [`Print a join command for each other host: ${duckctl(plan)} coordinators add ID`];
+  await bringUp({ plan, flags, later, context }, async (control) => {
+    if (peers.length === 0) return;
+    io.err(
+      `\nRun one command on each of the other hosts. A token works once, for ${formatDuration(TOKEN_VALID_MS)}; keep it secret:\n`,
+    );
+    const address = publicAddress(plan, "raft");
+    for (const peer of peers) {
+      const { token } = await control.createJoinToken({ id: peer, validMs: TOKEN_VALID_MS }, CALL);
+      io.out(
+        `duck-coordinator join ${address.startsWith("[") ? `'${address}'` : address} --token ${token}\n`,
+      );
+    }
+  });
+}
+
+export async function joinHost(
+  addresses: readonly string[],
+  flags: SetupFlags & TokenFlags,
+  context: DaemonCommands,
+): Promise<void> {
+  const { token, id, authority } = await coordinatorToken(flags);
+  const agentText = await assertNoConfig(configFileIn(flags.dir), authority);
+  const contact = await findContact(addresses, authority);
+  const plan = planHost(id, await ownHost(contact.address, flags.host), flags);
+  const text = checkedConfig(plan, agentText);
+  const unfinished = await assertHostIsFree(plan);
+  const file = unfinished?.coordinatorId === id ? unfinished : newTierFile(id);
+  await changeHost(plan, async (changes) => {
+    const tierFile = join(plan.dataDir, "tier.json");
+    const keep = async (kept: TierFile): Promise<void> => {
+      await writeTierFile(plan.dataDir, kept);
+      await changes.permit(tierFile, { mode: 0o600, service: "owns" });
+    };
+    await keep(file);
+    let isAdmitted = false;
+    try {
+      const raftAddress = publicAddress(plan, "raft");
+      const { joined, issuer } = await enroll(contact, { token, file, raftAddress, clock: systemClock });
+      isAdmitted = true;
+      await writeCertificates(plan, issuer, changes);
+      await keep(joined);
+      await changes.replace(plan.configFile, text, { mode: 0o640, service: "reads" });
+    } catch (thrown) {
+      // The token may be spent. It then works again only with the disk ID in tier.json, so that file stays.
+      if (isAdmitted || isTransient(thrown)) throw withHint(thrown, "Then run the same join command again");
+      await (unfinished === null ? rm(tierFile) : keep(unfinished));
+      throw thrown;
+    }
+  });
+  context.io.err(
+    `Created coordinator "${id}" at ${plan.host}: configuration in ${plan.configFile}, CA and certificates in ${plan.tlsDir}\n`,
+  );
+  const agent = flags.agent && agentText === null;
+  await bringUp({ plan, flags: { ...flags, agent }, later: [], context }, async (_control, voters) => {
+    const tolerated = Math.floor((voters - 1) / 2);
+    const advice = tolerated === 0 ? "add a third to tolerate a failure" : `${tolerated} can fail`;
+    context.io.out(`Coordinator "${id}" has joined. There are ${counted(voters, "voter")}; ${advice}\n`);
+  });
+}
+
+/** @throws ClusterduckError INVALID_ARGUMENT */
+async function coordinatorToken(
+  flags: TokenFlags,
+): Promise<{ readonly token: string; readonly id: string; readonly authority: string }> {
+  const token = await readToken(flags);
+  // The services and their triggers must not inherit it.
+  delete process.env[TOKEN_VARIABLE];
+  const refuse = (
+    problem: string,
+    hint = "Run `duckctl coordinators add ID` on a coordinator host; it prints the join command",
+  ): ClusterduckError => new ClusterduckError("INVALID_ARGUMENT", `Cannot join: ${problem}`, { hint });
+  if (token === null) throw refuse("no join token was given");
+  const { coordinatorId: id, authority } = peekJoinToken(token);
+  if (id === "") throw refuse("the join token is for agents, not for a coordinator");
+  assertCoordinatorId(id, "coordinator ID in the join token");
+  if (authority === "")
+    throw refuse(
+      "the coordinators do not use TLS",
+      "Write this coordinator's configuration first, and pass it with -c",
+    );
+  return { token, id, authority };
+}
+
+/** @throws ClusterduckError INVALID_ARGUMENT unless the choice is obvious. */
+export function onlyAddress(addresses: readonly string[]): string {
+  const v4 = addresses.filter((address) => isIP(address) === 4);
+  const [only, ...others] = v4.length > 0 ? v4 : addresses;
+  if (only !== undefined && others.length === 0) return only;
+  const problem =
+    only === undefined ? "it has only loopback addresses" : `it has several: ${addresses.join(", ")}`;
+  throw new ClusterduckError("INVALID_ARGUMENT", `Cannot choose the address of this host: ${problem}`, {
+    hint: "Pass the name or address that the other hosts use to reach it: --host HOST",
+  });
+}
+
+async function ownHost(contact: string, given: string | undefined): Promise<string> {
+  if (given === undefined) return addressTowards(contact);
+  if (!isLoopbackHost(given) || isLoopbackHost(await addressTowards(contact))) return given;
+  throw new ClusterduckError(
+    "INVALID_ARGUMENT",
+    `Cannot join: ${contact} cannot reach this host at the loopback address ${given}`,
+    {
+      hint: "Omit --host, or pass an address that the other hosts can reach",
+    },
+  );
+}
+
+/** @throws ClusterduckError CONFIG_INVALID before anything is written, for example for a path that is too long. */
+function checkedConfig(plan: HostPlan, agentText: string | null): string {
+  const text = configText(plan, agentText);
+  parseConfigText(text, plan.configFile);
+  return text;
+}
+
+/** Creates the directories, then runs `write`. If that fails, everything is removed again. */
+async function changeHost(plan: HostPlan, write: (changes: HostChanges) => Promise<void>): Promise<void> {
+  const isRoot = process.getuid?.() === 0;
+  const changes = new HostChanges(plan.isSystemWide && isRoot ? await ensureServiceUser() : null);
+  try {
+    await changes.directory(dirname(plan.configFile), { mode: 0o755 });
+    await changes.directory(plan.dataDir, { mode: 0o750, service: "owns" });
+    await write(changes);
+  } catch (thrown) {
+    await changes.undo();
+    throw thrown;
+  }
+}
+
+type BringUp = {
+  readonly plan: HostPlan;
+  readonly flags: SetupFlags;
+  /** What the operator has to do if `finish` does not run. */
+  readonly later: readonly string[];
+  readonly context: DaemonCommands;
+};
+
+/** The files are complete by now and stay. Whatever is skipped or fails, the operator is told the remaining steps. */
+async function bringUp(
+  { plan, flags, later, context }: BringUp,
+  finish: (control: Control, voters: number) => Promise<void>,
+): Promise<void> {
+  const { io } = context;
+  const file = plan.isSystemWide ? "" : ` -c ${plan.configFile}`;
+  const start = usesSystemd(plan) ? "systemctl enable --now duck-coordinator" : `duck-coordinator -d${file}`;
+  const agent = `${duckctl(plan)} agents add -o name | duck-agent join ${publicAddress(plan, "grpc")} --token-file -${file}`;
+  const steps = [
+    `Start the coordinator: ${start}`,
+    ...(flags.agent ? [`Add this host's agent: ${agent}`] : []),
+    ...later,
+  ];
+  const printSteps = (): void => io.err(`Remaining steps:\n${steps.map((step) => `  ${step}\n`).join("")}`);
+  // Under a supervisor the coordinator would stay in the foreground, and nothing after its start would run.
+  if (!flags.start || supervisorOf(process.env, process.pid) !== null) return printSteps();
+  const client = await connectAsAdmin(plan);
+  try {
+    await startService(plan, context);
+    steps.shift();
+    const voters = await untilVoter(plan, client.call);
+    if (flags.agent) {
+      await joinAgent(plan, client.call, context);
+      steps.shift();
+    }
+    await finish(client.call, voters);
+  } catch (thrown) {
+    if (steps.length > 0) printSteps();
+    throw thrown;
+  } finally {
+    client.close();
+  }
+}
+
+function duckctl({ listen: { grpc } }: HostPlan): string {
+  return grpc.port === CONFIG_DEFAULTS.coordinator.grpc.port
+    ? "duckctl"
+    : `duckctl -s 127.0.0.1:${grpc.port}`;
+}
+
+function withHint(thrown: unknown, next: string): unknown {
+  if (!(thrown instanceof ClusterduckError)) return thrown;
+  const hint = `${thrown.hint ?? "Fix the cause"}. ${next}`;
+  return new ClusterduckError(thrown.code, messageOf(thrown), { cause: thrown, hint });
+}

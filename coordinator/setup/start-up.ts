@@ -1,0 +1,88 @@
+/** What `init` and `join` do once the files are written. */
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { systemClock } from "../../common/clock.js";
+import type { DaemonCommands } from "../../common/daemon/command-line.js";
+import { TOKEN_VARIABLE } from "../../common/daemon/join-token-options.js";
+import { isSystemdThere, runWithSystemd } from "../../common/daemon/run-with-systemd.js";
+import { formatDuration } from "../../common/duration.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { createGrpcClient } from "../../common/grpc/client.js";
+import type { GrpcClient } from "../../common/grpc/client.js";
+import type { ServiceClient } from "../../common/grpc/service.js";
+import { silentLogger } from "../../common/logger.js";
+import { packageRoot } from "../../common/package-root.js";
+import { readTlsOnce } from "../../common/tls/source.js";
+import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import { ownAddress } from "../members/addresses.js";
+import { publicAddress, tlsFiles } from "./host-plan.js";
+import type { HostPlan } from "./host-plan.js";
+
+export type Control = ServiceClient<typeof ControlService>;
+
+export const CALL = { timeoutMs: 30_000 } as const;
+const VOTER_TIMEOUT_MS = 60_000;
+const POLL_MS = 200;
+/** It is used immediately. */
+const AGENT_TOKEN_MS = 300_000;
+
+export function usesSystemd({ isSystemWide }: HostPlan): boolean {
+  return isSystemWide && isSystemdThere();
+}
+
+export async function startService(plan: HostPlan, { io, launch }: DaemonCommands): Promise<void> {
+  if (!usesSystemd(plan)) return launch(plan.configFile);
+  await runWithSystemd("duck-coordinator");
+  io.err("The coordinator runs as a systemd service: systemctl status duck-coordinator\n");
+}
+
+/** Connects to this host's coordinator with the admin certificate. */
+export async function connectAsAdmin(plan: HostPlan): Promise<GrpcClient<typeof ControlService>> {
+  const config = tlsFiles(plan, "client");
+  const tls = await readTlsOnce({ config, expected: {}, clock: systemClock, logger: silentLogger });
+  return createGrpcClient(ControlService, ownAddress(plan.listen.grpc, plan.listen.grpc.port), { tls });
+}
+
+/** @returns The number of voters. @throws ClusterduckError TIMED_OUT */
+export async function untilVoter(plan: HostPlan, control: Control): Promise<number> {
+  const deadlineMs = systemClock.monotonicMs() + VOTER_TIMEOUT_MS;
+  let problem = "it has not caught up with the leader";
+  while (systemClock.monotonicMs() < deadlineMs) {
+    try {
+      const { coordinators, featureLevel } = await control.listCoordinators({}, CALL);
+      const voters = coordinators.filter(({ role }) => role !== "learner");
+      // The first leader sets the feature level a moment after its election, and tokens for agents need it.
+      if (featureLevel > 0 && voters.some(({ id }) => id === plan.id)) return voters.length;
+    } catch (thrown) {
+      problem = messageOf(thrown);
+    }
+    await systemClock.sleep(POLL_MS);
+  }
+  throw new ClusterduckError(
+    "TIMED_OUT",
+    `Coordinator "${plan.id}" is not a voter after ${formatDuration(VOTER_TIMEOUT_MS)}: ${problem}`,
+    { hint: `Check that the other coordinators can reach ${publicAddress(plan, "raft")}. It keeps trying` },
+  );
+}
+
+/** Runs `duck-agent join`, so that this host's agent is like any other. */
+export async function joinAgent(plan: HostPlan, control: Control, { io }: DaemonCommands): Promise<void> {
+  const agents = { names: plan.id, uses: 1 };
+  const { token } = await control.createJoinToken({ agents, validMs: AGENT_TOKEN_MS }, CALL);
+  // The single executable also selects a program by this path.
+  const program = join(packageRoot(), "bin", "duck-agent.js");
+  const args = [program, "join", publicAddress(plan, "grpc"), "-c", plan.configFile];
+  try {
+    const env = { ...process.env, [TOKEN_VARIABLE]: token };
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { env });
+    io.err(`${stdout}${stderr}`);
+  } catch (cause) {
+    io.err((cause as { readonly stderr?: string }).stderr ?? `${messageOf(cause)}\n`);
+    throw new ClusterduckError(
+      "COMMAND_FAILED",
+      "The coordinator is running, but its agent could not be set up",
+      { cause },
+    );
+  }
+}
