@@ -3,6 +3,7 @@ import { dirname, join, resolve } from "node:path";
 import { Document, parseDocument } from "yaml";
 import { CONFIG_DEFAULTS, DEFAULT_CONFIG_PATH } from "../../common/config/defaults.js";
 import type { ListenConfig, TlsConfig } from "../../common/config/model.js";
+import { ClusterduckError } from "../../common/errors.js";
 import { formatAddress } from "../../common/model/address.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { authorityFiles, leafFiles } from "../../common/tls/folder.js";
@@ -54,6 +55,18 @@ export function planHost(id: string, host: string, options: PlanOptions): HostPl
       http: { host: CONFIG_DEFAULTS.coordinator.http.host, port: options.httpPort },
     },
   };
+}
+
+/** @throws ClusterduckError INVALID_ARGUMENT unless the choice is obvious. */
+export function onlyAddress(addresses: readonly string[]): string {
+  const v4 = addresses.filter((address) => isIP(address) === 4);
+  const [only, ...others] = v4.length > 0 ? v4 : addresses;
+  if (only !== undefined && others.length === 0) return only;
+  const problem =
+    only === undefined ? "it has only loopback addresses" : `it has several: ${addresses.join(", ")}`;
+  throw new ClusterduckError("INVALID_ARGUMENT", `Cannot choose the address of this host: ${problem}`, {
+    hint: "Pass the name or address that the other hosts use to reach it: --host HOST",
+  });
 }
 
 /** Where other hosts reach one of the coordinator's ports. */

@@ -1,6 +1,5 @@
 /** `duck-coordinator init` and `join`: check the host, write the files (all or none), start the services. */
 import { rm } from "node:fs/promises";
-import { isIP } from "node:net";
 import { dirname, join } from "node:path";
 import { systemClock } from "../../common/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
@@ -23,7 +22,7 @@ import type { TierFile } from "../members/tier-file.js";
 import { writeCertificates } from "./certificates.js";
 import { enroll, findContact, isTransient } from "./enroll.js";
 import { HostChanges } from "./host-changes.js";
-import { configFileIn, configText, planHost, publicAddress } from "./host-plan.js";
+import { configFileIn, configText, onlyAddress, planHost, publicAddress } from "./host-plan.js";
 import type { HostPlan, PlanOptions } from "./host-plan.js";
 import { assertHostIsFree, assertNoConfig } from "./preflight.js";
 import { ensureServiceUser } from "./service-user.js";
@@ -152,18 +151,6 @@ async function coordinatorToken(
       "Write this coordinator's configuration first, and pass it with -c",
     );
   return { token, id, authority };
-}
-
-/** @throws ClusterduckError INVALID_ARGUMENT unless the choice is obvious. */
-export function onlyAddress(addresses: readonly string[]): string {
-  const v4 = addresses.filter((address) => isIP(address) === 4);
-  const [only, ...others] = v4.length > 0 ? v4 : addresses;
-  if (only !== undefined && others.length === 0) return only;
-  const problem =
-    only === undefined ? "it has only loopback addresses" : `it has several: ${addresses.join(", ")}`;
-  throw new ClusterduckError("INVALID_ARGUMENT", `Cannot choose the address of this host: ${problem}`, {
-    hint: "Pass the name or address that the other hosts use to reach it: --host HOST",
-  });
 }
 
 async function ownHost(contact: string, given: string | undefined): Promise<string> {
