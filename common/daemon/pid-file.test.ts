@@ -47,7 +47,10 @@ test("a running process keeps its pid file", (context) => {
   context.after(() => other.kill());
   claimPidFile(path, "duck-test", other.pid);
 
-  assert.throws(() => claimPidFile(path, "duck-test"), { code: "ALREADY_RUNNING", hint: "duck-test stop" });
+  assert.throws(() => claimPidFile(path, "duck-test"), {
+    code: "ALREADY_RUNNING",
+    hint: "Stop it first: duck-test stop",
+  });
   assert.equal(readPidFile(path)?.pid, other.pid);
 });
 
@@ -176,7 +179,7 @@ test("stop signals nobody whom another user has written into the pid file", asyn
   const request = { program: "duck-test", pidFile: path, timeoutMs: 1_000 };
 
   await assert.rejects(stopDaemon(request), {
-    message: /written by user 65534, and process \d+ in it belongs to user 0/,
+    message: /belongs to user 65534, but process \d+ belongs to user 0/,
   });
   // Not in our form, so not by us.
   writeFileSync(path, `${victim.pid}\n`);

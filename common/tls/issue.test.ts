@@ -80,7 +80,7 @@ test("a certificate holds a little before it was made, and never longer than its
     issueCertificate(authority, { identity: identity("client"), hosts: [], wallMs: NOW + 61_000 }),
     {
       code: "CONFIG_INVALID",
-      message: /authority's own ended at 2026-11-22T00:01:00/,
+      message: /CA certificate expired at 2026-11-22T00:01:00/,
       hint: /renew --authority/,
     },
   );
@@ -108,7 +108,7 @@ test("a damaged authority is told before anything is signed", async () => {
       { ...authority, key: "nothing" },
       { identity: identity("agent"), hosts: [], wallMs: NOW },
     ),
-    { code: "CONFIG_INVALID", message: /damaged, or not of EC P-256/ },
+    { code: "CONFIG_INVALID", message: /corrupt, or is not EC P-256/ },
   );
 });
 

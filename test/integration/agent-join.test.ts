@@ -113,7 +113,7 @@ test("one command gives a host certificate and configuration, and its service is
     "the node of the new host",
   );
   const listed = await succeed(tier, "agents", "list");
-  assert.match(listed, /^AGENT +STATE +SINCE +HOST +NODES +VERSION +CERTIFICATE/);
+  assert.match(listed, /^AGENT +STATE +SINCE +HOST +NODES +VERSION +CERT-EXPIRES/);
   assert.match(listed, /^web-1 +connected .* 89d /m);
   assert.match(readFileSync(host.file, "utf8"), /^# kept\n/);
   assert.equal(statSync(host.pair).mode & 0o777, 0o600);
@@ -129,10 +129,7 @@ test("one command gives a host certificate and configuration, and its service is
   });
   const other = await newHost(t).join(tier.grpc, token, "--id", "web-2");
   assert.equal(other.code, 7);
-  assert.match(
-    other.err,
-    /has let in all agents that it was for \(1\): make another one: duckctl agents add/,
-  );
+  assert.match(other.err, /has no uses left \(it was valid for 1 agent\): .*duckctl agents add/);
 });
 
 longTest(
@@ -181,7 +178,7 @@ longTest("whoever answers in a coordinator's place is not told the token", async
   const { code, err } = await newHost(t).join(impostor.grpc, token);
 
   assert.notEqual(code, 0);
-  assert.match(err, /does not belong to the tier that has made the join token/);
+  assert.match(err, /its certificate authority \(CA\) is not the one in the join token/);
   // It would stand among what was refused there.
   assert.doesNotMatch(await succeed(impostor, "audit", "list"), /join/);
 });
@@ -201,7 +198,7 @@ longTest(
     const { cert: certificate } = await createOwnCertificate(agent("web-1"), { wallMs: Date.now() });
     await stranger.joinAgent({ token, agentId: "web-1", certificate });
     await assert.rejects(ask("web-1", agent("web-1")), { code: "NOT_ADMITTED", message: /already/ });
-    await assert.rejects(ask("db-1", agent("db-1")), { code: "NOT_ADMITTED", message: /called "web-\*"/ });
+    await assert.rejects(ask("db-1", agent("db-1")), { code: "NOT_ADMITTED", message: /named "web-\*"/ });
     for (const identity of [
       agent("web-1"),
       { role: "member", name: "web-2", cluster: "test" },
@@ -210,7 +207,7 @@ longTest(
     ] as const)
       await assert.rejects(ask("web-2", identity), {
         code: "INVALID_ARGUMENT",
-        message: /not one that its holder/,
+        message: /expected one self-signed certificate/,
       });
     // Hosts would let its word count for the nodes there.
     const own = await createAuthority({ cluster: "test", wallMs: Date.now() });
@@ -226,7 +223,7 @@ longTest(
     const forged = `${token.slice(0, -4)}AAAA`;
     await assert.rejects(ask("web-3", agent("web-3"), forged), {
       code: "NOT_ADMITTED",
-      message: /not made by/,
+      message: /not issued by/,
     });
     const forCoordinator = await tier.duckctl("tokens", "revoke", token);
     assert.equal(forCoordinator.code, 0, forCoordinator.err);
@@ -269,7 +266,10 @@ async function joinAndRemove(t: TestContext, workers: number): Promise<void> {
     tier.grpc,
   ]);
   assert.equal(asOperator.code, 7, asOperator.out);
-  assert.match(asOperator.err, /is for agent "web-1", and ControlService wants one for a client/);
+  assert.match(
+    asOperator.err,
+    /is for agent "web-1", but ControlService requires a certificate for a client/,
+  );
   const agent = await host.start();
   await until(async () => (await tier.duckctl("agents", "list")).out.includes("connected"), "the agent");
 
@@ -277,7 +277,8 @@ async function joinAndRemove(t: TestContext, workers: number): Promise<void> {
   await succeed(tier, "agents", "remove", "web-1", "--connected");
 
   const refused = await agent.event(
-    ({ event, error }) => event === "stream.ended" && /not known here/.test(JSON.stringify(error)),
+    ({ event, error }) =>
+      event === "stream.ended" && /is unknown: the agent has not joined/.test(JSON.stringify(error)),
   );
   assert.match(JSON.stringify(refused), /duckctl agents add web-1/);
   assert.equal((await tier.duckctl("agents", "list", "-o", "name")).out, "");
@@ -310,7 +311,7 @@ longTest(
     await tier.restartAt(200 * DAY_MS);
     const late = host.run([], startingAt(200 * DAY_MS));
     const ended = await late.event(({ event }) => event === "stream.ended");
-    assert.match(JSON.stringify(ended), /ended at .*duckctl agents add web-1/);
+    assert.match(JSON.stringify(ended), /expired at .*duckctl agents add web-1/);
   },
 );
 

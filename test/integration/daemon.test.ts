@@ -140,7 +140,7 @@ test("a child that never says it is ready is stopped, and the launcher says so",
   const launched = run("start", "mute");
 
   assert.equal(launched.status, 1);
-  assert.match(launched.stderr, /was not ready within 1000 ms/);
+  assert.match(launched.stderr, /was not ready within 1s/);
   await until(() => pids().every((pid) => identify(pid) === null) && !existsSync(pidFile), "all have ended");
 });
 
@@ -153,9 +153,9 @@ test("a second daemon is refused, by the launcher and in the foreground", async 
   const foreground = run("foreground");
 
   assert.equal(second.status, 1);
-  assert.match(second.stderr, new RegExp(`runs already, with pid ${holder?.pid}`));
+  assert.match(second.stderr, new RegExp(`already running with pid ${holder?.pid}`));
   assert.equal(foreground.status, 1);
-  assert.match(foreground.stderr, /runs already/);
+  assert.match(foreground.stderr, /already running/);
   assert.deepEqual(readPidFile(pidFile), holder);
   await stop();
 });

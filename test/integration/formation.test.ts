@@ -121,7 +121,7 @@ longTest("where several have data of their own nobody is changed", async (t) => 
   await Promise.all([left.set("left", "1"), right.set("right", "1")]);
   const tier = await startTier(t, [one, two]);
   await tier.eventually(["nodes", "list"], (seen) => seen.out.match(/ healthy /g)?.length === 2);
-  await tier.eventually(["status"], (seen) => seen.out.includes("primaries with data of their own"));
+  await tier.eventually(["status"], (seen) => seen.out.includes("are each a primary with its own data"));
   assert.deepEqual([await left.get("left"), await right.get("right")], ["1", "1"]);
 
   await left.flushall();
@@ -181,12 +181,12 @@ longTest(
       async () => (await two.get("after")) === "1" && (await three.get("after")) === "1",
       "they follow again",
     );
-    await tier.eventually(["status"], ({ out }) => out.includes("old password"));
+    await tier.eventually(["status"], ({ out }) => out.includes("still accepts an older one"));
     await Promise.all([two, three].map((each) => each.call("CONFIG", "SET", "requirepass", "new")));
     for (const each of [two, three]) each.options.password = "new";
     await one.set("last", "1");
     await until(async () => (await three.get("last")) === "1", "they still follow");
-    await tier.eventually(["status"], ({ out }) => !out.includes("old password"));
+    await tier.eventually(["status"], ({ out }) => !out.includes("still accepts an older one"));
     const events = await succeed(tier, "events");
     assert.doesNotMatch(
       events.split("\n").slice(earlier.trimEnd().split("\n").length).join("\n"),

@@ -114,7 +114,7 @@ test("coordinator, agent and duckctl work together over mutual TLS, each in its 
   assert.equal(denied.code, 7);
   assert.match(
     denied.err,
-    /refuses our certificate ".*agent-a1.*": it is for agent "a1", and ControlService wants one for a client/,
+    /rejected the certificate ".*agent-a1.*": it is for agent "a1", but ControlService requires a certificate for a client/,
   );
   assert.match(denied.err, /try: .*duckctl tls issue client NAME/);
   // Whoever may open the coordinator's socket on this host needs no certificate.
@@ -129,8 +129,8 @@ test("an agent speaks under the name in its certificate and no other", async (t)
   const files = await tier.issue("agent", "a2");
   const agent = startAgent(t, grpc, files);
   assert.equal(await agent.ended, 2);
-  assert.match(agent.text(), /is for agent "a2", and agent "a1" is needed here/);
-  assert.match(agent.text(), /duckctl tls issue agent a1, or set id: a2/);
+  assert.match(agent.text(), /is for agent "a2", but must be for agent "a1"/);
+  assert.match(agent.text(), /Set id: a2, or issue a certificate: duckctl tls issue agent a1/);
 
   // And a program that is less honest gets no further than its hello.
   const tls = await tier.open(files, "agent");
@@ -149,7 +149,7 @@ test("an agent speaks under the name in its certificate and no other", async (t)
     {
       code: "PERMISSION_DENIED",
       message:
-        /refuses our certificate ".*agent-a2.*": it is for agent "a2", and the agent calls itself "a1"/,
+        /rejected the certificate ".*agent-a2.*": the certificate is for agent "a2", but the agent's id is "a1"/,
       hint: /duckctl tls issue agent a1, or set agent\.id to a2/,
     },
   );
@@ -161,17 +161,17 @@ longTest("each kind of wrong certificate of an agent is told on both sides", asy
     {
       files: await tier.issue("agent", "old", { wallMs: Date.now() - 10 * DAY_MS }),
       id: "old",
-      words: /ended at/,
+      words: /expired at/,
     },
     {
       files: await tier.issue("agent", "young", { wallMs: Date.now() + 10 * DAY_MS }),
       id: "young",
-      words: /begins at/,
+      words: /is not valid before/,
     },
     {
       files: await foreign.issue("agent", "mallory", { ca: `${foreign.ca}${tier.ca}` }),
       id: "mallory",
-      words: /is signed by "clusterduck CA test \w+", which is not trusted here/,
+      words: /is signed by "clusterduck CA test \w+", which is not a trusted CA/,
     },
   ];
 
@@ -197,10 +197,7 @@ longTest(
     const ended = await startAgent(t, grpc, files).event((line) => line.event === "stream.ended");
 
     const { message } = ended["error"] as { message: string };
-    assert.match(
-      message,
-      /Cannot trust .*: its certificate is not signed by an authority in ".*agent-a1.*\.ca"/,
-    );
+    assert.match(message, /Cannot trust .*: its certificate is not signed by a CA in ".*agent-a1.*\.ca"/);
   },
 );
 
@@ -212,12 +209,12 @@ longTest("a coordinator does not start with certificates that cannot work", asyn
     await foreign.issue("member", "c1"),
   ];
   const cases: readonly (readonly [TlsConfig, RegExp])[] = [
-    [{ ...good, cert: join(home, "none.crt") }, /tls\.cert ".*none\.crt": there is no such file/],
-    [{ ...good, key: other.key }, /key ".*" does not belong to certificate/],
-    [{ ...good, ca: other.ca }, /is signed by "clusterduck CA test \w+", not by an authority in/],
-    [{ ...good, ca: good.cert }, /holds the certificate of member "c1", which is no authority/],
-    [agent, /is for agent "c1", and member "c1" is needed here/],
-    [{ ...good, key: good.cert }, /is not a private key in PEM form/],
+    [{ ...good, cert: join(home, "none.crt") }, /tls\.cert ".*none\.crt": the file does not exist/],
+    [{ ...good, key: other.key }, /key ".*" does not match certificate/],
+    [{ ...good, ca: other.ca }, /is signed by "clusterduck CA test \w+", not by a CA in/],
+    [{ ...good, ca: good.cert }, /contains the certificate of member "c1", which is not a CA/],
+    [agent, /is for agent "c1", but must be for member "c1"/],
+    [{ ...good, key: good.cert }, /is not an unencrypted PEM private key/],
   ];
   for (const [files, words] of cases) {
     const file = join(home, "clusterduck.yaml");
@@ -255,7 +252,7 @@ test("beyond loopback gRPC and HTTP want certificates, and probes do not", async
   assert.deepEqual(live, { code: 200, body: "ok\n" });
   const stranger = await get({ host, port, path: "/metrics", ca: tier.ca });
   assert.equal(stranger.code, 401);
-  assert.match(stranger.body, /no certificate was presented.*\n.*duckctl tls issue client/);
+  assert.match(stranger.body, /none was presented.*\n.*duckctl tls issue client/);
   const { cert, key } = { cert: readFileSync(admin.cert), key: readFileSync(admin.key) };
   const metrics = await get({ host, port, path: "/metrics", ca: tier.ca, cert, key });
   assert.equal(metrics.code, 200);
@@ -344,7 +341,7 @@ longTest("a broken certificate is refused at a reload, and the one before goes o
   program.signal("SIGHUP");
   const failed = await program.event((line) => line.event === "config.reload_failed");
 
-  assert.match(JSON.stringify(failed), /is not a private key in PEM form/);
+  assert.match(JSON.stringify(failed), /is not an unencrypted PEM private key/);
   assert.equal((await duckctl(admin, "status")).code, 0);
   writeFileSync(files.key, key);
   program.signal("SIGHUP");
@@ -364,7 +361,7 @@ test("a coordinator's own certificate asks how it is, and is no operator's", asy
   ]) {
     const denied = await duckctl(files, ...words);
     assert.equal(denied.code, 7, denied.err);
-    assert.match(denied.err, /it is for member "c1", and ControlService wants one for a client/);
+    assert.match(denied.err, /it is for member "c1", but ControlService requires a certificate for a client/);
   }
 });
 
@@ -392,7 +389,7 @@ agent: {id: a1, coordinators: ["127.0.0.1:1"], state_dir: state, pid_file: a1.pi
 
       const refused = runProgram(name, ["reload", "-c", file]);
       assert.equal(await refused.ended, 2, refused.text());
-      assert.match(refused.text(), /error: .*\.crt": it holds no certificate in PEM form/);
+      assert.match(refused.text(), /error: .*\.crt": it contains no PEM certificate/);
       assert.ok(refused.text().includes(files.cert), refused.text());
       writeFileSync(files.cert, cert);
       const taken = runProgram(name, ["reload", "-c", file]);

@@ -65,3 +65,40 @@ test("the package and one command make a service of a bare host a node, which it
   run("systemctl stop duck-coordinator; systemctl restart duck-agent");
   await until(isFound, "it is found by glibc alone, and without a coordinator");
 });
+
+test("duck-coordinator init and join run as systemd services, with files that the service user can use", async (t) => {
+  if (problem !== null) return t.skip(problem);
+  const { root, run } = await startDebianHost(t);
+  copyFileSync(debianPackage(), join(root, "opt", "clusterduck.deb"));
+  execFileSync("nsenter", [`--net=${join(root, "../ns/net")}`, "ip", "-batch", "-"], { input: NETWORK });
+  const install = "dpkg -i /opt/clusterduck.deb";
+  const units = "duck-coordinator duck-agent";
+  const assertServices = (id: string): void => {
+    assert.equal(
+      run(`systemctl is-enabled ${units}; systemctl is-active ${units}`),
+      "enabled\nenabled\nactive\nactive\n",
+    );
+    assert.equal(
+      run(`cd ${TLS}; stat -c '%U:%G %a' ca.key member-${id}.key client-admin.key ../clusterduck.yaml`),
+      "clusterduck:clusterduck 600\nclusterduck:clusterduck 600\nroot:root 600\nroot:clusterduck 640\n",
+    );
+  };
+  const other = "--dir /opt/other --no-agent --port 7401 --raft-port 9911 --http-port 0";
+  run(
+    `${install}; mkdir -p /etc/clusterduck; cp /usr/share/doc/clusterduck/examples/clusterduck.yaml /etc/clusterduck/`,
+  );
+
+  const [first = ""] = run("umask 077; duck-coordinator init").split("\n");
+
+  assert.match(first, /^duck-coordinator join 192\.0\.2\.1:9910 --token duckjoin1\.\S+$/);
+  assertServices("c1");
+  run(`${first} ${other}; duck-coordinator stop -c /opt/other/clusterduck.yaml`);
+
+  run(`dpkg --purge clusterduck; rm -r /opt/other; ${install}`);
+  const [second = ""] = run(`duck-coordinator init ${other}`).split("\n");
+  assert.match(run(`umask 077; ${second}`), /"c2" has joined. There are 2 voters/);
+
+  assertServices("c2");
+  await until(() => /^c2 +connected /m.test(run("duckctl agents list")), "its agent connects");
+  assert.match(run(`${second} 2>&1 || echo exit $?`), /already set up as coordinator "c2"\n.*\nexit 6\n$/);
+});

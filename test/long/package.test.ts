@@ -84,7 +84,7 @@ test("the package works without Node, keeps its configuration when upgraded, and
 
   // Without systemd a watchdog keeps it, which is the same file once more.
   run("printf 'agent: { state_dir: /opt/agent }' > /opt/agent.yaml; duck-agent -d -c /opt/agent.yaml 2>&1");
-  assert.match(run("duck-agent stop -c /opt/agent.yaml 2>&1"), /^duck-agent \d+ has stopped$/m);
+  assert.match(run("duck-agent stop -c /opt/agent.yaml 2>&1"), /^duck-agent \(pid \d+\) has stopped$/m);
 
   const asUser = "setpriv --reuid clusterduck --regid clusterduck --clear-groups";
   run(

@@ -46,7 +46,7 @@ test("three that know one passphrase found a tier, over TLS; a fourth joins by b
   const fifth = await tier.prepare("c5");
   const refused = command(t, fifth, "join", tier.of("c1").raft);
   assert.equal(await refused.ended, 7, refused.text());
-  assert.match(refused.text(), /The passphrase of coordinator "c5" is not this tier's/);
+  assert.match(refused.text(), /Coordinator "c5" has the wrong passphrase/);
   assert.match(refused.text(), /passphrase_file/);
   assert.equal((await rowsOf(tier)).length, 4);
   // The passphrase is nowhere in what the tier shares.
@@ -64,7 +64,7 @@ test("a founder with another passphrase is waited for in words, and founds with 
 
   // Whichever of the others it meets first.
   const words =
-    /waiting for 1 more of 3 coordinators; here: c1, c2; .*passphrase of coordinator "c[13]" is not/;
+    /waiting for 1 more of 3 coordinators; found: c1, c2; .*Coordinator "c[13]" has the wrong passphrase/;
   await tier
     .of("c1")
     .program()
@@ -93,10 +93,10 @@ test("without the passphrase a token is not enough; a passphrase where there is 
 
   const bare = command(t, second, "join", tier.of("c1").raft);
   assert.equal(await bare.ended, 2);
-  assert.match(bare.text(), /neither a token nor a passphrase[\s\S]*tokens create c2/);
+  assert.match(bare.text(), /a join token or a passphrase is required[\s\S]*tokens create c2/);
   const withToken = command(t, second, "join", tier.of("c1").raft, "--token", token);
   assert.equal(await withToken.ended, 7);
-  assert.match(withToken.text(), /This tier has a passphrase, and coordinator "c2" has none/);
+  assert.match(withToken.text(), /A passphrase is required, but coordinator "c2" has none/);
 
   // From a file, and with the token on top.
   const text = await readFile(second.file, "utf8");
@@ -117,13 +117,16 @@ test("who guesses is not listened to any more, and others of the same user are t
   // Side by side: a guess is remembered for a minute only.
   for (const run of await Promise.all(["c2", "c3", "c4", "c5", "c6"].map(guess))) {
     assert.equal(await run.ended, 7, run.text());
-    assert.match(run.text(), /is not this tier's/);
+    assert.match(run.text(), /has the wrong passphrase/);
   }
 
   const sixth = await guess("c7");
 
   assert.equal(await sixth.ended, 1);
-  assert.match(sixth.text(), /Too many wrong passphrases from user "\w+": none is looked at for \d+s/);
+  assert.match(
+    sixth.text(),
+    /Too many wrong passphrases from user "\w+": further attempts are blocked for \d+s/,
+  );
 });
 
 test("whoever stands between with another certificate of the tier passes nothing on, and is found out", async (t) => {
@@ -145,7 +148,7 @@ test("whoever stands between with another certificate of the tier passes nothing
   assert.equal(await run.ended, 7, run.text());
   assert.match(
     run.text(),
-    /Coordinator "c2" was shown another certificate \(SHA-256 [0-9a-f]{16}…\) than this coordinator's.*somebody stands between/,
+    /Coordinator "c2" saw a certificate \(SHA-256 [0-9a-f]{16}…\) that is not this coordinator's.*the connection is intercepted/,
   );
   assert.equal((await rowsOf(tier)).length, 1);
 
@@ -154,7 +157,7 @@ test("whoever stands between with another certificate of the tier passes nothing
   assert.ok(overheard !== undefined);
   await assert.rejects(between.replay(overheard), {
     code: "NOT_ADMITTED",
-    message: /challenge was answered already/,
+    message: /challenge has expired or was already used/,
   });
 });
 
@@ -167,7 +170,7 @@ test("a certificate of the tier does not make anybody a member that passes other
 
   await assert.rejects(between.forward("c9"), {
     code: "PERMISSION_DENIED",
-    message: /"c2" is no member of this tier/,
+    message: /"c2" is not a member of this coordinator tier/,
   });
 });
 
