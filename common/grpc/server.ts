@@ -219,6 +219,7 @@ async function bindTls(listener: TlsListener, { host, port }: ListenConfig): Pro
 
 /** For whoever listens much later, and should say at once that it cannot. @throws ClusterduckError LISTEN_FAILED */
 export async function assertCanListen(listen: ListenConfig): Promise<void> {
+  quietenGrpc();
   const server = new Server();
   try {
     await bind(server, listen);

@@ -255,7 +255,7 @@ test("init changes nothing where something is in its way", async (t) => {
   const squatter = createServer().listen(host.port, "127.0.0.1");
   atEnd(t, () => squatter.close());
   await once(squatter, "listening");
-  assertFails(await host.init(), 1, /in use\n.*--port/);
+  assertFails(await host.init(), 1, /^error: .*in use\n.*--port/);
   assertFails(await host.init("--host", "0.0.0.0"), 2, /expected the name or IP address/);
   assertFails(await host.init("--peers", "a/b"), 2, /Invalid coordinator ID "a\/b"/);
   assert.equal(existsSync(host.dir), false);

@@ -33,7 +33,7 @@ const EXAMPLE: Run = {
 
 const SKIPPED = /^npm (test|run )/;
 const STARTS_COORDINATOR =
-  /^npm start\b|duck-coordinator( --dev| -d| -c)|duck-coordinator (run|status|validate)/;
+  /^npm start\b|duck-coordinator( --dev| -d| -c)|duck-coordinator (run|init|status|validate)/;
 /** Certificates and contexts are files: nobody is asked for them. */
 const ASKS_COORDINATOR = /\bduckctl (?!tls |contexts )|:8484\b/;
 /** Commands that only look: what they show may need a moment to become true. */
