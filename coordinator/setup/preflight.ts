@@ -65,13 +65,18 @@ async function agentTrusts(text: string, file: string, authority: string): Promi
  * @returns What an interrupted `join` left in the data directory; null if the directory is empty.
  * @throws ClusterduckError CONFLICT, DISK_FAILED, INVALID_ARGUMENT, LISTEN_FAILED
  */
-export async function assertHostIsFree(plan: HostPlan): Promise<TierFile | null> {
+export async function assertHostIsFree(
+  plan: HostPlan,
+  { hasAgent }: { readonly hasAgent: boolean },
+): Promise<TierFile | null> {
   const { configFile, tlsDir, dataDir, listen } = plan;
   for (const folder of [dirname(configFile), tlsDir, dataDir]) assertWritable(folder);
   const known = await readTierFile(dataDir);
   const unfinished = known?.hasLog === false && known.promised === null ? known : null;
   await assertEmpty(dataDir, "the data directory", unfinished === null ? [] : ["tier.json"]);
   await assertEmpty(tlsDir, "the certificate directory", []);
+  // An agent with the state of another installation would start, and then refuse to connect.
+  if (hasAgent) await assertEmpty(plan.agentDir, "the agent's state directory", []);
   const ports = Object.values(listen).flatMap(({ port }) => (port === 0 ? [] : [port]));
   if (new Set(ports).size < ports.length)
     throw new ClusterduckError("INVALID_ARGUMENT", "--port, --raft-port and --http-port must be different");
@@ -107,6 +112,6 @@ async function assertEmpty(folder: string, what: string, allowed: readonly strin
   });
   if (names.every((name) => name === "lost+found" || allowed.includes(name))) return;
   throw new ClusterduckError("CONFLICT", `Cannot set up a coordinator: ${what} "${folder}" is not empty`, {
-    hint: "Nothing was changed. If no coordinator uses it, move it away; or use --dir",
+    hint: "Nothing was changed. If it is not in use, move it away; or use --dir",
   });
 }

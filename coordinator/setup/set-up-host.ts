@@ -48,7 +48,7 @@ export async function initHost(flags: InitFlags, context: DaemonCommands): Promi
   await assertNoConfig(configFileIn(flags.dir), null);
   const plan = planHost(id, flags.host ?? onlyAddress(localAddresses()), flags);
   const text = checkedConfig(plan, null);
-  if ((await assertHostIsFree(plan)) !== null) {
+  if ((await assertHostIsFree(plan, { hasAgent: flags.agent })) !== null) {
     throw new ClusterduckError(
       "CONFLICT",
       `Cannot set up a coordinator: "${plan.dataDir}" has an unfinished join`,
@@ -95,7 +95,8 @@ export async function joinHost(
   const contact = await findContact(addresses, authority);
   const plan = planHost(id, await ownHost(contact.address, flags.host), flags);
   const text = checkedConfig(plan, agentText);
-  const unfinished = await assertHostIsFree(plan);
+  const agent = flags.agent && agentText === null;
+  const unfinished = await assertHostIsFree(plan, { hasAgent: agent });
   const file = unfinished?.coordinatorId === id ? unfinished : newTierFile(id);
   await changeHost(plan, async (changes) => {
     const tierFile = join(plan.dataDir, "tier.json");
@@ -122,7 +123,6 @@ export async function joinHost(
   context.io.err(
     `Created coordinator "${id}" at ${plan.host}: configuration in ${plan.configFile}, CA and certificates in ${plan.tlsDir}\n`,
   );
-  const agent = flags.agent && agentText === null;
   await bringUp({ plan, flags: { ...flags, agent }, later: [], context }, async (_control, voters) => {
     const tolerated = Math.floor((voters - 1) / 2);
     const advice = tolerated === 0 ? "add a third to tolerate a failure" : `${tolerated} can fail`;

@@ -240,6 +240,7 @@ test("init changes nothing where something is in its way", async (t) => {
   for (const [path, message] of [
     ["clusterduck.yaml", /configuration .* already exists/],
     ["coordinator/log", /data directory .* is not empty/],
+    ["agent/assignment.json", /state directory .* is not empty/],
     ["tls/ca.key", /certificate directory .* is not empty/],
   ] as const) {
     const host = await newHost(t);
