@@ -120,12 +120,12 @@ test("one command gives a host certificate and configuration, and its service is
   assert.equal(statSync(join(host.pair, "..", "..")).mode & 0o007, 0, "others stay out of its state");
   const audit = await succeed(tier, "audit", "list");
   assert.match(audit, /agent "web-1" at 127\.0\.0\.1\S* +join as agent web-1 with token/);
-  assert.match(audit, /make a join token for agents called "\*" \(at most 1\)/);
+  assert.match(audit, /make a join token for up to 1 agent named "\*"/);
 
   // To type it once more changes nothing, and needs no token that still works.
   assert.deepEqual(await host.join(tier.grpc, token, "--id", "web-1"), {
     code: 0,
-    err: `Start it: duck-agent -d -c ${host.file}\n`,
+    err: `Start the agent: duck-agent -d -c ${host.file}\n`,
   });
   const other = await newHost(t).join(tier.grpc, token, "--id", "web-2");
   assert.equal(other.code, 7);

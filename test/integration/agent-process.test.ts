@@ -33,7 +33,7 @@ test("a stopped agent is lost by its silence, found when it goes on, and says so
 
   agent.signal("SIGSTOP");
   await until(() => heard.events.length === 2, "lost");
-  assert.match(heard.events[1] ?? "", /^lost a1: silent for \d+ ms$/);
+  assert.match(heard.events[1] ?? "", /^lost a1: it missed 3 heartbeats$/);
   assert.equal(fleet.sessions()[0]?.isConnected, false);
   const before = passes();
   agent.signal("SIGCONT");

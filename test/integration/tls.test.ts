@@ -283,7 +283,7 @@ longTest(
     );
     const wrong = await duckctl(admin, "status", "-s", `127.0.0.1:${port}`);
     assert.equal(wrong.code, 7);
-    assert.match(wrong.err, new RegExp(`is for ${host}, localhost, not for 127\\.0\\.0\\.1`));
+    assert.match(wrong.err, new RegExp(`is valid for ${host}, localhost, not for 127\\.0\\.0\\.1`));
   },
 );
 
