@@ -29,7 +29,7 @@ test("a full disk is one trouble from its first refusal to the first write that 
 
   assert.equal(first?.kind, "disk-full");
   assert.equal(later?.sinceMs, first.sinceMs);
-  assert.match(later.message, /is full since .* UTC: Cannot extend the log in "\/data": 9 bytes are free$/);
+  assert.match(later.message, /^Disk full since .* UTC: Cannot extend the log in "\/data": 9 bytes are free$/);
   assert.equal(later.hint, "Free space");
   disk.begun();
   disk.ended();
@@ -57,7 +57,7 @@ test("a write that hangs is one trouble from its begin to its end, whatever the 
   const later = seen(disk);
 
   assert.equal(hanging?.kind, "disk-slow");
-  assert.match(hanging.message, /a write to the log in "\/data" has not ended for 3 s$/);
+  assert.match(hanging.message, /a write to the log in "\/data" has been pending for 3 s$/);
   assert.equal(later?.sinceMs, hanging.sinceMs);
   disk.ended();
   assert.equal(seen(disk), null);

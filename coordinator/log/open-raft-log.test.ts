@@ -128,7 +128,7 @@ test("a full disk fails proposals clearly, and they work again once there is spa
   }
 
   assert.ok(error instanceof ClusterduckError && error.code === "DISK_FULL");
-  assert.match(error.message, /kept, and may happen once there is room/);
+  assert.match(error.message, /still pending and may take effect when disk space is available/);
   await assert.rejects(log.propose(bytes("refused")), { code: "DISK_FULL", message: /needed/ });
   disk.capacityBytes *= 4;
   const { index } = await log.propose(bytes("y"));

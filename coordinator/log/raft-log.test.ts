@@ -78,10 +78,10 @@ test("proposals without a quorum are refused as unknown in time, and reads as un
 
   const proposal = leader.propose(bytes("a"));
 
-  await assert.rejects(proposal, { code: "UNREACHABLE", message: /may still happen/ });
+  await assert.rejects(proposal, { code: "UNREACHABLE", message: /may still take effect/ });
   await assert.rejects(leader.readBarrier(), { code: "UNREACHABLE" });
   await until(() => leader.leadership().leaderId === null, "the leader steps down");
-  await assert.rejects(leader.propose(bytes("b")), { code: "NOT_LEADER", message: /no leader was found/ });
+  await assert.rejects(leader.propose(bytes("b")), { code: "NOT_LEADER", message: /no leader was elected/ });
 });
 
 test("leadership is handed over on request, and when the leader closes", async (context) => {
@@ -255,10 +255,10 @@ test("changes of members that cannot be are refused in words", async (context) =
 
   await assert.rejects(leader.changeMembership({ kind: "remove", id: "c9" }), {
     code: "CONFLICT",
-    message: 'Cannot remove coordinator "c9": it is no member',
+    message: 'Cannot remove coordinator "c9": it is not a member',
   });
   await assert.rejects(leader.changeMembership({ kind: "add", id: "c1", address: "" }), {
-    message: /member already/,
+    message: /already a member/,
   });
   await assert.rejects(follower.changeMembership({ kind: "remove", id: "c1" }), {
     code: "NOT_LEADER",
@@ -299,7 +299,7 @@ test("a leader whose disk is full hands over, and follows again when there is ro
   assert.equal(trouble?.kind, "disk-full");
   assert.match(
     trouble.message,
-    /^Its disk is full since .* UTC: Cannot extend the log in ".*": \d+ bytes are free/,
+    /^Disk full since .* UTC: Cannot extend the log in ".*": [\d.]+ \w+ free/,
   );
   assert.match(trouble.hint, /Free space/);
 
@@ -318,7 +318,7 @@ test("a leader whose disk hangs steps down, and its tier goes on", async (contex
   const leader = await tier.leader((log) => log !== old);
   const { index } = await leader.propose(bytes("b"));
   await until(() => old.status().trouble !== undefined, "the old leader knows");
-  assert.match(old.status().trouble?.message ?? "", /hangs .* since .* UTC: .* has not ended for \d/);
+  assert.match(old.status().trouble?.message ?? "", /slow or stalled since .* UTC: .* has been pending for \d/);
   disk.releaseSyncs();
 
   await until(() => old.status().persistedIndex >= index, "the old leader has it");

@@ -24,7 +24,7 @@ test("a read beyond those that may wait is refused at once; with their answer th
   const { reads, questions, core } = begin();
   const waiting = Array.from({ length: MANY }, () => reads.add(0));
 
-  await assert.rejects(reads.add(0), { code: "OVERLOADED", message: /100000 reads wait already/ });
+  await assert.rejects(reads.add(0), { code: "OVERLOADED", message: /100000 reads are already waiting/ });
   reads.hand(core);
   reads.onOutcome({ request: questions[0]!, kind: "confirmed", index: 7 });
   await Promise.all(waiting);

@@ -49,24 +49,24 @@ test("one that was away while the others founded finds its place, if its disk is
   const stranger = nextStep(view("c4"), [running]);
   assert.equal(stranger.kind, "meet");
   assert.deepEqual(stranger.addresses, ["c2:9910", "c1:9910", "c3:9910"]);
-  assert.match(wordsOf(stranger.refusal), /belongs to tier .* already.*coordinators add/);
+  assert.match(wordsOf(stranger.refusal), /already belongs to coordinator tier \S+.*coordinators add/);
   const promisedElse = nextStep(view("c4", { promised: [founder("c4"), founder("c5")] }), [running]);
-  assert.match(wordsOf(promisedElse), /belongs to tier .* already/);
+  assert.match(wordsOf(promisedElse), /already belongs to coordinator tier \S+/);
 });
 
 test("what cannot be right is refused with the remedy", () => {
   const twins = nextStep(view("c1"), [view("c1", { self: { ...founder("c1", "d2"), address: "other:1" } })]);
-  assert.match(wordsOf(twins), /Two coordinators call themselves "c1": at c1:9910 and at other:1/);
+  assert.match(wordsOf(twins), /Two coordinators have the ID "c1": at c1:9910 and at other:1/);
   const counts = nextStep(view("c1"), [view("c2", { expect: 5 })]);
-  assert.match(wordsOf(counts), /expects 5 founders, this one 3/);
+  assert.match(wordsOf(counts), /expects 5 coordinators, but this one expects 3/);
   const many = nextStep(view("c1"), [view("c2"), view("c3"), view("c4")]);
-  assert.match(wordsOf(many), /4 coordinators found each other .*expected 3/);
+  assert.match(wordsOf(many), /Found 4 coordinators .*expected 3/);
   const list = ["c1", "c2", "c3"].map((id) => founder(id));
   const relapsed = nextStep(view("c1", { promised: list }), [
     view("c2", { promised: list }),
     view("c3", { self: founder("c3", "new-disk") }),
   ]);
-  assert.match(wordsOf(relapsed), /"c3" has promised another list.*remove their data directories/);
+  assert.match(wordsOf(relapsed), /"c3" confirmed a different member list.*remove their data directories/);
 });
 
 test("whoever hears whom, and in whatever order, no two tiers with a founder in common are founded", () => {

@@ -31,7 +31,7 @@ test("a member that knows no leader runs: it is told why nobody leads, not that 
     assert.equal(code, "UNREACHABLE");
     assert.match(
       message,
-      /Cannot reach 127\.0\.0\.1:1: .*; 127\.0\.0\.1:\d+ answers: No leader in term 3: c2 has/,
+      /Cannot reach 127\.0\.0\.1:1: .*; 127\.0\.0\.1:\d+ responded: No leader in term 3: c2 has/,
     );
     assert.equal(hint, "Start those that are missing");
     return true;
@@ -40,12 +40,12 @@ test("a member that knows no leader runs: it is told why nobody leads, not that 
 
 test("one that waits for an election is no reason not to ask the next, and nobody at all is told as such", async (t) => {
   const waiting = await memberThat(t, async () => {
-    throw new ClusterduckError("NOT_LEADER", "No leader in term 3: an election is under way");
+    throw new ClusterduckError("NOT_LEADER", "No leader in term 3: an election is in progress");
   });
   const good = await memberThat(t, async () => ({ clusterId: "k1", incarnation: "", members: [] }));
 
   assert.equal((await join(t, [waiting, good])).joined.clusterId, "k1");
-  await assert.rejects(join(t, [NOBODY]), { hint: /^Name the raft address of a member that runs/ });
+  await assert.rejects(join(t, [NOBODY]), { hint: /^Use the Raft address of a running coordinator/ });
 });
 
 test("another port of a coordinator is told as such, with the one that is meant", async (t) => {

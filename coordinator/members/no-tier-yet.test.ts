@@ -26,7 +26,7 @@ test("a member that knows this one by its name keeps it from beginning a tier of
 
   const refused = assert.rejects(beginning, {
     code: "CONFLICT",
-    message: /"c1" was a member of tier T, says coordinator "c2"/,
+    message: /"c1" was a member of coordinator tier T \(according to "c2"\)/,
   });
   await callAs({ certificate: "c2", from: "c2" });
 
@@ -39,7 +39,7 @@ test("who calls under a name that its certificate does not bear is not believed"
   const answer = await callAs({ certificate: "c3", from: "c2" });
   await clock.advance(10_000);
 
-  assert.match(answer, /The certificate is for member "c3", and the coordinator calls itself "c2"/);
+  assert.match(answer, /The certificate was issued to member "c3", but the coordinator's ID is "c2"/);
   await beginning;
 });
 

@@ -76,8 +76,8 @@ test("a member whose tier.json is missing is refused, with the file, what it is 
   await assert.rejects(assertTierFileNotLost("c1", directory), ({ code, message, hint }: Failure) => {
     assert.equal(code, "LOG_CORRUPT");
     assert.ok(message.includes(`"${join(directory, "tier.json")}" is missing`), message);
-    assert.match(message, /which incarnation of tier k1 .* with "c2", "c3"$/);
-    assert.match(hint, /from a backup.*coordinators remove c1.*coordinators add ID.*recover-quorum/);
+    assert.match(message, /is a member of coordinator tier k1 with "c2", "c3"$/);
+    assert.match(hint, /from a backup.*coordinators remove c1.*coordinators add NEW_ID.*recover-quorum/);
     return true;
   });
 });
@@ -86,8 +86,8 @@ test("so is one whose log is a snapshot, and one that waits to be told who the m
   const compacted = await withLog(t, ["c1", "c2"], { hasSnapshot: true });
   const waiting = await withLog(t, []);
 
-  await assert.rejects(assertTierFileNotLost("c1", compacted), { message: /is one with "c2"$/ });
-  await assert.rejects(assertTierFileNotLost("c1", waiting), { message: /by its log it is one$/ });
+  await assert.rejects(assertTierFileNotLost("c1", compacted), { message: /is a member of .* with "c2"$/ });
+  await assert.rejects(assertTierFileNotLost("c1", waiting), { message: /the log shows that it is a member of coordinator tier \w+$/ });
 });
 
 test("nobody else is left after recover-quorum, which needs no tier.json either", async (t) => {

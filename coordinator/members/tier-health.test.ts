@@ -37,7 +37,7 @@ test("without a leader everybody speaks to everybody: who does not is missing, a
   const { message, hint } = describeNoLeader(members, { term: 7, selfId: "c1", nowMs: NOW_MS });
   assert.equal(
     message,
-    "No leader in term 7: c2 (c2:9910) has not answered since 11:59:48 UTC, c3 (c3:9910) has not answered since 11:59:48 UTC; 1 of 3 voting coordinators answers, 2 are needed",
+    "No leader in term 7: c2 (c2:9910) has been unreachable since 11:59:48 UTC, c3 (c3:9910) has been unreachable since 11:59:48 UTC; 1 of 3 voting coordinators is reachable, a quorum needs 2",
   );
   assert.match(hint, /recover-quorum/);
 });
@@ -59,7 +59,7 @@ test("whoever was heard before the leader was lost, and not since, does not answ
   const { message, hint } = describeNoLeader(members, { term: 7, selfId: "c1", nowMs: NOW_MS });
 
   assert.deepEqual(quorumOf(members), { voters: 3, answering: 1, missing: 0, needed: 2 });
-  assert.match(message, /c2 .* has not answered since .* c3 .*; 1 of 3 voting coordinators answers, 2 are/);
+  assert.match(message, /c2 .* has been unreachable since .* c3 .*; 1 of 3 voting coordinators is reachable, a quorum needs 2/);
   assert.match(hint, /in a moment/);
   assert.equal(isMajorityAway(members), false);
 });
@@ -118,7 +118,7 @@ test("with enough of them there, no leader is a matter of moments", () => {
 
   assert.equal(
     message,
-    "No leader in term 7: an election is under way, 2 of 3 voting coordinators answer; c3 (c3:9910) has not answered since 11:59:55 UTC",
+    "No leader in term 7: an election is in progress, 2 of 3 voting coordinators are reachable; c3 (c3:9910) has been unreachable since 11:59:55 UTC",
   );
 });
 
@@ -140,7 +140,7 @@ test("one that refuses a member does not keep a majority of the others from an e
 
   const { message } = describeNoLeader(members, { term: 7, selfId: "c1", nowMs: NOW_MS });
 
-  assert.match(message, /an election is under way/);
+  assert.match(message, /an election is in progress/);
 });
 
 test("whose own log no longer names it is not told to begin again without those that it does not hear from", () => {
@@ -149,7 +149,7 @@ test("whose own log no longer names it is not told to begin again without those 
 
   const { message, hint } = describeNoLeader(members, { term: 7, selfId: "c3", nowMs: NOW_MS });
 
-  assert.match(message, /"c3" is not among the members that its log names \(c1, c2\): it was removed/);
+  assert.match(message, /"c3" is not in its own member list \(c1, c2\)\. It was removed/);
   assert.doesNotMatch(message + hint, /recover-quorum/);
 });
 
@@ -164,7 +164,7 @@ test("who reports that its disk is full is there, counts as silent, and says why
   assert.deepEqual(members.map(isHeldUp), [false, false, true]);
   assert.equal(
     describeMissing(members, NOW_MS),
-    "c3 (c3:9910) is there, but does not take part since 11:59:00 UTC (disk-full)",
+    "c3 (c3:9910) is running but has been unavailable since 11:59:00 UTC (disk full)",
   );
 });
 
@@ -178,7 +178,7 @@ test("without a leader, one whose own disk is full says that first, and what it 
 
   assert.equal(
     message,
-    'No leader in term 7: Coordinator "c1" itself takes no part. Its disk is full; c3 (c3:9910) has not answered since 11:59:00 UTC',
+    'No leader in term 7: coordinator "c1" cannot take part in elections. Its disk is full; c3 (c3:9910) has been unreachable since 11:59:00 UTC',
   );
-  assert.match(hint, /^Free space; of the others, one that runs/);
+  assert.match(hint, /^Free space\. Also check the unreachable coordinators\. If one of them is running/);
 });

@@ -123,7 +123,7 @@ test("with a store that all share, others that are away keep nobody from leading
 
   assert.equal(watch.knownAtMs(), clock.wallMs() - 20);
   leaderId = null;
-  assert.match(watch.noLeaderWords().message, /an election is under way, 1 of 1/);
+  assert.match(watch.noLeaderWords().message, /an election is in progress, 1 of 1/);
   assert.equal(watch.missingWords(), "", "without the store nothing is known of them");
   assert.equal(watch.isLeaderInVain(), false);
   watch.close();

@@ -121,7 +121,7 @@ test("a change whose leader went away in the middle is not made twice; a questio
   bench.answers = { c2: fails("UNREACHABLE", "Cannot reach c2: Connection dropped") };
   await assert.rejects(bench.call(), {
     code: "OUTCOME_UNKNOWN",
-    message: /"c2", went away .* may or may not have happened/,
+    message: /"c2", became unavailable .* may or may not have been applied/,
   });
   assert.deepEqual(bench.asked, ["c2"]);
 
@@ -140,7 +140,7 @@ test("a leader that stands still is not waited for once another leads", async ()
         signal.addEventListener("abort", () => reject(signal.reason as Error)),
       ),
   };
-  const change = assert.rejects(bench.call(), { message: /may or may not have happened/ });
+  const change = assert.rejects(bench.call(), { message: /may or may not have been applied/ });
   const question = bench.call({ isRepeatable: true, isChange: false });
   await bench.clock.advance(2_000);
   bench.lead("c3");
@@ -154,7 +154,7 @@ test("a leader that has lost its majority is not waited for, though it is this o
   const bench = new Bench("c1");
   const change = assert.rejects(bench.call({ local: () => new Promise(() => undefined) }), {
     code: "OUTCOME_UNKNOWN",
-    message: /"c1", went away .* may or may not have happened/,
+    message: /"c1", became unavailable .* may or may not have been applied/,
   });
   await bench.clock.advance(1_000);
   bench.lead(null);
@@ -189,7 +189,7 @@ test("a change that can be recognised is made again where the next one leads, an
   bench.lead("c2");
   const lost = assert.rejects(bench.call({ isRepeatable: true }), {
     code: "OUTCOME_UNKNOWN",
-    message: /"c2", went away .* may or may not have happened/,
+    message: /"c2", became unavailable .* may or may not have been applied/,
   });
   await bench.clock.advance(50);
   bench.lead(null);

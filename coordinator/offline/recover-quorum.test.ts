@@ -100,7 +100,7 @@ test("a minority that answers, with whoever asks, does not refute that the major
 test("who could form a majority by being started is told who answers, and to start", () => {
   assert.throws(() => assertNotRefuted("c1", MEMBERS, answersOf("answers", "answers")), {
     code: "CONFLICT",
-    message: /c2 \(c2:1\) and c3 \(c3:1\) answer, so no majority of 5/,
+    message: /c2 \(c2:1\) and c3 \(c3:1\) are reachable, so the 5 voting coordinators can still form a quorum/,
     hint: /start "c1" again/,
   });
 });
@@ -118,7 +118,7 @@ test("learners that answer decide nothing, and whoever is no voter does not coun
 test("one that says who asks was removed is enough", () => {
   assert.throws(() => assertNotRefuted("c1", MEMBERS, answersOf("silent", "removed")), {
     code: "CONFLICT",
-    message: /c3 \(c3:1\) says that it was removed/,
-    hint: /another id/,
+    message: /c3 \(c3:1\) reports that it was removed/,
+    hint: /a new coordinator\.id/,
   });
 });

@@ -276,7 +276,7 @@ test("the page lets in who has a code, and pages of others change nothing", asyn
     const { out } = await root("audit", "list");
     return /unknown session at 127\.0\.0\.1 +refused/.test(out) && out;
   }, "the session that has ended is in the trail");
-  assert.match(trail, /page of somebody else at 127\.0\.0\.1 +refused/);
+  assert.match(trail, /another website at 127\.0\.0\.1 +refused/);
   assert.match(trail, /refused +GET \/api\/v1\/nodes\/web\/127\.0\.0\.1:9\/disable .* knows POST/);
   assert.match(trail, /refused +POST \/api\/v1\/nodes\/web\/127\.0\.0\.1:9\/disable .* not text\/plain/);
 });

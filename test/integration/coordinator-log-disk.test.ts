@@ -39,7 +39,7 @@ test("a second log on the same directory is refused", async (context) => {
   const dir = await temporaryFolder(context);
   const log = await openIn(dir);
 
-  await assert.rejects(openIn(dir), { code: "LOG_LOCKED", message: /is using it/ });
+  await assert.rejects(openIn(dir), { code: "LOG_LOCKED", message: /is locked by process \d+/ });
   await log.close();
 });
 

@@ -20,13 +20,13 @@ longTest(
     await addNode(tier, "10.0.0.1:80");
     const leader = await tier.leader();
     const { err } = await tier.duckctl("tokens", "create", "c3");
-    assert.match(err, /where the tier's state is in etcd, it adds itself/);
+    assert.match(err, /when the state is in etcd, a coordinator registers itself/);
 
     await leader.program().kill();
     const killedAtMs = performance.now();
     await addNode(tier, "10.0.0.2:80");
     t.diagnostic(`leader killed to an accepted write: ${Math.round(performance.now() - killedAtMs)} ms`);
-    const words = /No majority is left.*\nerror: coordinators: .*A node that dies keeps its traffic/s;
+    const words = /No majority is left.*\nerror: coordinators: .*Failed nodes stay in rotation/s;
     await eventually("the word on the majority", async () => words.test((await tier.duckctl("status")).out));
     for (const member of tier.members) await member.program().kill();
     for (const member of tier.members) member.launch();
@@ -60,7 +60,7 @@ longTest("a newcomer that cannot start is no voter, and becomes one when it can"
   }
   programs = older;
   assert.notEqual(await second.launch().ended, 0);
-  assert.match(second.program().text(), /older ones cannot follow/);
+  assert.match(second.program().text(), /data requires feature level/);
   await votersAre("c1\n");
 
   programs = undefined;
@@ -81,7 +81,7 @@ longTest("a snapshot moves a tier from its own log to etcd, and back", async (t)
   for (const { file } of tier.members) edit(file, "data_dir:", `${store}data_dir:`);
   const early = first.launch();
   assert.notEqual(await early.ended, 0);
-  assert.match(early.text(), /there is none yet, and ".*" has a log with what it knows/);
+  assert.match(early.text(), /etcd has no clusterduck state yet, and the existing state is in ".*"/);
   await restore(first, there);
   await Promise.all(tier.members.map((member) => member.start()));
   await tier.settled();
@@ -92,7 +92,7 @@ longTest("a snapshot moves a tier from its own log to etcd, and back", async (t)
   for (const { file } of tier.members) edit(file, store, "");
   const late = second.launch();
   assert.notEqual(await late.ended, 0);
-  assert.match(late.text(), /its tier's state is in etcd/);
+  assert.match(late.text(), /its state is stored in etcd/);
   await restore(first, back);
   await first.start();
   assert.equal(await nodesOf(tier), "web/10.0.0.1:80\nweb/10.0.0.2:80\n");

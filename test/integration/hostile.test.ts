@@ -82,7 +82,7 @@ test("a second coordinator on the same data or the same port ends with what is w
   const sameData = await rival(coordinatorYaml(EMPTY), first.folder);
   const samePort = await rival(coordinatorYaml(EMPTY, `listen: "${first.grpc}"`), temporaryFolder(context));
 
-  assert.match(sameData, new RegExp(`the process with pid ${first.program.pid} is using it`));
+  assert.match(sameData, new RegExp(`it is locked by process ${first.program.pid}`));
   assert.match(samePort, new RegExp(`Cannot listen on ${first.grpc}: the address is in use`));
   assert.deepEqual(await first.addrs(), []);
 });

@@ -124,9 +124,9 @@ longTest(
     await load.acknowledgedMore(50);
     await load.end();
 
-    assert.match(refusal, /\.wal.{1,4}holds .* at offset \d+/);
+    assert.match(refusal, /at offset \d+ of .*\.wal.{1,4} found /);
     // A snapshot would let it forget its votes while the others go on.
-    assert.match(refusal, /duckctl coordinators remove c\d; .* another coordinator\.id/);
+    assert.match(refusal, /duckctl coordinators remove c\d, .* a new coordinator\.id/);
   },
 );
 
@@ -148,7 +148,7 @@ longTest("a snapshot with a flipped bit is refused with its offset", async (cont
   );
 
   assert.match(refusal, /Snapshot .* is damaged at offset \d+/);
-  assert.match(refusal, /Move .* away and start again/);
+  assert.match(refusal, /Move .* away and start the coordinator again/);
 });
 
 type Context = { after(callback: () => Promise<void>): void };

@@ -50,7 +50,7 @@ test("a fourth joins by token, catches up, votes; one is replaced; a removed id 
 
   const stranger = command(t, fourth, "join", tier.of("c2").raft, "--token", `${token}x`);
   assert.notEqual(await stranger.ended, 0);
-  assert.match(stranger.text(), /not made by this tier/);
+  assert.match(stranger.text(), /not issued by these coordinators/);
   const joined = command(t, fourth, "join", tier.of("c2").raft, "--token", token);
   assert.equal(await joined.ended, 0, joined.text());
   const spent = await tier.duckctl("tokens", "list");
@@ -64,19 +64,19 @@ test("a fourth joins by token, catches up, votes; one is replaced; a removed id 
   });
   assert.match(seen, /10\.0\.0\.5:80/);
   await eventually("the status tells of four", async () =>
-    /4 coordinators vote: they bear no more losses than 3/.test((await tier.duckctl("status")).out),
+    /4 voting coordinators tolerate no more failures than 3/.test((await tier.duckctl("status")).out),
   );
 
   // If c1 is the leader and its successor is late, it refuses and asks for a retry. No other failure is accepted.
   const removed = await eventually("c1 hands over", async () => {
     const result = await tier.duckctl("coordinators", "remove", "c1", "--yes");
-    return !result.err.includes("did not take it in time") && result;
+    return !result.err.includes("did not take over in time") && result;
   });
   assert.equal(removed.code, 0, removed.err);
   await eventually("three are left", async () => (await rowsOf(tier)).length === 3);
   const again = await tier.duckctl("coordinators", "add", "c1");
   assert.equal(again.code, 6);
-  assert.match(again.err, /was one, and no id is used twice/);
+  assert.match(again.err, /was removed, and ids cannot be reused/);
 
   const third = tier.of("c3");
   await third.program().kill();
@@ -84,7 +84,7 @@ test("a fourth joins by token, catches up, votes; one is replaced; a removed id 
   // It still knows c2 from its configuration, and looks for a tier there.
   const wiped = third.launch();
   assert.notEqual(await wiped.ended, 0);
-  assert.match(wiped.text(), /has lost its data directory.*may not come back under its old id/);
+  assert.match(wiped.text(), /has lost its data directory.*cannot rejoin under the same ID/);
   assert.match(wiped.text(), /duckctl coordinators remove c3/);
 });
 
@@ -141,7 +141,7 @@ longTest(
 
     await tier.of("c3").start();
     await eventually("c3 is told", async () =>
-      /No leader.*not with.*"c3" was removed from this tier/.test(
+      /No leader.*no quorum without.*"c3" was removed from this tier/.test(
         (await tier.ask("c3", "status", "--stale")).out,
       ),
     );
@@ -161,7 +161,7 @@ longTest(
     assert.notEqual(await premature.ended, 0);
     assert.match(
       premature.text(),
-      /Cannot begin again from "c1": c2 .* and c5 .* answer.*Nothing is lost: start "c1" again/s,
+      /Cannot recover from "c1": c2 .* and c5 .* are reachable.*No recovery is needed: start "c1" again/s,
     );
     await early.start();
 
@@ -185,8 +185,8 @@ longTest(
       await member.program().ended;
       const recovered = command(t, member, "recover-quorum", "--yes");
       assert.equal(await recovered.ended, await premature.ended, recovered.text());
-      assert.match(recovered.text(), /c1 .* and c2 .* say that it was removed from the tier/);
-      assert.match(recovered.text(), /duckctl tokens create NEW_ID/);
+      assert.match(recovered.text(), /c1 .* and c2 .* report that it was removed/);
+      assert.match(recovered.text(), /duckctl coordinators add NEW_ID/);
     }
     const meant = command(t, running, "recover-quorum", "--yes", "--despite-answers");
     assert.equal(await meant.ended, 0, meant.text());
@@ -260,7 +260,7 @@ longTest(
     await rm(join(member.folder, "data"), { recursive: true });
     assert.match(
       await attempt(good),
-      /^7: [\s\S]*The join token was used already, by coordinator "c2" at 20.*it works once/,
+      /^7: [\s\S]*The join token was already used by coordinator "c2" at 20.*it works once/,
     );
     const list = await tier.duckctl("tokens", "list", "-o", "json");
     const rows = JSON.parse(list.out) as { id: string; state: string }[];
@@ -270,7 +270,7 @@ longTest(
     );
     const late = await tier.duckctl("tokens", "revoke", rows[0]?.id ?? "");
     assert.equal(late.code, 6);
-    assert.match(late.err, /was used already, by coordinator "c2".*coordinators remove c2/);
+    assert.match(late.err, /was already used by coordinator "c2".*coordinators remove c2/);
     assert.equal((await tier.duckctl("tokens", "revoke", "nonsense")).code, 3);
   },
 );
@@ -326,8 +326,8 @@ longTest(
     await wipe(third);
     const known = third.launch();
     assert.equal(await known.ended, 6, known.text());
-    assert.match(known.text(), /"c3" was a member of tier .* and has lost its data directory/);
-    assert.match(known.text(), /coordinators remove c3; then give this one another id/);
+    assert.match(known.text(), /"c3" was a member of coordinator tier .* and has lost its data directory/);
+    assert.match(known.text(), /coordinators remove c3\. Then give this coordinator a new coordinator\.id/);
     const again = await tier.duckctl("tokens", "create", "c3");
     assert.match(again.err, /Cannot add coordinator "c3": it is a member/);
     await eventually(
@@ -348,8 +348,8 @@ longTest(
     await wipe(fourth);
     const alone = fourth.launch();
     assert.equal(await alone.ended, 6, alone.text());
-    assert.match(alone.text(), /"c4" was a member of tier .*, says coordinator "c[12]", and has lost/);
-    assert.match(alone.text(), /coordinators remove c4; then give this one another id and let it join/);
+    assert.match(alone.text(), /"c4" was a member of coordinator tier .* \(according to "c[12]"\) and has lost/);
+    assert.match(alone.text(), /coordinators remove c4\. Then give this coordinator a new coordinator\.id and add it/);
     assert.equal((await tier.duckctl("nodes", "add", "web", "10.0.0.9:80")).code, 0);
   },
 );
@@ -366,7 +366,7 @@ longTest(
     assert.equal((await tier.duckctl("nodes", "add", "web", "10.0.0.1:80")).code, 0);
     const refused = await tier.duckctl("coordinators", "add", "c2");
     assert.equal(refused.code, 6);
-    assert.match(refused.err, /no address for others[\s\S]*transports/);
+    assert.match(refused.err, /has no Raft address[\s\S]*transports/);
     first.program().signal("SIGTERM");
     await first.program().ended;
 
@@ -418,16 +418,16 @@ longTest(
       const { out } = await tier.ask("c1", "status");
       return /No leader in term \d+: c2 .*c3/.test(out) && out;
     });
-    assert.match(status, /1 of 3 voting coordinators answers, 2 are needed[^]*Until then c1 decides nothing/);
+    assert.match(status, /1 of 3 voting coordinators is reachable, a quorum needs 2[^]*Without a leader, c1 makes no decisions/);
     assert.match(status, /recover-quorum/);
     const write = await tier.ask("c1", "nodes", "add", "web", "10.0.0.2:80");
     assert.equal(write.code, 4);
-    assert.match(write.err, /No leader in term \d+: .*2 are needed/);
+    assert.match(write.err, /No leader in term \d+: .*a quorum needs 2/);
     const stale = await tier.ask("c1", "nodes", "list", "-o", "name", "--stale");
     assert.equal(stale.out, "web/10.0.0.1:80\n");
     const ready = await fetch(`http://${tier.of("c1").http}/readyz`);
     assert.equal(ready.status, 503);
-    assert.match(await ready.text(), /c2 .*has not answered since/);
+    assert.match(await ready.text(), /c2 .*has been unreachable since/);
     const metrics = await (await fetch(`http://${tier.of("c1").http}/metrics`)).text();
     assert.match(metrics, /clusterduck_raft_members_answering 1\n/);
 
@@ -436,7 +436,7 @@ longTest(
     await first.program().ended;
     const shown = command(t, first, "recover-quorum", join(tier.of("c2").folder, "data"));
     assert.equal(await shown.ended, 2, shown.text());
-    assert.match(shown.text(), /nobody can be asked here|has more than/);
+    assert.match(shown.text(), /needs confirmation|has a newer log than/);
     const best = await eventually("one of them has the most", async () => {
       for (const id of ["c1", "c2", "c3"]) {
         const others = tier.members
@@ -444,7 +444,7 @@ longTest(
           .map(({ folder }) => join(folder, "data"));
         const run = command(t, tier.of(id), "recover-quorum", "--yes", ...others);
         if ((await run.ended) === 0) return tier.of(id);
-        assert.match(run.text(), /has more than/);
+        assert.match(run.text(), /has a newer log than/);
       }
       return null;
     });

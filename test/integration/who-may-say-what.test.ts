@@ -51,7 +51,7 @@ test("a coordinator that never joined is not followed, whatever it claims to lea
 
   const nodes = await tier.duckctl("nodes", "list", "web", "-o", "name");
   assert.deepEqual([nodes.code, nodes.out], [0, "web/127.0.0.1:1\n"], nodes.err);
-  assert.match(end, /"mallory" is no member of this tier/);
+  assert.match(end, /"mallory" is not a member/);
 });
 
 test("an agent brings down no nodes of other hosts, whatever it says that it saw or where it is", async (t) => {

@@ -26,7 +26,7 @@ type Status = { readonly leaderId: string; readonly term: string };
 const YAML = "clusters: {web: {type: tcp}}";
 /** For tests that count on one leader: a busy machine is no reason for another. */
 const STEADY = { yaml: YAML, raft: () => "election_timeout: 5s" };
-const INCARNATION = /incarnation [0-9a-f]{16} of tier/;
+const INCARNATION = /incarnation [0-9a-f]{16}\) of coordinator tier/;
 
 test("a snapshot restored on one member of a living tier takes nothing from the others: both sides refuse and say so", async (t) => {
   const tier = await startCoordinatorTier(t, STEADY);
@@ -43,7 +43,7 @@ test("a snapshot restored on one member of a living tier takes nothing from the 
   assert.equal(await asked.ended, 2, asked.text());
   assert.match(
     asked.text(),
-    /Nothing was done: nobody can be asked here[\s\S]*Only when .*"c\d", "c\d" are lost/,
+    /Nothing was changed: this command needs confirmation[\s\S]*only if you have permanently lost "c\d", "c\d"/,
   );
   const agreed = command(t, restored, "snapshot", "restore", file, "--yes");
   assert.equal(await agreed.ended, 0, agreed.text());
@@ -53,11 +53,11 @@ test("a snapshot restored on one member of a living tier takes nothing from the 
   const unreachable = await leader
     .program()
     .event(({ event, problem }) => event === "raft.peer_unreachable" && INCARNATION.test(String(problem)));
-  assert.match(String(unreachable["problem"]), /as it was founded.*duckctl coordinators add ID/);
+  assert.match(String(unreachable["problem"]), /the original coordinator tier.*duckctl coordinators add NEW_ID/);
 
   assert.match(
     await printed(restored, "status"),
-    /error: coordinator c\d: Cannot take messages .* incarnation [0-9a-f]{16}/,
+    /error: coordinator c\d: Rejected coordinator .*\(incarnation [0-9a-f]{16}/,
   );
   const row = await eventually("it is shown", async () => {
     const found = (await rowsOf(tier, leader.id)).find(({ id }) => id === restored.id);
@@ -109,7 +109,7 @@ test("members that come back after recover-quorum was done without them have no 
   const refused = await first.program().event(({ event }) => event === "raft.peer_refused");
   assert.match(
     String(refused["problem"]),
-    /coordinator "c[23]": it belongs to tier .* as it was founded, "c1" to incarnation/,
+    /coordinator "c[23]": it belongs to the original coordinator tier .*, but "c1" belongs to a restored copy/,
   );
   await second
     .program()
@@ -158,16 +158,16 @@ test("a member that comes back from an older copy of its directory is told of, w
 
   // On a busy host somebody may have met it while it began, and told of that first.
   const isDenial = ({ event, message }: LoggedEvent): boolean =>
-    event === "tier.member_problem" && /denies what/.test(String(message));
+    event === "tier.member_problem" && /has lost log entries/.test(String(message));
   const told = await leader.program().event(isDenial);
-  assert.match(String(told["message"]), /denies what it has acknowledged.*an older copy/);
+  assert.match(String(told["message"]), /has lost log entries that it acknowledged.*an older copy/);
   assert.match(String(told["hint"]), new RegExp(`duckctl coordinators remove ${member.id};`));
   const row = (await rowsOf(tier, leader.id)).find(({ id }) => id === member.id);
-  assert.match(row?.problem ?? "", /denies what it has acknowledged/);
+  assert.match(row?.problem ?? "", /has lost log entries that it acknowledged/);
   const status = await tier.ask(leader.id, "status");
   assert.match(
     status.out,
-    new RegExp(`warning: coordinator ${member.id}: .*denies what it has acknowledged`),
+    new RegExp(`warning: coordinator ${member.id}: .*has lost log entries that it acknowledged`),
   );
   // Some looks later it was told once.
   await delay(1_200);
@@ -190,11 +190,11 @@ test("a damaged log of a tier's member is not to be restored but replaced, says 
 
   assert.match(
     await printed(member, "log", "verify"),
-    /DAMAGED: .*\nWhile a majority of the other coordinators works, replace this one.*Only when the others are lost too/,
+    /DAMAGED: .*\nIf the other coordinators have a quorum, replace this one.*Only if the others are lost too/,
   );
   const asked = command(t, member, "snapshot", "restore", file);
   assert.equal(await asked.ended, 2, asked.text());
-  assert.match(asked.text(), /Only when the other coordinators are lost for good: repeat it with --yes/);
+  assert.match(asked.text(), /--yes only if you have permanently lost the other coordinators/);
   const agreed = command(t, member, "snapshot", "restore", file, "--yes");
   assert.equal(await agreed.ended, 0, agreed.text());
 });
@@ -225,7 +225,7 @@ test("a member whose tier.json is gone does not begin anew by itself: it says wh
   const refused = member.launch();
   assert.equal(await refused.ended, 1, refused.text());
   assert.match(refused.text(), /tier\.json" is missing/);
-  assert.match(refused.text(), /back from a backup.*coordinators remove c\d.*recover-quorum/s);
+  assert.match(refused.text(), /from a backup.*coordinators remove c\d.*recover-quorum/s);
   const joining = command(t, member, "join", leader.raft, "--token", "none");
   assert.notEqual(await joining.ended, 0);
   assert.match(joining.text(), /tier\.json" is missing/);

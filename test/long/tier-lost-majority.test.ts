@@ -13,7 +13,7 @@ for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
     await tier.settled();
     const leader = await eventually("the leader is on record", async () => {
       const found = await tier.leader();
-      return (await tier.duckctl("events", "--type", "leader")).out.includes(`"${found.id}" leads`) && found;
+      return (await tier.duckctl("events", "--type", "leader")).out.includes(`"${found.id}" was elected leader`) && found;
     });
     const [other, left] = tier.members.filter((member) => member !== leader);
     assert.ok(other !== undefined && left !== undefined);
@@ -28,26 +28,26 @@ for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
     }
     const status = await eventually("it has lost its leader", async () => {
       const { out } = await tier.ask(left.id, "status");
-      assert.doesNotMatch(out, /[23] of 3 voting coordinators answer/);
+      assert.doesNotMatch(out, /[23] of 3 voting coordinators are reachable/);
       return /no leader/.test(out) && out;
     });
 
     for (const { id } of [leader, other])
-      assert.match(status, new RegExp(`${id} \\(\\S+\\) has not answered since \\d\\d:\\d\\d:\\d\\d UTC`));
-    assert.match(status, /1 of 3 voting coordinators answers, 2 are needed/);
-    assert.match(status, new RegExp(`This is what ${left.id} knew at`));
+      assert.match(status, new RegExp(`${id} \\(\\S+\\) has been unreachable since \\d\\d:\\d\\d:\\d\\d UTC`));
+    assert.match(status, /1 of 3 voting coordinators is reachable, a quorum needs 2/);
+    assert.match(status, new RegExp(`Showing stale data from ${left.id} as of`));
     for (const question of [["nodes", "list"], ["clusters", "list"], ["events"], ["explain", "web"]]) {
       const { code, out, err } = await tier.ask(left.id, ...question);
       assert.equal(code, 0, err);
       assert.match(out, /web/);
       assert.match(
         err,
-        new RegExp(`has not answered since .*\\n {2}this is what ${left.id} knew at .* ago\\n$`),
+        new RegExp(`has been unreachable since .*\\n {2}showing stale data from ${left.id} as of .* ago\\)\\n$`),
       );
     }
     const change = await tier.duckctl("nodes", "add", "web", "127.0.0.1:2");
     assert.equal(change.code, 4);
-    assert.match(change.err, /No leader .* has not answered since .*2 are needed/);
+    assert.match(change.err, /No leader .* has been unreachable since .*a quorum needs 2/);
 
     if (signal === "SIGSTOP") {
       // A leader that stood still may go on in its term.
@@ -61,7 +61,7 @@ for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
     await Promise.all([leader, other].map((member) => member.start()));
     await eventually("the next leader is on record too", async () => {
       const { out } = await tier.duckctl("events", "--since", "1h", "--type", "leader");
-      return out.split("\n").filter((line) => line.includes(" leads since ")).length >= 2;
+      return out.split("\n").filter((line) => line.includes(" was elected leader ")).length >= 2;
     });
   });
 }

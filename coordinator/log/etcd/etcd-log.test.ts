@@ -179,7 +179,7 @@ longTest("of two that call themselves alike, the second does not start", async (
 
   const other = open("c1", { diskId: "another", lifeMs: 300 });
 
-  await assert.rejects(other, { code: "CONFLICT", message: 'Another coordinator runs as "c1"' });
+  await assert.rejects(other, { code: "CONFLICT", message: 'Another coordinator is already running with the ID "c1"' });
 });
 
 longTest(
@@ -226,7 +226,7 @@ longTest("while etcd is full nobody leads and all say why; with room they go on"
 
   for (const log of logs) {
     const { message, hint } = await until(() => log.status().trouble ?? null, "it is told");
-    assert.match(`${message}; ${hint}`, /takes no change: etcdserver: .*space exceeded.*alarm disarm/);
+    assert.match(`${message}; ${hint}`, /rejects changes: etcdserver: .*space exceeded.*alarm disarm/);
     assert.equal(log.leadership().leaderId, null);
     assert.ok(log.leadership().term >= term);
   }

@@ -149,7 +149,7 @@ describe("section 5.3, log replication", () => {
 
       assert.throws(() => tier.give(message), {
         name: "InvariantViolation",
-        message: /Entry 2 is committed here with term 1, and the leader has it with term 4/,
+        message: /Entry 2 is committed here with term 1, but the leader has it with term 4/,
       });
       assert.deepEqual(tier.terms("a"), [1, 1, 1]);
     });

@@ -65,7 +65,7 @@ test("no flipped bit anywhere is taken for what was written", async () => {
       assert.ok(result.message.includes(path), `${path}: ${result.message}`);
       const told = Number(/at offset (\d+)/.exec(result.message)?.[1]);
       assert.ok(told <= offset, `${offset}: ${result.message}`);
-      assert.match(result.hint ?? "", /coordinators remove c1|Move .* away and start again/);
+      assert.match(result.hint ?? "", /coordinators remove c1|Move .* away and start the coordinator again/);
     }),
     runs(150),
   );

@@ -106,7 +106,7 @@ test("a changed bit anywhere in what was synced is refused, with file and offset
     const error = await failureOf(openOn(disk));
 
     assert.equal(error.code, "LOG_CORRUPT", `offset ${offset}: ${error.message}`);
-    assert.match(error.message, /0000000001-.*\.wal" holds .* at offset \d+/);
+    assert.match(error.message, /at offset \d+ of ".*0000000001-.*\.wal": found ./);
     assert.match(error.hint ?? "", /snapshot restore/);
   }
 });
@@ -122,7 +122,7 @@ test("a sector of zeros inside what was synced is corruption, not a torn write",
   const report = await verifyLog("/log", disk.attach());
 
   assert.equal(error.code, "LOG_CORRUPT");
-  assert.match(error.message, /though another record follows/);
+  assert.match(error.message, /followed by another record/);
   assert.equal(report.damages.length, 1);
 });
 
@@ -175,7 +175,7 @@ test("a full disk refuses what needs a new segment, and goes on once there is sp
   }
 
   assert.equal(error.code, "DISK_FULL");
-  assert.match(error.message, /are free, .* are needed/);
+  assert.match(error.message, /free, [\d.]+ \w+ needed/);
   assert.equal((await failureOf(storage.append({ entries: [entry(index + 1)] }))).code, "DISK_FULL");
   disk.capacityBytes += 20_000;
   await storage.append({ entries: [entry(index + 1)] });
@@ -250,7 +250,7 @@ test("a damaged newest snapshot is refused, and moving it away loses nothing", a
 
   assert.equal(error.code, "LOG_CORRUPT");
   assert.match(error.message, /snapshot-0000000000000100-1\.snap" is damaged at offset \d+/);
-  assert.match(error.hint ?? "", /snapshot of entry 50 .* nothing is lost/);
+  assert.match(error.hint ?? "", /Nothing is lost: the snapshot at entry 50 /);
   assert.equal(again.base.index, 50);
   assert.equal(again.last.index, 110);
 });
@@ -370,11 +370,11 @@ test("a restore that a crash interrupts, at any step, leaves the old log or the 
     } else {
       outcomes.add("refused");
       assert.equal(found.code, "LOG_CORRUPT", about);
-      assert.match(found.message, /a restore of a snapshot was interrupted there/, about);
-      assert.match(found.hint ?? "", /Repeat it: .*snapshot restore FILE.*replaced-/, about);
+      assert.match(found.message, /a snapshot restore was interrupted/, about);
+      assert.match(found.hint ?? "", /Repeat the restore: .*snapshot restore FILE.*replaced-/, about);
       const { damages } = await verifyLog("/log", disk.attach());
       assert.ok(
-        damages.some((damage) => damage.found.includes("restore that was interrupted")),
+        damages.some((damage) => damage.found.includes("interrupted restore")),
         about,
       );
     }

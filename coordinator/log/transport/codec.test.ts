@@ -141,16 +141,16 @@ const SOME = { index: 3n, term: 2n };
 type WireBody = NonNullable<MessageInitShape<typeof RaftMessageSchema>["body"]>;
 
 const MALFORMED: readonly (readonly [string, WireBody | undefined, RegExp])[] = [
-  ["no kind", undefined, /of no kind/],
+  ["no kind", undefined, /has no type/],
   ["no position", { case: "vote", value: {} }, /last entry of a vote is missing/],
   ["half a position", { case: "preVote", value: { last: { index: 4n } } }, /index 4 and term 0/],
   ["an entry of term 0", appendOf([{ term: 0n, kind: 1, payloads: [new Uint8Array()] }]), /has term 0/],
   ["a term that goes back", appendOf([{ term: 1n, kind: 1, payloads: [new Uint8Array()] }]), /at least 2/],
   ["an unknown entry", appendOf([{ term: 2n, kind: 9, payloads: [new Uint8Array()] }]), /of kind 9/],
-  ["members that are none", appendOf([{ term: 2n, kind: 3, payloads: [new Uint8Array([1])] }]), /holds none/],
+  ["members that are none", appendOf([{ term: 2n, kind: 3, payloads: [new Uint8Array([1])] }]), /membership entry is invalid/],
   ["a number too large", { case: "heartbeat", value: { round: 2n ** 60n } }, /at most 9007199254740991/],
   ["no outcome", { case: "appendReply", value: {} }, /neither accepts nor rejects/],
-  ["no outcome", { case: "proposeReply", value: { request: { client: "c" } } }, /neither takes nor refuses/],
+  ["no outcome", { case: "proposeReply", value: { request: { client: "c" } } }, /neither accepts nor rejects the proposal/],
   [
     "an unknown refusal",
     {
@@ -159,15 +159,15 @@ const MALFORMED: readonly (readonly [string, WireBody | undefined, RegExp])[] = 
     },
     /reason 7/,
   ],
-  ["no request", { case: "readIndex", value: {} }, /request's name is missing/],
-  ["a snapshot of nothing", { case: "installSnapshot", value: { last: {} } }, /snapshot of no entries/],
+  ["no request", { case: "readIndex", value: {} }, /request ID is missing/],
+  ["a snapshot of nothing", { case: "installSnapshot", value: { last: {} } }, /snapshot contains no entries/],
   [
     "a member twice",
     {
       case: "installSnapshot",
       value: { last: SOME, members: [memberOf("a", 1), memberOf("a", 2)] },
     },
-    /named twice/,
+    /listed twice/,
   ],
   [
     "an unknown role",

@@ -71,7 +71,7 @@ test("a member of another cluster is refused in words, on both ends", async (con
   await until(() => one.transport.links()[0]?.problem != null, "it is refused");
   assert.match(
     one.transport.links()[0]?.problem ?? "",
-    /Cannot take messages of coordinator "c1": it belongs to cluster A, "c2" to B/,
+    /Rejected coordinator "c1": it belongs to coordinator tier A, but "c2" belongs to B/,
   );
   one.transport.send([heartbeatReply("c1", "c2", 1)]);
   assert.deepEqual(two.messages, []);
@@ -85,7 +85,7 @@ test("members of different incarnations of a tier refuse each other, and both en
 
   await until(() => one.transport.links()[0]?.isRefused === true, "it is refused");
   const words =
-    /Cannot take messages of coordinator "c1": it belongs to tier t as it was founded, "c2" to incarnation 5eed of tier t\. recover-quorum or snapshot restore .* duckctl coordinators add ID/;
+    /Rejected coordinator "c1": it belongs to the original coordinator tier t, but "c2" belongs to a restored copy \(incarnation 5eed\) of coordinator tier t\. recover-quorum or snapshot restore .* duckctl coordinators add NEW_ID/;
   assert.match(one.transport.links()[0]?.problem ?? "", words);
   const [seen] = two.transport.links();
   assert.deepEqual([seen?.id, seen?.isRefused, seen?.isConnected], ["c1", true, false]);
@@ -172,7 +172,7 @@ test("who is no member by name or proof is not heard, neither with messages nor 
   one.transport.send([heartbeatReply("c1", "c2", 1)]);
   await until(() => one.transport.links()[0]?.problem != null, "it is told why");
 
-  assert.match(one.transport.links()[0]?.problem ?? "", /"c1" is no member of this tier\. Let it join/);
+  assert.match(one.transport.links()[0]?.problem ?? "", /"c1" is not a member of this coordinator tier\. Add it/);
   assert.equal(await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10))), false);
   assert.deepEqual([two.messages.length, two.snapshots.length], [0, 0]);
 
@@ -190,7 +190,7 @@ test("an address that leads to another member is told", async (context) => {
   one.transport.follow([{ id: "c3", address: two.server.address }]);
 
   await until(() => one.transport.links()[0]?.problem != null, "it is refused");
-  assert.match(one.transport.links()[0]?.problem ?? "", /messages for coordinator "c3": this is "c2"/);
+  assert.match(one.transport.links()[0]?.problem ?? "", /messages for coordinator "c3": this is coordinator "c2"/);
 });
 
 test("a peer that does not read makes its messages be dropped, and costs bounded memory", async (context) => {

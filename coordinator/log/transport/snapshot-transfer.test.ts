@@ -64,7 +64,7 @@ test("a chunk that was changed on its way is refused, and nothing is installed",
 
   await assert.rejects(sendSnapshotOnce(damaging.call, snapshotOf(3), {}), {
     code: "INVALID_ARGUMENT",
-    message: /the chunk at byte 0 does not have its checksum/,
+    message: /the chunk at byte 0 has a wrong checksum/,
   });
   assert.deepEqual(installed, []);
 });
@@ -105,7 +105,7 @@ test("a snapshot that no tier can have is refused before anything of it is taken
 
   await assert.rejects(sendSnapshotOnce(call, snapshotOf(3), {}), {
     code: "INVALID_ARGUMENT",
-    message: /a snapshot has 1099511627776 bytes, must have at most 1073741824/,
+    message: /the snapshot has 1099511627776 bytes, the limit is 1073741824/,
   });
   assert.deepEqual(offsets, []);
 });
@@ -115,7 +115,7 @@ test("chunks that are right one by one, and wrong together, never come to an end
 
   await assert.rejects(
     sendSnapshotOnce(connect(receiver, {}).call, { ...snapshotOf(3), checksum: 7 }, {}),
-    /the snapshot does not have its checksum/,
+    /the snapshot has a wrong checksum/,
   );
   assert.deepEqual(installed, []);
 });
