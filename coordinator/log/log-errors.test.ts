@@ -9,7 +9,10 @@ test("after a failure of the disk, the error says what helps against that", () =
   const { code, hint, message } = failed("Cannot commit the change", failure);
 
   assert.deepEqual([code, hint], ["DISK_FAILED", "Look at the disk"]);
-  assert.equal(message, "Cannot commit the change: the replicated log stopped after a failure (Cannot sync the log)");
+  assert.equal(
+    message,
+    "Cannot commit the change: the replicated log stopped after a failure (Cannot sync the log)",
+  );
 });
 
 test("a bug is not taken for a failure of the disk", () => {

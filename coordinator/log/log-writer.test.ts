@@ -29,7 +29,10 @@ test("a full disk is one trouble from its first refusal to the first write that 
 
   assert.equal(first?.kind, "disk-full");
   assert.equal(later?.sinceMs, first.sinceMs);
-  assert.match(later.message, /^Disk full since .* UTC: Cannot extend the log in "\/data": 9 bytes are free$/);
+  assert.match(
+    later.message,
+    /^Disk full since .* UTC: Cannot extend the log in "\/data": 9 bytes are free$/,
+  );
   assert.equal(later.hint, "Free space");
   disk.begun();
   disk.ended();

@@ -262,7 +262,7 @@ test("changes of members that cannot be are refused in words", async (context) =
   });
   await assert.rejects(follower.changeMembership({ kind: "remove", id: "c1" }), {
     code: "NOT_LEADER",
-    message: /leads/,
+    message: /the leader is "c\d", not this coordinator/,
   });
   await assert.rejects(leader.transferLeadership("c9"), { code: "CONFLICT" });
   await assert.rejects(follower.transferLeadership(null), { code: "NOT_LEADER" });
@@ -297,10 +297,7 @@ test("a leader whose disk is full hands over, and follows again when there is ro
   const { index } = await leader.propose(bytes("b"));
   const trouble = old.status().trouble;
   assert.equal(trouble?.kind, "disk-full");
-  assert.match(
-    trouble.message,
-    /^Disk full since .* UTC: Cannot extend the log in ".*": [\d.]+ \w+ free/,
-  );
+  assert.match(trouble.message, /^Disk full since .* UTC: Cannot extend the log in ".*": [\d.]+ \w+ free/);
   assert.match(trouble.hint, /Free space/);
 
   disk.capacityBytes = Number.POSITIVE_INFINITY;
@@ -318,7 +315,10 @@ test("a leader whose disk hangs steps down, and its tier goes on", async (contex
   const leader = await tier.leader((log) => log !== old);
   const { index } = await leader.propose(bytes("b"));
   await until(() => old.status().trouble !== undefined, "the old leader knows");
-  assert.match(old.status().trouble?.message ?? "", /slow or stalled since .* UTC: .* has been pending for \d/);
+  assert.match(
+    old.status().trouble?.message ?? "",
+    /slow or stalled since .* UTC: .* has been pending for \d/,
+  );
   disk.releaseSyncs();
 
   await until(() => old.status().persistedIndex >= index, "the old leader has it");

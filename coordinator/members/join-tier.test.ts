@@ -49,7 +49,7 @@ test("one that waits for an election is no reason not to ask the next, and nobod
 });
 
 test("another port of a coordinator is told as such, with the one that is meant", async (t) => {
-  const hint = /^Name a coordinator's raft address, usually port 9910/;
+  const hint = /^Use a coordinator's Raft address, usually port 9910/;
   const service = bindService(RaftService, {} as ServiceHandlers<typeof RaftService>);
   const grpc = await createGrpcServer({ listen, logger: silentLogger, services: [service], tls: null });
   atEnd(t, () => grpc.close(0));
@@ -59,11 +59,11 @@ test("another port of a coordinator is told as such, with the one that is meant"
 
   await assert.rejects(join(t, [grpc.address]), {
     message:
-      /does not know this call.*: it is not where coordinators listen for each other, or is of another version$/,
+      /does not support this request.*\. This is not a coordinator's Raft port, or the coordinator runs a different version$/,
     hint,
   });
   await assert.rejects(join(t, [`127.0.0.1:${(http.address() as AddressInfo).port}`]), {
-    message: /what listens there does not speak gRPC; it may be a coordinator's HTTP port/,
+    message: /the server does not speak gRPC; this may be a coordinator's HTTP port/,
     hint,
   });
 });

@@ -87,7 +87,9 @@ test("so is one whose log is a snapshot, and one that waits to be told who the m
   const waiting = await withLog(t, []);
 
   await assert.rejects(assertTierFileNotLost("c1", compacted), { message: /is a member of .* with "c2"$/ });
-  await assert.rejects(assertTierFileNotLost("c1", waiting), { message: /the log shows that it is a member of coordinator tier \w+$/ });
+  await assert.rejects(assertTierFileNotLost("c1", waiting), {
+    message: /the log shows that it is a member of coordinator tier \w+$/,
+  });
 });
 
 test("nobody else is left after recover-quorum, which needs no tier.json either", async (t) => {

@@ -59,7 +59,10 @@ test("whoever was heard before the leader was lost, and not since, does not answ
   const { message, hint } = describeNoLeader(members, { term: 7, selfId: "c1", nowMs: NOW_MS });
 
   assert.deepEqual(quorumOf(members), { voters: 3, answering: 1, missing: 0, needed: 2 });
-  assert.match(message, /c2 .* has been unreachable since .* c3 .*; 1 of 3 voting coordinators is reachable, a quorum needs 2/);
+  assert.match(
+    message,
+    /c2 .* has been unreachable since .* c3 .*; 1 of 3 voting coordinators is reachable, a quorum needs 2/,
+  );
   assert.match(hint, /in a moment/);
   assert.equal(isMajorityAway(members), false);
 });
@@ -128,7 +131,7 @@ test("who is refused by the others is not told to wait for an election that neve
   const members = healthOf({ selfId: "c1", leadership: nobody, peers, sinceMs: 5_000 });
 
   assert.deepEqual(describeNoLeader(members, { term: 7, selfId: "c1", nowMs: NOW_MS }), {
-    message: 'No leader in term 7: not with c2, c3: Coordinator "c1" was removed from this tier',
+    message: 'No leader in term 7: no quorum without c2, c3. Coordinator "c1" was removed from this tier',
     hint: "Stop it",
   });
 });

@@ -77,7 +77,9 @@ test("whoever begins again is alone, of another incarnation, in a term that nobo
 test("directories of different tiers are not compared", () => {
   const other = survivor("c2", 1, 1, { clusterId: "k2" });
 
-  assert.throws(() => assertOneTier([survivor("c1", 1, 1), other]), { message: /2 tiers: k1, k2/ });
+  assert.throws(() => assertOneTier([survivor("c1", 1, 1), other]), {
+    message: /2 different coordinator tiers: k1, k2/,
+  });
   assert.doesNotThrow(() => assertOneTier([survivor("c1", 1, 1), { ...other, clusterId: "" }]));
 });
 
@@ -100,7 +102,8 @@ test("a minority that answers, with whoever asks, does not refute that the major
 test("who could form a majority by being started is told who answers, and to start", () => {
   assert.throws(() => assertNotRefuted("c1", MEMBERS, answersOf("answers", "answers")), {
     code: "CONFLICT",
-    message: /c2 \(c2:1\) and c3 \(c3:1\) are reachable, so the 5 voting coordinators can still form a quorum/,
+    message:
+      /c2 \(c2:1\) and c3 \(c3:1\) are reachable, so the 5 voting coordinators can still form a quorum/,
     hint: /start "c1" again/,
   });
 });

@@ -93,7 +93,8 @@ longTest("other users of the host look at everything but secrets, and change not
   ]) {
     const { code, err } = await nobody(...args);
     assert.notEqual(code, 0, args.join(" "));
-    if (code !== 2) assert.match(err, /Not allowed: .* and you are guest\n {2}try: .*sudo -u root duckctl/);
+    if (code !== 2)
+      assert.match(err, /Permission denied: .* and you are guest\n {2}try: .*sudo -u root duckctl/);
   }
 
   const port = grpc.split(":").at(-1) ?? "";
@@ -229,7 +230,7 @@ test("a token lets its holder in for what it says, until it is revoked", async (
   await events.text();
   const { code, err } = await duckctl;
   assert.equal(code, 7);
-  assert.match(err, /token "phone" has ended/);
+  assert.match(err, /token "phone" have expired or were revoked/);
   const late = await holder("status");
   assert.equal(late.code, 7);
   assert.match(late.err, /was revoked at/);
@@ -277,8 +278,11 @@ test("the page lets in who has a code, and pages of others change nothing", asyn
     return /unknown session at 127\.0\.0\.1 +refused/.test(out) && out;
   }, "the session that has ended is in the trail");
   assert.match(trail, /another website at 127\.0\.0\.1 +refused/);
-  assert.match(trail, /refused +GET \/api\/v1\/nodes\/web\/127\.0\.0\.1:9\/disable .* knows POST/);
-  assert.match(trail, /refused +POST \/api\/v1\/nodes\/web\/127\.0\.0\.1:9\/disable .* not text\/plain/);
+  assert.match(trail, /refused +GET \/api\/v1\/nodes\/web\/127\.0\.0\.1:9\/disable .* use POST/);
+  assert.match(
+    trail,
+    /refused +POST \/api\/v1\/nodes\/web\/127\.0\.0\.1:9\/disable .* text\/plain: expected application\/json/,
+  );
 });
 
 async function statusAs(host: string, url: string): Promise<number | undefined> {
@@ -308,7 +312,7 @@ test("over TLS a certificate has a role, and a token needs no certificate", asyn
   assert.equal((await alice("nodes", "list", "-o", "name")).out, "web/127.0.0.1:9\n");
   const denied = await alice("nodes", "disable", "web", "127.0.0.1:9");
   assert.equal(denied.code, 7);
-  assert.match(denied.err, /needs the role operator of cluster "web", and you are viewer of "web"/);
+  assert.match(denied.err, /requires the role operator for cluster "web", and you are viewer for "web"/);
 
   // Over HTTP as over gRPC; and metrics are of all clusters.
   const statusFor = async ({ ca, cert, key }: TlsConfig, path: string): Promise<number | undefined> => {

@@ -26,7 +26,8 @@ longTest(
     const killedAtMs = performance.now();
     await addNode(tier, "10.0.0.2:80");
     t.diagnostic(`leader killed to an accepted write: ${Math.round(performance.now() - killedAtMs)} ms`);
-    const words = /Without a quorum, failed nodes cannot be marked down.*\nerror: coordinators: .*Failed nodes stay in rotation/s;
+    const words =
+      /Without a quorum, failed nodes cannot be marked down.*\nerror: coordinators: .*Failed nodes stay in rotation/s;
     await eventually("the word on the majority", async () => words.test((await tier.duckctl("status")).out));
     for (const member of tier.members) await member.program().kill();
     for (const member of tier.members) member.launch();

@@ -47,8 +47,8 @@ for (const level of FIXTURE_LEVELS) {
     const { events } = await assertOpens(host, raft);
     const raised = events.filter(({ event }) => event === "tier.feature_level");
     assert.deepEqual(
-      raised.map(({ before }) => before),
-      level < FEATURE_LEVEL ? [level] : [],
+      raised.map(({ before, feature_level, level_ }) => [before, feature_level, level_]),
+      level < FEATURE_LEVEL ? [[level, FEATURE_LEVEL, FEATURE_LEVEL]] : [],
     );
     await until(async () => (await status()).streams[0]?.state === "connected", "the agent is connected");
   });

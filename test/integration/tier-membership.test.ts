@@ -348,8 +348,14 @@ longTest(
     await wipe(fourth);
     const alone = fourth.launch();
     assert.equal(await alone.ended, 6, alone.text());
-    assert.match(alone.text(), /"c4" was a member of coordinator tier .* \(according to "c[12]"\) and has lost/);
-    assert.match(alone.text(), /coordinators remove c4\. Then give this coordinator a new coordinator\.id and add it/);
+    assert.match(
+      alone.text(),
+      /"c4" was a member of coordinator tier .* \(according to "c[12]"\) and has lost/,
+    );
+    assert.match(
+      alone.text(),
+      /coordinators remove c4\. Then give this coordinator a new coordinator\.id and add it/,
+    );
     assert.equal((await tier.duckctl("nodes", "add", "web", "10.0.0.9:80")).code, 0);
   },
 );
@@ -418,7 +424,10 @@ longTest(
       const { out } = await tier.ask("c1", "status");
       return /No leader in term \d+: c2 .*c3/.test(out) && out;
     });
-    assert.match(status, /1 of 3 voting coordinators is reachable, a quorum needs 2[^]*Without a leader, c1 makes no decisions/);
+    assert.match(
+      status,
+      /1 of 3 voting coordinators is reachable, a quorum needs 2[^]*Without a leader, c1 makes no decisions/,
+    );
     assert.match(status, /recover-quorum/);
     const write = await tier.ask("c1", "nodes", "add", "web", "10.0.0.2:80");
     assert.equal(write.code, 4);

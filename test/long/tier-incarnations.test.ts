@@ -53,7 +53,10 @@ test("a snapshot restored on one member of a living tier takes nothing from the 
   const unreachable = await leader
     .program()
     .event(({ event, problem }) => event === "raft.peer_unreachable" && INCARNATION.test(String(problem)));
-  assert.match(String(unreachable["problem"]), /the original coordinator tier.*duckctl coordinators add NEW_ID/);
+  assert.match(
+    String(unreachable["problem"]),
+    /the original coordinator tier.*duckctl coordinators add NEW_ID/,
+  );
 
   assert.match(
     await printed(restored, "status"),

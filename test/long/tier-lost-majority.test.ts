@@ -13,7 +13,10 @@ for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
     await tier.settled();
     const leader = await eventually("the leader is on record", async () => {
       const found = await tier.leader();
-      return (await tier.duckctl("events", "--type", "leader")).out.includes(`"${found.id}" was elected leader`) && found;
+      return (
+        (await tier.duckctl("events", "--type", "leader")).out.includes(`"${found.id}" was elected leader`) &&
+        found
+      );
     });
     const [other, left] = tier.members.filter((member) => member !== leader);
     assert.ok(other !== undefined && left !== undefined);
@@ -33,7 +36,10 @@ for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
     });
 
     for (const { id } of [leader, other])
-      assert.match(status, new RegExp(`${id} \\(\\S+\\) has been unreachable since \\d\\d:\\d\\d:\\d\\d UTC`));
+      assert.match(
+        status,
+        new RegExp(`${id} \\(\\S+\\) has been unreachable since \\d\\d:\\d\\d:\\d\\d UTC`),
+      );
     assert.match(status, /1 of 3 voting coordinators is reachable, a quorum needs 2/);
     assert.match(status, new RegExp(`Showing stale data from ${left.id} as of`));
     for (const question of [["nodes", "list"], ["clusters", "list"], ["events"], ["explain", "web"]]) {
@@ -42,7 +48,9 @@ for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
       assert.match(out, /web/);
       assert.match(
         err,
-        new RegExp(`has been unreachable since .*\\n {2}showing stale data from ${left.id} as of .* ago\\)\\n$`),
+        new RegExp(
+          `has been unreachable since .*\\n {2}showing stale data from ${left.id} as of .* ago\\)\\n$`,
+        ),
       );
     }
     const change = await tier.duckctl("nodes", "add", "web", "127.0.0.1:2");

@@ -80,7 +80,10 @@ test("two versions work together, the level rises with the last upgrade, and the
       `version ${escaped(OLD)} \\(feature level 0\\).*level ${FEATURE_LEVEL}.* version ${escaped(VERSION)}`,
     ),
   );
-  assert.match(refused.text(), new RegExp(`Upgrade this coordinator to version ${escaped(VERSION)} or newer`, "i"));
+  assert.match(
+    refused.text(),
+    new RegExp(`Upgrade this coordinator to version ${escaped(VERSION)} or newer`, "i"),
+  );
   isOld.delete("c3");
   await third.start();
 
@@ -88,7 +91,10 @@ test("two versions work together, the level rises with the last upgrade, and the
   if (IS_IN_ETCD) {
     isOld.add("c4");
     assert.notEqual(await stranger.launch().ended, 0);
-    assert.match(stranger.program().text(), new RegExp(`Upgrade this coordinator to version ${escaped(VERSION)}`, "i"));
+    assert.match(
+      stranger.program().text(),
+      new RegExp(`Upgrade this coordinator to version ${escaped(VERSION)}`, "i"),
+    );
     assert.doesNotMatch(levelsOf(await statusOf(tier)), /c4/, "who was refused counts as no voter");
     return;
   }
@@ -98,9 +104,7 @@ test("two versions work together, the level rises with the last upgrade, and the
   assert.notEqual(await join.ended, 0);
   assert.match(
     join.text(),
-    new RegExp(
-      `"c4" runs version ${escaped(OLD)} .*level ${FEATURE_LEVEL}.* version ${escaped(VERSION)}`,
-    ),
+    new RegExp(`"c4" runs version ${escaped(OLD)} .*level ${FEATURE_LEVEL}.* version ${escaped(VERSION)}`),
   );
 });
 

@@ -142,7 +142,7 @@ longTest("a coordinator that was removed changes nothing more, and does not come
   assert.deepEqual(first.members(), ["c1"]);
   await assert.rejects(second.propose(Buffer.from("too late")), { code: "NOT_LEADER" });
   await second.close();
-  await assert.rejects(open("c2"), { code: "CONFLICT", message: /was removed from this tier/ });
+  await assert.rejects(open("c2"), { code: "CONFLICT", message: /was removed, and its ID cannot be reused/ });
   assert.deepEqual(await read(first, 0), []);
 });
 
@@ -179,7 +179,10 @@ longTest("of two that call themselves alike, the second does not start", async (
 
   const other = open("c1", { diskId: "another", lifeMs: 300 });
 
-  await assert.rejects(other, { code: "CONFLICT", message: 'Another coordinator is already running with the ID "c1"' });
+  await assert.rejects(other, {
+    code: "CONFLICT",
+    message: 'Another coordinator is already running with the ID "c1"',
+  });
 });
 
 longTest(
@@ -189,7 +192,7 @@ longTest(
     const log = await open("c1");
     const reading = log.entries(0, new AbortController().signal)[Symbol.asyncIterator]().next();
     // It may end before the change is answered.
-    const hasEnded = assert.rejects(reading, { code: "LOG_CORRUPT", message: /was replaced, or removed/ });
+    const hasEnded = assert.rejects(reading, { code: "LOG_CORRUPT", message: /was replaced or deleted/ });
     const client = new EtcdClient(config);
     atEnd(t, () => client.close());
 
@@ -246,7 +249,7 @@ longTest("a tier begins with a snapshot once nobody runs, in a later term", asyn
       members: new Map([["c2", { address: "c2:9910", diskId: "disk-c2" }]]),
       confirm: async () => undefined,
     });
-  await assert.rejects(restore(), { code: "CONFLICT", message: /c1 use it/ });
+  await assert.rejects(restore(), { code: "CONFLICT", message: /in use by c1/ });
   await before.close();
 
   await restore();

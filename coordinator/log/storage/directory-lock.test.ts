@@ -13,7 +13,7 @@ test("a held directory is refused, naming the pid, and free again after its rele
 
   await assert.rejects(lockDirectory(directory), {
     code: "LOG_LOCKED",
-    message: new RegExp(`pid ${process.pid} `),
+    message: new RegExp(`locked by process ${process.pid}$`),
   });
   await lock.release();
   await (await lockDirectory(directory)).release();
@@ -39,7 +39,7 @@ test("the lock of a process that was killed is taken over", async (context) => {
   await once(child, "exit");
   const lock = await lockDirectory(directory);
 
-  assert.match(String(whileAlive), new RegExp(`pid ${child.pid} `));
+  assert.match(String(whileAlive), new RegExp(`locked by process ${child.pid}$`));
   await lock.release();
 });
 

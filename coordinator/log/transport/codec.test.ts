@@ -147,10 +147,18 @@ const MALFORMED: readonly (readonly [string, WireBody | undefined, RegExp])[] = 
   ["an entry of term 0", appendOf([{ term: 0n, kind: 1, payloads: [new Uint8Array()] }]), /has term 0/],
   ["a term that goes back", appendOf([{ term: 1n, kind: 1, payloads: [new Uint8Array()] }]), /at least 2/],
   ["an unknown entry", appendOf([{ term: 2n, kind: 9, payloads: [new Uint8Array()] }]), /of kind 9/],
-  ["members that are none", appendOf([{ term: 2n, kind: 3, payloads: [new Uint8Array([1])] }]), /membership entry is invalid/],
+  [
+    "members that are none",
+    appendOf([{ term: 2n, kind: 3, payloads: [new Uint8Array([1])] }]),
+    /membership entry is invalid/,
+  ],
   ["a number too large", { case: "heartbeat", value: { round: 2n ** 60n } }, /at most 9007199254740991/],
   ["no outcome", { case: "appendReply", value: {} }, /neither accepts nor rejects/],
-  ["no outcome", { case: "proposeReply", value: { request: { client: "c" } } }, /neither accepts nor rejects the proposal/],
+  [
+    "no outcome",
+    { case: "proposeReply", value: { request: { client: "c" } } },
+    /neither accepts nor rejects the proposal/,
+  ],
   [
     "an unknown refusal",
     {

@@ -172,7 +172,10 @@ test("who is no member by name or proof is not heard, neither with messages nor 
   one.transport.send([heartbeatReply("c1", "c2", 1)]);
   await until(() => one.transport.links()[0]?.problem != null, "it is told why");
 
-  assert.match(one.transport.links()[0]?.problem ?? "", /"c1" is not a member of this coordinator tier\. Add it/);
+  assert.match(
+    one.transport.links()[0]?.problem ?? "",
+    /"c1" is not a member of this coordinator tier\. Add it/,
+  );
   assert.equal(await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10))), false);
   assert.deepEqual([two.messages.length, two.snapshots.length], [0, 0]);
 
@@ -190,7 +193,10 @@ test("an address that leads to another member is told", async (context) => {
   one.transport.follow([{ id: "c3", address: two.server.address }]);
 
   await until(() => one.transport.links()[0]?.problem != null, "it is refused");
-  assert.match(one.transport.links()[0]?.problem ?? "", /messages for coordinator "c3": this is coordinator "c2"/);
+  assert.match(
+    one.transport.links()[0]?.problem ?? "",
+    /messages for coordinator "c3": this is coordinator "c2"/,
+  );
 });
 
 test("a peer that does not read makes its messages be dropped, and costs bounded memory", async (context) => {

@@ -40,7 +40,7 @@ test("whoever answers at a member's address with another member's certificate ge
 
   assert.match(
     one.transport.links()[0]?.problem ?? "",
-    /its certificate is for member "c3", and member "c2" was called\. Correct the address/,
+    /its certificate is for member "c3", but coordinator "c2" was expected\. Correct the coordinator's address/,
   );
   assert.deepEqual([one.messages, impostor.messages], [[], []]);
 });
