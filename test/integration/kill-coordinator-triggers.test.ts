@@ -184,7 +184,7 @@ longTest("a run of which no note is left is failed, with a word about it", async
   const run = await endedRun(await again());
 
   assert.equal(run.outcome, "failed");
-  assert.match(run.error, /stopped before it could record the outcome/);
+  assert.match(run.error, /stopped before it could record the result/);
 });
 
 test("a keeper that is killed under its coordinator fails the run, ends the command, and the next run works", async (t) => {

@@ -38,10 +38,10 @@ export function CoordinatorsPage() {
               <p>
                 <b>{id}</b>{" "}
                 {state === "lost"
-                  ? `on ${host} is disconnected`
-                  : `is connected, ${counted(nodes, "local node")}`}
+                  ? `on ${host} has been disconnected`
+                  : `with ${counted(nodes, "local node")} has been connected`}
                 {since !== null && (
-                  <span class="quiet">, for {duration(nowMs.value - Date.parse(since))}</span>
+                  <span class="quiet"> for {duration(nowMs.value - Date.parse(since))}</span>
                 )}
               </p>
               {drain !== null && (

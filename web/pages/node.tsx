@@ -138,7 +138,7 @@ export function nodeHeadline({ cluster, addr }: Pick<NodeRoute, "cluster" | "add
     const until = rotationUntil === null ? "" : ` until ${clockTime(rotationUntil, nowMs.value)}`;
     return `${addr} is healthy, but flap damping keeps it out of rotation${until}.`;
   }
-  const age = since === null ? "" : `, since ${clockTime(since, nowMs.value)}`;
+  const age = since === null ? "" : ` (since ${clockTime(since, nowMs.value)})`;
   return `${addr} is ${state}${age}.`;
 }
 

@@ -47,7 +47,7 @@ export function Problems({ problems }: { readonly problems: readonly Problem[] }
             <p>
               <Subject text={subject} /> {message}
               {since !== null && (
-                <span class="quiet">, for {duration(toldMs.value - Date.parse(since))}</span>
+                <span class="quiet"> (for {duration(toldMs.value - Date.parse(since))})</span>
               )}
             </p>
             {consequence !== "" && <p class="quiet">{consequence}</p>}
