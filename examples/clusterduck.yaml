@@ -35,6 +35,10 @@ clusters:
   #  health_checks:
   #    - { type: info, require_role: primary, every: 1s }
 
+# Notify these receivers of incidents and failovers in every cluster. See docs/how-to/notifications.md.
+#notifications:
+#  chat: { via: slack, url_file: /etc/clusterduck/slack-url }
+
 # Generate a load balancer's configuration from the healthy nodes. Also enable agent.proxies below. See docs/how-to/haproxy.md.
 #balancers:
 #  edge:

@@ -41,7 +41,9 @@ export function arrange(data: JsonObject): Arranged {
 }
 
 function isClusterAtTop(key: string, value: JsonValue): boolean {
-  if (TOP_LEVEL_KEYS.includes(key) || SLIPS.has(key) || !isObject(value)) return false;
+  // Files that predate the section may have a cluster named "notifications".
+  const isSection = TOP_LEVEL_KEYS.includes(key) && key !== "notifications";
+  if (isSection || SLIPS.has(key) || !isObject(value)) return false;
   const type = value["type"];
   return typeof type === "string" && Object.hasOwn(CLUSTER_TYPES, type);
 }
@@ -50,6 +52,7 @@ function isClusterAtTop(key: string, value: JsonValue): boolean {
 const NAMED: ReadonlySet<string> = new Set([
   "clusters",
   "balancers",
+  "notifications",
   "frontends",
   "agents",
   "path",

@@ -25,6 +25,7 @@ export function crossCheck(data: JsonObject, report: Report): void {
     checkNodes(listOf(cluster["nodes"]), [...path, "nodes"], report);
     checkNames(listOf(cluster["health_checks"]), [...path, "health_checks"], report);
     checkNames(listOf(cluster["triggers"]), [...path, "triggers"], report);
+    checkReceivers(cluster, Object.keys(objectOf(data["notifications"])), path, report);
     if (cluster["failover"] === "auto") checkFailover(cluster, [...path, "failover"], report);
     const isRedis = cluster["type"] === "redis" || cluster["type"] === "clusterduck-redis";
     if (cluster["failover_policy"] !== undefined && !isRedis)
@@ -39,6 +40,28 @@ export function crossCheck(data: JsonObject, report: Report): void {
   if (Object.keys(clusters).length === 0) return;
   for (const [index, node] of agentNodes.entries()) {
     if (isObject(node)) checkCluster(node["cluster"], clusters, ["agent", "nodes", index, "cluster"], report);
+  }
+}
+
+function checkReceivers(cluster: JsonObject, receivers: readonly string[], path: Path, report: Report): void {
+  const chosen = cluster["notifications"];
+  for (const [index, name] of [chosen].flat().entries()) {
+    if (typeof name !== "string" || receivers.includes(name)) continue;
+    report(
+      [...path, "notifications", ...(Array.isArray(chosen) ? [index] : [])],
+      `unknown receiver "${name}": define it in the top-level notifications section, or use false for none`,
+      { value: name, allowed: receivers.slice(0, 20), suggestion: nearest(name, receivers) },
+    );
+  }
+  // A receiver runs as a trigger with its name.
+  for (const [index, trigger] of listOf(cluster["triggers"]).entries()) {
+    const { name } = objectOf(trigger);
+    if (typeof name !== "string" || !receivers.includes(name)) continue;
+    report(
+      [...path, "triggers", index, "name"],
+      `duplicate name "${name}": a receiver in the top-level notifications section already uses it`,
+      { value: name },
+    );
   }
 }
 

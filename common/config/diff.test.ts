@@ -68,9 +68,42 @@ test("a cluster that appears or goes is one difference with all it holds", () =>
     added.map(({ kind, path }) => `${kind} ${path}`),
     ["add balancers.lb", "add clusters.web"],
   );
-  assert.equal((added[1]?.after as { name: string }).name, "web");
+  assert.equal((added[1]?.after as { type: string }).type, "http");
   assert.deepEqual(
     diffConfig(config, emptyReplicatedConfig).map(({ kind }) => kind),
     ["remove", "remove"],
+  );
+});
+
+test("values have the keys and units of the file, also inside a list or a new trigger", () => {
+  const cluster = (size: string, timeout: string, more = "") =>
+    read(`
+clusters:
+  web:
+    type: http
+    health_checks: [{type: http, max_body: ${size}, slow: ${timeout}}]
+    triggers: [{name: old, on: nodes, do: {type: shell, commands: a, timeout: ${timeout}}}, ${more}]
+`);
+  const added = "{name: new, on: active, throttle: 5s, do: {type: webhook, url: 'https://h/hunter'}}";
+
+  const changes = diffConfig(cluster("1MiB", "1s"), cluster("64KiB", "90s", added));
+
+  assert.deepEqual(
+    changes.map(({ path, before, after }) => [path.replace("clusters.web.", ""), before, after]),
+    [
+      ["health_checks.http.max_body", "1MiB", "64KiB"],
+      ["health_checks.http.slow", "1s", "1m30s"],
+      [
+        "triggers.new",
+        null,
+        {
+          on: ["active"],
+          throttle: "5s",
+          run_on: "leader",
+          do: [{ type: "webhook", url: "(secret)", timeout: "15s", retries: 10 }],
+        },
+      ],
+      ["triggers.old.do[0].timeout", "1s", "1m30s"],
+    ],
   );
 });

@@ -14,6 +14,7 @@ export function configJsonSchema(): JsonObject {
   const file = toJsonSchema(fileSchema);
   const properties = file["properties"] as JsonObject;
   const clusters = properties["clusters"] as JsonObject;
+  const { description = "", ...receivers } = properties["notifications"] as JsonObject;
   return {
     ...file,
     $id: JSON_SCHEMA_ID,
@@ -22,6 +23,8 @@ export function configJsonSchema(): JsonObject {
     properties: {
       ...properties,
       clusters: { ...clusters, additionalProperties: { $ref: "#/$defs/cluster" } },
+      // See `isClusterAtTop`.
+      notifications: { description, anyOf: [receivers, { $ref: "#/$defs/cluster" }] },
     },
     // The seed's README shows a cluster at the top level of the file, so the file may look like that.
     additionalProperties: { $ref: "#/$defs/cluster" },

@@ -22,14 +22,14 @@ export type Merged =
   | { readonly kind: "conflict"; readonly places: readonly string[] };
 
 /**
- * Takes what the file changed and keeps what others have changed elsewhere, in `clusters` and `balancers`. Nodes are
+ * Takes what the file changed and keeps what others have changed elsewhere, in the replicated sections. Nodes are
  * told apart by address; any other list counts as one value. The rest of the text is the file's.
  */
 export function mergeConfigs({ base, ours, theirs }: ThreeTexts): Merged {
   const file = read(ours);
   const conflicts: (readonly PathSegment[])[] = [];
   const merged = Object.fromEntries(
-    ["clusters", "balancers"].map((section) => {
+    SECTIONS.map((section) => {
       const value = merge(
         [read(base), file, read(theirs)].map((each) => each.data[section] ?? {}) as unknown as Versions,
         [section],
@@ -42,7 +42,8 @@ export function mergeConfigs({ base, ours, theirs }: ThreeTexts): Merged {
   return { kind: "merged", text: write(ours, file, merged) };
 }
 
-type Sections = Readonly<Record<"clusters" | "balancers", JsonObject>>;
+const SECTIONS = ["clusters", "balancers", "notifications"] as const;
+type Sections = Readonly<Record<(typeof SECTIONS)[number], JsonObject>>;
 type Versions = readonly [base: Value, ours: Value, theirs: Value];
 /** Undefined: it is not there. */
 type Value = JsonValue | undefined;
@@ -99,7 +100,7 @@ function write(text: string, { data, pathInFile }: Source, merged: Sections): st
   if (isDeepStrictEqual(merged, sectionsOf(data))) return text;
   const document = parseDocument(text, { merge: true, uniqueKeys: false, logLevel: "silent" });
   try {
-    for (const section of ["clusters", "balancers"] as const) {
+    for (const section of SECTIONS) {
       const before = sectionsOf(data)[section];
       for (const name of new Set([...Object.keys(before), ...Object.keys(merged[section])])) {
         const [was, is] = [before[name], merged[section][name]];
@@ -121,7 +122,10 @@ function write(text: string, { data, pathInFile }: Source, merged: Sections): st
   } catch {
     // An alias stands in the way.
   }
-  return stringify({ ...data, ...merged });
+  const { notifications, ...sections } = merged;
+  // Older versions reject this key even when it is empty.
+  const shared = Object.keys(notifications).length === 0 ? undefined : notifications;
+  return stringify({ ...data, ...sections, notifications: shared });
 }
 
 function setIn(
@@ -135,6 +139,5 @@ function setIn(
 }
 
 function sectionsOf(data: JsonObject): Sections {
-  const { clusters = {}, balancers = {} } = data;
-  return { clusters: clusters as JsonObject, balancers: balancers as JsonObject };
+  return Object.fromEntries(SECTIONS.map((section) => [section, data[section] ?? {}])) as Sections;
 }

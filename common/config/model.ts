@@ -10,7 +10,14 @@ import type { TlsOption } from "./checks/parts.js";
 export type ReplicatedConfig = {
   readonly clusters: Readonly<Record<string, ClusterConfig>>;
   readonly balancers: Readonly<Record<string, BalancerConfig>>;
+  /**
+   * Receivers that clusters share; left out: none. Only plans and version checks read this: loading has already added
+   * each receiver to its clusters as an incident trigger with the receiver's name.
+   */
+  readonly notifications?: Readonly<Record<string, SharedReceiver>>;
 };
+
+export type SharedReceiver = NotifyAction & { readonly escalateAfterMs?: number };
 
 export type ClusterType = "redis" | "http" | "tcp" | "grpc";
 
@@ -22,6 +29,8 @@ export type ClusterConfig = {
   readonly agents?: readonly string[];
   readonly checks: readonly CheckConfig[];
   readonly triggers: readonly TriggerConfig[];
+  /** Names of the shared receivers that it uses, sorted; left out: all. */
+  readonly notifications?: readonly string[];
   /** A cluster without checks counts its nodes as healthy. */
   readonly passWithoutChecks: boolean;
   readonly minActiveNodes: number;

@@ -14,6 +14,7 @@ import type {
   SecretConfig,
   SentinelConfig,
   TlsConfig,
+  TriggerConfig,
 } from "./model.js";
 import { isLoopbackHost } from "../net/loopback.js";
 import { protocolOf } from "./protocol.js";
@@ -40,7 +41,7 @@ type Report = (path: readonly PathSegment[], message: string) => void;
 export function normalise(file: FileEntries, around: Surroundings, report: Report): FileConfig {
   const paths = new Paths(around.baseDirectory, report);
   const clusters = Object.entries(file.clusters).map(
-    ([name, entry]) => [name, toCluster(name, entry, paths)] as const,
+    ([name, entry]) => [name, toCluster(name, entry, file.notifications, paths)] as const,
   );
   return {
     replicated: {
@@ -48,18 +49,33 @@ export function normalise(file: FileEntries, around: Surroundings, report: Repor
       balancers: Object.fromEntries(
         toBalancers(file, paths, report).map((balancer) => [balancer.name, balancer]),
       ),
+      ...(Object.keys(file.notifications).length === 0 ? {} : { notifications: file.notifications }),
     },
     coordinator: toCoordinator(file, around, paths),
     agent: toAgent(file, around, paths, report),
   };
 }
 
-function toCluster(name: string, entry: ClusterEntry, paths: Paths): ClusterConfig {
+type Receivers = FileEntries["notifications"];
+
+function toCluster(name: string, entry: ClusterEntry, receivers: Receivers, paths: Paths): ClusterConfig {
   const { balancers: _, checks, triggers, ...rest } = entry;
   const checkIds = numbered(checks.map((check) => ({ given: check.name, proposed: check.type })));
   const triggerIds = numbered(
     triggers.map((trigger) => ({ given: trigger.name, proposed: trigger.on.join("+") })),
+    Object.keys(receivers),
   );
+  const ownTriggers = triggers.map(({ name: _name, ...trigger }, index): TriggerConfig => ({
+    id: triggerIds[index] ?? "",
+    ...trigger,
+    actions: trigger.actions.map((action, position): ActionConfig => {
+      if (action.type !== "shell" && action.type !== "module") return action;
+      const place = ["clusters", name, "triggers", index, "do", position];
+      const cwd = action.cwd === null ? null : paths.replicated(action.cwd, [...place, "cwd"]);
+      if (action.type !== "module") return { ...action, cwd };
+      return { ...action, cwd, path: paths.replicated(action.path, [...place, "path"]) };
+    }),
+  }));
   return {
     name,
     ...rest,
@@ -67,25 +83,34 @@ function toCluster(name: string, entry: ClusterEntry, paths: Paths): ClusterConf
       id: checkIds[index] ?? check.type,
       ...check,
     })),
-    triggers: triggers.map(({ name: _name, ...trigger }, index) => ({
-      id: triggerIds[index] ?? "",
-      ...trigger,
-      actions: trigger.actions.map((action, position): ActionConfig => {
-        if (action.type !== "shell" && action.type !== "module") return action;
-        const place = ["clusters", name, "triggers", index, "do", position];
-        const cwd = action.cwd === null ? null : paths.replicated(action.cwd, [...place, "cwd"]);
-        if (action.type !== "module") return { ...action, cwd };
-        return { ...action, cwd, path: paths.replicated(action.path, [...place, "path"]) };
-      }),
-    })),
+    triggers: [...ownTriggers, ...sharedTriggers(receivers, entry.notifications)],
   };
+}
+
+/**
+ * One incident trigger per shared receiver. Clusters with equal incident triggers share an incident, so a failure that
+ * hits several of them is one message. Sorted, so that reordering the file is not a change.
+ */
+function sharedTriggers(receivers: Receivers, chosen: readonly string[] | undefined): TriggerConfig[] {
+  return Object.entries(receivers)
+    .filter(([id]) => chosen?.includes(id) ?? true)
+    .sort(([left], [right]) => (left < right ? -1 : 1))
+    .map(([id, { escalateAfterMs, ...action }]) => ({
+      id,
+      on: ["incident"],
+      throttleMs: 0,
+      env: {},
+      actions: [action],
+      ...(escalateAfterMs === undefined ? {} : { escalateAfterMs }),
+    }));
 }
 
 /** The given names, and `word`, `word-2`, … for the others; none twice. */
 function numbered(
   entries: readonly { readonly given: string | undefined; readonly proposed: string }[],
+  reserved: readonly string[] = [],
 ): string[] {
-  const taken = new Set(entries.flatMap((entry) => entry.given ?? []));
+  const taken = new Set([...reserved, ...entries.flatMap((entry) => entry.given ?? [])]);
   return entries.map(({ given, proposed }) => {
     if (given !== undefined) return given;
     let id = proposed;

@@ -95,7 +95,9 @@ export function formatPath(path: readonly PathSegment[]): string {
 export function isSecret(path: readonly PathSegment[]): boolean {
   if (path.at(-2) === "tls" && path.at(-1) === "key") return true;
   // Who knows the address of a chat may write there.
-  const action = path.findLastIndex((segment) => segment === "do" || segment === "actions");
+  const action = path.findLastIndex((segment) =>
+    ["do", "actions", "notifications"].includes(String(segment)),
+  );
   if (action >= 0 && path.slice(action).some((segment) => /\burl\b/.test(String(segment)))) return true;
   // An environment, or an address with a name and a password in it.
   if (path.includes("env") || /:\/\/[^/\s:]*:[^/\s]*@/.test(String(path.at(-1)) + String(path.at(-2))))

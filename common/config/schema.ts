@@ -2,6 +2,7 @@ import * as z from "zod";
 import { cluster } from "./schema/cluster.js";
 import { namedBalancer } from "./schema/balancer.js";
 import { agent, coordinator, transport } from "./schema/daemons.js";
+import { sharedReceivers } from "./schema/notify.js";
 import { name } from "./schema/values.js";
 
 /** The whole file. Clusters at the top level have been moved below `clusters` before this sees them. */
@@ -11,6 +12,9 @@ export const fileSchema = z.strictObject({
     .record(name, namedBalancer)
     .prefault({})
     .describe("Load balancers that route to one or more clusters, by name"),
+  notifications: sharedReceivers
+    .prefault({})
+    .describe("Receivers that are notified of incidents and failovers in every cluster, by name"),
   transports: z
     .array(transport)
     .prefault([])

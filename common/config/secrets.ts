@@ -89,6 +89,8 @@ const SECRET_INSIDE =
 /** By the last names alone: a cluster may be called "tokens". */
 function isSecretPlace(path: readonly PathSegment[]): boolean {
   const [name = "", holder = ""] = path.filter((segment) => typeof segment === "string").reverse();
+  // The length excludes the health checks of a top-level cluster named "notifications".
+  if (path[0] === "notifications" && path.length <= 3 && name === "url") return true;
   return (
     isSecret([["tls", "do", "actions"].includes(holder) ? holder : "", name]) ||
     (HOLDERS.includes(holder) && !name.endsWith("_file"))

@@ -5,6 +5,7 @@ import { CONFIG_LIMITS } from "./defaults.js";
 import { belongsToShell, expandVariables } from "./expand.js";
 import type { Environment } from "./expand.js";
 import type { JsonValue } from "./model.js";
+import { describeWithoutSecrets } from "./secrets.js";
 import { formatPath, isSecret, showValue } from "./problem.js";
 import type { ConfigProblem, PathSegment } from "./problem.js";
 import {
@@ -224,7 +225,10 @@ export class YamlSource {
       column: Math.max(col, 1),
       path: formatPath(path),
       message,
-      value: details.value === undefined || isHidden ? null : showValue(details.value),
+      value:
+        details.value === undefined || isHidden
+          ? null
+          : showValue(describeWithoutSecrets(details.value, path)),
       allowed: details.allowed ?? [],
       suggestion: details.suggestion ?? null,
       sourceLine: isHidden || sourceLine.trim() === "" ? null : sourceLine,

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { parseConfigText } from "../../common/config/load.js";
 import { VirtualClock } from "../../common/virtual-clock.js";
 import { machineReplica } from "../../test/support/machine-replica.js";
 import { FEATURE_LEVEL } from "../state/features.js";
-import { knownToAll } from "./known-to-all.js";
+import { actionsKnownToAll, knownToAll } from "./known-to-all.js";
 
 test("right after the start one waits until the coordinators have told what they know", async () => {
   const { clock, replica, tell } = await tier();
@@ -30,6 +31,20 @@ test("whoever has to be upgraded is named, and whoever has told nothing is no ol
     code: "VERSION_UNSUPPORTED",
     message: 'Cannot use access tokens until all coordinators are upgraded: "c1" runs an older version',
   });
+});
+
+test("shared notifications are refused while a coordinator is too old to keep them and mask their secrets", async () => {
+  const { clock, replica, tell } = await tier();
+  const { replicated } = parseConfigText("notifications: {chat: {via: slack, url_file: /url}}", "a.yaml", {});
+  await tell(14);
+
+  await assert.rejects(actionsKnownToAll({ clock, replica }, replicated), {
+    code: "VERSION_UNSUPPORTED",
+    message: /top-level notifications section .* "c1"/,
+  });
+
+  await tell(FEATURE_LEVEL);
+  await actionsKnownToAll({ clock, replica }, replicated);
 });
 
 async function tier() {

@@ -11,8 +11,10 @@ const LOOK_AGAIN_MS = 50;
 /** An older coordinator would record as failed what it does not know. @throws as `knownToAll`. */
 export async function actionsKnownToAll(
   context: Pick<ControlContext, "replica" | "clock">,
-  { clusters }: ReplicatedConfig,
+  { clusters, notifications }: ReplicatedConfig,
 ): Promise<void> {
+  if (notifications !== undefined)
+    await knownToAll(context, "sharedNotifications", "the top-level notifications section");
   const triggers = Object.values(clusters).flatMap((cluster) => cluster.triggers);
   const types = new Set<string>(triggers.flatMap(({ actions }) => actions.map(({ type }) => type)));
   if (triggers.some(({ runOn }) => runOn !== undefined)) types.add("run_on");

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { configJsonSchema } from "../../common/config/json-schema.js";
 import { parseConfigText } from "../../common/config/load.js";
+import { propertiesAt } from "../../test/support/docs/schema-keys.js";
 import { changedSettings, settingsOf } from "./restart-needed.js";
 
 const read = (yaml: string) => parseConfigText(yaml, "/etc/clusterduck/clusterduck.yaml", {});
@@ -46,4 +48,24 @@ balancers: {lb: {type: haproxy, clusters: [web]}}`;
     "agent.exec_checks",
     "agent.tls",
   ]);
+});
+
+test("changedSettings() uses only keys of the schema, and names control_group as itself", () => {
+  const { coordinator, agent } = settingsOf(read(""), true);
+  const replaced = <Settings extends object>(settings: Settings): Settings =>
+    Object.fromEntries(Object.keys(settings).map((key) => [key, { address: {} }])) as Settings;
+  const keys = ["coordinator", "agent"].flatMap((section) =>
+    [...propertiesAt(configJsonSchema(), section).keys()].map((key) => `${section}.${key}`),
+  );
+
+  const all = changedSettings(
+    { coordinator, agent },
+    { coordinator: replaced(coordinator), agent: replaced(agent) },
+  );
+
+  assert.deepEqual(
+    all.filter((name) => !keys.includes(name)),
+    ["transports"],
+  );
+  assert.deepEqual(changed("", "coordinator: {control_group: ops}", true), ["coordinator.control_group"]);
 });

@@ -31,13 +31,22 @@ export function agentStartSettings(config: AgentConfig): AgentStartSettings {
 
 /** The settings that differ, as the file names them: they need a restart. */
 export function changedSettings(before: ProcessSettings, after: ProcessSettings): readonly string[] {
-  const { raft: raftBefore, ...coordinatorBefore } = before.coordinator;
-  const { raft: raftAfter, ...coordinatorAfter } = after.coordinator;
+  const [was, is] = [bySection(before.coordinator), bySection(after.coordinator)];
   return [
-    ...differing("coordinator", coordinatorBefore, coordinatorAfter),
-    ...(isSame(raftBefore, raftAfter) ? [] : ["transports"]),
+    ...differing("coordinator", was.coordinator, is.coordinator),
+    ...(isSame(was.transports, is.transports) ? [] : ["transports"]),
     ...differing("agent", before.agent, after.agent),
   ];
+}
+
+/** The model copies `control_group` into both listen addresses; in the file it is a key of its own. */
+function bySection({ raft, ...coordinator }: CoordinatorConfig) {
+  const { controlGroup, ...grpc } = coordinator.grpc;
+  const { host, port } = raft.address;
+  return {
+    coordinator: { ...coordinator, grpc, controlGroup },
+    transports: { ...raft, address: { host, port } },
+  };
 }
 
 function differing(

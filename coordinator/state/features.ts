@@ -85,6 +85,8 @@ export const SINCE = {
   failoverReports: 15,
   /** Incidents count healthy nodes as the status does. */
   healthyCounts: 15,
+  /** The configuration may have a `notifications` section. Older coordinators would show its URLs, and drop it in a merge. */
+  sharedNotifications: 15,
   /** An open incident sends an update when a node fails that its last message did not cover. */
   incidentUpdates: 15,
   /** Comments in nginx files are reworded. They are part of the generation, which all coordinators must agree on. */

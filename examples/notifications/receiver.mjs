@@ -1,10 +1,11 @@
-// Prints what it is told, as a receiver of `via: url` gets it. Usage: node examples/notifications/receiver.mjs PORT
+// A stand-in for a chat webhook: prints the text of each notification that it receives.
+// Usage: node examples/notifications/receiver.mjs PORT
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
 
 const server = createServer((request, response) => {
-  void json(request).then(({ title, text }) => {
-    process.stdout.write(`${title}\n  ${text}\n`);
+  void json(request).then(({ text }) => {
+    process.stdout.write(`${text}\n`);
     response.end();
   });
 });

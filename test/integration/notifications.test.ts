@@ -9,6 +9,7 @@ import type { TestContext } from "node:test";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { freePort } from "../support/free-port.js";
+import { answer, startReceiver } from "../support/receiver.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
@@ -50,9 +51,11 @@ clusters:
   assert.equal(alert.annotations.summary, "web: 1 of 2 nodes down");
   assert.match(
     alert.annotations.description,
-    new RegExp(`^${one.addr} of web has been down since .* 1 of 2 nodes is healthy\\.$`),
+    new RegExp(
+      `^${one.addr} in web is down \\(http: .*\\)\\. 1 of 2 nodes is healthy\\. The incident began at .*\\.$`,
+    ),
   );
-  assert.match(await succeed(tier, "incidents", "ack"), /^Incident \d+, open: .*\n\S+ looks after it\.\n/);
+  assert.match(await succeed(tier, "incidents", "ack"), /^Incident \d+, open: .*\nAcknowledged by \S+\.\n/);
   assert.ok(!(await succeed(tier, "config", "show")).includes(alertmanager));
 
   const again = await startWebServer(one.port);
@@ -60,10 +63,66 @@ clusters:
 
   await until(async () => (await alerts()).length === 0, "no alert any more");
   const shown = await succeed(tier, "incidents", "show");
-  assert.match(shown, /^Incident \d+, over: web is healthy again after /);
+  assert.match(shown, /^Incident \d+, resolved: The incident in web was resolved after /);
   assert.match(
     shown,
-    /opened: told people\n(?:.*\n)*.*acknowledged: told people\n(?:.*\n)*.*over: told people\n/,
+    /opened: notified people\n(?:.*\n)*.*acknowledged: notified people\n(?:.*\n)*.*resolved: notified people\n/,
+  );
+});
+
+test("a shared receiver gets one message for all affected clusters, also those added later", async (t) => {
+  const [chat, team] = [await startReceiver(t, [answer(200)]), await startReceiver(t, [answer(200)])];
+  const texts = ({ received }: typeof chat): readonly string[] =>
+    received.map(({ body }) => (JSON.parse(body) as { text: string }).text);
+  const server = await startWebServer();
+  atEnd(t, () => server.stop());
+  const cluster = (name: string, more = ""): string => `  ${name}:
+    type: http
+    nodes: ["${server.addr}"]
+    health_checks: [{type: http, url: /health, every: 100ms, timeout: 5s}]
+    incidents: {wait: 3s, settle: 1s}
+    ${more}
+`;
+  const own = `triggers: [{do: {type: notify, via: url, url: "${team.url}"}}]`;
+  const tier = await startTestTier({
+    yaml: `notifications:
+  chat: {via: slack, url: "${chat.url}/hunter"}
+clusters:
+${cluster("web")}${cluster("lab", `notifications: false\n    ${own}`)}`,
+  });
+  atEnd(t, () => tier.stop());
+  const shown = await succeed(tier, "config", "show");
+  assert.doesNotMatch(shown, /hunter/);
+  const file = join(tier.folder, "edited.yaml");
+  writeFileSync(file, shown.slice(0, shown.indexOf("coordinator:")) + cluster("api"));
+  await succeed(tier, "config", "apply", file, "--yes");
+  await tier.restart();
+  for (const name of ["web", "lab", "api"]) await succeed(tier, "wait", "nodes", name, "--timeout", "1m");
+
+  await server.stop();
+  await until(() => chat.received.length > 0 && team.received.length > 0, "both receivers are notified");
+  const again = await startWebServer(server.port);
+  atEnd(t, () => again.stop());
+  await until(() => texts(chat).some((text) => text.includes("resolved")), "the incident is resolved");
+
+  assert.deepEqual(
+    chat.received.map(({ url }) => url),
+    ["/hunter", "/hunter"],
+  );
+  assert.match(texts(chat)[0] ?? "", /^\*(web and api|api and web): 2 of 2 nodes down\*\n/);
+  assert.doesNotMatch(texts(chat).join("\n"), /\blab\b/);
+  assert.match(texts(team)[0] ?? "", / in lab is down/);
+
+  writeFileSync(
+    file,
+    shown.replace(
+      "notifications:\n",
+      "notifications:\n  pager: {via: url, url: 'http://h/hunter', escalate_after: 15m}\n",
+    ),
+  );
+  assert.match(
+    await succeed(tier, "config", "apply", file, "--dry-run"),
+    /^\+ notifications\.pager: \{ via: url, url: \(secret\), timeout: 10s, retries: 20, escalate_after: 15m \}$/m,
   );
 });
 

@@ -31,3 +31,12 @@ export function byteSize({ minBytes, maxBytes, advice }: ByteLimits) {
     return z.NEVER;
   });
 }
+
+/** The exact size in the largest unit that divides it, such as `64KiB`; otherwise a number of bytes. */
+export function formatByteSize(bytes: number): string | number {
+  for (const unit of ["GiB", "GB", "MiB", "MB", "KiB", "kB"]) {
+    const count = bytes / (UNITS[unit.toLowerCase()] ?? 1);
+    if (count > 0 && Number.isInteger(count)) return `${count}${unit}`;
+  }
+  return bytes;
+}

@@ -88,6 +88,14 @@ export const cluster = z
       .prefault([])
       .describe("Health checks. A node is healthy when all of them pass"),
     triggers: z.array(trigger).prefault([]).describe("Actions to run on events of this cluster"),
+    notifications: z
+      .union([z.literal(false), name, z.array(name)], {
+        error:
+          "expected names of top-level receivers, or false; to add a receiver for this cluster only, use triggers",
+      })
+      .transform((names) => (names === false ? [] : [...new Set([names].flat())].sort()))
+      .optional()
+      .describe("Top-level receivers that this cluster notifies, or false for none. Default: all"),
     balancers: z
       .union([z.array(listedBalancer), z.record(name, namedBalancer)], {
         error: "expected a list of load balancers, or a mapping by name",
@@ -143,6 +151,7 @@ export const cluster = z
     ...(value.agents === undefined ? {} : { agents: [value.agents].flat() }),
     checks: value.health_checks,
     triggers: value.triggers,
+    ...(value.notifications === undefined ? {} : { notifications: value.notifications }),
     balancers: Array.isArray(value.balancers)
       ? value.balancers.map((balancer, index) => ({ ...balancer, key: index }))
       : Object.entries(value.balancers).map(([key, balancer]) => ({ ...balancer, name: key, key })),

@@ -1,15 +1,14 @@
 import * as z from "zod";
 import { absolutePath } from "../checks/parts.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
-import type { NotifyAction } from "../model.js";
-import { TIMER, durationOr, line, oneOrMore, scalarText } from "./values.js";
+import type { NotifyAction, SharedReceiver } from "../model.js";
+import { TIMER, duration, durationOr, line, name, oneOrMore, scalarText } from "./values.js";
 
 /* Where notifications go. What lets anybody write there is a secret, and may stand in a file of its own. */
 
 const DEFAULTS = CONFIG_DEFAULTS.notify;
 
 const common = {
-  type: z.literal("notify").describe("Send a notification"),
   timeout: durationOr(DEFAULTS.timeoutMs, TIMER).describe("Timeout of one attempt"),
   retries: z
     .int()
@@ -83,20 +82,67 @@ const mail = z.strictObject({
     .describe("Recipient addresses"),
 });
 
-export const notifyAction = z
-  .discriminatedUnion("via", [slack, teams, pagerduty, alertmanager, mail, plain])
-  .superRefine((action, context) => {
-    const name = action.via === "mail" ? "password" : action.via === "pagerduty" ? "routing_key" : "url";
-    const written = action as Readonly<Record<string, unknown>>;
-    const count = [name, `${name}_file`].filter((each) => written[each] !== undefined).length;
-    const isNeeded = action.via !== "mail" || action.username !== undefined;
-    if (count === (isNeeded ? 1 : 0)) return;
-    const message = isNeeded
-      ? `needs exactly one of ${name} and ${name}_file`
-      : "has a password but no username: set both or neither";
-    context.addIssue({ code: "custom", message });
-  })
+const type = z.literal("notify").describe("Send a notification");
+
+export const notifyAction = receiverWith({ type })
+  .superRefine(checkSecret)
   .transform(({ timeout, ...action }): NotifyAction => ({ ...action, timeoutMs: timeout }));
+
+/** Minimum and maximum of `escalate_after`. */
+export const ESCALATION = { minMs: 1_000, maxMs: TIMER.maxMs };
+
+const EXPECTED_RECEIVERS = "expected receivers by name, such as chat: { via: slack, url_file: PATH }";
+const unlessMapping = {
+  error: ({ code }: { readonly code?: string }) => (code === "invalid_type" ? EXPECTED_RECEIVERS : undefined),
+};
+
+const sharedReceiver = receiverWith(
+  {
+    // Accepted so that an action can be moved here unchanged.
+    type: type.default("notify"),
+    escalate_after: duration(ESCALATION)
+      .optional()
+      .describe("Notify only if the incident is still unacknowledged after this time"),
+  },
+  unlessMapping,
+)
+  .superRefine(checkSecret)
+  .transform(({ escalate_after: escalateAfterMs, timeout, ...receiver }): SharedReceiver => ({
+    ...receiver,
+    timeoutMs: timeout,
+    ...(escalateAfterMs === undefined ? {} : { escalateAfterMs }),
+  }));
+
+/** The top-level `notifications` section. */
+export const sharedReceivers = z.record(name, sharedReceiver, unlessMapping);
+
+function receiverWith<Keys extends z.ZodRawShape>(keys: Keys, options?: typeof unlessMapping) {
+  return z.discriminatedUnion(
+    "via",
+    [
+      slack.extend(keys),
+      teams.extend(keys),
+      pagerduty.extend(keys),
+      alertmanager.extend(keys),
+      mail.extend(keys),
+      plain.extend(keys),
+    ],
+    options,
+  );
+}
+
+/** A receiver's secret is either inline or in a file. */
+function checkSecret(receiver: Readonly<Record<string, unknown>>, context: z.RefinementCtx): void {
+  const { via, username } = receiver;
+  const key = via === "mail" ? "password" : via === "pagerduty" ? "routing_key" : "url";
+  const count = [key, `${key}_file`].filter((each) => receiver[each] !== undefined).length;
+  const isNeeded = via !== "mail" || username !== undefined;
+  if (count === (isNeeded ? 1 : 0)) return;
+  const message = isNeeded
+    ? `needs exactly one of ${key} and ${key}_file`
+    : "has a password but no username: set both or neither";
+  context.addIssue({ code: "custom", message });
+}
 
 function isHttpUrl(text: string): boolean {
   return URL.canParse(text) && /^https?:$/.test(new URL(text).protocol);

@@ -3,7 +3,7 @@ import { requestHeaders } from "../checks/http-parts.js";
 import { absolutePath, tlsOption } from "../checks/parts.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { ActionConfig, RunOn, TriggerEvent } from "../model.js";
-import { notifyAction } from "./notify.js";
+import { ESCALATION, notifyAction } from "./notify.js";
 import {
   TIMER,
   duration,
@@ -147,7 +147,7 @@ export const trigger = z
       .describe(
         "Events. incident: an incident opens, gets worse or is resolved (the default if all actions are notify); nodes (or changed): the node list changes; active: the nodes in rotation change; state: a node changes state; primary: the Redis primary changes",
       ),
-    escalate_after: duration({ minMs: 1_000, maxMs: TIMER.maxMs })
+    escalate_after: duration(ESCALATION)
       .optional()
       .describe("With on: incident, run only if the incident is still unacknowledged after this time"),
     throttle: duration({ maxMs: TIMER.maxMs })

@@ -37,7 +37,7 @@ export const QUERIES: Readonly<Record<string, number>> = {
  */
 export function clustersYaml(level: number, algorithm: string): string {
   const since = (first: number, text: string): string => (level >= first ? text : "");
-  return `clusters:
+  return `${since(15, LEVEL_15_NOTIFICATIONS)}clusters:
   web:
     type: http
     nodes:
@@ -69,6 +69,9 @@ ${since(14, LEVEL_14_CLUSTER)}balancers:
   remote: { type: haproxy, clusters: [cache, other], deliver: agents, may_be_empty: true }
 ${since(14, LEVEL_14_BALANCERS)}`;
 }
+
+const LEVEL_15_NOTIFICATIONS =
+  "notifications: { late: { via: url, url_file: /absent, escalate_after: 1d } }\n";
 
 const LEVEL_14_CLUSTER = `    agents: "pool-*"
     pool: { start: server }

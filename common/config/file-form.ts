@@ -1,0 +1,234 @@
+/**
+ * Converts the model back to the keys and units of the YAML file, for plans and diffs. This is the inverse of the schema:
+ * file-form.test.ts loads the result again, for every key that the schema has.
+ */
+import { formatDuration } from "../duration.js";
+import { formatAddress } from "../model/address.js";
+import { CONFIG_DEFAULTS } from "./defaults.js";
+import type {
+  ActionConfig,
+  BalancerConfig,
+  CheckConfig,
+  ClusterConfig,
+  EnvoyConfig,
+  JsonObject,
+  NodeConfig,
+  ProxyTargetConfig,
+  ReloadConfig,
+  ReplicatedConfig,
+  SharedReceiver,
+  TriggerConfig,
+} from "./model.js";
+import { formatByteSize } from "./schema/byte-size.js";
+
+type Mapping = Readonly<Record<string, unknown>>;
+
+/**
+ * Defaults are filled in, and every load balancer is at the top level. Unlike in a file, nodes are keyed by address, and
+ * health checks and triggers by name, so that their order does not matter.
+ */
+export function toFileForm({ clusters, balancers, notifications = {} }: ReplicatedConfig): JsonObject {
+  const form = {
+    clusters: mapValues(clusters, (cluster) => clusterForm(cluster, Object.keys(notifications))),
+    balancers: mapValues(balancers, balancerForm),
+    notifications: mapValues(notifications, receiverForm),
+  };
+  // Drops the keys whose value is undefined.
+  return JSON.parse(JSON.stringify(form)) as JsonObject;
+}
+
+function clusterForm(cluster: ClusterConfig, receivers: readonly string[]): Mapping {
+  const { pool, policy, incidents = CONFIG_DEFAULTS.incidents } = cluster;
+  const failover = cluster.failoverPolicy ?? CONFIG_DEFAULTS.failover;
+  const ownTriggers = cluster.triggers.filter(({ id }) => !receivers.includes(id));
+  const failoverPolicy = {
+    down_after: duration(failover.downAfterMs),
+    busy_timeout: duration(failover.busyTimeoutMs),
+    max_lag: duration(failover.maxLagMs),
+    max_disconnect: duration(failover.maxDisconnectMs),
+    max_discard: formatByteSize(failover.maxDiscardBytes),
+    backups: failover.backups,
+    max_backup_size: formatByteSize(failover.maxBackupBytes),
+  };
+  return {
+    type: cluster.type,
+    nodes: Object.fromEntries(cluster.nodes.map((node) => [node.addr, nodeForm(node)])),
+    agents: cluster.agents,
+    health_checks: Object.fromEntries(cluster.checks.map((check) => [check.id, checkForm(check)])),
+    triggers: Object.fromEntries(ownTriggers.map((trigger) => [trigger.id, triggerForm(trigger)])),
+    notifications: cluster.notifications?.length === 0 ? false : cluster.notifications,
+    pass_without_checks: cluster.passWithoutChecks,
+    min_active_nodes: cluster.minActiveNodes,
+    min_spare_nodes: cluster.minSpareNodes,
+    pool: pool && { start: pool.start, max_per_agent: pool.maxPerAgent },
+    purge_unavailable: duration(cluster.purgeUnavailableMs),
+    failover: cluster.failover ?? "manual",
+    failover_policy: cluster.type === "redis" ? failoverPolicy : undefined,
+    failsafe: cluster.failsafe ?? true,
+    policy: {
+      quorum: policy.quorum,
+      damping: policy.isDampingEnabled,
+      removal_budget: policy.removalBudget,
+      panic_threshold: policy.panicThreshold,
+    },
+    incidents: { wait: duration(incidents.waitMs), settle: duration(incidents.settleMs) },
+  };
+}
+
+function nodeForm({ addr, attributes, isDisabled, isSpare }: NodeConfig): Mapping {
+  return { addr, ...attributes, disabled: isDisabled, spare: isSpare };
+}
+
+/** Check options keep their YAML keys in the model, but these are stored as milliseconds or bytes. */
+const OPTION_UNITS: ReadonlyMap<string, (value: number) => string | number> = new Map([
+  ["slow", formatDuration],
+  ["max_lag", formatDuration],
+  ["max_body", formatByteSize],
+  ["max_payload", formatByteSize],
+]);
+
+function checkForm(check: CheckConfig): Mapping {
+  return {
+    type: check.type,
+    ...mapValues(check.options, (value, key) => OPTION_UNITS.get(key)?.(Number(value)) ?? value),
+    every: duration(check.everyMs),
+    interval_after_fail: duration(check.failingEveryMs),
+    timeout: duration(check.timeoutMs),
+    fall: check.fall,
+    rise: check.rise,
+  };
+}
+
+function triggerForm({ on, throttleMs, escalateAfterMs, env, runOn, actions }: TriggerConfig): Mapping {
+  const onAgents = runOn?.kind === "agents" ? runOn : null;
+  const hasLabels = unlessEmpty(onAgents?.labels) !== undefined;
+  return {
+    on,
+    throttle: throttleMs === 0 ? undefined : duration(throttleMs),
+    escalate_after: duration(escalateAfterMs),
+    env: unlessEmpty(env),
+    run_on: hasLabels ? { agents: onAgents?.labels } : (runOn?.kind ?? "leader"),
+    do: onAgents?.commands.map((command) => ({ type: "command", ...command })) ?? actions.map(actionForm),
+  };
+}
+
+function actionForm(action: ActionConfig): Mapping {
+  const attempts = { timeout: duration(action.timeoutMs), retries: action.retries };
+  switch (action.type) {
+    case "notify":
+      return { type: action.type, ...receiverForm(action) };
+    case "webhook":
+      return {
+        type: action.type,
+        url: action.url,
+        secret: unlessEmpty(action.secrets),
+        secret_file: unlessEmpty(action.secretFile),
+        headers: unlessEmpty(action.headers),
+        tls: action.tls,
+        ...attempts,
+      };
+    case "shell":
+    case "module":
+      return {
+        type: action.type,
+        ...(action.type === "shell"
+          ? { commands: action.commands }
+          : { path: action.path, options: unlessEmpty(action.options) }),
+        cwd: unlessEmpty(action.cwd),
+        env: unlessEmpty(action.env),
+        inherit_env: action.inheritEnv,
+        user: unlessEmpty(action.user),
+        ...attempts,
+      };
+  }
+}
+
+function receiverForm({
+  type: _,
+  via,
+  timeoutMs,
+  retries,
+  escalateAfterMs,
+  ...keys
+}: SharedReceiver): Mapping {
+  return { via, ...keys, timeout: duration(timeoutMs), retries, escalate_after: duration(escalateAfterMs) };
+}
+
+function balancerForm(balancer: BalancerConfig): Mapping {
+  const { target, envoy } = balancer;
+  return {
+    type: balancer.type,
+    clusters: balancer.clusters,
+    ...(balancer.deliver === "ads" ? { mode: "ads" } : { mode: balancer.mode, deliver: balancer.deliver }),
+    agents: balancer.agents,
+    ...(target && targetForm(target)),
+    frontends: mapValues(balancer.frontends, (each) => ({ ...each, options: unlessEmpty(each.options) })),
+    algorithm: balancer.algorithm,
+    protocol: unlessEmpty(balancer.protocol),
+    global: unlessEmpty(balancer.globalOptions),
+    defaults: unlessEmpty(balancer.defaultsOptions),
+    options: unlessEmpty(balancer.backendOptions),
+    check: unlessEmpty(target?.check) ?? balancer.isCheckedByProxy,
+    agent_check: balancer.agentCheckPort,
+    template: unlessEmpty(balancer.template),
+    may_be_empty: balancer.mayBeEmpty,
+    slow_start: duration(balancer.slowStartMs),
+    canary: duration(balancer.canaryMs),
+    ...(envoy && envoyForm(envoy)),
+  };
+}
+
+function targetForm(target: ProxyTargetConfig): Mapping {
+  return {
+    path: target.files ?? target.path,
+    reload: reloadForm(target.reload),
+    program: unlessEmpty(target.program),
+    module: target.module,
+    extra_files: unlessEmpty(target.extraFiles),
+    stats_socket: unlessEmpty(target.statsSocket),
+    health: unlessEmpty(target.health),
+    quiet: duration(target.quietMs),
+    quiet_max: duration(target.quietMaxMs),
+    reload_every: duration(target.reloadEveryMs),
+  };
+}
+
+function reloadForm(reload: ReloadConfig): Mapping | "none" {
+  switch (reload.kind) {
+    case "master":
+      return { master: reload.socket };
+    case "pidFile":
+      return { pid_file: reload.path };
+    case "command":
+      return { command: reload.command, timeout: duration(reload.timeoutMs) };
+    case "none":
+      return "none";
+  }
+}
+
+function envoyForm({ admin, connectTimeoutMs, opTimeoutMs, dnsType, lbPolicy }: EnvoyConfig): Mapping {
+  return {
+    admin: admin === null ? undefined : formatAddress({ kind: "tcp", ...admin }),
+    connect_timeout: duration(connectTimeoutMs),
+    op_timeout: duration(opTimeoutMs),
+    dns_type: dnsType,
+    lb_policy: unlessEmpty(lbPolicy),
+  };
+}
+
+function duration(durationMs: number | null | undefined): string | undefined {
+  return typeof durationMs === "number" ? formatDuration(durationMs) : undefined;
+}
+
+/** The model has null, or an empty text, list or mapping, where the file has no key. */
+function unlessEmpty<Value extends string | object>(value: Value | null | undefined): Value | undefined {
+  const isEmpty = typeof value === "object" && Object.keys(value ?? {}).length === 0;
+  return value === null || value === "" || isEmpty ? undefined : value;
+}
+
+function mapValues<Value>(
+  values: Readonly<Record<string, Value>>,
+  change: (value: Value, key: string) => unknown,
+): Mapping {
+  return Object.fromEntries(Object.entries(values).map(([key, value]) => [key, change(value, key)]));
+}
