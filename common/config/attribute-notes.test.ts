@@ -16,8 +16,14 @@ balancers: {edge: {type: ${type}, clusters: web}}`,
     );
 
   assert.deepEqual(notes("haproxy"), [
-    'balancer edge: "weight" of h:1: HAProxy\'s largest is 256: it gets that',
+    'load balancer edge: attribute "weight" of h:1: reduced to 256, the maximum in HAProxy',
   ]);
-  assert.match(notes("nginx").join(), /^balancer edge: "maxconn" of h:1 and 1 more: nginx has no queue/);
-  assert.match(notes("envoy").join(), /^balancer edge: "send-proxy" of h:1: Envoy has nothing for it/);
+  assert.match(
+    notes("nginx").join(),
+    /^load balancer edge: attribute "maxconn" of h:1 and 1 more: ignored, because nginx has no request queue/,
+  );
+  assert.match(
+    notes("envoy").join(),
+    /^load balancer edge: attribute "send-proxy" of h:1: ignored, because Envoy does not support it/,
+  );
 });

@@ -42,13 +42,13 @@ test("TLS, HTTP/2 and the PROXY protocol are read", () => {
 
 test("what only HAProxy understands is named", () => {
   const cases: readonly (readonly [string, RegExp])[] = [
-    [":80 interface eth0", /has the parameter "interface", which only HAProxy knows/],
+    [":80 interface eth0", /has the parameter "interface", which only HAProxy supports/],
     [":443 ssl", /needs both "ssl" and "crt FILE"/],
     [":443 crt /x.pem", /needs both/],
-    [":443 ssl crt /a;b.pem", /is no plain absolute path/],
-    [":443 ssl crt /a.pem crt /b.pem", /names two certificates/],
+    [":443 ssl crt /a;b.pem", /has an invalid certificate path/],
+    [":443 ssl crt /a.pem crt /b.pem", /has two certificates/],
     ...["", "80", ":0", ":70000", ":80-90", "host.example:80", "fd@3", "ipv4@[::1]:80", ":80;evil"].map(
-      (text) => [text, /is no place to listen/] as const,
+      (text) => [text, /is not a valid listen address/] as const,
     ),
   ];
   for (const [text, expected] of cases) {

@@ -26,7 +26,7 @@ test("expandVariables() names what is not set or not a variable", () => {
   assert.match(expand("${B} ${C}").problems.join("\n"), /variable B is not set[^]*variable C is not set/);
   assert.match(expand("${toString}").problems.join(), /toString is not set/);
   for (const text of ["${}", "${1}", "${A", "${A B}", "${A:+x}"]) {
-    assert.match(expand(text).problems.join(), /is not a variable/, text);
+    assert.match(expand(text).problems.join(), /is not a valid variable reference/, text);
   }
 });
 

@@ -21,10 +21,10 @@ test("a frontend may lead to another cluster than it is called after, and ask fo
 
 test("a frontend that leads nowhere, or asks for what there is not, is refused", () => {
   const refusals: readonly (readonly [string, RegExp])[] = [
-    ["{reads: {bind: 1}}", /"reads" is not a cluster of this balancer/],
-    ["{reads: {bind: 1, cluster: cash}}", /cluster: "cash" is not a cluster of this balancer/],
-    ["{web: {bind: 1, role: primary}}", /role: belongs to clusters of type redis/],
-    ["{web: {bind: 1, cluster: cache}}", /is called after a cluster and leads to "cache"/],
+    ["{reads: {bind: 1}}", /"reads" is not one of this load balancer's clusters/],
+    ["{reads: {bind: 1, cluster: cash}}", /cluster: "cash" is not one of this load balancer's clusters/],
+    ["{web: {bind: 1, role: primary}}", /role: applies only to clusters of type redis/],
+    ["{web: {bind: 1, cluster: cache}}", /has the name of one cluster but routes to "cache"/],
   ];
   for (const [frontends, expected] of refusals) assert.throws(() => parse(frontends), expected, frontends);
 });

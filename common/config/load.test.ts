@@ -37,10 +37,10 @@ test("what a webhook cannot be is refused with its place, and its URL is told to
   const place = "clusters.a.triggers[0].do[0]";
 
   assert.deepEqual(problemsOf(withAction("url: 'ftp://hunter2'")), [
-    `${place}.url: is not a URL: use https://HOST/PATH`,
+    `${place}.url: is not a valid URL: use https://HOST/PATH`,
   ]);
   assert.deepEqual(problemsOf(withAction("url: 'https://a/', secret: x, secret_file: /y")), [
-    `${place}: has both secret and secret_file: give one of them`,
+    `${place}: has both secret and secret_file: remove one of them`,
   ]);
   for (const wrong of ["url: 'ftp://hunter2'", "url: 'https://a/hunter2', retries: -1"]) {
     assert.throws(
@@ -179,10 +179,13 @@ balancers:
 
 test("an unset variable is a problem that names it, once", () => {
   assert.deepEqual(problemsOf("clusters: {a: {type: redis, nodes: ['${HOST}:1', {addr: '${HOST}'}]}}"), [
-    "clusters.a.nodes[0]: environment variable HOST is not set: set it, or give a default with ${HOST:-default}",
-    "clusters.a.nodes[1].addr: environment variable HOST is not set: set it, or give a default with ${HOST:-default}",
+    "clusters.a.nodes[0]: environment variable HOST is not set: set it, or add a default with ${HOST:-default}",
+    "clusters.a.nodes[1].addr: environment variable HOST is not set: set it, or add a default with ${HOST:-default}",
   ]);
-  assert.match(problemsOf("agent: {zone: 'a${b c}'}")[0] ?? "", /"\$\{b c\}" is not a variable/);
+  assert.match(
+    problemsOf("agent: {zone: 'a${b c}'}")[0] ?? "",
+    /"\$\{b c\}" is not a valid variable reference/,
+  );
 });
 
 test("anchors, aliases and merge keys work", () => {
@@ -221,7 +224,7 @@ agent:
         thrown.problems.map(({ path }) => path),
         ["balancers.edge.stats_socket", "balancers.edge.reload.master", "agent.proxies.edge.stats_socket"],
       );
-      assert.match(thrown.message, /has 105 bytes, and a socket of HAProxy at most 97/);
+      assert.match(thrown.message, /has 105 bytes, the limit for an HAProxy socket is 97/);
       return true;
     },
   );
@@ -279,30 +282,33 @@ test("a balancer whose keys do not go together is refused with what would work",
 
   assert.match(
     balancer("clusters: web, path: /x")[0] ?? "",
-    /balancers\.lb\.reload: is missing: say how HAProxy takes/,
+    /balancers\.lb\.reload: is missing: set a reload method for HAProxy/,
   );
   assert.match(balancer("clusters: web, deliver: local")[0] ?? "", /balancers\.lb\.path: is missing/);
-  assert.match(balancer("clusters: web, deliver: agents, path: /x")[0] ?? "", /belongs to deliver: local/);
-  assert.match(balancer("clusters: web, bind: 80")[0] ?? "", /bind: needs mode: file/);
+  assert.match(
+    balancer("clusters: web, deliver: agents, path: /x")[0] ?? "",
+    /applies only to deliver: local/,
+  );
+  assert.match(balancer("clusters: web, bind: 80")[0] ?? "", /bind: requires mode: file/);
   assert.match(
     balancer("clusters: [web, api], mode: file, bind: 80")[0] ?? "",
-    /bind: says not for which cluster/,
+    /bind: is ambiguous with more than one cluster/,
   );
   assert.match(balancer("mode: file")[0] ?? "", /balancers\.lb\.clusters: is missing/);
-  assert.match(balancer("clusters: [web, web]")[0] ?? "", /stands in the list twice/);
-  assert.match(balancer("clusters: wbe")[0] ?? "", /there is no cluster "wbe"/);
-  assert.match(balancer("clusters: constructor")[0] ?? "", /there is no cluster "constructor"/);
+  assert.match(balancer("clusters: [web, web]")[0] ?? "", /is listed twice/);
+  assert.match(balancer("clusters: wbe")[0] ?? "", /unknown cluster "wbe"/);
+  assert.match(balancer("clusters: constructor")[0] ?? "", /unknown cluster "constructor"/);
   assert.match(
     balancer("clusters: web, mode: file, frontends: {api: {bind: 80}}")[0] ?? "",
-    /"api" is not a cluster of this balancer/,
+    /"api" is not one of this load balancer's clusters/,
   );
-  assert.match(balancer("clusters: web, algorithm: best")[0] ?? "", /is not an algorithm/);
+  assert.match(balancer("clusters: web, algorithm: best")[0] ?? "", /is not an HAProxy balance algorithm/);
   assert.match(balancer('clusters: web, options: "a\\x07b"')[0] ?? "", /control character/);
   assert.match(
     problemsOf(
       "clusters: {a: {type: http, balancers: {x: {type: haproxy}}}}\nbalancers: {x: {type: haproxy, clusters: a}}",
     )[0] ?? "",
-    /the balancer name "x" is taken: balancers\.x/,
+    /duplicate load balancer name "x": it is already used at balancers\.x/,
   );
 });
 
@@ -312,7 +318,8 @@ clusters: {a: {type: tcp}}
 balancers: {lb: {type: haproxy, clusters: a, deliver: agents, stats_socket: /run/s, quiet: 1s, extra_files: /x}}
 `);
 
-  const words = "belongs to deliver: local; agents have it in their own proxies section";
+  const words =
+    "applies only to deliver: local; with deliver: agents, set it under agent.proxies on each agent";
   assert.deepEqual(problems, [
     `balancers.lb.stats_socket: ${words}`,
     `balancers.lb.quiet: ${words}`,
@@ -336,9 +343,9 @@ balancers:
 
   assert.deepEqual(balancers["lb"]?.agents, { role: "web", rack: "7", spare: "" });
   assert.deepEqual(problems, [
-    "balancers.here.agents: belongs to deliver: agents; with deliver: local this coordinator's host writes the file",
-    "balancers.envoy.agents: belongs to a file; with mode: ads there is none",
-    "balancers.nobody.agents: names no label: leave it out for every agent",
+    "balancers.here.agents: applies only to deliver: agents; with deliver: local, the coordinator writes the file on its own host",
+    "balancers.envoy.agents: cannot be used with mode: ads, which writes no file: remove it",
+    "balancers.nobody.agents: is empty: add a label, or remove the key to select all agents",
   ]);
 });
 
@@ -364,12 +371,12 @@ agent: {proxies: {lb: {reload: none, path: {../a: /a}}}}
   assert.deepEqual([path, files], ["/etc/b.conf", { b: "/etc/b.conf", a: "/a.conf" }]);
   assert.deepEqual(config.agent.proxies["app"]?.files, { list: "/etc/list.json" });
   assert.deepEqual(problems, [
-    'balancers.names.path: names a, and "template" a, b: give both the same names',
-    'balancers.one.path: names one file without a name, and "template" a: give both the same names',
-    "balancers.lb.path: is one file here: several by name belong to type: template",
-    "balancers.empty.template: is empty: give at least one, by name",
-    "balancers.twice.path: has one path twice: each file needs its own",
-    'agent.proxies.lb.path."../a": is not a name: use up to 100 letters, digits, _ . : and -, and begin with a letter, digit or _',
+    'balancers.names.path: defines a, but "template" defines a, b: use the same names in both',
+    'balancers.one.path: defines one unnamed file, but "template" defines a: use the same names in both',
+    "balancers.lb.path: must be a single path: multiple files require type: template",
+    "balancers.empty.template: is empty: add at least one named entry",
+    "balancers.twice.path: lists the same path twice: each file needs its own path",
+    'agent.proxies.lb.path."../a": is not a valid name: use up to 100 letters, digits, _ . : and -, starting with a letter, digit or _',
   ]);
 });
 
@@ -377,8 +384,11 @@ test("a persistent tcp check whose service speaks first is refused: it greets on
   const problemsWith = (check: string): readonly string[] =>
     problemsOf(`clusters: {a: {type: tcp, health_checks: [{type: tcp, persistent: true, ${check}}]}}`);
 
-  assert.match(problemsWith("expect: '220 '").join(), /has persistent, but the service speaks first/);
-  assert.match(problemsWith("flow: [{expect: hi}, {send: x}]").join(), /has persistent, but the service/);
+  assert.match(problemsWith("expect: '220 '").join(), /persistent requires send before expect/);
+  assert.match(
+    problemsWith("flow: [{expect: hi}, {send: x}]").join(),
+    /persistent requires send before expect/,
+  );
   assert.deepEqual(problemsWith("send: x, expect: hi"), []);
   assert.deepEqual(problemsWith("flow: [{send: x}, {expect: hi}]"), []);
 });
@@ -406,11 +416,11 @@ test("a trigger runs on the leader, on coordinators, or on agents, which are tol
   });
   const refused = (text: string): string =>
     problemsOf(`clusters: {a: {type: tcp, triggers: [{on: active, ${text}}]}}`).join();
-  assert.match(refused(`run_on: agents, ${shell}`), /agents run only what their own files name/);
-  assert.match(refused(command), /is a command of an agent's file: add run_on: agents/);
-  assert.match(refused(`run_on: agents, env: {A: b}, ${command}`), /env: is not for agents/);
+  assert.match(refused(`run_on: agents, ${shell}`), /cannot run on agents: use type: command/);
+  assert.match(refused(command), /command runs only on agents: add run_on: agents/);
+  assert.match(refused(`run_on: agents, env: {A: b}, ${command}`), /env: cannot be used with run_on: agents/);
   const notify = "do: {type: notify, via: slack, url: 'https://x.example/y'}";
-  assert.match(refused(`run_on: coordinators, ${notify}`), /run_on: does not go with notify/);
+  assert.match(refused(`run_on: coordinators, ${notify}`), /run_on: coordinators cannot be used with notify/);
 });
 
 test("an agent's commands are read with the ports of the servers that they start", () => {
@@ -422,10 +432,10 @@ test("an agent's commands are read with the ports of the servers that they start
   assert.deepEqual(redis?.command, ["redis-server", "--save", "", "--port", "{port}"]);
   assert.deepEqual([redis.ports, one?.ports], [{ first: 7_000, last: 7_099 }, null]);
   assert.deepEqual([redis.timeoutMs, one?.timeoutMs], [30_000, 30_000]);
-  assert.match(problemsOf("agent: {commands: {a: ['', x]}}").join(), /is empty: give the program/);
+  assert.match(problemsOf("agent: {commands: {a: ['', x]}}").join(), /is empty: list the program/);
   assert.match(
     problemsOf("agent: {commands: {a: {command: x, ports: 9-1}}}").join(),
-    /agent\.commands\.a\.ports: is no range of ports: use FIRST-LAST such as 7000-7099/,
+    /agent\.commands\.a\.ports: is not a valid port range: use FIRST-LAST, such as 7000-7099/,
   );
 });
 
@@ -438,9 +448,7 @@ test("where a value may have several forms, the problem is that of the form that
     problemsOf("agent: {exec_checks: {a: 3}}").join(),
     /a: expected text, or a list, or a mapping, found 3/,
   );
-  assert.deepEqual(problemsOf("nodes: [h:1]"), [
-    "nodes: belongs inside a cluster: put it below clusters, and there below the cluster's name",
-  ]);
+  assert.deepEqual(problemsOf("nodes: [h:1]"), ["nodes: is a cluster setting: move it under clusters.NAME"]);
 });
 
 test("without TLS only loopback is listened on, and the refusal says how to come by it", () => {
@@ -468,7 +476,7 @@ test("without TLS only loopback is listened on, and the refusal says how to come
     ]) {
       assert.match(
         problemsOf(text)[0] ?? "",
-        /without TLS: .*`duckctl tls init`|not an address to listen on/,
+        /requires TLS: .*`duckctl tls init`|not a valid listen address/,
         text,
       );
     }
@@ -478,8 +486,8 @@ test("without TLS only loopback is listened on, and the refusal says how to come
 
 test("nodes that are one node, and addresses that could break a proxy's file, are refused", () => {
   assert.deepEqual(problemsOf("clusters: {a: {type: http, nodes: [h:1, 'tcp://H:1', {addr: 'h:01'}]}}"), [
-    "clusters.a.nodes[1]: node h:1 stands here a second time: first as clusters.a.nodes[0]",
-    "clusters.a.nodes[2].addr: node h:1 stands here a second time: first as clusters.a.nodes[0]",
+    "clusters.a.nodes[1]: duplicate node h:1: it is already listed at clusters.a.nodes[0]",
+    "clusters.a.nodes[2].addr: duplicate node h:1: it is already listed at clusters.a.nodes[0]",
   ]);
   for (const address of ['"h:1\\nserver evil"', '"h\\x00:1"', '"h :1"', "h", "h:0", "''"]) {
     const problems = problemsOf(`clusters: {a: {type: http, nodes: [${address}]}}`);
@@ -491,7 +499,7 @@ test("nodes that are one node, and addresses that could break a proxy's file, ar
   );
   assert.match(
     problemsOf('clusters: {a: {type: http, nodes: [{addr: h:1, "x y": 1}]}}').join(),
-    /not a name of an attribute/,
+    /not a valid attribute name/,
   );
 });
 
@@ -526,13 +534,13 @@ test("names that could not be told apart or written down are refused", () => {
   }
   assert.match(
     problemsOf("clusters: {a: {type: http}, a: {type: http}}").join(),
-    /"a" stands here a second time: first in line 1/,
+    /duplicate key "a": it is already set on line 1/,
   );
   assert.match(
     problemsOf(
       "clusters: {a: {type: tcp, health_checks: [{type: tcp, name: x}, {type: tcp, name: x}]}}",
     ).join(),
-    /"x" is taken/,
+    /duplicate name "x"/,
   );
 });
 
@@ -547,20 +555,20 @@ test("text that is no YAML, too deep or too large for its size is refused quickl
     ["a: b: c", /not valid YAML/],
     ["a:\n\t- b", /not valid YAML.*tabs/],
     ["a: 'unclosed", /not valid YAML/],
-    ["a: 1\n---\nb: 2", /one file holds one document/],
-    ["a: !!binary aGVsbG8=", /neither text, number/],
+    ["a: 1\n---\nb: 2", /only one YAML document is allowed/],
+    ["a: !!binary aGVsbG8=", /must be text, a number/],
     ["a: !foo bar", /not valid YAML: unresolved tag/],
     ["? [a]\n: b", /a key must be plain text/],
-    ["a: *nothing", /there is no anchor &nothing/],
+    ["a: *nothing", /anchor &nothing is not defined/],
     ["a: &a [*a]", /contains itself/],
     ["- a\n- b", /expected a mapping/],
     ["just text", /expected a mapping/],
-    ["agent: {labels: {a: .nan}}", /not a number that can be used/],
-    ["agent: {labels: {a: 12345678901234567890}}", /write it in quotes/],
+    ["agent: {labels: {a: .nan}}", /must be a finite number/],
+    ["agent: {labels: {a: 12345678901234567890}}", /put it in quotes/],
     ["[".repeat(100_000), /nested too deeply/],
     [`${"- ".repeat(3_000)}a`, /nested (too deeply|more than)/],
     [`a: ${"[".repeat(150)}${"]".repeat(150)}`, /nested more than 100 levels/],
-    [bomb.join("\n"), /aliases .* add up to more than/],
+    [bomb.join("\n"), /aliases .* expand to more than/],
   ];
   for (const [text, expected] of refused)
     assert.match(problemsOf(text).join("\n"), expected, text.slice(0, 60));
@@ -573,10 +581,10 @@ test("a file that cannot be read says why and what to do", (context) => {
     return join(directory, name);
   };
   const cases: readonly (readonly [string, RegExp, RegExp])[] = [
-    [join(directory, "none.yaml"), /there is no such file/, /-c FILE/],
-    [directory, /it is a directory/, /inside/],
+    [join(directory, "none.yaml"), /: no such file/, /-c FILE/],
+    [directory, /it is a directory/, /a file in that directory/],
     [file("latin1.yaml", Uint8Array.from([0x61, 0x3a, 0x20, 0xe4])), /it is not UTF-8 text/, /iconv/],
-    [file("large.yaml", Buffer.alloc(CONFIG_LIMITS.fileBytes + 1, "#")), /at most 16 MiB/, /right file/],
+    [file("large.yaml", Buffer.alloc(CONFIG_LIMITS.fileBytes + 1, "#")), /the limit is 16 MiB/, /right file/],
   ];
   for (const [path, message, hint] of cases) {
     assert.throws(
@@ -612,7 +620,7 @@ clusters: {a: {type: http, triggers: [{on: state, do: {type: shell, cwd: work, c
     join(directory, "work"),
   );
   assert.deepEqual(problemsOf(text), [
-    'clusters.a.triggers[0].do[0].cwd: the path "work" is relative to a file that is not here: use an absolute path',
+    'clusters.a.triggers[0].do[0].cwd: the relative path "work" cannot be resolved in a configuration sent through the API: use an absolute path',
   ]);
 });
 
@@ -634,7 +642,7 @@ agent:
   ]);
   assert.equal(agent.proxies["lb"]?.statsSocket, "/run/s");
   assert.deepEqual(problemsOf("clusters: {a: {type: tcp}}\nagent: {nodes: [{cluster: b, addr: h:1}]}"), [
-    'agent.nodes[0].cluster: there is no cluster "b"',
+    'agent.nodes[0].cluster: unknown cluster "b"',
   ]);
 });
 
@@ -668,21 +676,21 @@ test("Envoy's own words are read for Envoy, and refused elsewhere with what is n
     dnsType: "STRICT_DNS",
     lbPolicy: "MAGLEV",
   });
-  assert.match(problemsOf(balancer("type: haproxy, admin: 9901"))[0] ?? "", /admin: is a word of Envoy's/);
+  assert.match(problemsOf(balancer("type: haproxy, admin: 9901"))[0] ?? "", /admin: applies only to Envoy/);
   assert.match(
     problemsOf(balancer("type: envoy, mode: include"))[0] ?? "",
-    /mode: include is nothing that Envoy can do: use ads or file/,
+    /mode: Envoy does not support mode include: use ads or file/,
   );
   assert.match(
     problemsOf(balancer('type: envoy, options: "timeout connect 1s"'))[0] ?? "",
-    /nearest is "connect_timeout"/,
+    /use "connect_timeout" instead/,
   );
 
   const files = parse(balancer("type: envoy, mode: file, path: /e.yaml")).replicated.balancers["lb"];
   assert.deepEqual([files?.deliver, files?.target?.reload], ["local", { kind: "none" }]);
   assert.match(
     problemsOf(balancer("type: envoy, mode: file, path: /e.yaml, reload: {command: x}"))[0] ?? "",
-    /reload: is nothing that Envoy needs/,
+    /reload: is not needed, because Envoy/,
   );
   assert.equal(
     parse("agent: {proxies: {lb: {type: envoy, path: /x}}}").agent?.proxies["lb"]?.program,

@@ -16,9 +16,9 @@ test("attributes of a command are refused as in a file, with their names and wha
     [{ backup: "yes" }, /"backup": expected true or false, found the text "yes"/],
     [{ cookie: "a\nserver evil" }, /"cookie": .*control character/],
     [{ rack: { name: "r1" } }, /"rack": expected text, a number, true or false/],
-    [{ "a b": 1 }, /"a b": is not a name of an attribute: use letters/],
-    [{ addr: "10.0.0.1:80" }, /"addr": the address is given before/],
-    [JSON.parse('{"__proto__": 1}') as Record<string, unknown>, /"__proto__": is a word of the language/],
+    [{ "a b": 1 }, /"a b": is not a valid attribute name: use letters/],
+    [{ addr: "10.0.0.1:80" }, /"addr": specify the address separately/],
+    [JSON.parse('{"__proto__": 1}') as Record<string, unknown>, /"__proto__": is a reserved name/],
     [{ weight: -1, down: 1 }, /"weight".*; Invalid attribute "down"/],
   ];
   for (const [given, message] of refusals) {
@@ -29,5 +29,5 @@ test("attributes of a command are refused as in a file, with their names and wha
 test("attributes of a command have a measure", () => {
   const many = Object.fromEntries(Array.from({ length: 300 }, (_, at) => [`rack${at}`, "x".repeat(100)]));
 
-  assert.throws(() => readNodeAttributes(many), { message: /characters, expected at most 8192/ });
+  assert.throws(() => readNodeAttributes(many), { message: /characters in total, the limit is 8192/ });
 });

@@ -36,8 +36,8 @@ for (const [size, nodes] of [
 test("a text that is too large is refused with the same words", async () => {
   await assert.rejects(parseConfigAside("#".repeat(17 * 1024 * 1024), NAME, ENV), {
     code: "CONFIG_UNREADABLE",
-    message: /at most 16 MiB/,
-    hint: "Is it the right file?",
+    message: /the limit is 16 MiB/,
+    hint: "Check that this is the right file.",
   });
 });
 

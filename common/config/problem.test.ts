@@ -40,13 +40,13 @@ coordinator:
     messageOfConfig(text),
     `Cannot use configuration "clusterduck.yaml": 13 problems
 
-clusterduck.yaml:3:11: clusters.web.type: "htpp" is not one of the values
+clusterduck.yaml:3:11: clusters.web.type: "htpp" is not an allowed value
    3 |     type: htpp
      |           ^^^^
   did you mean "http"?
   allowed: redis, http, tcp, grpc, clusterduck-redis, clusterduck-http
 
-clusterduck.yaml:6:17: clusters.web.nodes[1].addr: node 10.0.0.1:80 stands here a second time: first as clusters.web.nodes[0]
+clusterduck.yaml:6:17: clusters.web.nodes[1].addr: duplicate node 10.0.0.1:80: it is already listed at clusters.web.nodes[0]
    6 |       - { addr: "tcp://10.0.0.1:80", weight: heavy }
      |                 ^^^^^^^^^^^^^^^^^^^
 
@@ -64,7 +64,7 @@ clusterduck.yaml:10:9: clusters.web.health_checks[0].evry: unknown key "evry"
   did you mean "every"?
   allowed: send, expect, flow, tls, certificate_expiry_days, persistent, type, name, every, interval, interval_after_fail, timeout, fall, rise
 
-clusterduck.yaml:11:18: clusters.web.health_checks[0].timeout: "5 parsecs" is not a duration: use for example 500ms, 10s, 1m30s or 2h
+clusterduck.yaml:11:18: clusters.web.health_checks[0].timeout: "5 parsecs" is not a duration: use a value such as 500ms, 10s, 1m30s or 2h
   11 |         timeout: 5 parsecs
      |                  ^^^^^^^^^
 
@@ -72,13 +72,13 @@ clusterduck.yaml:12:15: clusters.web.health_checks[0].fall: is 0, must be at lea
   12 |         fall: 0
      |               ^
 
-clusterduck.yaml:14:14: clusters.web.triggers[0].on[0]: "actve" is not one of the values
+clusterduck.yaml:14:14: clusters.web.triggers[0].on[0]: "actve" is not an allowed value
   14 |       - on: [actve]
      |              ^^^^^
   did you mean "active"?
   allowed: nodes, changed, active, state, primary, incident
 
-clusterduck.yaml:15:22: clusters.web.triggers[0].do[0].type: "function" is not one of the values
+clusterduck.yaml:15:22: clusters.web.triggers[0].do[0].type: "function" is not an allowed value
   15 |         do: [{ type: function }]
      |                      ^^^^^^^^
   allowed: shell, module, webhook, notify, command
@@ -87,17 +87,17 @@ clusterduck.yaml:16:5: clusters.web.min_active_node: unknown key "min_active_nod
   16 |     min_active_node: 3
      |     ^^^^^^^^^^^^^^^
   did you mean "min_active_nodes"?
-  allowed: type, nodes, agents, health_checks, triggers, balancers, min_active_nodes, min_spare_nodes, pool, purge_unavailable, failover, failover_policy, failsafe, pass_without_checks, policy, incidents
+  allowed: type, nodes, agents, health_checks, triggers, notifications, balancers, min_active_nodes, min_spare_nodes, pool, purge_unavailable, failover, failover_policy, failsafe, pass_without_checks, policy, incidents
 
-clusterduck.yaml:17:31: clusters.web.policy.removal_budget: is not a share: use 0 to 1, or 0% to 100%
+clusterduck.yaml:17:31: clusters.web.policy.removal_budget: must be a fraction from 0 to 1, or from 0% to 100%
   17 |     policy: { removal_budget: 140% }
      |                               ^^^^
 
-clusterduck.yaml:19:11: coordinator.listen: would listen beyond this host without TLS: make certificates with \`duckctl tls init\` and name them as coordinator.tls, or use 127.0.0.1:7400
+clusterduck.yaml:19:11: coordinator.listen: a non-loopback address requires TLS: create certificates with \`duckctl tls init\` and set coordinator.tls, or use 127.0.0.1:7400
   19 |   listen: 0.0.0.0:7400
      |           ^^^^^^^^^^^^
 
-clusterduck.yaml:20:7: coordinator.id: environment variable HOST_ID is not set: set it, or give a default with \${HOST_ID:-default}
+clusterduck.yaml:20:7: coordinator.id: environment variable HOST_ID is not set: set it, or add a default with \${HOST_ID:-default}
   20 |   id: \${HOST_ID}
      |       ^^^^^^^^^^`,
   );
@@ -105,10 +105,13 @@ clusterduck.yaml:20:7: coordinator.id: environment variable HOST_ID is not set: 
 
 test("a cluster whose primary is to be replaced has one, and a check that tells who it is", () => {
   const cluster = (rest: string): string => `clusters: {a: {failover: auto, ${rest}}}`;
-  assert.match(messageOfConfig(cluster("type: http")), /failover: auto belongs to clusters of type redis/);
+  assert.match(
+    messageOfConfig(cluster("type: http")),
+    /failover: auto applies only to clusters of type redis/,
+  );
   assert.match(
     messageOfConfig(cluster("type: redis, health_checks: [{type: basic}]")),
-    /failover: auto needs to be told who is the primary: add \{ type: info \}/,
+    /failover: auto needs an info check to identify the primary: add \{ type: info \}/,
   );
 });
 
@@ -171,7 +174,7 @@ test("a problem carries its parts for programs", () => {
         line: 2,
         column: 13,
         path: "clusters.a.type",
-        message: '"redsi" is not one of the values',
+        message: '"redsi" is not an allowed value',
         value: '"redsi"',
         allowed: ["redis", "http", "tcp", "grpc", "clusterduck-redis", "clusterduck-http"],
         suggestion: "redis",

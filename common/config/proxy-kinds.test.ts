@@ -26,20 +26,20 @@ test("what nginx cannot do is named with what comes nearest", () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     ["check: true", /max_fails/],
     ["agent_check: 5557", /max_fails/],
-    ["slow_start: 5s", /a reload for every step/],
-    ["stats_socket: /x/s", /its processes show what it runs/],
-    ["algorithm: first", /nginx has no first: use roundrobin/],
-    ["algorithm: uri depth 2", /in these forms only/],
-    ['bind: ":80 interface eth0"', /has the parameter "interface", which only HAProxy knows/],
+    ["slow_start: 5s", /a reload for each weight step/],
+    ["stats_socket: /x/s", /stats_socket: is not supported by nginx: remove it/],
+    ["algorithm: first", /nginx does not support first: use roundrobin/],
+    ["algorithm: uri depth 2", /only these forms of hashing/],
+    ['bind: ":80 interface eth0"', /has the parameter "interface", which only HAProxy supports/],
     ['frontends: {web: {bind: ":80 tfo"}}', /"tfo"/],
-    ["options: option httpchk", /"health_checks" of the cluster/],
+    ["options: option httpchk", /use the cluster's "health_checks"/],
     ["defaults: timeout connect 1s", /proxy_connect_timeout/],
   ];
   for (const [line, expected] of cases)
     assert.match(problemsOf(`type: nginx, clusters: web, ${FILE}, ${line}`), expected);
   const both = problemsOf(`type: nginx, clusters: web, ${FILE}, global: [maxconn 9, nbthread 2]`);
   assert.match(both, /worker_connections[^]*worker_processes/);
-  assert.match(problemsOf("type: nginx, clusters: [web, cache]"), /make two balancers/);
+  assert.match(problemsOf("type: nginx, clusters: [web, cache]"), /one load balancer for each protocol/);
   assert.equal(problemsOf(`type: nginx, clusters: [web, cache], ${FILE}`), "");
   assert.equal(problemsOf("type: nginx, clusters: [web, cache], protocol: tcp"), "");
 });

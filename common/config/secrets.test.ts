@@ -56,7 +56,7 @@ test("a secret's word goes with its line, and one that nobody knows is refused",
   );
   assert.throws(() => unmaskSecrets(shown, [TEXT], "another key"), {
     code: "CONFIG_INVALID",
-    message: /stands for a secret/,
+    message: /does not match a secret/,
   });
   assert.throws(() => unmaskSecrets(shown, ["clusters: {}"], "key"), { code: "CONFIG_INVALID" });
 });

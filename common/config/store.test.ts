@@ -32,9 +32,12 @@ test("files of an etcd's certificates and password count from the configuration'
 });
 
 test("what belongs together in an etcd's section is missed when a part is", () => {
-  assert.throws(() => storeOf("{endpoints: []}"), /is empty: name the members of etcd/);
-  assert.throws(() => storeOf("{endpoints: 'e1'}"), /is no endpoint: use host:port/);
-  assert.throws(() => storeOf("{endpoints: 'e:1', user: u}"), /has one of user and password_file/);
-  assert.throws(() => storeOf("{endpoints: 'e:1', tls: {cert: c}}"), /has one of cert and key/);
-  assert.throws(() => storeOf("{endpoints: 'e:1', prefix: duck}"), /is no prefix: use one like/);
+  assert.throws(() => storeOf("{endpoints: []}"), /is empty: list the etcd endpoints/);
+  assert.throws(() => storeOf("{endpoints: 'e1'}"), /is not a valid endpoint: use host:port/);
+  assert.throws(() => storeOf("{endpoints: 'e:1', user: u}"), /has only one of user and password_file/);
+  assert.throws(() => storeOf("{endpoints: 'e:1', tls: {cert: c}}"), /has only one of cert and key/);
+  assert.throws(
+    () => storeOf("{endpoints: 'e:1', prefix: duck}"),
+    /is not a valid key prefix: use one such as/,
+  );
 });

@@ -57,22 +57,25 @@ test("certificates may stand in the configuration itself, keys may not and are n
   const [problem = "", ...others] = problemsOf(
     `coordinator: {tls: {ca: a, cert: b, key: "-----BEGIN PRIVATE KEY-----\\nMIGHAgEA\\n"}}`,
   );
-  assert.match(problem, /coordinator\.tls\.key: holds the key itself: put it in a file/);
+  assert.match(
+    problem,
+    /coordinator\.tls\.key: must be a path, not the private key itself: put the key in a file/,
+  );
   assert.doesNotMatch(problem, /MIGH/);
   assert.deepEqual(others, []);
 });
 
 test("what is missing, twice there, or no pattern is told", () => {
   assert.deepEqual(problemsOf("coordinator: {tls: {ca: a, cert: b}}"), [
-    'coordinator.tls: lacks key: ca, cert and key belong together [{"ca":"a","cert":"b"}]',
+    'coordinator.tls: key is missing: ca, cert and key are all required [{"ca":"a","cert":"b"}]',
   ]);
   assert.match(
     problemsOf("agent: {tls: {ca: a, ca_file: a, cert: b, key: k}}")[0] ?? "",
-    /agent\.tls\.ca_file: stands beside ca: use one of them/,
+    /agent\.tls\.ca_file: is an alias of ca: remove one of them/,
   );
   assert.match(
     problemsOf("agent: {tls: duck.pem}")[0] ?? "",
-    /agent\.tls: is no pattern: use one like clusterduck\.%s/,
+    /agent\.tls: must contain %s, as in clusterduck\.%s/,
   );
   assert.match(problemsOf("agent: {tls: {cacert: a}}").join("\n"), /unknown key "cacert"/);
 });

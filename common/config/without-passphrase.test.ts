@@ -54,6 +54,6 @@ test("the passphrase is a text, a variable or a file, long enough, and never sho
       /too short: use at least 16 characters/.test(error.message) && !error.message.includes("quackquack"),
   );
   assert.throws(() => passphraseOf(`passphrase: ${SECRET}, passphrase_file: p`), {
-    message: /stands beside passphrase: use one of them/,
+    message: /cannot be combined with passphrase: remove one of them/,
   });
 });

@@ -10,7 +10,7 @@ import { runDuckctl, startTestTier } from "../support/test-tier.js";
 const SECRET = "hunter2";
 const CHECK = `{type: http, basic_auth: {username: a, password: ${SECRET}}}`;
 const textOf = (web: string): string => `clusters: {web: {type: http, ${web}}}\n`;
-const FIRST = textOf(`nodes: ["10.0.0.1:80"], health_checks: [${CHECK}]`);
+const FIRST = textOf(`nodes: ["127.0.0.1:1"], health_checks: [${CHECK}]`);
 
 type Revision = {
   readonly revision: number;
@@ -30,7 +30,7 @@ test("every configuration is kept with who applied it and why, and can be shown,
   const history = async (): Promise<readonly Revision[]> =>
     JSON.parse(await succeed(tier, "config", "history", "-o", "json")) as Revision[];
 
-  await apply(textOf(`nodes: ["10.0.0.1:80", "10.0.0.2:80"]`), "--reason", "more people");
+  await apply(textOf(`nodes: ["127.0.0.1:1", "127.0.0.2:1"]`), "--reason", "more people");
   const [second, first] = await history();
   assert.ok(first !== undefined && second !== undefined);
   assert.deepEqual([second.why, second.what], ["more people", 'changed "web"']);
@@ -44,9 +44,9 @@ test("every configuration is kept with who applied it and why, and can be shown,
   assert.equal((await tier.duckctl("config", "diff")).out.includes(SECRET), false);
   const diff = await tier.duckctl("config", "diff", "--from", String(first.revision));
   assert.equal(diff.code, 1);
-  assert.match(diff.out, /^\+ node web\/10\.0\.0\.2:80$/m);
-  await apply(shown.replace("10.0.0.1", "10.0.0.3"));
-  assert.match((await tier.duckctl("config", "diff")).out, /^\+ node web\/10\.0\.0\.3:80$/m);
+  assert.match(diff.out, /^\+ node web\/127\.0\.0\.2:1$/m);
+  await apply(shown.replace("127.0.0.1", "127.0.0.3"));
+  assert.match((await tier.duckctl("config", "diff")).out, /^\+ node web\/127\.0\.0\.3:1$/m);
 
   // Nothing is lost with a restart, and a revert is a revision of its own.
   await tier.restart();
@@ -54,25 +54,25 @@ test("every configuration is kept with who applied it and why, and can be shown,
   const revert = ["config", "revert", String(second.revision)];
   const late = await tier.duckctl(...revert, "--if-revision", String(second.revision));
   assert.equal(late.code, 6, late.err);
-  assert.match(await succeed(tier, ...revert, "--dry-run"), /^\+ node web\/10\.0\.0\.2:80$/m);
+  assert.match(await succeed(tier, ...revert, "--dry-run"), /^\+ node web\/127\.0\.0\.2:1$/m);
   assert.deepEqual(await history(), before);
   await succeed(tier, ...revert, "--reason", "too early");
   const [reverted, ...rest] = await history();
-  assert.equal(reverted?.why, `back to revision ${second.revision}: too early`);
+  assert.equal(reverted?.why, `revert to revision ${second.revision}: too early`);
   assert.deepEqual(rest, before);
   assert.match(
     await succeed(tier, "nodes", "list", "-o", "name"),
-    /^web\/10\.0\.0\.1:80\nweb\/10\.0\.0\.2:80\n$/,
+    /^web\/127\.0\.0\.1:1\nweb\/127\.0\.0\.2:1\n$/,
   );
   assert.equal(await succeed(tier, ...revert), "");
 
   const unknown = await tier.duckctl("config", "revert", "999999");
   assert.equal(unknown.code, 3);
-  assert.match(unknown.err, /No revision 999999 .* 4 are, from \d+ to \d+/);
+  assert.match(unknown.err, /No configuration revision 999999: the history has 4 revisions, from \d+ to \d+/);
 });
 
 test("whoever can be asked agrees to the revert that is shown, and not to what somebody has changed meanwhile", async (context) => {
-  const tier = await startTestTier({ yaml: textOf(`nodes: ["10.0.0.1:80"]`) });
+  const tier = await startTestTier({ yaml: textOf(`nodes: ["127.0.0.1:1"]`) });
   atEnd(context, () => tier.stop());
   const file = join(tier.folder, "next.yaml");
   const apply = async (addr: string): Promise<void> => {
@@ -80,18 +80,18 @@ test("whoever can be asked agrees to the revert that is shown, and not to what s
     await succeed(tier, "config", "apply", file, "--yes");
   };
   const first = (await succeed(tier, "config", "history", "-o", "name")).trim();
-  await apply("10.0.0.2:80");
+  await apply("127.0.0.2:1");
   const revert = (ask: () => Promise<string>) =>
     runDuckctl(["config", "revert", first], { env: { DUCK_SERVER: tier.coordinator.grpcAddress }, ask });
 
   const refused = await revert(async () => {
-    await apply("10.0.0.3:80");
+    await apply("127.0.0.3:1");
     return "yes";
   });
   const declined = await revert(async () => "no");
 
   assert.equal(refused.code, 6, refused.err);
-  assert.match(refused.out, /^\+ node web\/10\.0\.0\.1:80$/m);
+  assert.match(refused.out, /^\+ node web\/127\.0\.0\.1:1$/m);
   assert.equal(declined.code, 1);
-  assert.equal(await succeed(tier, "nodes", "list", "-o", "name"), "web/10.0.0.3:80\n");
+  assert.equal(await succeed(tier, "nodes", "list", "-o", "name"), "web/127.0.0.3:1\n");
 });

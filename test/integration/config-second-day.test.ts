@@ -19,9 +19,9 @@ import { runProgram } from "../support/program.js";
 import { until } from "../support/until.js";
 
 const CLUSTERS = `clusters:
-  web: {type: http, nodes: ["10.0.0.1:80"], health_checks: [{type: http, basic_auth: {username: a, password: hunter2}}]}
+  web: {type: http, nodes: ["127.0.0.1:1"], health_checks: [{type: http, basic_auth: {username: a, password: hunter2}}]}
 `;
-const COLLEAGUES = `  api: {type: tcp, nodes: ["10.0.0.2:80"]}\n`;
+const COLLEAGUES = `  api: {type: tcp, nodes: ["127.0.0.2:1"]}\n`;
 
 async function reload({ file, program }: TierProcess, ...more: string[]) {
   const asked = runProgram("duck-coordinator", [
@@ -58,7 +58,7 @@ for (const size of [1, 3]) {
     assert.doesNotMatch(shown.out, /hunter2/);
     writeFileSync(next, shown.out.replace("clusters:\n", `clusters:\n${COLLEAGUES}`));
     const diff = await tier.duckctl("config", "diff", next);
-    assert.equal(diff.out, "+ cluster api with nodes 10.0.0.2:80\n", diff.err);
+    assert.equal(diff.out, "+ cluster api with 1 node: 127.0.0.2:1\n", diff.err);
     assert.equal((await tier.duckctl("config", "apply", next)).code, 0);
 
     // Only a file that was seen can be told to be edited, and any of them may have been the one that settled.
@@ -71,13 +71,13 @@ for (const size of [1, 3]) {
 
     // An edited one says what was edited, and nothing else.
     await last.program().kill();
-    edit(last, "10.0.0.1:80", "10.0.0.3:80");
+    edit(last, "127.0.0.1:1", "127.0.0.3:1");
     await last.start();
     const nodes = await eventually("the edited line", async () => {
       const { out } = await tier.duckctl("nodes", "list", "-o", "name");
-      return out.includes("10.0.0.3") ? out.trim().split("\n").sort() : null;
+      return out.includes("127.0.0.3") ? out.trim().split("\n").sort() : null;
     });
-    assert.deepEqual(nodes, ["api/10.0.0.2:80", "web/10.0.0.3:80"]);
+    assert.deepEqual(nodes, ["api/127.0.0.2:1", "web/127.0.0.3:1"]);
     const { out: events } = await tier.duckctl("events", "--type", "config", "-o", "json");
     assert.match(
       events,
@@ -92,28 +92,31 @@ for (const size of [1, 3]) {
     edit(last, "clusters:\n", `clusters:\n${COLLEAGUES.replace("tcp", "grpc")}`);
     const refused = await reload(last);
     assert.equal(refused.code, 6, refused.words);
-    assert.match(refused.words, /have changed clusters\.api\b/);
+    assert.match(refused.words, /clusters\.api changed both in the file and/);
     const told = await eventually("the problem", async () => {
       const { code, out } = await tier.ask(first.id, "status", "--check");
-      return out.includes("have changed clusters.api") ? { code, out } : null;
+      return out.includes("clusters.api changed both") ? { code, out } : null;
     });
     assert.equal(told.code, 5);
-    assert.match(told.out, new RegExp(`error: coordinator ${last.id}: Its file is refused: `));
+    assert.match(
+      told.out,
+      new RegExp(`error: coordinator ${last.id}: The configuration file was rejected: `),
+    );
     edit(last, COLLEAGUES.replace("tcp", "grpc"), "");
     await eventually("the end of the problem", async () => {
       const { out } = await tier.ask(first.id, "status");
-      return !out.includes("have changed clusters.api");
+      return !out.includes("clusters.api changed both");
     });
 
     // A whole cluster goes only when somebody says so.
     writeFileSync(next, `clusters:\n${COLLEAGUES}`);
     const unasked = await tier.duckctl("config", "apply", next);
     assert.equal(unasked.code, 2);
-    assert.match(unasked.err, /takes away cluster "web" with 1 node/);
-    edit(last, CLUSTERS.replace("10.0.0.1", "10.0.0.3"), "clusters: {}\n");
+    assert.match(unasked.err, /removes cluster "web" with 1 node/);
+    edit(last, CLUSTERS.replace("127.0.0.1", "127.0.0.3"), "clusters: {}\n");
     const alone = await reload(last);
     assert.equal(alone.code, 2, alone.words);
-    assert.match(alone.words, /takes away cluster "web" with 1 node\n.*reload --yes/);
+    assert.match(alone.words, /removes cluster "web" with 1 node\n.*reload --yes/);
     assert.deepEqual(await clusters(), ["api", "web"]);
     assert.equal((await reload(last, "--yes")).code, 0);
     assert.deepEqual(await clusters(), ["api"]);
@@ -133,26 +136,26 @@ test("an agent's broken file fails its reload and is a problem in the status unt
   const [coordinator] = tier.members;
   assert.ok(coordinator !== undefined);
   const file = join(tier.folder, "agent.yaml");
-  const good = `agent: {id: a1, coordinators: ["${coordinator.grpc}"], state_dir: ${tier.folder}/agent, nodes: [{cluster: later, addr: "10.0.0.9:80"}]}\n`;
+  const good = `agent: {id: a1, coordinators: ["${coordinator.grpc}"], state_dir: ${tier.folder}/agent, nodes: [{cluster: later, addr: "127.0.0.9:1"}]}\n`;
   writeFileSync(file, good);
   const agent = runProgram("duck-agent", ["-c", file]);
   atEnd(context, () => agent.kill());
   await agent.event(({ event }) => event === "agent.started");
   const sees = (words: string | RegExp) =>
     eventually(String(words), async () => (await tier.duckctl("status")).out.search(words) >= 0);
-  await sees(/agent a1: Declares "later\/10\.0\.0\.9:80", but there is no cluster "later"/);
+  await sees(/agent a1: The agent declares "later\/127\.0\.0\.9:1", but there is no cluster "later"/);
 
   writeFileSync(file, `${good}clusters: {web: {type: htpp}}\n`);
   const asked = runProgram("duck-agent", ["reload", "--pid", String(agent.pid), "-c", file]);
 
   assert.equal(await asked.ended, 2);
   assert.match(asked.text(), /agent\.yaml:2:\d+: clusters\.web\.type/);
-  await sees(/error: agent a1: Its file is refused: .*agent\.yaml:1:/);
+  await sees(/error: agent a1: The configuration file was rejected: .*agent\.yaml:1:/);
   assert.equal((await tier.duckctl("status", "--check")).code, 5);
   writeFileSync(file, good);
   await eventually(
     "the end of it",
-    async () => !(await tier.duckctl("status")).out.includes("former configuration"),
+    async () => !(await tier.duckctl("status")).out.includes("The configuration file was rejected"),
   );
 });
 
@@ -199,8 +202,8 @@ clusters:
   await eventually("the balancers that nobody takes", async () => {
     const { out } = await say("status");
     return (
-      /balancer nowhere: No agent takes it: none has "nowhere" in the proxies/.test(out) &&
-      /balancer later: No Envoy has asked for it yet\n +try: duckctl balancers bootstrap later /.test(out)
+      /balancer nowhere: No agent manages this load balancer: add "nowhere" to agent\.proxies/.test(out) &&
+      /balancer later: No Envoy has connected yet\n +try: duckctl balancers bootstrap later /.test(out)
     );
   });
 });

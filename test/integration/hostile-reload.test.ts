@@ -24,11 +24,11 @@ test("a reload takes a valid file as a whole and any other not at all", async (c
     ["clusters:\n  web:\n   type: [http\n", /yaml:3:15: not valid YAML/],
     [clusters(NODES).replace("http", "htttp"), /did you mean \\"http\\"/],
     [clusters(NODES).replace("nodes", "nodez"), /unknown key \\"nodez\\"/],
-    [clusters([...NODES, "tcp://127.0.0.1:1"]), /stands here a second time/],
+    [clusters([...NODES, "tcp://127.0.0.1:1"]), /duplicate node 127\.0\.0\.1:1/],
     [clusters(["127.0.0.1:1\nserver evil 10.0.0.1:1"]), /Invalid address/],
-    ["", /takes away cluster .*web.* with 4 nodes/],
-    ["x".repeat(17 * 1024 * 1024), /at most 16 MiB/],
-    [null, /there is no such file/],
+    ["", /removes cluster .*web.* with 4 nodes/],
+    ["x".repeat(17 * 1024 * 1024), /the limit is 16 MiB/],
+    [null, /: no such file/],
   ]);
   for (const [text, expected] of refusals) {
     const { event, error } = await reload(text);

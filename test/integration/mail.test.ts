@@ -53,7 +53,7 @@ longTest("a mail reaches its server after a login over TLS, whichever way that b
   }, "both are recorded");
 
   for (const cluster of ["starttls", "implicit"])
-    assert.ok(server.mails().some((text) => text.includes(`${cluster} has 1 node now.`)));
+    assert.ok(server.mails().some((text) => text.includes(`${cluster} now has 1 node.`)));
   // `esmtpsa`: over TLS, and logged in.
   const taken = server.log().match(/ <= duck@example\.com .* P=esmtpsa X=TLS.* A=plain:duck /g);
   assert.equal(taken?.length, 2, server.log());

@@ -100,7 +100,7 @@ test("tls:// beyond loopback means the certificates that the original's default 
 
   const without = start(t, instance);
   assert.equal(await without.ended, 2);
-  assert.match(without.text(), /clusterduck\.ca": there is no such file/);
+  assert.match(without.text(), /clusterduck\.ca": the file does not exist/);
   const made = runProgram("duck-coordinator", ["gen-tls", "-c", instance.file]);
   assert.equal(await made.ended, 0, made.text());
 

@@ -51,18 +51,27 @@ test("mistakes are named with what would work", () => {
   assert.match(problems(httpOptions, { body: "x" }).join(), /use method: POST/);
   assert.match(
     problems(httpOptions, { headers: { "a b": "c" } }).join(),
-    /headers\.a b is not a header name/,
+    /headers\.a b is not a valid header name/,
   );
-  assert.match(problems(httpOptions, { headers: { "Content-Length": 3 } }).join(), /leave it out/);
-  assert.match(problems(httpOptions, { headers: { a: "b\r\nc: d" } }).join(), /no header can carry/);
-  assert.match(problems(httpOptions, { max_body: "1 GiB" }).join(), /is not a size/);
+  assert.match(
+    problems(httpOptions, { headers: { "Content-Length": 3 } }).join(),
+    /is a reserved header .*: remove it/,
+  );
+  assert.match(problems(httpOptions, { headers: { a: "b\r\nc: d" } }).join(), /not allowed in a header/);
+  assert.match(problems(httpOptions, { max_body: "1 GiB" }).join(), /is not a valid size/);
   assert.match(problems(httpOptions, { url: "http://a/", tls: true }).join(), /use https:\/\//);
-  assert.match(problems(httpOptions, { basic_auth: { username: "a" } }).join(), /password or password_file/);
+  assert.match(
+    problems(httpOptions, { basic_auth: { username: "a" } }).join(),
+    /exactly one of password and password_file/,
+  );
   assert.match(problems(httpOptions, { timout: "1s" }).join(), /timout/);
-  assert.match(problems(websocketOptions, { flow: [{ say: "x" }] }).join(), /is not a step: use one of send/);
+  assert.match(problems(websocketOptions, { flow: [{ say: "x" }] }).join(), /is not a valid step: use send/);
   assert.match(
     problems(websocketOptions, { flow: [{ expect_json: { match: ["a", "gt", "x"] } }] }).join(),
-    /give a number/,
+    /use a number/,
   );
-  assert.match(problems(websocketOptions, { url: "ftp://a/" }).join(), /is not a URL to check/);
+  assert.match(
+    problems(websocketOptions, { url: "ftp://a/" }).join(),
+    /has an unsupported scheme or no host/,
+  );
 });

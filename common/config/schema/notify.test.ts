@@ -48,16 +48,16 @@ test("a mail server has longer to answer than others, who answer before they do 
 
 test("a notification without a way to send it is refused with what is missing", () => {
   assert.deepEqual(problemsOf("{do: {type: notify, via: slack}}"), [
-    ".do: needs either url or url_file: give one of them",
+    ".do: needs exactly one of url and url_file",
   ]);
   assert.deepEqual(problemsOf("{do: {type: notify, via: slack, url: hooks.slack.com}}"), [
-    ".do.url: is not a URL: use https://HOST/PATH",
+    ".do.url: is not a valid URL: use https://HOST/PATH",
   ]);
   assert.deepEqual(problemsOf("{do: {type: notify, via: mail, from: a@b, to: c@d, server: mail}}"), [
-    ".do.server: is not a mail server: use smtp://HOST:587, or smtps://HOST",
+    ".do.server: is not a valid SMTP server URL: use smtp://HOST:587 or smtps://HOST",
   ]);
   assert.deepEqual(problemsOf("{do: {type: notify, via: mail, from: a@b, to: c@d, username: duck}}"), [
-    ".do: needs either password or password_file: give one of them",
+    ".do: needs exactly one of password and password_file",
   ]);
 });
 
@@ -68,12 +68,12 @@ test("what does not go with incidents is refused", () => {
     ".on: is missing: use incident, nodes, changed, active, state or primary",
   ]);
   assert.deepEqual(problemsOf(`{on: [incident, active], ${url}}`), [
-    ".on: has incident beside others: make a trigger of its own for it",
+    ".on: incident cannot be combined with other events: use a separate trigger for it",
   ]);
   assert.deepEqual(problemsOf(`{throttle: 1m, ${url}}`), [
-    ".throttle: does not go with incident: that is one message for all that happens",
+    ".throttle: cannot be used with on: incident, which already groups events: remove it",
   ]);
   assert.deepEqual(problemsOf(`{on: active, escalate_after: 1m, ${url}}`), [
-    ".escalate_after: goes with on: incident alone: nothing else can be acknowledged",
+    ".escalate_after: applies only to on: incident, because only incidents can be acknowledged",
   ]);
 });

@@ -96,11 +96,9 @@ export const scalarText = z
 
 /** One value, or several by names that people choose. */
 export function oneOrNamed<Value extends z.ZodType>(value: Value) {
-  const named = z
-    .record(name, value)
-    .refine((values) => Object.keys(values).length > 0, {
-      message: "is empty: add at least one named entry",
-    });
+  const named = z.record(name, value).refine((values) => Object.keys(values).length > 0, {
+    message: "is empty: add at least one named entry",
+  });
   return z.union([value, named]);
 }
 
