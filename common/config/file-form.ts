@@ -162,7 +162,7 @@ function balancerForm(balancer: BalancerConfig): Mapping {
     ...(balancer.deliver === "ads" ? { mode: "ads" } : { mode: balancer.mode, deliver: balancer.deliver }),
     agents: balancer.agents,
     ...(target && targetForm(target)),
-    frontends: mapValues(balancer.frontends, (each) => ({ ...each, options: unlessEmpty(each.options) })),
+    frontends: balancer.frontends,
     algorithm: balancer.algorithm,
     protocol: unlessEmpty(balancer.protocol),
     global: unlessEmpty(balancer.globalOptions),

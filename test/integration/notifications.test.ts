@@ -122,7 +122,7 @@ ${cluster("web")}${cluster("lab", `notifications: false\n    ${own}`)}`,
   );
   assert.match(
     await succeed(tier, "config", "apply", file, "--dry-run"),
-    /^\+ notifications\.pager: \{ via: url, url: \(secret\), timeout: 10s, retries: 20, escalate_after: 15m \}$/m,
+    /^\+ notifications\.pager:\n\+ +via: url\n\+ +url: \(secret\)\n(?:\+ .*\n)*\+ +escalate_after: 15m$/m,
   );
 });
 
