@@ -34,7 +34,7 @@ export function hostDrainMethods(context: ControlContext): DrainMethods {
             nodes: [
               ...leading.map((node) => viewOf(node, "leads")),
               ...taken.map((node) => viewOf(node, "draining")),
-              ...kept.map((node) => viewOf(node, "kept", `${node.overlay?.kind} already`)),
+              ...kept.map((node) => viewOf(node, "kept", `already has an override (${node.overlay?.kind})`)),
             ],
           };
           if (request.isDryRun) return { ...plan, losses: [...losses], index: BigInt(replica.state.index) };

@@ -71,9 +71,11 @@ balancers:
     await succeed(tier, "nodes", "disable", "idle", "127.0.0.1:1");
     await succeed(tier, "wait", "balancers", "--timeout", "1m");
 
+    const advice = await tier.duckctl("failover", "cache");
+    assert.ok(advice.err.endsWith(`try: duckctl nodes promote cache ${replica.addr}\n`), advice.err);
     const plan = await succeed(tier, ...drain, "--dry-run");
     assert.match(plan, new RegExp(`^cache/${primary.addr}: switches over to a replica first$`, "m"));
-    assert.match(plan, /^idle\/127\.0\.0\.1:1: unchanged, already disabled$/m);
+    assert.match(plan, /^idle\/127\.0\.0\.1:1: unchanged, already has an override \(disabled\)$/m);
     assert.match(await succeed(tier, "nodes", "list", "echo"), new RegExp(`${here} +healthy +in `));
 
     const drained = tier.duckctl(...drain, "--reason", "new disk");
@@ -83,13 +85,16 @@ balancers:
     });
     await Promise.race([isConnected, drained.then(({ err }) => assert.fail(`It ended too early: ${err}`))]);
     const early = await tier.duckctl(...drain, "--within", "1ms");
-    assert.match(early.err, new RegExp(`is not empty: .*echo/${here} draining, 1 connection open`));
+    assert.match(
+      early.err,
+      new RegExp(`is still draining after 1ms: .*echo/${here} draining, 1 connection open`),
+    );
     client.write("still here");
     await once(client, "data");
     client.destroy();
     const { code, out, err } = await drained;
     assert.equal(code, 0, err);
-    assert.equal(out, "the host of agent a1 is empty\n");
+    assert.equal(out, "the host of agent a1 is drained\n");
     assert.match(err, new RegExp(`^echo/${here}: draining, 1 connection open$`, "m"));
     assert.match(await succeed(tier, "agents", "list"), /a1 +connected, drained/);
     assert.match(
@@ -98,7 +103,7 @@ balancers:
     );
 
     const back = await succeed(tier, "agents", "undrain", "a1");
-    assert.match(back, new RegExp(`^cache/${primary.addr} is back\necho/${here} is back\n`));
+    assert.match(back, new RegExp(`^cache/${primary.addr} undrained\necho/${here} undrained\n`));
     assert.match(await succeed(tier, "events", "--type", "agent"), /agent\.drained.*agent\.undrained/s);
     const nodes = await succeed(tier, "nodes", "list");
     assert.match(nodes, new RegExp(`${here} +healthy +in `));

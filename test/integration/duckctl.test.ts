@@ -69,6 +69,14 @@ test("nodes list prints an array of nodes with cluster, addr and state as JSON",
   );
 });
 
+test("describe shows one agent or coordinator with all columns", async () => {
+  assert.match((await tier.duckctl("describe", "agent", "a1")).out, /^AGENT .* PROXIES\na1 +connected .*\n$/);
+  assert.match(
+    (await tier.duckctl("describe", "coordinator", "c1")).out,
+    /^COORDINATOR .* PROBLEM\nc1 +leader +healthy .*\n$/,
+  );
+});
+
 test("clusters list is a table", async () => {
   const { code, out } = await tier.duckctl("clusters", "list");
 
@@ -76,9 +84,9 @@ test("clusters list is a table", async () => {
   assert.equal(
     out,
     [
-      "NAME  TYPE  NODES  ACTIVE  HEALTHY  DEGRADED  DOWN  UNKNOWN  NOTE",
-      "web   http  2      2       2        0         0     0",
-      "idle  tcp   1      1       1        0         0     0",
+      "NAME  TYPE  NODES  IN-ROTATION  HEALTHY  DEGRADED  DOWN  UNKNOWN  NOTE",
+      "web   http  2      2            2        0         0     0",
+      "idle  tcp   1      1            1        0         0     0",
       "",
     ].join("\n"),
   );
@@ -147,7 +155,7 @@ test("a node is added once, and again only with --if-absent", async () => {
 
   assert.deepEqual([first.code, first.out], [0, "node idle/127.0.0.1:3 added\n"]);
   assert.equal(again.code, 6);
-  assert.match(again.err, /^error: Cannot add node "127.0.0.1:3": cluster "idle" has it already/);
+  assert.match(again.err, /^error: Cannot add node "127.0.0.1:3": it already exists in cluster "idle"/);
   assert.deepEqual([ifAbsent.code, ifAbsent.out], [0, "node idle/127.0.0.1:3 already exists\n"]);
   assert.equal(otherwise.code, 6);
   assert.deepEqual(node?.["attributes"], { weight: 5, comment: "a b" });
@@ -208,8 +216,9 @@ test("errors say what, why and what to try, on standard error alone, with an exi
     [
       ["clusters", "get", "api"],
       3,
-      /^error: No cluster "api": there are "web", "idle"\n {2}try: duckctl clusters list\n$/,
+      /^error: No cluster "api": the clusters are "web", "idle"\n {2}try: duckctl clusters list\n$/,
     ],
+    [["describe", "agent", "a9"], 3, /No agent "a9": the agents are "a1"/],
     [["nodes", "list", "api"], 3, /No cluster "api"/],
     [["nodes", "list", "--state", "ill"], 2, /Allowed choices are healthy, degraded, down, unknown/],
     [["nodes", "get", "web"], 2, /Invalid node "web": expected CLUSTER ADDR/],
@@ -218,7 +227,7 @@ test("errors say what, why and what to try, on standard error alone, with an exi
     [["nodes", "disable", "127.0.0.1:9"], 3, /No node "127.0.0.1:9" in any cluster/],
     [["nodes", "disable", "127.0.0.1:2", "--for", "soon"], 2, /"soon" is not a duration/],
     [["triggers", "list", "api"], 3, /No cluster "api"/],
-    [["triggers", "runs", "web", "none"], 3, /No trigger "none" in cluster "web": there are "note"/],
+    [["triggers", "runs", "web", "none"], 3, /No trigger "none" in cluster "web": the triggers are "note"/],
     [["balancers", "list", "none"], 3, /No load balancer "none": the load balancers are "edge"/],
     [["balancers", "config", "none"], 3, /No load balancer "none"/],
     [
@@ -228,7 +237,7 @@ test("errors say what, why and what to try, on standard error alone, with an exi
     ],
     [["events", "--type", "none"], 2, /Unknown event type "none"/],
     [["events", "--cluster", "none"], 3, /No cluster "none"/],
-    [["ls", "clusters", "none"], 3, /Nothing named "none" below clusters: there is web, idle/],
+    [["ls", "clusters", "none"], 3, /Nothing named "none" below clusters \(available: web, idle\)/],
     [["nodes", "list", "-o", "xml"], 2, /Allowed choices are table, wide, json, yaml, name/],
     [
       ["nodes", "lst"],

@@ -9,6 +9,7 @@ import type { CloudEvent } from "../../common/events/cloud-event.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { atEnd } from "../support/at-end.js";
+import { succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { eventually, IS_IN_ETCD, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
@@ -41,7 +42,7 @@ longTest(
 
     assert.deepEqual(writer.failures, []);
     t.diagnostic(`${writer.done()} changes over ${KILLS} killed leaders`);
-    const { out } = await tier.duckctl("events", "--type", "nodes", "-o", "json");
+    const out = await succeed(tier, "events", "--type", "nodes", "-o", "json");
     const told = (JSON.parse(out) as readonly CloudEvent[]).map(({ data }) => data.message);
     for (const { addr, changes } of writer.lanes) {
       const seen = told.filter((message) => message.endsWith(`"${addr}"`));
