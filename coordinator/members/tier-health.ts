@@ -102,7 +102,7 @@ export function isHeldUp({ state, isSelf, trouble }: MemberHealth): boolean {
 }
 
 /** Whether it cannot use the etcd that keeps the tier's state. */
-export function lacksEtcd({ trouble }: MemberHealth): boolean {
+function lacksEtcd({ trouble }: MemberHealth): boolean {
   return trouble?.kind === "etcd-away";
 }
 
