@@ -78,7 +78,7 @@ test("a dead primary is replaced by whom somebody names, and follows when it is 
 
   assert.match((await tier.duckctl("status")).out, /try: duckctl nodes promote cache 127/);
   const refused = await tier.duckctl("nodes", "promote", "cache", behind.addr);
-  assert.match(refused.err, new RegExp(`${ahead.addr} has \\d+ bytes that ${behind.addr} lacks`));
+  assert.match(refused.err, new RegExp(`${ahead.addr} has \\d+ bytes of writes that ${behind.addr} lacks`));
   await succeed(tier, "nodes", "promote", "cache", ahead.addr);
 
   assert.equal(await one.set("after", "1"), "OK");
