@@ -160,8 +160,8 @@ test("Sentinels and servers that require mutual TLS are adopted and restored", a
   const adopt = ["sentinels", "adopt", `127.0.0.1:${port}`, "--save", saved];
   const name = ["--tls-server-name", "redis.test"];
 
-  assert.match((await tier.duckctl(...adopt)).err, /If it uses TLS, give --sentinel-conf/);
-  assert.match((await tier.duckctl(...adopt, "--sentinel-conf", file)).err, /give --tls-server-name NAME/);
+  assert.match((await tier.duckctl(...adopt)).err, /If it uses TLS, pass --sentinel-conf/);
+  assert.match((await tier.duckctl(...adopt, "--sentinel-conf", file)).err, /Pass --tls-server-name NAME/);
   await succeed(tier, ...adopt, ...name, "--tls-ca", ca, "--tls-cert", cert, "--tls-key", key, "--dry-run");
   await succeed(tier, ...adopt, ...name, "--sentinel-conf", file);
 

@@ -80,7 +80,7 @@ test("a module that hangs or ends its process is started again, and no node suff
   await works();
 
   assert.deepEqual([summary(ended), summary(beside)], ["inconclusive/internal", "inconclusive/internal"]);
-  assert.match(told(ended), /it ended with exit code 0/);
+  assert.match(told(ended), /it exited with code 0/);
   for (const seen of [hung, behind])
     assert.deepEqual(
       [summary(seen), told(seen)],

@@ -127,7 +127,7 @@ test("a proxy that hangs up on commands it does not know, as twemproxy does, is 
     const seen = [await run(made), await run(made)];
 
     assert.deepEqual(seen.map(summary), ["passed", "passed"], JSON.stringify(seen));
-    assert.match(warningsOf(seen[1] as Observation), type === "info" ? /use type: basic/ : /^$/);
+    assert.match(warningsOf(seen[1] as Observation), type === "info" ? /Use type: basic/ : /^$/);
     if (type === "basic") assert.equal(proxy.sockets.size, 1);
     made.close();
     await until(() => proxy.sockets.size === 0, "the check has left");
