@@ -135,7 +135,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
       ROLE: "*3\r\n$6\r\nmaster\r\n:0\r\n*0",
       other: "+OK",
     }),
-    word: /ACL: \+info/,
+    word: /Grant \+info/,
   },
   "haproxy/haproxy 1521, phpredis/phpredis 1995: KeyDB's active replica": {
     type: "info",

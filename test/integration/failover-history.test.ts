@@ -108,7 +108,7 @@ clusters:
     /^clusterduck_failovers_total\{cluster="cache",kind="failover",outcome="undone"\} 0$/m,
   );
   assert.match(metrics, /^clusterduck_last_failover_lost_bytes\{cluster="cache",kind="failover"\} [1-9]/m);
-  await page.getByRole("link", { name: "Now" }).click();
+  await page.getByRole("link", { name: "Overview" }).click();
   await page.getByRole("listitem").getByText(summary).waitFor();
   assert.deepEqual(page.complaints, []);
   assert.match(await succeed(tier, "events"), /bytes of writes never reached/);

@@ -50,7 +50,7 @@ test("removing the primary's agent asks, switches over without losing a write, a
   const answering = (answer: string) =>
     runDuckctl(["agents", "remove", "first"], { env, ask: async () => answer });
   const untilLost = (id: string) =>
-    tier.eventually(["agents", "list"], ({ out }) => new RegExp(`^${id} +lost`, "m").test(out));
+    tier.eventually(["agents", "list"], ({ out }) => new RegExp(`^${id} +disconnected`, "m").test(out));
 
   const connected = await answering("y");
   assert.match(connected.err, /it is still connected/);

@@ -57,7 +57,7 @@ balancers:
   assert.deepEqual(await missingOf(primary, writer.acknowledged), []);
   assert.match(
     await succeed(tier, "nodes", "promote", "cache", first.addr),
-    /is the primary of cache already/,
+    /is already the primary of cache/,
   );
   const { out } = await tier.duckctl("failovers", "list");
   assert.equal(out.match(/ done /g)?.length, 3, out);
