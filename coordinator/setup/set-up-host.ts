@@ -73,7 +73,7 @@ export async function initHost(flags: InitFlags, context: DaemonCommands): Promi
   await bringUp({ plan, flags, later, context }, async (control) => {
     if (peers.length === 0) return;
     io.err(
-      `\nRun one command on each of the other hosts. A token works once, for ${formatDuration(TOKEN_VALID_MS)}; keep it secret:\n`,
+      `\nRun each command below on a different host, to add ${peers.join(", ")}. Each token works once, for ${formatDuration(TOKEN_VALID_MS)}; keep it secret:\n`,
     );
     const address = publicAddress(plan, "raft");
     for (const peer of peers) {
