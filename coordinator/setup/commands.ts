@@ -10,9 +10,9 @@ import { isHostName } from "../../common/net/host-name.js";
 import { readTierFile } from "../members/tier-file.js";
 import { joinConfigured, readAddress } from "../offline/tier-commands.js";
 import { isAgentOnly, readOwnConfig } from "./preflight.js";
-import type { InitFlags, SetupFlags } from "./set-up-host.js";
+import type * as Setup from "./set-up-host.js";
 
-type JoinFlags = CommonFlags & TokenFlags & SetupFlags;
+type JoinFlags = CommonFlags & TokenFlags & Setup.SetupFlags;
 
 /** `init` and `join`: one command per coordinator host. */
 export function addSetupCommands(context: DaemonCommands): void {
@@ -29,7 +29,7 @@ export function addSetupCommands(context: DaemonCommands): void {
         .argParser((text) => text.split(",").filter((id) => id !== "")),
     );
   for (const option of setupOptions("its only address")) init.addOption(option);
-  init.action(async (flags: InitFlags) => (await setUpHost()).initHost(flags, context));
+  init.action(async (flags: Setup.InitFlags) => (await setUpHost()).initHost(flags, context));
 
   const join = withJoinToken(withFile(program.command("join")), "duckctl coordinators add")
     .argument("<address...>", "Raft address (host:port) of an existing coordinator; one is enough")
@@ -49,7 +49,7 @@ export function addSetupCommands(context: DaemonCommands): void {
 }
 
 /** Loaded on demand: the certificate library is large, and a running coordinator does not need it. */
-function setUpHost(): Promise<typeof import("./set-up-host.js")> {
+function setUpHost(): Promise<typeof Setup> {
   return import("./set-up-host.js");
 }
 
