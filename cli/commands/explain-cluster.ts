@@ -3,7 +3,7 @@ import { routedWords } from "../../common/role-word.js";
 import { ExplainClusterResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainClusterResponse, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
-import { age, rotationLabel, stateWord } from "../listings.js";
+import { age, stateWord } from "../listings.js";
 import { paint, paintState } from "../output/paint.js";
 import { printOne } from "../output/print.js";
 import type { Session } from "../session.js";
@@ -71,5 +71,5 @@ function nodeLine(node: Node, io: CliIo): string {
   const state = `${paintState(stateWord(node.state), io)}${role} (for ${age(node.since, io)}): ${node.cause}`;
   const words = [node.overlay, node.rotationReason].filter((word) => word !== "").join(", ");
   const routed = node.routedRole === "" ? "" : `; ${routedWords(node.routedRole)}`;
-  return `${node.addr}  ${state}${words === "" ? "" : `; ${rotationLabel(node.rotation)} (${words})`}${routed}`;
+  return `${node.addr}  ${state}${words === "" ? "" : `; ${words}`}${routed}`;
 }

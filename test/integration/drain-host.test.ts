@@ -71,8 +71,9 @@ balancers:
     await succeed(tier, "nodes", "disable", "idle", "127.0.0.1:1");
     await succeed(tier, "wait", "balancers", "--timeout", "1m");
 
-    const advice = await tier.duckctl("failover", "cache");
-    assert.ok(advice.err.endsWith(`try: duckctl nodes promote cache ${replica.addr}\n`), advice.err);
+    await tier.eventually(["failover", "cache"], ({ err }) =>
+      err.endsWith(`try: duckctl nodes promote cache ${replica.addr}\n`),
+    );
     const plan = await succeed(tier, ...drain, "--dry-run");
     assert.match(plan, new RegExp(`^cache/${primary.addr}: switches over to a replica first$`, "m"));
     assert.match(plan, /^idle\/127\.0\.0\.1:1: unchanged, already has an override \(disabled\)$/m);
