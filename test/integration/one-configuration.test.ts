@@ -108,7 +108,7 @@ clusters:
   // Its file may be there, and nobody to take it.
   await tier.eventually(
     ["balancers", "list", "edge"],
-    ({ out }) => proxy.file === "" || / (failed|converged) /.test(out),
+    ({ out }) => proxy.file === "" || / (failed|in sync) /.test(out),
   );
   const running = await proxy.start(tier);
   atEnd(t, () => running.stop());

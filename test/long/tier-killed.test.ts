@@ -44,7 +44,7 @@ clusters:
     await told("wait", "nodes", "web");
     await eventually("a file, and nobody to take it", async () => {
       const { out } = await tier.duckctl("balancers", "list", "edge");
-      return proxy.file === "" || / (failed|converged) /.test(out);
+      return proxy.file === "" || / (failed|in sync) /.test(out);
     });
     const running = await proxy.start(tier);
     atEnd(t, () => running.stop());

@@ -14,7 +14,7 @@ const KINDS: readonly (readonly [pattern: RegExp, word: string])[] = [
   [/\b(\d+(\.\d+)?(ms|s|m|h|d))+\b|\b\d+(\.\d+)? (ms|s)\b/g, "<duration>"],
   [/\b(pid|process|index|term|cut|revision|run) \d+(\.\d+)?\b/g, "$1 <number>"],
   [/\bduck-(coordinator|agent) \d+\b/g, "duck-$1 <number>"],
-  [/\b(leader|follower)(?= +answers\b)/g, "<voter>"],
+  [/\b(leader|follower)(?= +healthy\b)/g, "<voter>"],
   [/\b\d+ (bytes|entries)\b/g, "<number> $1"],
 ];
 
