@@ -87,7 +87,7 @@ balancers:
   await until(async () => (await versions()).has("endpoints-web.json"), "the file that was removed");
   assert.match(
     (await tier.duckctl("balancers", "bootstrap", "edge")).err,
-    /started with the file that "path"/,
+    /start Envoy with the file in its "path" setting/,
   );
 });
 
