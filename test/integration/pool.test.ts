@@ -82,7 +82,8 @@ longTest(
       (await runDuckctl(args, { env: { DUCK_SERVER: grpc } })).out;
     await control.applyConfig({ yaml: yaml.replace("min_active_nodes: 3", "min_active_nodes: 5") });
     await until(
-      async () => /The pool has 4 of 5 required nodes: max_per_agent \(2\) is reached/.test(await ask("status")),
+      async () =>
+        /The pool has 4 of 5 required nodes: max_per_agent \(2\) is reached/.test(await ask("status")),
       "it says why there are no more",
     );
   },
