@@ -208,7 +208,7 @@ test(
     assert.equal(watcher.evidence(addr).state, "running");
     watcher.relearn(addr);
     await until(
-      () => watcher.evidence(addr).detail === `process ${second.child.pid} runs`,
+      () => watcher.evidence(addr).detail === `process ${second.child.pid} is running`,
       "the new process is known",
     );
 
@@ -245,7 +245,7 @@ test(
     await once(server, "close");
 
     assert.equal(watcher.evidence(addr).state, "running");
-    assert.match(watcher.evidence(addr).detail, new RegExp(`process ${process.pid} runs`));
+    assert.match(watcher.evidence(addr).detail, new RegExp(`process ${process.pid} is running`));
     assert.equal(watcher.evidence("127.0.0.1:1").state, "unknown");
     watcher.watch([addr, "192.0.2.1:80"]);
     await systemClock.sleep(200);
