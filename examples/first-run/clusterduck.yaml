@@ -1,5 +1,5 @@
-# What `npm start` supervises: two HTTP servers and two Redis, both behind HAProxy.
-# The variables are for `npm start`: your ports may be taken, and it then fills in free ones.
+# The demo of `npm start`: two HTTP servers and a Redis primary with two replicas, all behind HAProxy.
+# `npm start` sets the variables, and chooses other ports if the default ones are in use.
 clusters:
   web:
     type: http
@@ -21,17 +21,17 @@ clusters:
 
   my_redis_cluster:
     type: redis
+    # clusterduck sets up replication, and promotes a replica when the primary fails.
+    failover: auto
     nodes:
       - addr: 127.0.0.1:${REDIS_1_PORT:-8103}
-      # Gets connections only while the first one is out.
       - addr: 127.0.0.1:${REDIS_2_PORT:-8104}
-        backup: true
+      - addr: 127.0.0.1:${REDIS_3_PORT:-8106}
     health_checks:
-      - type: basic
-        timeout: 1s
+      - type: info
+        require_role: primary
         every: 1s
-        commands:
-          - ["SET", "x", "y"]
+        timeout: 1s
     triggers:
       - on: [active]
         do:
@@ -48,7 +48,7 @@ balancers:
     clusters: [web, my_redis_cluster]
     frontends:
       web: { bind: "127.0.0.1:${WEB_PORT:-8100}" }
-      my_redis_cluster: { bind: "127.0.0.1:${REDIS_PORT:-8105}" }
+      my_redis_cluster: { bind: "127.0.0.1:${REDIS_PORT:-8105}", role: primary }
     stats_socket: ${SOCKET_DIR:-/tmp}/stats.sock
     reload: { master: "${SOCKET_DIR:-/tmp}/master.sock" }
 

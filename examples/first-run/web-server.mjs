@@ -15,5 +15,5 @@ server.on("error", (error) => {
   process.stderr.write(`error: Cannot listen on 127.0.0.1:${port}: ${error.message}\n`);
   process.exit(1);
 });
-// The parent (`npm start`) waits for this message; started by hand there is no parent to tell.
+// Notifies a parent process that has an IPC channel.
 server.listen(port, "127.0.0.1", () => process.send?.("listening"));

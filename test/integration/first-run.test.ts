@@ -10,20 +10,29 @@ import { fileURLToPath } from "node:url";
 import { Redis } from "ioredis";
 
 import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { longTest } from "../support/effort.js";
+import { until } from "../support/until.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
-/** Starts the example in a clone whose path is longer than any socket's may be, and gives what it says. */
-async function startExample(
-  t: TestContext,
-): Promise<{ said: string; runtime: string; stop: () => Promise<void> }> {
+type Demo = { said: string; runtime: string; stop: () => Promise<void> };
+
+/** A built clone whose path is too long for a socket, and needs quoting in a shell. */
+async function makeClone(t: TestContext): Promise<{ folder: string; clone: string }> {
   const folder = await temporaryFolder(t);
-  const clone = join(folder, "a-folder-in-a-folder".repeat(5), "clusterduck");
-  const runtime = join(folder, "run");
-  mkdirSync(runtime);
+  const clone = join(folder, "a folder's subfolder".repeat(5), "clusterduck");
+  mkdirSync(join(folder, "run"));
   for (const part of ["bin", "dist", "examples", "package.json"])
     cpSync(join(ROOT, part), join(clone, part), { recursive: true });
   symlinkSync(join(ROOT, "node_modules"), join(clone, "node_modules"));
+  return { folder, clone };
+}
+
+async function startDemo(
+  t: TestContext,
+  { folder, clone }: { folder: string; clone: string },
+): Promise<Demo> {
+  const runtime = join(folder, "run");
   const child = spawn(process.execPath, ["bin/duck-coordinator.js", "--dev"], {
     cwd: clone,
     env: { PATH: process.env["PATH"], HOME: folder, XDG_RUNTIME_DIR: runtime },
@@ -40,13 +49,13 @@ async function startExample(
   let said = "";
   for await (const chunk of child.stdout) {
     said += String(chunk);
-    if (said.includes("Ctrl-C ends")) return { said, runtime, stop };
+    if (said.includes("Press Ctrl-C")) return { said, runtime, stop };
   }
   assert.fail(`it ended before it had greeted: ${said}${errors}`);
 }
 
 test("two examples run side by side below long paths, each with its servers behind its own proxy", async (t) => {
-  const examples = await Promise.all([startExample(t), startExample(t)]);
+  const examples = await Promise.all([startDemo(t, await makeClone(t)), startDemo(t, await makeClone(t))]);
 
   const fronts = examples.map(({ said }) => ({
     web: /(http:\/\/127\.0\.0\.1:\d+) +→/.exec(said)?.[1] ?? said,
@@ -65,6 +74,53 @@ test("two examples run side by side below long paths, each with its servers behi
     assert.deepEqual(readdirSync(runtime), [], "no socket is left behind");
   }
 });
+
+longTest(
+  "the demo's Redis fails over as its greeting says, and keeps its data across a restart",
+  async (t) => {
+    const place = await makeClone(t);
+    const first = await startDemo(t, place);
+    const [, pid = ""] = /kill -9 (\d+) +# a replica is promoted/.exec(first.said) ?? assert.fail(first.said);
+    const [, restart = ""] = /(redis-server .*) & +# it rejoins/.exec(first.said) ?? assert.fail(first.said);
+    const client = connect(t, first);
+    await client.set("before", "1");
+    assert.equal(await client.wait(2, 30_000), 2);
+    const oldPort = await client.config("GET", "port");
+
+    process.kill(Number(pid), "SIGKILL");
+    await client.set("after", "2");
+
+    assert.notDeepEqual(await client.config("GET", "port"), oldPort);
+    const restarted = spawn("sh", ["-c", `exec ${restart}`], { cwd: place.clone, stdio: "ignore" });
+    const exited = once(restarted, "exit");
+    atEnd(t, () => void restarted.kill("SIGKILL"));
+    await until(
+      async () => (await client.info("replication")).match(/state=online/g)?.length === 2 || null,
+      () => "the former primary rejoins as a replica",
+      60_000,
+    );
+
+    client.disconnect();
+    await first.stop();
+    restarted.kill("SIGTERM");
+    await exited;
+    const second = await startDemo(t, place);
+
+    assert.doesNotMatch(second.said, /not ready|no primary/);
+    const again = connect(t, second);
+    await again.set("again", "3");
+    assert.deepEqual(await again.mget("before", "after", "again"), ["1", "2", "3"]);
+  },
+);
+
+/** A client of the demo's HAProxy that retries until there is a primary. */
+function connect(t: TestContext, { said }: Demo): Redis {
+  const url = /redis:\/\/127\.0\.0\.1:\d+/.exec(said)?.[0] ?? assert.fail(said);
+  const client = new Redis(url, { maxRetriesPerRequest: null });
+  atEnd(t, () => client.disconnect());
+  client.on("error", () => undefined);
+  return client;
+}
 
 /** HAProxy says "starting" until clusterduck has told it of the servers, and then ends the connection that was kept. */
 async function textFrom(url: string): Promise<string> {

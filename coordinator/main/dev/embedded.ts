@@ -24,7 +24,7 @@ export async function startEmbedded(options: CoordinatorOptions): Promise<Runnin
       "CONFIG_INVALID",
       "Cannot start the embedded agent: coordinator.tls is set and agent.tls is not",
       {
-        hint: `Make it a certificate with ${issueCommand("agent", agentConfig.id)} and name the files as agent.tls`,
+        hint: `Issue a certificate for the agent with ${issueCommand("agent", agentConfig.id)}, and set agent.tls to its files`,
       },
     );
   }

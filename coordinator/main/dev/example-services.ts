@@ -79,12 +79,15 @@ export async function startService(
   }
   const ended = new Promise<string>((resolve) => {
     child.once("error", (error) => resolve(error.message));
-    child.once("exit", (code, signal) => resolve(`it ended with ${signal ?? `exit code ${code ?? "none"}`}`));
+    child.once("exit", (code, signal) => resolve(`it exited with ${signal ?? `code ${code ?? "none"}`}`));
   });
   const why = await Promise.race([ended, untilListening(port)]);
   if (why === null) return { name, port, process: child, command };
   child.kill("SIGKILL");
-  throw new ClusterduckError("COMMAND_FAILED", `Cannot start ${name} of the example: ${why}: ${said.trim()}`);
+  throw new ClusterduckError(
+    "COMMAND_FAILED",
+    `Cannot start the demo's ${name} server: ${why}: ${said.trim()}`,
+  );
 }
 
 async function untilListening(port: number): Promise<string | null> {
@@ -93,7 +96,7 @@ async function untilListening(port: number): Promise<string | null> {
     if (await accepts(port)) return null;
     await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS));
   }
-  return `nothing listens on 127.0.0.1:${port} after ${START_TIMEOUT_MS / 1000} s`;
+  return `it is not listening on 127.0.0.1:${port} after ${START_TIMEOUT_MS / 1000} s`;
 }
 
 function accepts(port: number): Promise<boolean> {

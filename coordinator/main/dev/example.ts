@@ -38,6 +38,9 @@ export type ExamplePorts = {
 
 type Programs = { readonly redis: string | null; readonly haproxy: string | null };
 
+/** The Redis cluster in examples/first-run/clusterduck.yaml. */
+export const REDIS_CLUSTER = "my_redis_cluster";
+
 /** Services get this long to end by themselves, milliseconds. */
 const STOP_GRACE_MS = 2_000;
 
@@ -68,7 +71,7 @@ export async function startExample(root: string, env: Environment): Promise<Exam
     for (const port of ports.web)
       await start("web", port, [process.execPath, join(source, "web-server.mjs"), String(port)]);
     if (programs.redis !== null)
-      for (const port of ports.redis) await start("redis", port, redisCommand(programs.redis, port));
+      for (const port of ports.redis) await start("redis", port, prepareRedis(programs.redis, folder, port));
     if (programs.haproxy !== null)
       await start("haproxy", ports.front.web, prepareHaproxy(programs.haproxy, { folder, sockets, ports }));
     const variables = { ...env, ...variablesOf(ports), EXAMPLE_DIR: folder, SOCKET_DIR: sockets };
@@ -95,9 +98,9 @@ function exampleFolder(root: string, env: Environment): string {
   try {
     mkdirSync(folder, { recursive: true });
   } catch (cause) {
-    throw new ClusterduckError("DISK_FAILED", `Cannot keep the example's files: ${messageOf(cause)}`, {
+    throw new ClusterduckError("DISK_FAILED", `Cannot create the demo's directory: ${messageOf(cause)}`, {
       cause,
-      hint: "Name a folder that this user may write to in XDG_STATE_HOME",
+      hint: "Set XDG_STATE_HOME to a directory that this user can write to",
     });
   }
   return folder;
@@ -122,9 +125,9 @@ export function socketFolder(env: Environment): string {
       cause = thrown;
     }
   }
-  throw new ClusterduckError("DISK_FAILED", `Cannot make a folder for sockets: ${messageOf(cause)}`, {
+  throw new ClusterduckError("DISK_FAILED", `Cannot create a directory for sockets: ${messageOf(cause)}`, {
     cause,
-    hint: "Name a folder that this user may write to in TMPDIR",
+    hint: "Set TMPDIR to a directory that this user can write to",
   });
 }
 
@@ -153,15 +156,16 @@ async function choosePorts(
       while (chosen.includes(port)) port = await freePortNear(0);
       chosen.push(port);
     }
-    const [front = 0, web1 = 0, web2 = 0, redis1 = 0, redis2 = 0, redisFront = 0, grpc = 0, http = 0] =
-      chosen;
-    const [web, redis] = [
-      [web1, web2],
-      [redis1, redis2],
-    ];
+    const [front = 0, web1 = 0, web2 = 0, redis1 = 0, redis2 = 0, redisFront = 0, ...rest] = chosen;
+    const [grpc = 0, http = 0, redis3 = 0] = rest;
+    const web = [web1, web2];
+    const redis = [redis1, redis2, redis3];
     return { ports: { front: { web: front, redis: redisFront }, web, redis, grpc, http }, guard };
   }
-  throw new ClusterduckError("LISTEN_FAILED", `${EXAMPLES_MAX} examples run on this host already`);
+  throw new ClusterduckError(
+    "LISTEN_FAILED",
+    `Cannot start the demo: ${EXAMPLES_MAX} demos are already running on this host`,
+  );
 }
 
 function variablesOf({ front, web, redis, grpc, http }: ExamplePorts): Environment {
@@ -172,6 +176,7 @@ function variablesOf({ front, web, redis, grpc, http }: ExamplePorts): Environme
     WEB_2_PORT: String(web[1]),
     REDIS_1_PORT: String(redis[0]),
     REDIS_2_PORT: String(redis[1]),
+    REDIS_3_PORT: String(redis[2]),
     GRPC_PORT: String(grpc),
     HTTP_PORT: String(http),
   };
@@ -183,17 +188,28 @@ function configText(text: string, { redis, haproxy }: Programs): string {
   const document = parseDocument(text);
   if (haproxy === null) document.delete("balancers");
   if (redis === null) {
-    document.deleteIn(["clusters", "my_redis_cluster"]);
+    document.deleteIn(["clusters", REDIS_CLUSTER]);
     if (haproxy !== null) {
       document.setIn(["balancers", "edge", "clusters"], ["web"]);
-      document.deleteIn(["balancers", "edge", "frontends", "my_redis_cluster"]);
+      document.deleteIn(["balancers", "edge", "frontends", REDIS_CLUSTER]);
     }
   }
   return document.toString();
 }
 
-function redisCommand(program: string, port: number): readonly [string, ...string[]] {
-  return [program, "--port", String(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
+/** Writes the server's configuration to a file, so that a short command restarts it by hand. */
+function prepareRedis(program: string, folder: string, port: number): readonly [string, ...string[]] {
+  const config = join(folder, `redis-${port}.conf`);
+  const lines = [
+    "bind 127.0.0.1",
+    `port ${port}`,
+    `dir ${JSON.stringify(folder)}`,
+    `dbfilename redis-${port}.rdb`,
+    // By default a primary waits 5 s for more replicas before it starts a full sync.
+    "repl-diskless-sync-delay 0",
+  ];
+  writeFileSync(config, `${lines.join("\n")}\n`);
+  return [program, config];
 }
 
 /** HAProxy needs a file to start with; clusterduck replaces it as soon as it knows the servers' states. */

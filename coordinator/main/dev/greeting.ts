@@ -1,7 +1,11 @@
+import { basename } from "node:path";
 import { isSea } from "node:sea";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
+import type { RedisReadiness } from "./demo-readiness.js";
+import { REDIS_CLUSTER } from "./example.js";
 import type { Example } from "./example.js";
+import type { ExampleService } from "./example-services.js";
 
 export type GreetingWords = {
   /** How duckctl is called from where the reader is. */
@@ -14,84 +18,125 @@ export type GreetingWords = {
 
 type Shown = Pick<Example, "ports" | "web" | "redis" | "hasProxy">;
 
-/**
- * What `npm start` says: what runs, what to try, and where to look.
- * @param unseen nodes without a state, although there was time for it.
- */
-export function greeting(example: Shown, unseen: readonly NodeRef[], words: GreetingWords): string {
-  const { ports, web, redis, hasProxy } = example;
+type DemoState = {
+  /** Nodes that are still without a state. */
+  readonly unseen: readonly NodeRef[];
+  /** Null: the demo runs without Redis. */
+  readonly redis: RedisReadiness | null;
+};
+
+type Row = readonly [string, string];
+type Exercise = { readonly title: string; readonly steps: readonly Row[] };
+
+/** The text that `npm start` prints: what is running, and what to try. */
+export function greeting(example: Shown, state: DemoState, words: GreetingWords): string {
   const { duckctl, server } = words;
-  const [first] = web;
-  const missing = [...(hasProxy ? [] : ["haproxy"]), ...(redis.length > 0 ? [] : ["redis-server"])];
-  const lines = [
-    "",
-    `http://127.0.0.1:${ports.http}/ shows all of it.`,
-    "",
-    hasProxy
-      ? "clusterduck is running, and HAProxy sends nobody to a server that does not work:"
-      : "clusterduck is running, and watches:",
-    "",
-    ...table(
-      [
-        [hasProxy ? `http://127.0.0.1:${ports.front.web}` : "web", web.map(describe).join(" or ")],
-        ...(redis.length === 0
-          ? []
-          : [
-              [
-                hasProxy ? `redis://127.0.0.1:${ports.front.redis}` : "redis",
-                redis.map(describe).join(hasProxy ? ", and when that is gone " : " and "),
-              ] as const,
-            ]),
-      ],
-      "→",
-    ),
-    "",
-    ...(missing.length === 0
-      ? []
-      : [
-          `${missing.join(" and ")} ${missing.length === 1 ? "is" : "are"} not installed, and left out. To see all of it, end this and type:`,
-          `  ${words.install(missing)}`,
-          "",
-        ]),
-    ...unseen.map(
-      (node) => `${nodeKey(node)} has no state yet; this says why: ${duckctl} explain ${node.addr}`,
-    ),
-    "Try it, in a second terminal in this folder:",
-    ...(server === null ? [] : [`  export DUCK_SERVER=${server}`]),
-    ...table(
-      [
-        [`${duckctl} status`, "everything at a glance"],
-        [`kill -9 ${first?.process.pid ?? ""}`, "the first web server dies"],
-        ...(hasProxy
-          ? [[`curl http://127.0.0.1:${ports.front.web}/`, "the other one answers"] as const]
-          : []),
-        [`${duckctl} explain 127.0.0.1:${first?.port ?? ""}`, "who saw it, who decided it, what followed"],
-        [`${first === undefined ? "" : commandOf(first)} &`, "it comes back, and gets requests again"],
-        [`${duckctl} events --follow`, "all of that as it happens"],
-        [`${duckctl} dashboard`, "the page, with buttons for you"],
-      ],
-      "#",
-    ),
-    "",
-    "Ctrl-C ends all of it.",
-    "",
+  const primary = example.redis.find((service) => addressOf(service) === state.redis?.primary);
+  const exercises = [
+    inspect(duckctl),
+    ...example.web.slice(0, 1).map((victim) => killWebServer(victim, example, duckctl)),
+    ...(primary === undefined ? [] : [killPrimary(primary, example, duckctl)]),
   ];
-  return lines.join("\n");
+  const paragraphs = [
+    ["The clusterduck demo is running."],
+    table(services(example, primary), ""),
+    warnings(example, state, words),
+    [
+      "Try these in a second terminal, in this directory:",
+      ...(server === null ? [] : [`  export DUCK_SERVER=${server}`]),
+    ],
+    ...exercises.map(({ title, steps }, index) => [`${index + 1}. ${title}`, ...table(steps, "# ")]),
+    ["Press Ctrl-C to stop the demo."],
+  ];
+  const text = paragraphs.filter((lines) => lines.length > 0).map((lines) => lines.join("\n"));
+  return `\n${text.join("\n\n")}\n`;
 }
 
-function describe({ port, process: child }: Example["web"][number]): string {
-  return `127.0.0.1:${port} (pid ${child.pid ?? "-"})`;
+function services({ ports, web, redis, hasProxy }: Shown, primary: ExampleService | undefined): Row[] {
+  const rows: Row[] = [["Web UI", `http://127.0.0.1:${ports.http}/`]];
+  const webFront = hasProxy ? `http://127.0.0.1:${ports.front.web} → HAProxy → ` : "";
+  rows.push(["HTTP", webFront + web.map(addressOf).join(", ")]);
+  if (redis.length === 0) return rows;
+
+  const redisFront = hasProxy ? `redis://127.0.0.1:${ports.front.redis} → HAProxy → ` : "";
+  rows.push(["Redis", redisFront + (primary === undefined ? "no primary" : `primary ${addressOf(primary)}`)]);
+  const replicas = redis.filter((service) => service !== primary);
+  return [...rows, ["", `replicas: ${replicas.map(addressOf).join(", ")}`]];
 }
 
-/** Short paths where the reader is in the folder that holds them. */
-function commandOf({ command }: Example["web"][number]): string {
+function warnings(
+  { redis, hasProxy }: Shown,
+  state: DemoState,
+  { duckctl, install }: GreetingWords,
+): string[] {
+  const lines = state.unseen.map(
+    (node) => `${nodeKey(node)} has no state yet. To see why: ${duckctl} explain ${node.addr}`,
+  );
+  if (state.redis?.isReady === false)
+    lines.push(`Redis is not ready for a failover. To see why: ${duckctl} failovers check ${REDIS_CLUSTER}`);
+  const missing = [...(hasProxy ? [] : ["haproxy"]), ...(redis.length > 0 ? [] : ["redis-server"])];
+  if (missing.length > 0)
+    lines.push(
+      `Not installed: ${missing.join(", ")}. For the full demo, run this and restart:`,
+      `  ${install(missing)}`,
+    );
+  return lines;
+}
+
+function inspect(duckctl: string): Exercise {
+  return {
+    title: "See the current state",
+    steps: [
+      [`${duckctl} status`, "clusters, load balancers and problems"],
+      [`${duckctl} dashboard`, "opens the web UI, signed in"],
+    ],
+  };
+}
+
+function killWebServer(victim: ExampleService, { hasProxy, ports }: Shown, duckctl: string): Exercise {
+  const request: Row = [`curl http://127.0.0.1:${ports.front.web}/`, "the other server responds"];
+  // The single executable contains Node, and the host may have no other.
+  const node = isSea() ? victim.command[0] : "node";
+  return {
+    title: "Kill a web server",
+    steps: [
+      [`kill -9 ${victim.process.pid ?? ""}`, "it is taken out of rotation"],
+      ...(hasProxy ? [request] : []),
+      [`${duckctl} explain ${addressOf(victim)}`, "shows why it is down"],
+      [restartCommand(node, victim), "it returns to rotation"],
+    ],
+  };
+}
+
+function killPrimary(primary: ExampleService, { hasProxy, ports }: Shown, duckctl: string): Exercise {
+  const write: Row = [`redis-cli -p ${ports.front.redis} SET hello world`, "the new primary accepts writes"];
+  return {
+    title: "Kill the Redis primary",
+    steps: [
+      [`kill -9 ${primary.process.pid ?? ""}`, "a replica is promoted"],
+      ...(hasProxy ? [write] : []),
+      [`${duckctl} failovers show`, "shows each step of the failover"],
+      [restartCommand(basename(primary.command[0]), primary, "> /dev/null"), "it rejoins as a replica"],
+    ],
+  };
+}
+
+function addressOf({ port }: ExampleService): string {
+  return `127.0.0.1:${port}`;
+}
+
+/** A shell command that starts the service in the background. Paths below the current directory are shortened. */
+function restartCommand(program: string, { command }: ExampleService, ...redirections: string[]): string {
   const here = `${process.cwd()}/`;
-  const [own, ...words] = command;
-  // Where Node is in this program, there may be no other.
-  return [isSea() ? own : "node", ...words].map((word) => word.replace(here, "")).join(" ");
+  const words = [program, ...command.slice(1).map((word) => word.replace(here, ""))];
+  return [...words.map(shellWord), ...redirections, "&"].join(" ");
 }
 
-function table(rows: readonly (readonly [string, string])[], sign: string): readonly string[] {
-  const width = Math.max(...rows.map(([command]) => command.length));
-  return rows.map(([command, what]) => `  ${command.padEnd(width)}  ${sign} ${what}`);
+function shellWord(word: string): string {
+  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+}
+
+function table(rows: readonly Row[], prefix: string): readonly string[] {
+  const width = Math.max(...rows.map(([left]) => left.length));
+  return rows.map(([left, right]) => `  ${left.padEnd(width)}  ${prefix}${right}`);
 }

@@ -4,13 +4,14 @@ import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { RunRequest } from "../../../common/daemon/command-line.js";
 import { packageRoot } from "../../../common/package-root.js";
 import { runCoordinatorService } from "../service.js";
+import { waitForFailoverReadiness } from "./demo-readiness.js";
 import { startEmbedded } from "./embedded.js";
 import { startExample } from "./example.js";
 import { installCommand } from "./example-services.js";
 import { greeting } from "./greeting.js";
 
-/** How long the greeting waits for the first states of the example's services, milliseconds. */
-const FIRST_STATES_MS = 10_000;
+/** How long the greeting waits for the first node states and for Redis replication. Milliseconds. */
+const READY_MS = 30_000;
 
 /** Runs `duck-coordinator --dev` without a configuration file. */
 export async function runExample(
@@ -20,7 +21,7 @@ export async function runExample(
   const root = packageRoot();
   const example = await startExample(root, process.env);
   const { grpc, http } = example.ports;
-  process.stdout.write(`In some seconds http://127.0.0.1:${http}/ shows what runs here.\n\n`);
+  process.stdout.write(`Starting the demo. The web UI will be at http://127.0.0.1:${http}/\n\n`);
   const words = {
     // npx finds the programs of the folder that it is called in.
     duckctl: relative(root, process.cwd()) === "" ? "npx duckctl" : "duckctl",
@@ -38,9 +39,11 @@ export async function runExample(
       hasAgent: true,
       // What it asks people to try works from the first moment on.
       onStarted: (coordinator) => {
-        coordinator
-          .firstStates(FIRST_STATES_MS)
-          .then((unseen) => process.stdout.write(greeting(example, unseen, words)))
+        Promise.all([
+          coordinator.firstStates(READY_MS),
+          example.redis.length === 0 ? null : waitForFailoverReadiness(coordinator.grpcAddress, READY_MS),
+        ])
+          .then(([unseen, redis]) => process.stdout.write(greeting(example, { unseen, redis }, words)))
           // It stops before it was ready.
           .catch(() => undefined);
       },

@@ -26,7 +26,7 @@ const EXAMPLE: Run = {
   kind: "run",
   command: "npm start",
   exitCode: 0,
-  output: ["...", "Ctrl-C ends all of it.", "..."],
+  output: ["...", "Press Ctrl-C to stop the demo.", "..."],
   isInFirstTerminal: true,
   lineNumber: 0,
 };
