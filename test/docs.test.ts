@@ -91,7 +91,7 @@ function unquotedVariables(command: string): readonly string[] {
 }
 
 test("every link leads to a file, and to a heading in it", () => {
-  const broken = PAGES.flatMap((page) =>
+  const broken = [...PAGES, "CHANGELOG.md", "bench/README.md"].flatMap((page) =>
     linksOf(read(page)).flatMap(({ target, lineNumber }) => {
       if (/^(https?|mailto):/.test(target)) return [];
       const [path = "", anchor] = target.split("#");
@@ -103,6 +103,32 @@ test("every link leads to a file, and to a heading in it", () => {
   );
 
   assert.deepEqual(broken, []);
+});
+
+test("the terms that operators search for are in a heading of the right page", () => {
+  const pageOfTerm = {
+    "health check": "reference/checks.md",
+    "automatic failover": "how-to/redis-failover.md",
+    switchover: "how-to/redis-failover.md",
+    "split brain": "explanation/failover-guarantees.md",
+    fencing: "how-to/redis-failover.md",
+    "load balancer": "how-to/haproxy.md",
+    "service discovery": "how-to/discovery.md",
+    "leader election": "explanation/consensus.md",
+    "high availability": "how-to/high-availability.md",
+    mtls: "how-to/tls.md",
+    "rolling upgrade": "how-to/upgrading.md",
+    backup: "how-to/backup.md",
+    "web ui": "how-to/web-ui.md",
+    troubleshooting: "troubleshooting.md",
+  };
+
+  const missing = Object.entries(pageOfTerm).filter(
+    ([term, page]) =>
+      ![...anchorsOf(read(`docs/${page}`))].some((anchor) => anchor.includes(term.replaceAll(" ", "-"))),
+  );
+
+  assert.deepEqual(missing, []);
 });
 
 test("the README leads to every page of the documentation", () => {
