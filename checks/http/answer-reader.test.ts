@@ -185,7 +185,8 @@ test("what is no answer is refused, however it is cut, and without waiting for m
   const ok = "HTTP/1.1 200 OK\r\n";
   const bad: Readonly<Record<string, RegExp>> = {
     "SSH-2.0-OpenSSH_9.2\r\n": /^ProtocolError: .*not HTTP/,
-    "ICY 200 OK\r\n\r\n": /^ProtocolError: (invalid HTTP status line:|the response is not HTTP\/1\.1: it starts with) "I/,
+    "ICY 200 OK\r\n\r\n":
+      /^ProtocolError: (invalid HTTP status line:|the response is not HTTP\/1\.1: it starts with) "I/,
     "HTTP/1.1 abc\r\n\r\n": /^ProtocolError/,
     "HTTP/1.1 101 Switching\r\nUpgrade: x\r\n\r\n": /^ProtocolError/,
     [`${ok}no colon\r\n\r\n`]: /^ProtocolError: invalid HTTP header/,

@@ -70,7 +70,10 @@ for (const role of ["leader", "follower"]) {
     assert.equal(added.code, 0, added.err);
     assert.match((await tier.duckctl("nodes", "list", "web", "-o", "name")).out, /10\.0\.0\.1:80/);
     assert.equal(nobody.code, 0);
-    assert.match(nobody.err, new RegExp(`No leader in term \\d+: ${lost[0]?.id ?? ""} .*has been unreachable`));
+    assert.match(
+      nobody.err,
+      new RegExp(`No leader in term \\d+: ${lost[0]?.id ?? ""} .*has been unreachable`),
+    );
     assert.match(nobody.err, new RegExp(`showing stale data from ${left.id} as of`));
   });
 }

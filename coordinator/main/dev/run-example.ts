@@ -21,7 +21,7 @@ export async function runExample(
   const root = packageRoot();
   const example = await startExample(root, process.env);
   const { grpc, http } = example.ports;
-  process.stdout.write(`Starting the demo. The web UI will be at http://127.0.0.1:${http}/\n\n`);
+  process.stdout.write(`Starting the demo. The web UI will be at http://127.0.0.1:${http}/\n`);
   const words = {
     // npx finds the programs of the folder that it is called in.
     duckctl: relative(root, process.cwd()) === "" ? "npx duckctl" : "duckctl",
