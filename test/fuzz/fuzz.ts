@@ -173,7 +173,7 @@ async function whatIsWrongAfter({
     out.includes("healthy"),
   );
   await ask("who is missing", ["status"], (out) =>
-    new RegExp(`${played}.* (missing|has not answered)`).test(out),
+    new RegExp(`${played}.* (missing|unreachable)`).test(out),
   );
   return wrong;
 }
