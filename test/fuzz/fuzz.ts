@@ -172,8 +172,6 @@ async function whatIsWrongAfter({
   await ask("that the well node is healthy", ["nodes", "get", "well", well], (out) =>
     out.includes("healthy"),
   );
-  await ask("who is missing", ["status"], (out) =>
-    new RegExp(`${played}.* (missing|unreachable)`).test(out),
-  );
+  await ask("who is missing", ["status"], (out) => new RegExp(`${played}.* (missing|unreachable)`).test(out));
   return wrong;
 }

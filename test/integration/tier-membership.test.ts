@@ -260,7 +260,7 @@ longTest(
     await rm(join(member.folder, "data"), { recursive: true });
     assert.match(
       await attempt(good),
-      /^7: [\s\S]*The join token was already used by coordinator "c2" at 20.*it works once/,
+      /^7: [\s\S]*The join token is single-use and was already used by coordinator "c2" at 20/,
     );
     const list = await tier.duckctl("tokens", "list", "-o", "json");
     const rows = JSON.parse(list.out) as { id: string; state: string }[];
@@ -305,7 +305,7 @@ longTest(
     assert.match(gone.text(), /Cannot read the join token from ".*gone": ENOENT/);
     const empty = command(t, third, "join", place, "--token-file", "-");
     assert.equal(await empty.ended, 2);
-    assert.match(empty.text(), /standard input holds nothing\n.*duckctl tokens create/);
+    assert.match(empty.text(), /standard input is empty\n.*duckctl coordinators add/);
     const none = command(t, third, "join", place);
     assert.equal(await none.ended, 2);
     assert.match(none.text(), /--token-file or DUCK_JOIN_TOKEN/);
@@ -329,7 +329,7 @@ longTest(
     assert.match(known.text(), /"c3" was a member of coordinator tier .* and has lost its data directory/);
     assert.match(known.text(), /coordinators remove c3\. Then give this coordinator a new coordinator\.id/);
     const again = await tier.duckctl("tokens", "create", "c3");
-    assert.match(again.err, /Cannot add coordinator "c3": it is a member/);
+    assert.match(again.err, /Cannot add coordinator "c3": it is already a member/);
     await eventually(
       "c3 is missing",
       async () => (await rowsOf(tier)).find(({ id }) => id === "c3")?.state === "missing",
@@ -401,7 +401,7 @@ longTest(
       const result = await tier.duckctl("coordinators", "transfer-leader", "c2");
       return result.code === 0 && result.out;
     });
-    assert.match(sent, /coordinator c2 leads/);
+    assert.match(sent, /coordinator c2 is the leader/);
     assert.equal((await tier.ask("c2", "nodes", "list", "-o", "name")).out, "web/10.0.0.1:80\n");
   },
 );
@@ -521,7 +521,7 @@ function command(
 
 async function toldRemoved(tier: CoordinatorTier, id: string): Promise<boolean> {
   const { out } = await tier.ask(id, "status");
-  if (!/no leader.*not with .*Coordinator "c\d" was removed from this tier/s.test(out)) return false;
+  if (!/no leader.*no quorum without .*Coordinator "c\d" was removed from this tier/s.test(out)) return false;
   assert.doesNotMatch(out, /recover-quorum/);
   return true;
 }

@@ -164,7 +164,7 @@ test("a member that comes back from an older copy of its directory is told of, w
     event === "tier.member_problem" && /has lost log entries/.test(String(message));
   const told = await leader.program().event(isDenial);
   assert.match(String(told["message"]), /has lost log entries that it acknowledged.*an older copy/);
-  assert.match(String(told["hint"]), new RegExp(`duckctl coordinators remove ${member.id};`));
+  assert.match(String(told["hint"]), new RegExp(`duckctl coordinators remove ${member.id}\\. Then`));
   const row = (await rowsOf(tier, leader.id)).find(({ id }) => id === member.id);
   assert.match(row?.problem ?? "", /has lost log entries that it acknowledged/);
   const status = await tier.ask(leader.id, "status");
