@@ -241,6 +241,6 @@ function hasNotHappened(thrown: unknown): boolean {
   if (!(thrown instanceof ClusterduckError)) return false;
   if (isUnsent(thrown)) return true;
   // A leader whose disk became full has perhaps sent it to others already.
-  if (thrown.code === "DISK_FULL") return !/may happen/.test(thrown.message);
+  if (thrown.code === "DISK_FULL") return !/may take effect/.test(thrown.message);
   return ["CONFLICT", "NOT_FOUND", "NOT_LEADER", "OVERLOADED", "INVALID_ARGUMENT"].includes(thrown.code);
 }

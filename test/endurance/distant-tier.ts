@@ -176,7 +176,7 @@ export class DistantMember {
       this.#program = null;
       if (!this.#isWanted) return;
       const hasStarted = program.events.some(({ event }) => event === "coordinator.started");
-      if (!hasStarted && /no space (is )?left|bytes are free/.test(program.text())) {
+      if (!hasStarted && /no space (is )?left|free, .* needed/.test(program.text())) {
         this.refusals++;
         return;
       }

@@ -91,7 +91,7 @@ test("an agent that says hello without end leaves the others their turns", async
   for (const session of sessions)
     for (let count = 0; count < 100; count++)
       say(session, helloOf("a1")).on("response", (headers) => {
-        if (decodeURI(String(headers["grpc-message"])).includes("connects too often")) refusals++;
+        if (decodeURI(String(headers["grpc-message"])).includes("reconnecting too often")) refusals++;
       });
 
   await until(
