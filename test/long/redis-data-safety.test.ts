@@ -182,7 +182,7 @@ describe("failover", { concurrency: 2 }, () => {
     await cluster.sees(["status"], /rejected REPLICAOF NO ONE: NOPERM.*\+replicaof/s);
     await delay(LEASES_OVER_MS);
 
-    const attempts = (await cluster.succeed("failovers", "list")).match(/ undone /g)?.length ?? 0;
+    const attempts = (await cluster.succeed("failovers", "list")).match(/ aborted /g)?.length ?? 0;
     assert.ok(attempts >= 1 && attempts <= 6, `${attempts} attempts`);
   });
 });
