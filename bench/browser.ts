@@ -68,7 +68,7 @@ try {
   const frozen = [haproxy.pid, ...workers.split(" ").map(Number)];
   const frozenMs = performance.now();
   for (const pid of frozen) process.kill(pid, "SIGSTOP");
-  await page.getByText("behind").first().waitFor();
+  await page.getByText("out of sync").first().waitFor();
   figures["frozen HAProxy, ms"] = performance.now() - frozenMs;
   for (const pid of frozen) process.kill(pid, "SIGCONT");
 
