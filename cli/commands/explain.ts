@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 
+import { transitionPrefix } from "../../common/transition-text.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { routedWords } from "../../common/role-word.js";
@@ -173,7 +174,7 @@ function verdictLines(ballot: Ballot | undefined, io: CliIo): readonly string[] 
 function cutLines(cut: Cut, withBallots: boolean, io: CliIo): readonly string[] {
   return cut.transitions.flatMap((transition) => [
     `  decision ${cut.index} (term ${cut.term}, ${cut.decidedAt === undefined ? "" : timestampDate(cut.decidedAt).toISOString()}): ` +
-      `${stateWord(transition.from)} → ${paintState(stateWord(transition.to), io)}, ${transition.cause}`,
+      `${transitionPrefix(stateWord(transition.from), stateWord(transition.to))} ${paintState(stateWord(transition.to), io)}, ${transition.cause}`,
     ...(withBallots ? transition.ballots.flatMap((ballot) => ballotLines(ballot, io)) : []),
   ]);
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClusterduckError } from "../../common/errors.js";
 import { VirtualClock } from "../../common/virtual-clock.js";
-import { connectFailure } from "../../test/support/call-errors.js";
+import { connectFailure, connectionLoss, serverError } from "../../test/support/call-errors.js";
 import type { Leadership } from "../log/replicated-log.js";
 import type { TierCalls } from "./member-clients.js";
 import { withLeader } from "./with-leader.js";
@@ -118,7 +118,7 @@ test("a refusal, or no connection, means that nothing happened: the next leader 
 
 test("a change whose leader went away in the middle is not made twice; a question is asked again", async () => {
   const bench = new Bench("c2");
-  bench.answers = { c2: fails("UNREACHABLE", "Cannot reach c2: Connection dropped") };
+  bench.answers = { c2: () => Promise.reject(connectionLoss()) };
   await assert.rejects(bench.call(), {
     code: "OUTCOME_UNKNOWN",
     message: /"c2", became unavailable .* may or may not have been applied/,
@@ -130,6 +130,16 @@ test("a change whose leader went away in the middle is not made twice; a questio
   bench.lead("c3");
   await bench.clock.advance(200);
   assert.equal(await question, "by c3");
+});
+
+test("a leader that reports an unreachable server is not called unavailable", async () => {
+  const bench = new Bench("c2");
+  bench.answers = { c2: () => Promise.reject(serverError("UNREACHABLE", "Cannot reach Redis")) };
+
+  await assert.rejects(bench.call(), {
+    code: "OUTCOME_UNKNOWN",
+    message: /"c2", did not confirm this change \(Cannot reach Redis\)/,
+  });
 });
 
 test("a leader that stands still is not waited for once another leads", async () => {
@@ -178,7 +188,7 @@ test("a leader that leads again has as long as it needs", async () => {
 
 test("a change that can be recognised is made again where the next one leads, and its end is told for what it is", async () => {
   const bench = new Bench("c2");
-  bench.answers = { c2: fails("UNREACHABLE", "Cannot reach c2: Connection dropped") };
+  bench.answers = { c2: () => Promise.reject(connectionLoss()) };
   const repeated = bench.call({ isRepeatable: true });
   await bench.clock.advance(50);
   bench.lead("c3");

@@ -1,5 +1,6 @@
 import type { Clock } from "../../common/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { TransportError } from "../../common/grpc/transport-error.js";
 import { isUnsent } from "../../common/grpc/unsent.js";
 import type { Leadership, ReplicatedLog } from "../log/replicated-log.js";
 import type { TierCalls, MemberClients } from "./member-clients.js";
@@ -168,9 +169,12 @@ function isUndone(thrown: unknown): boolean {
 function wordsFor(thrown: unknown, leaderId: string): unknown {
   if (!(thrown instanceof ClusterduckError)) return thrown;
   if (thrown.code !== "UNREACHABLE" && thrown.code !== "STOPPING") return thrown;
+  // An UNREACHABLE that the leader itself reports is about something that the leader could not reach.
+  const isLeaderLost = thrown.code === "STOPPING" || thrown instanceof TransportError;
+  const what = isLeaderLost ? "became unavailable during" : "did not confirm";
   return new ClusterduckError(
     "OUTCOME_UNKNOWN",
-    `The leader, coordinator "${leaderId}", became unavailable during this change (${thrown.message}). The change may or may not have been applied`,
+    `The leader, coordinator "${leaderId}", ${what} this change (${thrown.message}). The change may or may not have been applied`,
     { cause: thrown, hint: "Check the current state before you try again" },
   );
 }

@@ -1,5 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
 
+import { transitionPrefix } from "../../common/transition-text.js";
 import { roleWord, routedWords } from "../../common/role-word.js";
 import { ask } from "../live/ask.js";
 import { keyOf } from "../live/model.js";
@@ -96,7 +97,8 @@ export function NodePage({ cluster, addr, cut: wantedCut }: NodeRoute) {
                 <a href={`${pathTo(node)}?cut=${index}`}>
                   {decidedAt === null ? index : clockTime(decidedAt, nowMs.value)}
                 </a>{" "}
-                {transition?.from} → {transition?.to}: {transition?.cause}
+                {transitionPrefix(transition?.from ?? "", transition?.to ?? "")} {transition?.to}:{" "}
+                {transition?.cause}
               </li>
             ))}
           </ul>

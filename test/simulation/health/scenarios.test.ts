@@ -404,6 +404,6 @@ function missedDeaths(simulation: Simulation): string[] {
   return simulation.services
     .filter((each) => each.mode !== "answers" && simulation.timeline.nowMs - each.changedAtMs > DETECTED_MS)
     .filter((each) => simulation.stateOf(each) === "healthy")
-    .filter((each) => !simulation.holdOf(each).includes("hear everybody"))
+    .filter((each) => !simulation.holdOf(each).includes("warming up"))
     .map((each) => `${each.node.addr} is ${each.mode}, not down: "${simulation.holdOf(each)}"`);
 }
