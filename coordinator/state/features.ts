@@ -9,7 +9,7 @@ import type { CommandResult, FeatureLevel, MemberRecord, StateView } from "./mod
  * say below from which level on that is put there. Programs of two levels then form one tier: nobody proposes what is
  * new before all of them know it. Raise the version in package.json with it: level N is version 1.0.0-alpha.N.
  */
-export const FEATURE_LEVEL: number = 15;
+export const FEATURE_LEVEL: number = 16;
 
 /** From which level on something may stand in the log. */
 export const SINCE = {
@@ -86,11 +86,11 @@ export const SINCE = {
   /** Incidents count healthy nodes as the status does. */
   healthyCounts: 15,
   /** The configuration may have a `notifications` section. Older coordinators would show its URLs, and drop it in a merge. */
-  sharedNotifications: 15,
+  sharedNotifications: 16,
   /** An open incident sends an update when a node fails that its last message did not cover. */
-  incidentUpdates: 15,
+  incidentUpdates: 16,
   /** Comments in nginx files are reworded. They are part of the generation, which all coordinators must agree on. */
-  rewordedComments: 15,
+  rewordedComments: 16,
 } as const;
 
 export type Feature = keyof typeof SINCE;

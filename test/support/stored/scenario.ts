@@ -37,7 +37,7 @@ export const QUERIES: Readonly<Record<string, number>> = {
  */
 export function clustersYaml(level: number, algorithm: string): string {
   const since = (first: number, text: string): string => (level >= first ? text : "");
-  return `${since(15, LEVEL_15_NOTIFICATIONS)}clusters:
+  return `${since(16, LEVEL_16_NOTIFICATIONS)}clusters:
   web:
     type: http
     nodes:
@@ -70,7 +70,7 @@ ${since(14, LEVEL_14_CLUSTER)}balancers:
 ${since(14, LEVEL_14_BALANCERS)}`;
 }
 
-const LEVEL_15_NOTIFICATIONS =
+const LEVEL_16_NOTIFICATIONS =
   "notifications: { late: { via: url, url_file: /absent, escalate_after: 1d } }\n";
 
 const LEVEL_14_CLUSTER = `    agents: "pool-*"
