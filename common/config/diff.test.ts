@@ -84,6 +84,7 @@ clusters:
     health_checks: [{type: http, max_body: ${size}, slow: ${timeout}}]
     triggers: [{name: old, on: nodes, do: {type: shell, commands: a, timeout: ${timeout}}}, ${more}]
 `);
+  const shell = { type: "shell", commands: ["a"], inherit_env: false, retries: 0 };
   const added = "{name: new, on: active, throttle: 5s, do: {type: webhook, url: 'https://h/hunter'}}";
 
   const changes = diffConfig(cluster("1MiB", "1s"), cluster("64KiB", "90s", added));
@@ -103,7 +104,32 @@ clusters:
           do: [{ type: "webhook", url: "(secret)", timeout: "15s", retries: 10 }],
         },
       ],
-      ["triggers.old.do[0].timeout", "1s", "1m30s"],
+      ["triggers.old.do", [{ ...shell, timeout: "1s" }], [{ ...shell, timeout: "1m30s" }]],
     ],
   );
+});
+
+test("setting or unsetting an option is a change, so that scripts which watch for removals keep working", () => {
+  const config = (cluster: string, trigger: string, balancer: string) =>
+    read(`
+clusters: {web: {type: http, ${cluster} triggers: [{name: t, on: nodes, ${trigger} do: {type: shell, commands: a}}]}}
+balancers: {lb: {type: haproxy, clusters: web, path: /a.cfg, reload: none, ${balancer}}}
+`);
+  const bare = config("", "", "");
+  const full = config(
+    "purge_unavailable: 1h,",
+    "throttle: 5s, env: {A: b},",
+    "options: [a], stats_socket: /s",
+  );
+  const plan = (changes) => changes.map(({ kind, path }) => `${kind} ${path}`);
+  const expected = (variable: string) => [
+    "change balancers.lb.options",
+    "change balancers.lb.stats_socket",
+    "change clusters.web.purge_unavailable",
+    `${variable} clusters.web.triggers.t.env.A`,
+    "change clusters.web.triggers.t.throttle",
+  ];
+
+  assert.deepEqual(plan(diffConfig(bare, full)), expected("add"));
+  assert.deepEqual(plan(diffConfig(full, bare)), expected("remove"));
 });

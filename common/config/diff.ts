@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 
 import { isObject } from "./arrange.js";
-import { toFileForm } from "./file-form.js";
-import type { JsonObject, JsonValue, ReplicatedConfig } from "./model.js";
+import { toCompleteForm, toFileForm } from "./file-form.js";
+import type { JsonValue, ReplicatedConfig } from "./model.js";
 import { formatPath } from "./problem.js";
 import type { PathSegment } from "./problem.js";
 import { describeWithoutSecrets } from "./secrets.js";
@@ -22,46 +22,46 @@ export type ConfigChange =
  */
 export function diffConfig(before: ReplicatedConfig, after: ReplicatedConfig): ConfigChange[] {
   const changes: ConfigChange[] = [];
-  compare(toFileForm(before), toFileForm(after), [], changes);
+  compare(sideOf(before), sideOf(after), [], changes);
   return changes;
 }
 
-function compare(
-  before: JsonValue | undefined,
-  after: JsonValue | undefined,
-  path: readonly PathSegment[],
-  changes: ConfigChange[],
-): void {
-  if (isObject(before) && isObject(after)) {
-    for (const key of [...new Set([...Object.keys(before), ...Object.keys(after)])].sort(byText)) {
-      compare(own(before, key), own(after, key), [...path, key], changes);
-    }
+/**
+ * One side of a comparison. `complete` decides the kind and the path, which scripts rely on: setting or unsetting an option
+ * is a change, not an addition or a removal. `shown` omits the options that are not set.
+ */
+type Side = { readonly complete: JsonValue | undefined; readonly shown: JsonValue | undefined };
+
+function sideOf(config: ReplicatedConfig): Side {
+  return { complete: toCompleteForm(config), shown: toFileForm(config) };
+}
+
+function compare(before: Side, after: Side, path: readonly PathSegment[], changes: ConfigChange[]): void {
+  if (isObject(before.complete) && isObject(after.complete)) {
+    const keys = new Set([...Object.keys(before.complete), ...Object.keys(after.complete)]);
+    for (const key of [...keys].sort(byText))
+      compare(below(before, key), below(after, key), [...path, key], changes);
     return;
   }
-  if (isMappingList(before) && isMappingList(after) && before.length === after.length) {
-    for (const [index, item] of before.entries()) compare(item, after[index], [...path, index], changes);
-    return;
-  }
-  if (isDeepStrictEqual(before, after)) return;
+  if (isDeepStrictEqual(before.shown, after.shown)) return;
   const place = formatPath(path);
-  const [was, is] = [
-    describeWithoutSecrets(before ?? null, path),
-    describeWithoutSecrets(after ?? null, path),
-  ];
-  if (before === undefined) changes.push({ kind: "add", path: place, before: null, after: is });
-  else if (after === undefined) changes.push({ kind: "remove", path: place, before: was, after: null });
+  const show = (side: Side): JsonValue => describeWithoutSecrets(side.shown ?? side.complete ?? null, path);
+  const [was, is] = [show(before), show(after)];
+  if (before.complete === undefined) changes.push({ kind: "add", path: place, before: null, after: is });
+  else if (after.complete === undefined)
+    changes.push({ kind: "remove", path: place, before: was, after: null });
   else {
     const shown = isDeepStrictEqual(was, is) ? "(changed, not shown)" : is;
     changes.push({ kind: "change", path: place, before: was, after: shown });
   }
 }
 
-function isMappingList(value: JsonValue | undefined): value is readonly JsonObject[] {
-  return Array.isArray(value) && value.every(isObject);
+function below({ complete, shown }: Side, key: string): Side {
+  return { complete: own(complete, key), shown: own(shown, key) };
 }
 
-function own(value: JsonObject, key: string): JsonValue | undefined {
-  return Object.hasOwn(value, key) ? value[key] : undefined;
+function own(value: JsonValue | undefined, key: string): JsonValue | undefined {
+  return isObject(value) && Object.hasOwn(value, key) ? value[key] : undefined;
 }
 
 /** By code unit, so that it is the same everywhere. */

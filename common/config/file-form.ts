@@ -27,14 +27,38 @@ type Mapping = Readonly<Record<string, unknown>>;
  * Defaults are filled in, and every load balancer is at the top level. Unlike in a file, nodes are keyed by address, and
  * health checks and triggers by name, so that their order does not matter.
  */
-export function toFileForm({ clusters, balancers, notifications = {} }: ReplicatedConfig): JsonObject {
+export function toFileForm(config: ReplicatedConfig): JsonObject {
+  return toJson(config, () => undefined);
+}
+
+/** As `toFileForm`, but a setting that is not set has its empty value instead of being omitted. */
+export function toCompleteForm(config: ReplicatedConfig): JsonObject {
+  return toJson(config, (empty) => empty);
+}
+
+/** A setting that is not in the file. The model has null, 0, or an empty text, list or mapping for it. */
+class Unset {
+  readonly empty: unknown;
+
+  constructor(empty: unknown) {
+    this.empty = empty;
+  }
+}
+
+function toJson(
+  { clusters, balancers, notifications = {} }: ReplicatedConfig,
+  replaceUnset: (empty: unknown) => unknown,
+): JsonObject {
   const form = {
     clusters: mapValues(clusters, (cluster) => clusterForm(cluster, Object.keys(notifications))),
     balancers: mapValues(balancers, balancerForm),
     notifications: mapValues(notifications, receiverForm),
   };
-  // Drops the keys whose value is undefined.
-  return JSON.parse(JSON.stringify(form)) as JsonObject;
+  // Also drops the keys whose value is undefined.
+  const text = JSON.stringify(form, (_key, value: unknown) =>
+    value instanceof Unset ? replaceUnset(value.empty) : value,
+  );
+  return JSON.parse(text) as JsonObject;
 }
 
 function clusterForm(cluster: ClusterConfig, receivers: readonly string[]): Mapping {
@@ -101,10 +125,10 @@ function checkForm(check: CheckConfig): Mapping {
 
 function triggerForm({ on, throttleMs, escalateAfterMs, env, runOn, actions }: TriggerConfig): Mapping {
   const onAgents = runOn?.kind === "agents" ? runOn : null;
-  const hasLabels = unlessEmpty(onAgents?.labels) !== undefined;
+  const hasLabels = Object.keys(onAgents?.labels ?? {}).length > 0;
   return {
     on,
-    throttle: throttleMs === 0 ? undefined : duration(throttleMs),
+    throttle: throttleMs === 0 ? new Unset("0s") : duration(throttleMs),
     escalate_after: duration(escalateAfterMs),
     env: unlessEmpty(env),
     run_on: hasLabels ? { agents: onAgents?.labels } : (runOn?.kind ?? "leader"),
@@ -168,7 +192,7 @@ function balancerForm(balancer: BalancerConfig): Mapping {
     global: unlessEmpty(balancer.globalOptions),
     defaults: unlessEmpty(balancer.defaultsOptions),
     options: unlessEmpty(balancer.backendOptions),
-    check: unlessEmpty(target?.check) ?? balancer.isCheckedByProxy,
+    check: target?.check || balancer.isCheckedByProxy,
     agent_check: balancer.agentCheckPort,
     template: unlessEmpty(balancer.template),
     may_be_empty: balancer.mayBeEmpty,
@@ -208,7 +232,7 @@ function reloadForm(reload: ReloadConfig): Mapping | "none" {
 
 function envoyForm({ admin, connectTimeoutMs, opTimeoutMs, dnsType, lbPolicy }: EnvoyConfig): Mapping {
   return {
-    admin: admin === null ? undefined : formatAddress({ kind: "tcp", ...admin }),
+    admin: admin === null ? new Unset(null) : formatAddress({ kind: "tcp", ...admin }),
     connect_timeout: duration(connectTimeoutMs),
     op_timeout: duration(opTimeoutMs),
     dns_type: dnsType,
@@ -216,14 +240,13 @@ function envoyForm({ admin, connectTimeoutMs, opTimeoutMs, dnsType, lbPolicy }: 
   };
 }
 
-function duration(durationMs: number | null | undefined): string | undefined {
-  return typeof durationMs === "number" ? formatDuration(durationMs) : undefined;
+function duration(durationMs: number | null | undefined): unknown {
+  return typeof durationMs === "number" ? formatDuration(durationMs) : unlessEmpty(durationMs);
 }
 
-/** The model has null, or an empty text, list or mapping, where the file has no key. */
-function unlessEmpty<Value extends string | object>(value: Value | null | undefined): Value | undefined {
+function unlessEmpty(value: string | object | null | undefined): unknown {
   const isEmpty = typeof value === "object" && Object.keys(value ?? {}).length === 0;
-  return value === null || value === "" || isEmpty ? undefined : value;
+  return value === "" || isEmpty ? new Unset(value) : value;
 }
 
 function mapValues<Value>(
