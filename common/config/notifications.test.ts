@@ -82,6 +82,12 @@ test("mistakes are reported with their place, and without the secret", () => {
       "clusters: {web: {type: http, notifications: {via: slack}}}",
       /^clusters.web.notifications: .* use triggers$/,
     ],
+    ["notifications:\n  chat: https://chat/hunter", /^notifications.chat: /],
+    ["notifications:\n  chat:\n    via: slack\n    webhook: https://chat/hunter", /^notifications.chat/],
+    [
+      "web:\n  type: http\n  triggers:\n  - do:\n      type: notify\n      via: slack\n      hook: https://chat/hunter",
+      /^web.triggers/,
+    ],
     [`notifications:\n- via: slack\n  ${url}`, /^notifications: expected receivers by name/],
     [`notifications:\n  via: slack\n  ${url}`, /^notifications.via: expected receivers by name/],
     [
@@ -149,5 +155,12 @@ test("reloading an edited file keeps receivers that were applied through the API
       theirs: base + section.replace("/url", "/b"),
     }),
     { kind: "conflict", places: ["notifications.chat.url_file"] },
+  );
+});
+
+test("a receiver named tls is masked like any other", () => {
+  assert.doesNotMatch(
+    maskSecrets("notifications: {tls: {via: slack, url: 'https://chat/hunter'}}", "key"),
+    /hunter/,
   );
 });

@@ -98,7 +98,9 @@ export function isSecret(path: readonly PathSegment[]): boolean {
   const action = path.findLastIndex((segment) =>
     ["do", "actions", "notifications"].includes(String(segment)),
   );
-  if (action >= 0 && path.slice(action).some((segment) => /\burl\b/.test(String(segment)))) return true;
+  // The URL may be under a wrong key, or under none. Callers can append the source line and the value to the path.
+  if (action >= 0 && path.slice(action).some((segment) => /\burl\b|https?:\/\//.test(String(segment))))
+    return true;
   // An environment, or an address with a name and a password in it.
   if (path.includes("env") || /:\/\/[^/\s:]*:[^/\s]*@/.test(String(path.at(-1)) + String(path.at(-2))))
     return true;

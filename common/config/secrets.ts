@@ -104,7 +104,7 @@ function secretsOf(text: string): readonly (Found & { readonly value: string | n
     const { value } = node;
     if (typeof value !== "string" && typeof value !== "number" && typeof value !== "boolean") return [];
     // A key for TLS is mostly named by its file.
-    const isPath = path.at(-2) === "tls" && !String(value).includes("-----BEGIN");
+    const isPath = path.at(-2) === "tls" && path.at(-1) === "key" && !String(value).includes("-----BEGIN");
     const isAtPlace = isSecretPlace(path) && !isPath && value !== "" && !HARMLESS.test(String(value));
     const isHidden = isAtPlace || SECRET_INSIDE.test(String(value));
     return isHidden && node.range != null ? [{ node, path, value }] : [];

@@ -218,17 +218,16 @@ export class YamlSource {
     const lineStart = this.#lines.lineStarts[Math.max(line, 1) - 1] ?? 0;
     const lineEnd = this.#text.slice(lineStart, lineStart + 10_000).search(/\r?\n|\r|$/) + lineStart;
     const sourceLine = this.#text.slice(lineStart, lineEnd);
-    const isHidden = isSecret([...path, sourceLine, details.suggestion ?? ""]);
+    const shown = details.value === undefined ? null : showValue(describeWithoutSecrets(details.value, path));
+    const url = /https?:\/\//.exec(shown ?? "")?.[0] ?? "";
+    const isHidden = isSecret([...path, url, sourceLine, details.suggestion ?? ""]);
     this.problems.push({
       file: this.#fileName,
       line: Math.max(line, 1),
       column: Math.max(col, 1),
       path: formatPath(path),
       message,
-      value:
-        details.value === undefined || isHidden
-          ? null
-          : showValue(describeWithoutSecrets(details.value, path)),
+      value: isHidden ? null : shown,
       allowed: details.allowed ?? [],
       suggestion: details.suggestion ?? null,
       sourceLine: isHidden || sourceLine.trim() === "" ? null : sourceLine,
