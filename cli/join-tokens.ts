@@ -2,6 +2,7 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import type { Option } from "commander";
 
+import { shellWord } from "../common/shell-word.js";
 import { durationOption } from "./options.js";
 import type { Session } from "./session.js";
 
@@ -40,7 +41,7 @@ export function joinCommand({ token, addresses }: JoinToken): string {
 
 /** A shell takes the brackets of IPv6 for a pattern of files, and zsh then runs nothing. */
 export function forShell(addresses: readonly string[]): string {
-  return addresses.map((address) => (address.startsWith("[") ? `'${address}'` : address)).join(" ");
+  return addresses.map(shellWord).join(" ");
 }
 
 /** For hosts that are to get an agent; `names` with `*` for any characters. */

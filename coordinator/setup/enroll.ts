@@ -28,8 +28,20 @@ const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
   "STOPPING",
 ]);
 
-/** After such an error, the coordinators may or may not have admitted this host. */
-export function isTransient(thrown: unknown): boolean {
+/** Coordinators return these before they commit anything. CONFLICT and DISK_FULL can also come after the commit. */
+const REFUSALS: ReadonlySet<ErrorCode> = new Set(["NOT_ADMITTED", "INVALID_ARGUMENT", "CONFIG_INVALID"]);
+
+/** The coordinators have certainly not admitted this host. After any other error, the token may be spent. */
+export class EnrollRefusal extends ClusterduckError {}
+
+/** @param attempt Counts from 0. An earlier attempt may have been committed although its response was lost. */
+export function classifyFailure(thrown: unknown, attempt: number): unknown {
+  if (attempt > 0 || !(thrown instanceof ClusterduckError) || !REFUSALS.has(thrown.code)) return thrown;
+  const { code, message, hint } = thrown;
+  return new EnrollRefusal(code, message, { cause: thrown, ...(hint === undefined ? {} : { hint }) });
+}
+
+function isTransient(thrown: unknown): boolean {
   return thrown instanceof ClusterduckError && TRANSIENT.has(thrown.code);
 }
 
@@ -102,7 +114,7 @@ export async function enroll(
       };
     } catch (thrown) {
       const waitMs = RETRY_AFTER_MS[attempt];
-      if (waitMs === undefined || !isTransient(thrown)) throw thrown;
+      if (waitMs === undefined || !isTransient(thrown)) throw classifyFailure(thrown, attempt);
       await clock.sleep(waitMs);
     } finally {
       client.close();

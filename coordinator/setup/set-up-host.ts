@@ -15,12 +15,13 @@ import { addressTowards } from "../../common/net/address-towards.js";
 import { localAddresses } from "../../common/net/host-identity.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { counted } from "../../common/plural.js";
+import { shellWord } from "../../common/shell-word.js";
 import { createAuthority } from "../../common/tls/issue.js";
 import { assertCoordinatorId } from "../members/identity.js";
 import { newTierFile, writeTierFile } from "../members/tier-file.js";
 import type { TierFile } from "../members/tier-file.js";
 import { writeCertificates } from "./certificates.js";
-import { enroll, findContact, isTransient } from "./enroll.js";
+import { EnrollRefusal, enroll, findContact } from "./enroll.js";
 import { HostChanges } from "./host-changes.js";
 import { configFileIn, configText, onlyAddress, planHost, publicAddress } from "./host-plan.js";
 import type { HostPlan, PlanOptions } from "./host-plan.js";
@@ -78,9 +79,7 @@ export async function initHost(flags: InitFlags, context: DaemonCommands): Promi
     const address = publicAddress(plan, "raft");
     for (const peer of peers) {
       const { token } = await control.createJoinToken({ id: peer, validMs: TOKEN_VALID_MS }, CALL);
-      io.out(
-        `duck-coordinator join ${address.startsWith("[") ? `'${address}'` : address} --token ${token}\n`,
-      );
+      io.out(`duck-coordinator join ${shellWord(address)} --token ${token}\n`);
     }
   });
 }
@@ -105,17 +104,15 @@ export async function joinHost(
       await changes.permit(tierFile, { mode: 0o600, service: "owns" });
     };
     await keep(file);
-    let isAdmitted = false;
     try {
       const raftAddress = publicAddress(plan, "raft");
       const { joined, issuer } = await enroll(contact, { token, file, raftAddress, clock: systemClock });
-      isAdmitted = true;
       await writeCertificates(plan, issuer, changes);
       await keep(joined);
       await changes.replace(plan.configFile, text, { mode: 0o640, service: "reads" });
     } catch (thrown) {
       // The token may be spent. It then works again only with the disk ID in tier.json, so that file stays.
-      if (isAdmitted || isTransient(thrown)) throw withHint(thrown, "Then run the same join command again");
+      if (!(thrown instanceof EnrollRefusal)) throw withHint(thrown, "Then run the same join command again");
       await (unfinished === null ? rm(tierFile) : keep(unfinished));
       throw thrown;
     }
@@ -200,9 +197,9 @@ async function bringUp(
   finish: (control: Control, voters: number) => Promise<void>,
 ): Promise<void> {
   const { io } = context;
-  const file = plan.isSystemWide ? "" : ` -c ${plan.configFile}`;
+  const file = plan.isSystemWide ? "" : ` -c ${shellWord(plan.configFile)}`;
   const start = usesSystemd(plan) ? "systemctl enable --now duck-coordinator" : `duck-coordinator -d${file}`;
-  const agent = `${duckctl(plan)} agents add -o name | duck-agent join ${publicAddress(plan, "grpc")} --token-file -${file}`;
+  const agent = `${duckctl(plan)} agents add -o name | duck-agent join ${shellWord(publicAddress(plan, "grpc"))} --token-file -${file}`;
   const steps = [
     `Start the coordinator: ${start}`,
     ...(flags.agent ? [`Add this host's agent: ${agent}`] : []),

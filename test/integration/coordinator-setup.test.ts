@@ -37,7 +37,7 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** A host with its own directory, ports and processes. */
 async function newHost(t: TestContext) {
   const parent = await temporaryFolder(t);
-  const dir = join(parent, "host");
+  const dir = join(parent, "a host");
   const [port = 0, raftPort = 0] = await freePorts(2);
   const powerOff = (): Promise<void> => endProcessesOf(markOf(parent));
   atEnd(t, powerOff);
@@ -228,7 +228,7 @@ test("init replaces the untouched sample, prints the remaining steps, and does n
 
   assert.match(
     err,
-    /Start the coordinator: duck-coordinator -d -c .*\n.*duck-agent join .*\n.*coordinators add ID/,
+    /Start the coordinator: duck-coordinator -d -c '.*a host.*'\n.*duck-agent join .*\n.*coordinators add ID/,
   );
   assert.match((await host.run("duck-coordinator", "validate", "-c", host.file)).out, /"c1", 0 clusters/);
   const before = filesIn(host.dir);

@@ -2,6 +2,7 @@ import { basename } from "node:path";
 import { isSea } from "node:sea";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
+import { shellWord } from "../../../common/shell-word.js";
 import type { RedisReadiness } from "./demo-readiness.js";
 import { REDIS_CLUSTER } from "./example.js";
 import type { Example } from "./example.js";
@@ -130,10 +131,6 @@ function restartCommand(program: string, { command }: ExampleService, ...redirec
   const here = `${process.cwd()}/`;
   const words = [program, ...command.slice(1).map((word) => word.replace(here, ""))];
   return [...words.map(shellWord), ...redirections, "&"].join(" ");
-}
-
-function shellWord(word: string): string {
-  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
 function table(rows: readonly Row[], prefix: string): readonly string[] {
