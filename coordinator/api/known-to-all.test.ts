@@ -40,7 +40,11 @@ test("shared notifications are refused while a coordinator is too old to keep th
 
   await assert.rejects(actionsKnownToAll({ clock, replica }, replicated), {
     code: "VERSION_UNSUPPORTED",
-    message: /top-level notifications section .* "c1"/,
+    message: /notifications key .* "c1"/,
+  });
+  const optOut = parseConfigText("clusters: {web: {type: http, notifications: false}}", "a.yaml", {});
+  await assert.rejects(actionsKnownToAll({ clock, replica }, optOut.replicated), {
+    code: "VERSION_UNSUPPORTED",
   });
 
   await tell(FEATURE_LEVEL);

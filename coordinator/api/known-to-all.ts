@@ -13,8 +13,8 @@ export async function actionsKnownToAll(
   context: Pick<ControlContext, "replica" | "clock">,
   { clusters, notifications }: ReplicatedConfig,
 ): Promise<void> {
-  if (notifications !== undefined)
-    await knownToAll(context, "sharedNotifications", "the top-level notifications section");
+  if (notifications !== undefined || Object.values(clusters).some((each) => each.notifications !== undefined))
+    await knownToAll(context, "sharedNotifications", "the notifications key");
   const triggers = Object.values(clusters).flatMap((cluster) => cluster.triggers);
   const types = new Set<string>(triggers.flatMap(({ actions }) => actions.map(({ type }) => type)));
   if (triggers.some(({ runOn }) => runOn !== undefined)) types.add("run_on");

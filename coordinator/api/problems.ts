@@ -256,7 +256,7 @@ function drainProblems({ replica }: ControlContext): Problem[] {
             severity: "warning",
             subject: `agent ${id}`,
             message: `Cannot drain the host: ${node} is still the primary: ${why}`,
-            hint: `duckctl agents undrain ${id} cancels the drain`,
+            hint: `To cancel the drain: duckctl agents undrain ${id}`,
             ...sinceOf(drain?.sinceMs ?? null),
           },
     ),

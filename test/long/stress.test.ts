@@ -54,7 +54,7 @@ test("configurations applied by several people beside nodes that come and go: no
   assert.deepEqual([...(await addrs())].sort(), kept.sort());
   assert.ok(conflicts.length > 0, "nobody was in anybody's way");
   for (const { message } of conflicts) {
-    assert.match(message, /^Cannot apply .*revision \d+.* (at revision|current one is) \d+$/);
+    assert.match(message, /^Cannot apply .*revision \d+.* (at revision|current revision is) \d+$/);
   }
 });
 

@@ -27,7 +27,7 @@ export function refuseStrangers(
     });
   server.setErrorHandler((thrown, { raw }, reply) => {
     const refusal = refusalOf(thrown);
-    if (STRANGE.has(refusal.status)) note("somebody", raw, messageOf(thrown));
+    if (STRANGE.has(refusal.status)) note("unknown client", raw, messageOf(thrown));
     return refuse(reply, refusal);
   });
   server.addHook("onRequest", async ({ raw }) => {
