@@ -38,3 +38,13 @@ test("a record from an older coordinator still names the new primary and the out
 
   assert.match(describeFailover(old), /^cache: promotion of a:1: done\n/);
 });
+
+test("an automatic failover has no requester, and its steps are timed in seconds", () => {
+  const steps = [{ at: { seconds: 107n, nanos: 335_000_000 }, text: "promoted" }];
+  const fields = { kind: "failover", by: "failover: auto", began: { seconds: 100n }, steps };
+
+  const text = describeFailover(create(FailoverSchema, { ...DONE, ...fields }));
+
+  assert.match(text, /Started automatically: 1970.*\+7\.3 s {2}promoted/s);
+  assert.doesNotMatch(text, /Requested by|AOF/);
+});

@@ -1,6 +1,7 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 
-import { formatBackup, formatLoss } from "../common/failover-text.js";
+import { formatBackup, formatLoss, formatOutage } from "../common/failover-text.js";
+import { ADOPTED, AUTOMATIC, FIRST_CHOICE } from "../common/model/failover.js";
 import type { Failover } from "../proto/gen/clusterduck/v1/control_pb.js";
 import { stateLabel } from "./output/paint.js";
 
@@ -12,11 +13,12 @@ export function describeFailover(failover: Failover): string {
     ...[began, steps[0]?.at].flatMap((at) => (at === undefined ? [] : timestampMs(at))),
     Date.now(),
   );
+  const isAutomatic = [AUTOMATIC, ADOPTED, FIRST_CHOICE].includes(by);
   const details = [
     ["Reason", reason],
     ["Note", note === reason ? "" : note],
-    ["Requested by", by.replace(/^api:/, "")],
-    ["Started", new Date(beganMs).toISOString()],
+    ["Requested by", isAutomatic ? "" : by.replace(/^api:/, "")],
+    [isAutomatic ? "Started automatically" : "Started", new Date(beganMs).toISOString()],
     ["Data loss", describeLoss(failover)],
     ...backups.map((each) => [
       "Backup",
@@ -25,7 +27,7 @@ export function describeFailover(failover: Failover): string {
   ].flatMap(([label, value]) => (value === "" ? [] : [`  ${label}: ${value}`]));
   const timeline = steps.map(({ at, text }) => {
     const sinceMs = at === undefined ? 0 : Math.max(0, Math.round(timestampMs(at) - beganMs));
-    return `  ${`+${sinceMs} ms`.padStart(10)}  ${text}`;
+    return `  ${`+${formatOutage(sinceMs)}`.padStart(10)}  ${text}`;
   });
   return [summaryOf(failover), ...details, ...timeline, ""].join("\n");
 }
@@ -39,6 +41,6 @@ function describeLoss({ kind, outcome, lostBytes }: Failover): string {
   if (lostBytes !== undefined) return formatLoss(Number(lostBytes));
   const isMeasurable = kind === "failover" && outcome === "done";
   return isMeasurable
-    ? "unknown; it can be measured only if the old primary returns with its replication offset, which an AOF does not keep"
+    ? "unknown; the old primary has not reported its last replication offset, which a restart can erase"
     : "";
 }

@@ -1,5 +1,6 @@
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 
+import { causeWords } from "../common/cause-words.js";
 import { roleWord } from "../common/role-word.js";
 import type { Node } from "../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "./io.js";
@@ -15,7 +16,7 @@ export function describeNode(node: Node, io: CliIo): string {
   const facts: readonly (readonly [string, string])[] = [
     ["Node", `${node.cluster}/${node.addr}`],
     ["State", `${paintState(stateWord(node.state), io)} for ${age(node.since, io)}`],
-    ["Cause", node.cause],
+    ["Cause", causeWords(node.cause)],
     ["Decision", node.cutIndex === 0n ? "none yet" : `index ${node.cutIndex}`],
     ["Role", roleWord(node) || "-"],
     ["Rotation", `${node.rotation} for ${age(node.rotationSince, io)}${reason}${until}`],

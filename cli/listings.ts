@@ -1,6 +1,7 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 
+import { causeWords } from "../common/cause-words.js";
 import { formatDuration } from "../common/duration.js";
 import { formatBytes, formatOutage } from "../common/failover-text.js";
 import { ABSTAIN_LEVEL } from "../common/model/assignment.js";
@@ -95,7 +96,7 @@ export const NODES: Listing<typeof NodeSchema> = {
     { header: "LATENCY", value: (node) => (node.latencyMs === 0 ? "-" : `${node.latencyMs.toFixed(1)}ms`) },
     {
       header: "CAUSE",
-      value: (node) => (stateWord(node.state) === "healthy" && node.rotationReason) || node.cause,
+      value: (node) => (stateWord(node.state) === "healthy" && node.rotationReason) || causeWords(node.cause),
     },
     {
       header: "DECISION",
@@ -138,7 +139,9 @@ export const CHECKS: Listing<typeof CheckStatusSchema> = {
     {
       header: "LATENCY",
       value: (check) => {
-        const passed = check.observers.filter((each) => each.latencyMs > 0).map((each) => each.latencyMs);
+        const passed = check.observers
+          .filter((each) => each.latencyMs > 0 && ["passed", "degraded"].includes(outcomeWord(each.outcome)))
+          .map((each) => each.latencyMs);
         return passed.length === 0 ? "-" : `${Math.min(...passed).toFixed(1)}ms`;
       },
     },

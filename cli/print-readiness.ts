@@ -19,6 +19,9 @@ export function printReadiness(io: CliIo, format: Format, report: CheckFailoverR
 
 function describeReadiness(report: CheckFailoverResponse, io: CliIo): string {
   const { cluster, mode, primary, wouldPromote, items } = report;
+  // A cluster of another type has this item and no other.
+  const [only] = items;
+  if (items.length === 1 && only?.check === "mode") return `${cluster}: ${only.message}.\n`;
   const count = (result: string): number => items.filter((item) => item.result === result).length;
   const verdict = report.isReady ? "ready" : "not ready";
   const warnings = counted(count("warning"), "warning");

@@ -30,8 +30,11 @@ export function parseDuration(value: string | number, limits: DurationLimits = A
   }
   const durationMs = Math.round(parsed);
   if (durationMs < 0) throw invalid(value, "is negative");
-  if (durationMs < limits.minMs)
-    throw invalid(value, `is too short: the minimum is ${formatDuration(limits.minMs)}`);
+  if (durationMs < limits.minMs) {
+    const unit =
+      durationMs > 0 && !Number.isNaN(Number(value)) ? " (a number without a unit is milliseconds)" : "";
+    throw invalid(value, `is too short: the minimum is ${formatDuration(limits.minMs)}${unit}`);
+  }
   if (durationMs > limits.maxMs)
     throw invalid(value, `is too long: the maximum is ${formatDuration(limits.maxMs)}`);
   return durationMs;

@@ -33,12 +33,14 @@ const ATTEMPTS: Readonly<Record<FailoverKind, string>> = {
   switchover: "switchover",
   resumed: "resuming writes on",
   adopted: "adoption of the primary",
-  initial: "choice of the initial primary",
+  initial: "setting up the initial primary",
 };
 
 /** `cache: failed over from A to B` */
 export function failoverTitle({ cluster, kind, outcome, from, to }: FailoverReport): string {
   const route = from === null ? `to ${to}` : `from ${from} to ${to}`;
+  if (kind === "initial" && outcome === "under way")
+    return `${cluster}: ${to} has been waiting to become the initial primary`;
   if (outcome !== "done") {
     const attempt = `${ATTEMPTS[kind]} ${kind === "failover" || kind === "switchover" ? route : to}`;
     return `${cluster}: ${attempt} ${outcome === "undone" ? "was aborted" : "has been in progress"}`;

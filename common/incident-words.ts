@@ -1,4 +1,5 @@
 /** The wording of an incident, shared by notifications, events, trigger variables and `duckctl incidents`. */
+import { causeWords } from "./cause-words.js";
 import type { Casualty, IncidentNews, LostNode } from "./model/incident.js";
 import { describeCounts } from "./node-counts.js";
 import { counted } from "./plural.js";
@@ -35,8 +36,11 @@ export function toldWords(news: IncidentNews, nowMs: number): IncidentWords {
       };
     case "acknowledged": {
       const until = acknowledged?.untilMs == null ? "" : ` until ${timeWords(acknowledged.untilMs, nowMs)}`;
-      const title = `${callerWords(acknowledged?.by ?? "")} acknowledged the incident in ${names}${until}`;
-      return { title, text: `${title}.` };
+      const caller = callerWords(acknowledged?.by ?? "");
+      return {
+        title: `${names}: acknowledged`,
+        text: `${caller} acknowledged the incident in ${names}${until}.`,
+      };
     }
     case "over": {
       // Not "healthy again": removing or setting aside the failed nodes also resolves an incident.
@@ -56,12 +60,7 @@ export function toldWords(news: IncidentNews, nowMs: number): IncidentWords {
 
 /** `http: timed out` of `http: timedOut`, and `http: refused` of `http: refused (connect ECONNREFUSED 10.0.0.1:80)`. */
 export function spokenCause(cause: string): string {
-  return cause
-    .replace(/ \((?:connect|read|write|getaddrinfo) E[A-Z_][^()]*\)$/, "")
-    .replace(
-      /^(\S+: [a-z]+)([A-Z])/,
-      (_, start: string, letter: string) => `${start} ${letter.toLowerCase()}`,
-    );
+  return causeWords(cause.replace(/ \((?:connect|read|write|getaddrinfo) E[A-Z_][^()]*\)$/, ""));
 }
 
 /** `alice` of `api:client "alice" at 10.0.0.7:50312` */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fieldWords } from "./log-words.js";
+import { fieldWords, logWords } from "./log-words.js";
 
 test("numbers in a log line for people are rounded, also in lists and objects", () => {
   assert.equal(
@@ -8,4 +8,9 @@ test("numbers in a log line for people are rounded, also in lists and objects", 
     "[1250; 12.3; -0.00457; 0; 123456789]",
   );
   assert.equal(fieldWords({ waited_ms: 0.1 + 0.2 }), "waited_ms=0.3");
+});
+
+test("a log line for people says decision, and has the feature level once", () => {
+  assert.equal(logWords('{"event":"cut.committed"}')?.event, "decision committed");
+  assert.deepEqual(logWords('{"feature_level":16,"level_":16}')?.fields, [["feature_level", 16]]);
 });

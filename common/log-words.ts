@@ -21,8 +21,12 @@ export function logWords(json: string): LogWords | null {
   return {
     time: String(time),
     level: typeof level === "string" ? level : "info",
-    event: (typeof event === "string" ? event : fieldWords(event)).replaceAll(/[._]/g, " "),
-    fields: Object.entries(line).filter(([key]) => !HEAD.has(key)),
+    event: (typeof event === "string" ? event : fieldWords(event))
+      .replaceAll(/[._]/g, " ")
+      .replace(/^cut\b/, "decision"),
+    fields: Object.entries(line).filter(
+      ([key]) => !HEAD.has(key) && !(key === "level_" && "feature_level" in line),
+    ),
   };
 }
 

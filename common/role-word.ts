@@ -7,3 +7,5 @@ export function roleWord({ role, roleNote }: { readonly role: string; readonly r
 export function routedWords(role: string): string {
   return `clients that request ${role === "primary" ? "the primary" : "a replica"} are routed to it`;
 }
+
+export const STANDBY_REPLICA = "Standby replica: receives only replica traffic";

@@ -55,6 +55,7 @@ export function addJoinCommand({ program, io, withFile, launch }: DaemonCommands
       const written = nameTier(text, file, joined);
       if (written !== text) await replaceFile(file, written, 0o644);
       io.out(`Agent "${agentId}" ${isKnown ? "has already joined" : "has joined"}\n`);
+      for (const { cluster, addr } of nodes) io.out(`Node ${cluster}/${addr} is declared in ${file}\n`);
       if (!flags.start) {
         io.err(`Start the agent: duck-agent -d -c ${file}\n`);
       } else if (isSystemdThere() && file === DEFAULT_CONFIG_PATH) {

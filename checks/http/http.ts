@@ -207,7 +207,7 @@ class HttpCheck implements Check {
       this.#options.certificate_expiry_days,
       this.#clock.wallMs(),
     );
-    const judgement = judgeAnswer(result, this.#expectation);
+    const judgement = judgeAnswer(result, this.#expectation, this.#target.path);
     const isOutvoted = judgement.outcome !== "failed" && fresh.kind === "failed";
     return observationOf(isOutvoted ? { ...fresh, outcome: "failed" } : judgement, {
       latencyMs,

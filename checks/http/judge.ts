@@ -71,22 +71,29 @@ function statusTest(rules: readonly StatusRule[]): (status: number) => boolean {
 }
 
 /** Judges an answer by status, then by body. A status that degrades makes the body irrelevant. */
-export function judgeAnswer(answer: Answer, expectation: Expectation): Judgement {
+export function judgeAnswer(answer: Answer, expectation: Expectation, path: string): Judgement {
   const { status, location } = answer.head;
   if (expectation.isDegraded(status)) {
     return { outcome: "degraded", reason: "badStatus", detail: `status ${status}` };
   }
   if (!expectation.isPassing(status)) {
-    const target = location === null ? "" : ` to ${brief(location)}`;
+    const target = location === null ? "" : ` to ${brief(withoutQuery(location))}`;
+    // A client error is often a typo in `url`.
+    const checked = status >= 400 && status < 500 ? ` for ${brief(withoutQuery(path))}` : "";
     return {
       outcome: "failed",
       reason: "badStatus",
-      detail: `status ${status}${target}, expected ${expectation.statusText}`,
+      detail: `status ${status}${checked}${target}, expected ${expectation.statusText}`,
     };
   }
   return expectation.body === null
     ? { outcome: "passed" }
     : judgeBody(answer, expectation.body, expectation.maxBodyBytes);
+}
+
+/** A query string may hold credentials. */
+function withoutQuery(url: string): string {
+  return url.replace(/\?.*/s, "");
 }
 
 function judgeBody(answer: Answer, expected: BodyExpectation, maxBodyBytes: number): Judgement {

@@ -30,7 +30,8 @@ export const COORDINATORS: Listing<typeof CoordinatorSchema> = {
     { header: "VERSION", value: (each) => each.version || "-" },
     {
       header: "LOG-INDEX",
-      value: (each) => (each.matchIndex === undefined ? "-" : String(each.matchIndex)),
+      // A new leader assumes 0 until the coordinator responds.
+      value: ({ matchIndex = 0n }) => (matchIndex === 0n ? "-" : String(matchIndex)),
     },
     {
       header: "LAST-SEEN",

@@ -1,3 +1,4 @@
+import { causeWords } from "../../common/cause-words.js";
 import { countNodes, describeCounts } from "../../common/node-counts.js";
 import { routedWords } from "../../common/role-word.js";
 import { ExplainClusterResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -68,7 +69,7 @@ function describe(
 
 function nodeLine(node: Node, io: CliIo): string {
   const role = node.role === "" ? "" : ` ${node.role}`;
-  const state = `${paintState(stateWord(node.state), io)}${role} (for ${age(node.since, io)}): ${node.cause}`;
+  const state = `${paintState(stateWord(node.state), io)}${role} (for ${age(node.since, io)}): ${causeWords(node.cause)}`;
   const words = [node.overlay, node.rotationReason].filter((word) => word !== "").join(", ");
   const routed = node.routedRole === "" ? "" : `; ${routedWords(node.routedRole)}`;
   return `${node.addr}  ${state}${words === "" ? "" : `; ${words}`}${routed}`;

@@ -1,10 +1,11 @@
 import type { Command } from "commander";
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 
+import { causeWords, reasonWords } from "../../common/cause-words.js";
 import { transitionPrefix } from "../../common/transition-text.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { routedWords } from "../../common/role-word.js";
+import { STANDBY_REPLICA, routedWords } from "../../common/role-word.js";
 import { ExplainResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainResponse, Failover, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Ballot, BallotEvidence, Cut } from "../../proto/gen/clusterduck/v1/model_pb.js";
@@ -94,7 +95,7 @@ function describe(answer: ExplainResponse, io: CliIo): string {
   const state = paintState(stateWord(node.state), io);
   const sections = [
     [
-      `${paint(NODES.name(node), "bold", io)} is ${state} (for ${age(node.since, io)}): ${node.cause}`,
+      `${paint(NODES.name(node), "bold", io)} is ${state} (for ${age(node.since, io)}): ${causeWords(node.cause)}`,
       `  ${rotationSentence(node, answer.lateProxies)}`,
       answer.hold === "" ? "" : `  State not changed: ${answer.hold}`,
     ],
@@ -133,6 +134,7 @@ export function rotationSentence(
   }: Pick<Node, "rotation" | "overlay" | "rotationReason" | "routedRole">,
   lateProxies: readonly string[],
 ): string {
+  if (routedRole === "replica") return STANDBY_REPLICA;
   const out =
     routedRole !== ""
       ? `Out of rotation, but ${routedWords(routedRole)}`
@@ -149,39 +151,47 @@ export function rotationSentence(
   return why === "" ? what : `${what}; ${why}`;
 }
 
-function evidenceLines(evidence: readonly BallotEvidence[], io: CliIo): readonly string[] {
+export function evidenceLines(evidence: readonly BallotEvidence[], io: CliIo): readonly string[] {
   if (evidence.length === 0) return ["  none: no observer has reported yet"];
   return evidence.map((each) => {
-    const count = `${each.consecutive} in a row (threshold ${each.threshold})`;
+    const word = outcomeWord(each.outcome);
+    // Inconclusive results do not count towards a threshold.
+    const count =
+      word === "inconclusive" ? "" : `, ${each.consecutive} in a row (threshold ${each.threshold})`;
     const notes = [
       each.isConclusive ? "conclusive" : "",
       each.isAbstaining ? "not counted" : "",
-      // The reason is an identifier, such as `timedOut`.
-      each.reason.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`),
+      reasonWords(each.reason),
       each.detail,
     ].filter((note) => note !== "");
-    const outcome = paintState(outcomeWord(each.outcome), io);
-    return `  ${each.observer}: ${each.check} ${outcome}, ${count}, ${formatMs(each.ageMs)} ago${notes.length === 0 ? "" : ` (${notes.join("; ")})`}`;
+    return `  ${observerWords(each.observer)}: ${each.check} ${paintState(word, io)}${count}, ${formatMs(each.ageMs)} ago${notes.length === 0 ? "" : ` (${notes.join("; ")})`}`;
   });
+}
+
+/** A coordinator's own probe is the observer `coordinator:ID`; any other observer is an agent. */
+function observerWords(observer: string): string {
+  return observer.startsWith("coordinator:") ? observer.replace(":", " ") : `agent ${observer}`;
 }
 
 function verdictLines(ballot: Ballot | undefined, io: CliIo): readonly string[] {
   return ballot === undefined
     ? []
-    : [`  verdict of ${ballot.voter}: ${paintState(stateWord(ballot.verdict), io)} (${ballot.rule})`];
+    : [
+        `  verdict of coordinator ${ballot.voter}: ${paintState(stateWord(ballot.verdict), io)} (${ballot.rule})`,
+      ];
 }
 
 function cutLines(cut: Cut, withBallots: boolean, io: CliIo): readonly string[] {
   return cut.transitions.flatMap((transition) => [
     `  decision ${cut.index} (term ${cut.term}, ${cut.decidedAt === undefined ? "" : timestampDate(cut.decidedAt).toISOString()}): ` +
-      `${transitionPrefix(stateWord(transition.from), stateWord(transition.to))} ${paintState(stateWord(transition.to), io)}, ${transition.cause}`,
+      `${transitionPrefix(stateWord(transition.from), stateWord(transition.to))} ${paintState(stateWord(transition.to), io)}, ${causeWords(transition.cause)}`,
     ...(withBallots ? transition.ballots.flatMap((ballot) => ballotLines(ballot, io)) : []),
   ]);
 }
 
 function ballotLines(ballot: Ballot, io: CliIo): readonly string[] {
   return [
-    `    vote of ${ballot.voter}: ${paintState(stateWord(ballot.verdict), io)} (${ballot.rule})`,
+    `    vote of coordinator ${ballot.voter}: ${paintState(stateWord(ballot.verdict), io)} (${ballot.rule})`,
     ...evidenceLines(ballot.evidence, io).map((line) => `    ${line}`),
   ];
 }

@@ -1,7 +1,10 @@
+import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { Option } from "commander";
 import type { Command } from "commander";
 
+import { formatDuration } from "../../common/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
+import { timeWords } from "../../common/time-words.js";
 import { NodeSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { removeWithConfirmation } from "../confirm-removal.js";
@@ -141,7 +144,11 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
           { node, intent, reason: options.reason ?? "", durationMs: options.for ?? 0 },
           session.call,
         );
-        printChanged(session, answer, answer.isUnchanged ? words.unchanged : words.done);
+        printChanged(
+          session,
+          answer,
+          `${answer.isUnchanged ? words.unchanged : words.done}${endWords(options, answer.node)}`,
+        );
         if (!takesAway) warnOfOverlay(session, answer.node);
       }),
     );
@@ -149,6 +156,14 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
 }
 
 type IntentOptions = { readonly reason?: string; readonly for?: number; readonly yes?: true };
+
+/** Repeats the duration with its unit, because a bare number is milliseconds. */
+function endWords({ for: durationMs = 0 }: IntentOptions, node: Node | undefined): string {
+  if (durationMs === 0) return "";
+  const nowMs = Date.now();
+  const endMs = node?.overlayUntil === undefined ? nowMs : timestampMs(node.overlayUntil);
+  return ` for ${formatDuration(durationMs)}, until ${timeWords(endMs, nowMs)}`;
+}
 
 /** `undrain` does not end a maintenance: whoever expects traffic now should know. */
 function warnOfOverlay(session: Session, node: Node | undefined): void {

@@ -57,10 +57,13 @@ export function defineWait(wait: Command, context: CommandContext): void {
     .alias("balancer")
     .argument("[balancer]")
     .description("wait until every proxy is in sync")
-    .action((name: string | undefined, _options, command: Command) =>
-      inSession(context, command, (session) =>
-        untilNone(session, context, async (call) => {
+    .option("--verbose", "print the load balancers once they are in sync")
+    .action((name: string | undefined, options: { verbose?: true }, command: Command) =>
+      inSession(context, command, async (session) => {
+        let names: readonly string[] = [];
+        const isMet = await untilNone(session, context, async (call) => {
           const { balancers } = await session.control.listBalancers({ name: name ?? "" }, call);
+          names = balancers.map((each) => each.name);
           return balancers.flatMap(({ name: balancer, proxies, warnings }) =>
             proxies.length === 0
               ? [`${balancer} has no proxy${warnings.length === 0 ? "" : ` (${warnings[0]})`}`]
@@ -71,8 +74,11 @@ export function defineWait(wait: Command, context: CommandContext): void {
                       `${balancer} at ${target} is ${state}${error && `: ${error}`}`,
                   ),
           );
-        }),
-      ),
+        });
+        if (!isMet || options.verbose !== true) return;
+        if (names.length === 0) session.io.err("No load balancers are configured\n");
+        for (const each of names) session.io.err(`load balancer ${each} is in sync\n`);
+      }),
     );
 }
 
@@ -83,12 +89,12 @@ async function notThereYet({ control, call }: Session, thrown: unknown): Promise
   return [thrown.message];
 }
 
-/** Asks until nothing is missing; when the time is up, tells what is. */
+/** Asks until nothing is missing; when the time is up, tells what is and returns false. */
 async function untilNone(
   session: Session,
   { exit }: CommandContext,
   missing: (call: Session["call"]) => Promise<readonly string[]>,
-): Promise<void> {
+): Promise<boolean> {
   const { call, io } = session;
   const deadlineMs = performance.now() + call.timeoutMs;
   for (;;) {
@@ -96,14 +102,14 @@ async function untilNone(
     const found = await missing({ ...call, timeoutMs: Math.max(ANSWER_MS, restMs) }).catch((thrown) =>
       notThereYet(session, thrown),
     );
-    if (found.length === 0) return;
+    if (found.length === 0) return true;
     if (performance.now() + LOOK_EVERY_MS >= deadlineMs) {
       const more = found.length > NAMED ? `; and ${found.length - NAMED} more` : "";
       io.err(
         `error: Timed out after ${formatDuration(call.timeoutMs)}: ${found.slice(0, NAMED).join("; ")}${more}\n`,
       );
       exit(EXIT.degraded);
-      return;
+      return false;
     }
     await delay(LOOK_EVERY_MS, undefined, { signal: call.signal });
   }

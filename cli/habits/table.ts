@@ -69,7 +69,7 @@ export const ALIASES: readonly (readonly [pattern: string, target: string])[] = 
   ["config view", "config show"],
   ["config get-contexts|current-context", "contexts list"],
   ["rollout history", "config history"],
-  ["rollout status", "wait balancers"],
+  ["rollout status", "wait balancers --verbose"],
   ["members", "coordinators list"],
   ["operator raft list-peers", "coordinators list"],
   ["catalog nodes", "agents list"],
@@ -87,7 +87,7 @@ const DRAIN_NODE = "A drained node receives no new traffic and keeps its open co
 const DRAIN_HOST = "Draining a host switches over its Redis primaries and drains all its nodes";
 const SWITCHOVER = "A manual failover (switchover) promotes the replica that you name";
 const IN_CONFIG = "Clusters, checks, triggers and load balancers are defined in the configuration";
-const ON_HOST = "Run this on the coordinator's host; duck-agent has the same command";
+const ON_HOST = "Run one of these commands on the host of the coordinator or agent";
 
 /**
  * Never run: duckctl prints the reason and the commands. These rows are tried before ALIASES.
@@ -150,7 +150,13 @@ export const ADVICE: readonly (readonly [pattern: string, reason: string, ...com
     "duckctl config revert REVISION",
   ],
   ["rollout? restart|reload NAME", "Load balancers can be reloaded", "duckctl balancers reload $NAME"],
-  ["reload|stop", ON_HOST, "duck-coordinator $VERB"],
+  ["reload|stop", ON_HOST, "duck-coordinator $VERB", "duck-agent $VERB"],
+  [
+    "get|list? notifications|notification ...",
+    "Notifications are listed as triggers",
+    "duckctl triggers list",
+  ],
+  ["nodes list|ls -n|--namespace NAME", "The cluster is an argument", "duckctl nodes list $NAME"],
   [
     "snapshot restore",
     "Restore offline, on the host of a stopped coordinator",

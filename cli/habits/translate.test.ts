@@ -59,7 +59,7 @@ const RUN: Readonly<Record<string, string>> = {
   "catalog services": "clusters list",
   "operator raft list-peers": "coordinators list",
   "rollout history": "config history",
-  "rollout status edge": "wait balancers edge",
+  "rollout status edge": "wait balancers --verbose edge",
   "SENTINEL ckquorum cache": "failovers check cache",
 };
 
@@ -85,6 +85,7 @@ const ADVISED: Readonly<Record<string, string>> = {
   "uncordon h1": "agents undrain h1",
   "maint -enable a:1": "nodes maintenance a:1",
   "maint -disable a:1": "nodes enable a:1",
+  "notifications list": "triggers list",
   "rollout undo edge": "balancers rollback edge",
   "rollout restart edge": "balancers reload edge",
   "logs web -f": "coordinators log; events --cluster web -f",
@@ -171,4 +172,12 @@ test("other mistakes keep their own error", async () => {
     assert.equal(code, 2, typed);
     assert.match(err, expected);
   }
+});
+
+test("a namespace flag and reload name the commands to run", async () => {
+  const { err: namespace } = await runDuckctl(["nodes", "list", "-n", "shop"]);
+  const { err: reload } = await runDuckctl(["reload"]);
+
+  assert.match(namespace, /try: duckctl nodes list shop\n$/);
+  assert.match(reload, /try: duck-coordinator reload\n {2}try: duck-agent reload\n$/);
 });

@@ -128,8 +128,9 @@ export function explainTls(error: ClusterduckError, address: string, tls: TlsSou
   const cert = nameOf(tls.config, "cert");
   if (error.code === "UNAUTHENTICATED" || error.code === "PERMISSION_DENIED") {
     // The coordinator speaks of the certificate that it was shown.
+    const what = error.code === "UNAUTHENTICATED" ? "rejected" : "does not allow this request with";
     return refused(
-      `${address} rejected the certificate ${cert}: ${error.message}`,
+      `${address} ${what} the certificate ${cert}: ${error.message}`,
       error,
       error.hint,
       error.code,

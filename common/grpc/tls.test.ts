@@ -188,7 +188,8 @@ test("each kind of wrong certificate of a caller is refused with what is wrong a
 
     assert.equal(error.code, code, error.message);
     assert.match(error.message, message);
-    assert.ok(error.message.includes(`rejected the certificate "${files.cert}"`), error.message);
+    const what = code === "UNAUTHENTICATED" ? "rejected" : "does not allow this request with";
+    assert.ok(error.message.includes(`${what} the certificate "${files.cert}"`), error.message);
     assert.match(error.hint ?? "", hint);
   }
   const told = events().map(({ event, certificate }) => `${String(event)} ${String(certificate)}`);

@@ -55,7 +55,7 @@ function decodeGuard({ others, peers }: NonNullable<AssignedNode["guard"]>): Gua
 }
 
 function decodeCheck(wire: AssignedCheck): CheckConfig {
-  const id = fromName(wire.id, "a check's id");
+  const id = fromName(wire.id, "a check's ID");
   return {
     id,
     type: fromName(wire.type, `the type of check "${id}"`) as CheckType,

@@ -17,7 +17,7 @@ export function decodePoolOrders({ index, servers }: WireOrders): PoolOrders {
   return {
     index: fromUint64(index, "the index of orders"),
     servers: servers.map(({ id, cluster, command, isSpare, isReplaced }) => ({
-      id: fromFileName(id, "a server's id"),
+      id: fromFileName(id, "a server's ID"),
       cluster: fromFileName(cluster, "a server's cluster"),
       command: fromName(command, "a server's command"),
       isSpare,
@@ -43,7 +43,7 @@ export function decodePoolWords(wire: WireWords | undefined): ReadonlyMap<string
   if (wire === undefined) return undefined;
   return new Map(
     wire.servers.map(({ id, addr, error }) => [
-      fromName(id, "a server's id"),
+      fromName(id, "a server's ID"),
       { addr: fromText(addr), error: fromText(error) },
     ]),
   );

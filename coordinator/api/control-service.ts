@@ -177,6 +177,6 @@ function sinceOf({ sinceId, sinceIndex }: WatchEventsRequest): EventPlace | null
   if (sinceId === "") return sinceIndex === 0n ? null : { index: Number(sinceIndex), ordinal: Infinity };
   const place = readPlace(sinceId);
   if (place !== null) return place;
-  const message = `Invalid since_id ${JSON.stringify(sinceId)}: expected an event id such as 4711.0`;
+  const message = `Invalid since_id ${JSON.stringify(sinceId)}: expected an event ID such as 4711.0`;
   throw new ClusterduckError("INVALID_ARGUMENT", message);
 }

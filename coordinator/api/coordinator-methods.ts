@@ -115,7 +115,7 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
 /** @throws ClusterduckError INVALID_ARGUMENT */
 function joinerOf({ id, agents }: CreateJoinTokenRequest): Joiner {
   if (agents === undefined) {
-    assertCoordinatorId(id, "coordinator id");
+    assertCoordinatorId(id, "coordinator ID");
     return { coordinatorId: id };
   }
   const { names, uses } = agents;

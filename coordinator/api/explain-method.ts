@@ -6,6 +6,9 @@ import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.j
 import { MAX_CUTS_PER_NODE } from "../state/bounds.js";
 import { previousPrimary } from "../state/failover-report.js";
 import type { NodeRecord, StateView } from "../state/model.js";
+import { allowedRemovals } from "../state/removal-budget.js";
+import { protectedNodes } from "../state/rotation.js";
+import { clusterNodes } from "../state/state.js";
 import { lateProxies } from "./consequences.js";
 import type { ControlContext } from "./context.js";
 import { readNodeRef, requireNode } from "./lookup.js";
@@ -94,6 +97,8 @@ function rulesOf(node: NodeRecord, state: StateView): string[] {
   const cluster = state.config.value.clusters[node.cluster];
   if (cluster === undefined) return [];
   const { policy, checks } = cluster;
+  const size = protectedNodes(clusterNodes(state, node.cluster)).length;
+  const removable = Math.min(size, allowedRemovals(size, policy.removalBudget));
   return [
     ...checks.map(
       (check) =>
@@ -101,7 +106,7 @@ function rulesOf(node: NodeRecord, state: StateView): string[] {
         `fails after ${counted(check.fall, "consecutive failure")}, recovers after ${counted(check.rise, "consecutive pass", "consecutive passes")}`,
     ),
     `Quorum of coordinators: ${policy.quorum}`,
-    `Removal budget: at most ${Math.round(policy.removalBudget * 100)} % of the nodes are taken out of rotation; confirmed failures do not count`,
+    `Removal budget: at most ${removable} of ${counted(size, "node")} (${Math.round(policy.removalBudget * 100)} %, at least 1) can be taken out of rotation; confirmed failures do not count`,
     `Panic mode: when more than ${Math.round(policy.panicThreshold * 100)} % of the nodes are unhealthy`,
     `Flap damping: ${policy.isDampingEnabled ? "on" : "off"}`,
   ];

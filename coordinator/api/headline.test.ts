@@ -68,7 +68,7 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
       ],
       lateProxies: [LATE],
     },
-    "2 of 3 nodes of sessions are healthy. No primary is available. 10.0.3.11:6379 has been down since 03:07:00 UTC. Both proxies have taken it out of rotation.",
+    "2 of 3 nodes of sessions are healthy. No primary is available. 10.0.3.11:6379 has been down since 03:07:00 UTC. Both proxies have taken it out of rotation. Also affected: web.",
   ],
   [
     "two Redis clusters, one without a primary",
@@ -83,12 +83,17 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
         { ...SESSIONS, healthy: 2, lost: 1, lacksPrimary: true },
       ],
     },
-    "No healthy nodes in web since 03:07:00 UTC.",
+    "No healthy nodes in web since 03:07:00 UTC. Also affected: sessions.",
+  ],
+  [
+    "a coordinator that the others reject",
+    { leaderless: { missing: [{ name: "c1" }, { name: "c2" }], rejecting: ["c1", "c2"], sinceMs: null } },
+    "No leader is elected. Connections between this coordinator and c1 and c2 are rejected. Load balancers keep their current configuration.",
   ],
   [
     "a proxy that is behind",
     { clusters: [{ ...WEB, healthy: 11, lost: 1 }], lateProxies: [LATE] },
-    "Load balancer out of sync since 03:08:00 UTC: edge-2. It may still send requests to 10.0.4.27:8080.",
+    "Load balancer edge-2 has been out of sync since 03:08:00 UTC. It may still send requests to 10.0.4.27:8080.",
   ],
   [
     "several proxies behind",
@@ -98,7 +103,7 @@ const situations: readonly (readonly [string, Partial<Situation>, string])[] = [
   [
     "a host that is behind with two balancers",
     { lateProxies: [{ ...LATE, sinceMs: LATE.sinceMs + 1_000, consequence: "" }, LATE] },
-    "Load balancer out of sync since 03:08:00 UTC: edge-2. It may still send requests to 10.0.4.27:8080.",
+    "Load balancer edge-2 has been out of sync since 03:08:00 UTC. It may still send requests to 10.0.4.27:8080.",
   ],
   [
     "several proxies on the coordinator's host behind",

@@ -15,6 +15,8 @@ export type Situation = {
   readonly leaderless: {
     /** Coordinators that take no part, this one included; empty: an election is in progress. */
     readonly missing: readonly Omit<Absent, "sinceMs">[];
+    /** Those of them that are reachable, but one side rejects the other: after a removal, for example. */
+    readonly rejecting?: readonly string[];
     /** Unix milliseconds; null: nobody has led since this coordinator began. */
     readonly sinceMs: number | null;
   } | null;
@@ -90,16 +92,20 @@ export function headlineOf(situation: Situation): string {
 
 function leaderlessWords({ leaderless, nowMs }: Situation): string | null {
   if (leaderless === null) return null;
-  const { missing, sinceMs } = leaderless;
+  const { missing, rejecting = [], sinceMs } = leaderless;
   const kept = "Load balancers keep their current configuration.";
   if (missing.length === 0) return `A leader election is in progress. ${kept}`;
   // The time is that of the leader's loss: a coordinator may have been unreachable long before.
   const what = sinceMs === null ? "No leader is elected" : `No leader since ${timeWords(sinceMs, nowMs)}`;
+  const rejected =
+    rejecting.length === 0
+      ? ""
+      : `Connections between this coordinator and ${joined(rejecting)} are rejected.`;
   const why = absenceWords(
-    missing,
+    missing.filter(({ name }) => !rejecting.includes(name)),
     (gone) => `${joined(gone.map(({ name }) => name))} ${gone.length === 1 ? "is" : "are"} unreachable`,
   );
-  return `${what}. ${why} ${kept}`;
+  return [`${what}.`, rejected, why, kept].filter((each) => each !== "").join(" ");
 }
 
 function minorityWords({ isMajorityAway, missing, nowMs }: Situation): string | null {
@@ -127,20 +133,27 @@ function outageWords(clusters: readonly ClusterStanding[], { nowMs }: Situation)
   const dead = clusters.filter(({ nodes, lost }) => lost === nodes);
   if (dead.length === 0) return null;
   const all = joined(dead.map(({ name }) => name));
-  if (dead.every(({ nodes }) => nodes === 0)) return `All nodes of ${all} are set aside.`;
+  const others = alsoAffected(clusters, dead);
+  if (dead.every(({ nodes }) => nodes === 0)) return `All nodes of ${all} are set aside.${others}`;
   // An outage begins with the loss of the last node. A cluster that was set aside as a whole has no such time.
   const gone = dead.flatMap(({ name, loss }) =>
     loss === null ? [] : [{ name, sinceMs: Math.max(...loss.nodes.map(({ sinceMs }) => sinceMs)) }],
   );
-  if (gone.length < dead.length) return `No healthy nodes in ${all}.`;
+  if (gone.length < dead.length) return `No healthy nodes in ${all}.${others}`;
   const { names, since, isAtOnce } = goneSince(gone, nowMs);
-  return isAtOnce ? `No healthy nodes in ${names} since ${since}.` : `No healthy nodes in ${names}.`;
+  return `No healthy nodes in ${names}${isAtOnce ? ` since ${since}` : ""}.${others}`;
+}
+
+/** The affected clusters that the headline has not named. */
+function alsoAffected(clusters: readonly ClusterStanding[], named: readonly ClusterStanding[]): string {
+  const others = clusters.filter((each) => (each.lost > 0 || each.lacksPrimary) && !named.includes(each));
+  return others.length === 0 ? "" : ` Also affected: ${joined(others.map(({ name }) => name))}.`;
 }
 
 function primaryWords(known: readonly ClusterStanding[], situation: Situation): string | null {
   const found = known.find(({ lacksPrimary }) => lacksPrimary);
   if (found === undefined) return null;
-  return `${describeCounts(found, found.name)}. No primary is available.${lostWords(found, situation)}`;
+  return `${describeCounts(found, found.name)}. No primary is available.${lostWords(found, situation)}${alsoAffected(known, [found])}`;
 }
 
 function lateWords({ lateProxies, nowMs }: Situation): string | null {
@@ -154,7 +167,7 @@ function lateWords({ lateProxies, nowMs }: Situation): string | null {
   if (first === undefined) return null;
   if (byName.size > 1) return `Load balancers out of sync: ${joined([...byName.keys()])}.`;
   const { name, sinceMs, consequence } = first;
-  return `Load balancer out of sync since ${timeWords(sinceMs, nowMs)}: ${name}.${sentence(consequence)}`;
+  return `Load balancer ${name} has been out of sync since ${timeWords(sinceMs, nowMs)}.${sentence(consequence)}`;
 }
 
 function lossWords(known: readonly ClusterStanding[], situation: Situation): string | null {
@@ -163,8 +176,7 @@ function lossWords(known: readonly ClusterStanding[], situation: Situation): str
     .filter(({ lost }) => lost > 0)
     .sort((left, right) => share(right) - share(left));
   if (worst === undefined) return null;
-  const others = more.length === 0 ? "" : ` Also affected: ${joined(more.map(({ name }) => name))}.`;
-  return `${describeCounts(worst, worst.name)}.${lostWords(worst, situation)}${others}`;
+  return `${describeCounts(worst, worst.name)}.${lostWords(worst, situation)}${alsoAffected(more, [])}`;
 }
 
 /** Who is missed, since when, and what was done about it. */

@@ -82,13 +82,13 @@ function requireAgent({ replica }: ControlContext, name: string): AgentRecord {
   if (agent === undefined)
     throw new ClusterduckError(
       "NOT_FOUND",
-      `No agent has the id or host ${JSON.stringify(name)}; known agents: ${listed([...agents.keys()].sort())}`,
+      `No agent has the ID or host ${JSON.stringify(name)}; known agents: ${listed([...agents.keys()].sort())}`,
       { hint: "duckctl agents list" },
     );
   if (more.length === 0) return agent;
   const ids = [agent, ...more].flatMap((each) => each?.id ?? []);
   throw new ClusterduckError("INVALID_ARGUMENT", `Several agents run on ${name}: ${listed(ids)}`, {
-    hint: "Run the command once for each agent id",
+    hint: "Run the command once for each agent ID",
   });
 }
 

@@ -1,3 +1,4 @@
+import { nearest } from "../../common/config/suggest.js";
 import type { ClusterConfig } from "../../common/config/model.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { canonicalAddress, nodeAddress } from "../../common/model/address.js";
@@ -15,7 +16,7 @@ export function requireCluster(state: StateView, name: string): ClusterConfig {
   if (cluster !== undefined) return cluster;
   throw new ClusterduckError(
     "NOT_FOUND",
-    `No cluster ${JSON.stringify(name)}: ${listNames(Object.keys(clusters), "the configuration has no clusters", "the clusters are")}`,
+    `No cluster ${JSON.stringify(name)}: ${alternatives(name, Object.keys(clusters), "cluster")}`,
     { hint: "duckctl clusters list" },
   );
 }
@@ -80,7 +81,7 @@ export function requireTrigger(state: StateView, cluster: string, trigger: strin
   const where = cluster === "" ? "" : ` in cluster "${cluster}"`;
   throw new ClusterduckError(
     "NOT_FOUND",
-    `No trigger ${JSON.stringify(trigger)}${where}: ${listNames([...new Set(configured)], "no triggers are configured", "the triggers are")}`,
+    `No trigger ${JSON.stringify(trigger)}${where}: ${alternatives(trigger, [...new Set(configured)], "trigger")}`,
     { hint: `duckctl triggers list${cluster === "" ? "" : ` ${cluster}`}` },
   );
 }
@@ -91,13 +92,24 @@ export function requireBalancer(state: StateView, name: string): void {
   if (Object.hasOwn(balancers, name)) return;
   throw new ClusterduckError(
     "NOT_FOUND",
-    `No load balancer ${JSON.stringify(name)}: ${listNames(Object.keys(balancers), "the configuration has no load balancers", "the load balancers are")}`,
+    `No load balancer ${JSON.stringify(name)}: ${alternatives(name, Object.keys(balancers), "load balancer")}`,
     { hint: "duckctl balancers list" },
   );
 }
 
 function compareText(left: string, right: string): number {
   return left < right ? -1 : left > right ? 1 : 0;
+}
+
+function alternatives(wanted: string, names: readonly string[], noun: string): string {
+  const meant = nearest(wanted, names);
+  if (meant !== null) return `did you mean ${JSON.stringify(meant)}?`;
+  const some = names.length === 1 ? `the only ${noun} is` : `the ${noun}s are`;
+  return listNames(
+    names,
+    noun === "trigger" ? "no triggers are configured" : `the configuration has no ${noun}s`,
+    some,
+  );
 }
 
 function listNames(names: readonly string[], none: string, some: string): string {

@@ -1,5 +1,6 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
+import { causeWords } from "../../common/cause-words.js";
 import type { ClusterConfig } from "../../common/config/model.js";
 import { counted } from "../../common/plural.js";
 import type { NodeRecord } from "../state/model.js";
@@ -170,7 +171,7 @@ function stateProblems(nodes: readonly NodeRecord[], context: ControlContext): P
 
 /** Whom nobody can judge, observers say why: a password that is refused is for a person to mend. */
 function causeOf(node: NodeRecord, { knowledge }: ControlContext): { text: string; isRefused: boolean } {
-  if (node.state !== "unknown") return { text: node.cause, isRefused: false };
+  if (node.state !== "unknown") return { text: causeWords(node.cause), isRefused: false };
   const evidence = knowledge.evidenceOf(node).find(({ outcome }) => outcome === "inconclusive");
   if (evidence === undefined) return { text: seenCause(node, { knowledge }), isRefused: false };
   const { check, detail, reason } = evidence;

@@ -16,7 +16,7 @@ export function askerOf(
   if (REQUEST_ID.test(requestId)) return { by: `api:${caller}`, requestId };
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
-    `Invalid request id ${JSON.stringify(requestId.slice(0, 200))}: expected up to 64 letters, digits, - or _, such as a ULID`,
+    `Invalid request ID ${JSON.stringify(requestId.slice(0, 200))}: expected up to 64 letters, digits, - or _, such as a ULID`,
   );
 }
 

@@ -45,7 +45,7 @@ test("a replica that is not in sync tells what it lacks", () => {
   assert.equal(wordsOf(REPLICA, lagging), "2.1 MB behind");
   const lost = { ...REPLICA, link: "connect" };
   assert.equal(wordsOf({ ...lost, lag_seconds: "75" }), "disconnected from 10.0.0.1:1 for 1 min 15 s");
-  assert.equal(wordsOf(lost), "never in sync with 10.0.0.1:1");
+  assert.equal(wordsOf(lost), "waiting for the first sync from 10.0.0.1:1");
   assert.equal(wordsOf({ ...lost, link: "sync" }), "in a full sync from 10.0.0.1:1");
 });
 

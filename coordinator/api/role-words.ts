@@ -84,7 +84,7 @@ function withoutLink(facts: Facts, from: string): string {
   const seconds = Number(facts["lag_seconds"]);
   return Number.isFinite(seconds)
     ? `disconnected from ${from} for ${spanWords(seconds * 1_000)}`
-    : `never in sync with ${from}`;
+    : `waiting for the first sync from ${from}`;
 }
 
 /** The primary has both numbers from one moment; the replica knows only what it has received and not applied. */

@@ -4,7 +4,7 @@ import type { LedgerLine } from "../deliver/ledger.js";
 import type { NodeRecord } from "../state/model.js";
 import { heldStateOf, isJudged, clusterNodes, nodeCounts } from "../state/state.js";
 import { wholeSecond } from "../../common/time-words.js";
-import { consequenceOfLag, proxyName, trafficWords } from "./consequences.js";
+import { consequenceOfLag, trafficWords } from "./consequences.js";
 import { isMajorityAway } from "../members/tier-health.js";
 import type { MemberHealth } from "../members/tier-health.js";
 import type { ControlContext, Problem } from "./context.js";
@@ -21,12 +21,15 @@ export function situationOf(context: ControlContext, problems: readonly Problem[
   const { config, events } = replica.state;
   const members = tier.members();
   const missing = missingOf(members, nowMs);
+  const rejecting = members
+    .filter(({ state, problem }) => state === "missing" && problem !== undefined)
+    .map(({ id }) => id);
   const lastChange = events.findLast(({ type }) => CHANGES.has(type)) ?? events[0];
   return {
     nowMs,
     leaderless:
       log.leadership().leaderId === null
-        ? { missing: [...ownTrouble(members), ...missing], sinceMs: tier.knownAtMs() }
+        ? { missing: [...ownTrouble(members), ...missing], rejecting, sinceMs: tier.knownAtMs() }
         : null,
     missing,
     isMajorityAway: missing.length > 0 && isMajorityAway(members) && log.status().storeSilentMs !== undefined,
@@ -36,7 +39,7 @@ export function situationOf(context: ControlContext, problems: readonly Problem[
     }),
     lateProxies: balancers.balancers().flatMap(({ name, proxies }) =>
       proxies.filter(isLate).map((line) => ({
-        name: proxyName(name, line.target),
+        name: balancerAt(name, line.target),
         sinceMs: wholeSecond(nowMs - line.lagMs),
         consequence: consequenceOfLag(name, line, context),
       })),
@@ -44,6 +47,11 @@ export function situationOf(context: ControlContext, problems: readonly Problem[
     subjects: [...new Set(problems.map(({ subject = "" }) => subject))],
     changedAtMs: lastChange?.atMs ?? null,
   };
+}
+
+/** `edge`, or `edge on web-1` */
+function balancerAt(balancer: string, target: string): string {
+  return target === "local" ? balancer : `${balancer} on ${target.replace(/^local@/, "")}`;
 }
 
 /** One that nobody hears from may have all that it should: that needs a look, and is not behind. */

@@ -57,9 +57,9 @@ export function tierControl(options: TierControlOptions): TierControl {
     if (log.status().storeSilentMs !== undefined) throw addsItself(id);
     const known = replica.state.members.get(id);
     if (known === undefined) return;
-    const what = known.removedAtMs === null ? "is already a member" : "was removed, and ids cannot be reused";
+    const what = known.removedAtMs === null ? "is already a member" : "was removed, and IDs cannot be reused";
     throw new ClusterduckError("CONFLICT", `Cannot add coordinator "${id}": it ${what}`, {
-      hint: "Give the new coordinator another id",
+      hint: "Give the new coordinator another ID",
     });
   };
 

@@ -1,4 +1,5 @@
 /** What one coordinator believes of one check of one node: the rules of the decision model, in order. */
+import { causeWords } from "../../common/cause-words.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import { counted } from "../../common/plural.js";
 import { isAnswering, isCounted } from "./evidence.js";
@@ -84,13 +85,7 @@ function withoutWord(scene: Scene): CheckVerdict {
   const [first] = inconclusive;
   const isLocalMute = inconclusive.some((each) => each.role === "local") || !scene.around.isLocalExpected;
   if (first !== undefined && isLocalMute && !scene.isOwnPossible) {
-    return verdict(
-      scene,
-      "mute",
-      `the check is inconclusive for every observer: ${complaintText(first)}`,
-      first,
-      false,
-    );
+    return verdict(scene, "mute", whyInconclusive(first), first, false);
   }
   const [last] = [...scene.evidence].sort((a, b) => a.ageMs - b.ageMs);
   const who = last?.role === "own" ? "the coordinator probe" : `agent ${last?.observer}`;
@@ -98,12 +93,19 @@ function withoutWord(scene: Scene): CheckVerdict {
   return verdict(scene, "silent", rule, first ?? null, true);
 }
 
+function whyInconclusive(evidence: Evidence): string {
+  const { observation } = evidence.memory.report;
+  return observation.outcome === "inconclusive" && observation.reason === "auth"
+    ? `the server rejected the credentials of the check (${observation.detail}); correct \`password\` or the user's permissions`
+    : `the check is inconclusive for every observer: ${causeWords(complaintText(evidence))}`;
+}
+
 /** Why an observer's last word does not count. */
 function whyNot(last: Evidence): string {
   const word = `last result: ${progress(last)}`;
   switch (last.standing) {
     case "inconclusive":
-      return `has an inconclusive result: ${complaintText(last)}`;
+      return `has an inconclusive result: ${causeWords(complaintText(last))}`;
     case "abstaining":
       return "gets no response, but may be isolated itself";
     case "disconnected":
@@ -255,15 +257,15 @@ function complaint(evidence: Evidence): Evidence | null {
   return evidence.standing === "degraded" ? evidence : null;
 }
 
-/** "failed 3 of 3", "passed 1 of 2". */
+/** "failed 3 times in a row", "failed once; down after 3 failures". */
 export function progress(evidence: Evidence): string {
   const { outcome } = evidence.memory.report.observation;
   const needed = outcome === "passed" ? evidence.check.rise : evidence.check.fall;
   const row = outcome === "failed" ? evidence.memory.report.consecutive : evidence.memory.sameOutcome;
-  const isEnough = row >= needed;
-  return isEnough
-    ? `${outcome} ${row === 1 ? "once" : `${row} times in a row`}`
-    : `${outcome} ${row} of the required ${needed} times`;
+  const sofar = `${outcome} ${row === 1 ? "once" : `${row} times in a row`}`;
+  if (row >= needed || outcome === "inconclusive") return sofar;
+  if (outcome === "failed") return `${sofar}; down after ${needed} failures`;
+  return `${sofar}; ${outcome === "passed" ? `healthy after ${needed} passes` : `degraded after ${needed} such results`}`;
 }
 
 /** What an observer complains of: "basic: refused (connect ECONNREFUSED)". */

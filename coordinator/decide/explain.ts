@@ -40,7 +40,7 @@ export function holdWords({ record, verdict, tally, hold }: NodeJudgement): stri
     const end = isUnknown
       ? ""
       : `; ${hold ?? `the node becomes unknown after ${SILENCE_MS / 1_000} s without results`}`;
-    return `${tally.words}: ${verdict.rule}${end}`;
+    return `${verdict.isInconclusive === true ? "" : `${tally.words}: `}${verdict.rule}${end}`;
   }
   return verdict.state === "unknown" ? verdict.rule : tally.words;
 }

@@ -1,6 +1,8 @@
 /** The decision model's "what must hold, case by case", and the rules around them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { NodeJudgement } from "./decider.js";
+import { holdWords } from "./explain.js";
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
@@ -326,7 +328,7 @@ test("a rule never says that nobody has looked at what has answered", () => {
     judged([{ role: "local", sees: PASSED, ...word }], { isLocalExpected: false }).rule;
 
   assert.equal(judged([]).rule, "not checked yet");
-  assert.equal(rule({ times: 1 }), "agent local: passed 1 of the required 2 times");
+  assert.equal(rule({ times: 1 }), "agent local: passed once; healthy after 2 passes");
   assert.equal(rule({ isAway: true }), "agent local is disconnected; last result: passed 3 times in a row");
   assert.equal(
     rule({ ageMs: 60_000 }),
@@ -369,4 +371,18 @@ test("a server that stays busy beyond the busy timeout is down, with or without 
     report: { observation: BUSY },
   } as const;
   assert.equal(judged([afterOtherTrouble]).state, "degraded");
+});
+
+test("rejected credentials are named, and not reported as missing results", () => {
+  const sees = { outcome: "inconclusive", reason: "auth", detail: "WRONGPASS", latencyMs: 1 } as const;
+  const verdict = judged([
+    { role: "local", sees },
+    { role: "own", sees },
+  ]);
+  const judgement = { record: { state: "unknown" }, verdict, tally: { kind: "silent", words: "TOO FEW" } };
+
+  assert.match(
+    holdWords(judgement as NodeJudgement),
+    /^the server rejected the credentials of the check \(WRONGPASS\); correct `password`/,
+  );
 });

@@ -21,6 +21,8 @@ export type Verdict = {
   /** Somebody accuses and it is not decided yet: others may follow within moments. */
   readonly isAccused: boolean;
   readonly isProbeWanted: boolean;
+  /** Results arrive, but every check is inconclusive for every observer. */
+  readonly isInconclusive?: boolean;
 };
 
 export type NodeSurroundings = {
@@ -71,6 +73,7 @@ export function judge(evidence: readonly Evidence[], around: NodeSurroundings): 
     isInformed,
     isAccused: evidence.some((each) => each.standing === "faltering" || each.standing === "failing"),
     isProbeWanted: verdicts.some((each) => each.isProbeWanted),
+    isInconclusive: worst.state === "mute",
   };
 }
 

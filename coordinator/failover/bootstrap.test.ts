@@ -95,3 +95,13 @@ for (const [why, nodes, problem] of OPEN) {
     assert.match(choice.problem.message, problem);
   });
 }
+
+test("a rejected login is named as the reason that no primary is chosen", () => {
+  const failure = { kind: "rejected", message: "WRONGPASS invalid username-password pair" } as const;
+
+  const choice = firstPrimary([aServer("a", null, { failure }), aServer("b", null, { failure })]);
+
+  assert.ok(choice.kind === "undecided");
+  assert.match(choice.problem.message, /because a, b rejected the login \(WRONGPASS/);
+  assert.match(choice.problem.hint ?? "", /^Correct `password`/);
+});

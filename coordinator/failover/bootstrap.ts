@@ -86,7 +86,16 @@ function disputed(owners: readonly LiveServer[]): FirstPrimary {
   );
 }
 
+/** Redis replies to a wrong or missing password. */
+const LOGIN_REJECTED = /WRONGPASS|NOAUTH|invalid password|invalid username-password/i;
+
 function awaiting(absent: readonly ServerView[]): FirstPrimary {
+  const rejecting = absent.filter(({ failure }) => LOGIN_REJECTED.test(failure?.message ?? ""));
+  if (rejecting.length > 0)
+    return undecided(
+      `No primary is chosen yet, because ${rejecting.map(({ addr }) => addr).join(", ")} rejected the login (${rejecting[0]?.failure?.message})`,
+      "Correct `password` in the cluster's configuration: duckctl config edit",
+    );
   const named = absent.map(
     ({ addr, failure }) => `${addr} (${failure?.message ?? "it is loading its data"})`,
   );

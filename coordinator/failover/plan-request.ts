@@ -1,4 +1,5 @@
 /** What to do about an operator's request. The operator may choose a replica that automatic failover would not. */
+import { causeWords } from "../../common/cause-words.js";
 import { counted } from "../../common/plural.js";
 import { canHoldLease, rank, wasPromotedByUs } from "./candidates.js";
 import { compareData } from "./lineage.js";
@@ -133,7 +134,7 @@ function workingPrimaries(view: ClusterView): readonly LiveServer[] {
 function reasonFor({ primary, servers }: ClusterView): string {
   const node = (primary ?? servers.find((server) => server.node.role === "primary"))?.node;
   const isTroubled = node?.state === "down" || node?.state === "degraded";
-  return isTroubled ? `${node.addr} is ${node.state}: ${node.cause}` : "requested by an operator";
+  return isTroubled ? `${node.addr} is ${node.state}: ${causeWords(node.cause)}` : "requested by an operator";
 }
 
 function unreachableHint({ name, servers }: ClusterView): string {

@@ -1,4 +1,5 @@
 /** Whether the committed primary works, is only slow, or has to be replaced. */
+import { causeWords } from "../../common/cause-words.js";
 import { formatDuration } from "../../common/duration.js";
 import { LEASE_MS } from "../../common/model/lease.js";
 import type { ServerStatus } from "../../redis/status.js";
@@ -40,7 +41,8 @@ export type Diagnosis =
 export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
   const { policy, nowMs } = view;
   const { addr, agent, failure, node, respondedMs } = primary;
-  if (hasExited(view, primary)) return { kind: "failed", reason: `${addr} is down: ${node.cause}` };
+  if (hasExited(view, primary))
+    return { kind: "failed", reason: `${addr} is down: ${causeWords(node.cause)}` };
   const after = (patienceMs: number, sinceMs: number, what: string): Diagnosis =>
     nowMs - sinceMs >= patienceMs
       ? { kind: "failed", reason: `${addr} ${what} for ${formatDuration(patienceMs)}` }

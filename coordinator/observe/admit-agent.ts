@@ -186,11 +186,11 @@ export function assertMayConnect(
   const where = isSameHost ? "another process on the same host" : `host "${known.hello.host}"`;
   throw new ClusterduckError(
     "CONFLICT",
-    `Agent id "${hello.id}" is in use by ${where} (boot ${known.hello.bootId})`,
+    `Agent ID "${hello.id}" is in use by ${where} (boot ${known.hello.bootId})`,
     {
       hint: isSameHost
         ? "Stop one of the two agents"
-        : "Give each agent a unique id (agent: id: …) in its configuration file",
+        : "Give each agent a unique ID (agent: id: …) in its configuration file",
     },
   );
 }
@@ -206,7 +206,7 @@ export function assertSameCluster(
   if (hello.clusterId === "" || hello.clusterId === own.clusterId) return;
   throw new ClusterduckError(
     "CONFLICT",
-    `Coordinator "${own.id}" and agent "${hello.id}" belong to different installations (cluster ids "${own.clusterId}" and ${JSON.stringify(hello.clusterId)})`,
+    `Coordinator "${own.id}" and agent "${hello.id}" belong to different installations (cluster IDs "${own.clusterId}" and ${JSON.stringify(hello.clusterId)})`,
     { hint: "To move the agent to these coordinators, stop it, remove its state_dir and start it again" },
   );
 }
@@ -219,7 +219,7 @@ export function assertOwnName(hello: Pick<AgentHello, "id">, identity: TlsIdenti
   if (identity === null || identity.name === hello.id) return;
   throw new ClusterduckError(
     "PERMISSION_DENIED",
-    `the certificate is for ${describeIdentity(identity)}, but the agent's id is "${hello.id}"`,
+    `the certificate is for ${describeIdentity(identity)}, but the agent's ID is "${hello.id}"`,
     {
       hint: `Issue a new certificate with ${issueCommand("agent", hello.id)}, or set agent.id to ${identity.name}`,
     },

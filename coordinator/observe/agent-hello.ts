@@ -48,7 +48,7 @@ const TEXT_MAX_CHARS = 512;
 export function decodeHello(wire: Hello): AgentHello {
   if (!AGENT_ID.test(wire.agentId)) {
     throw invalid(
-      `the agent's id is ${JSON.stringify(wire.agentId.slice(0, 200))}, expected 1 to 128 letters, digits or any of . _ : @ -`,
+      `the agent's ID is ${JSON.stringify(wire.agentId.slice(0, 200))}, expected 1 to 128 letters, digits or any of . _ : @ -`,
     );
   }
   limit(wire.nodes.length, NODES_MAX, "nodes");
@@ -73,7 +73,7 @@ export function decodeHello(wire: Hello): AgentHello {
   }
   return {
     id: wire.agentId,
-    bootId: fromName(wire.bootId, "the agent's boot id"),
+    bootId: fromName(wire.bootId, "the agent's boot ID"),
     host: wire.host,
     zone: wire.zone,
     labels: { ...wire.labels },

@@ -82,7 +82,7 @@ function checkCommands(server: Server): Finding[] {
   ];
   if (info.get("config_file") !== "") return findings;
   const withoutFile = advice(
-    `No configuration file on ${NODES}: a restarted server returns to the role on its command line`,
+    `CONFIG REWRITE has no configuration file to write on ${NODES}: a restarted server returns to the role on its command line`,
     "Start Redis with a configuration file that it can write",
   );
   return [...findings, withoutFile];

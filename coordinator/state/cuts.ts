@@ -1,3 +1,4 @@
+import { causeWords } from "../../common/cause-words.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Transition } from "../../common/model/cut.js";
 import { counted } from "../../common/plural.js";
@@ -105,9 +106,10 @@ function change(context: Context, node: NodeRecord, transition: Transition): voi
 
 function changeWords(node: NodeRecord, transition: Transition, role: NodeRecord["role"]): string {
   const { from, to, cause, isConclusive, standby = "" } = transition;
-  const why = standby === "" ? cause : standby;
-  const words = why === "" ? "" : `: ${why}`;
-  if (from !== to) return `${from} → ${to}${words}`;
+  const why = standby === "" ? causeWords(cause) : standby;
+  const isStandbyReplica = standby !== "" && role === "replica" && to === "healthy";
+  const words = isStandbyReplica ? ", on standby" : why === "" ? "" : `: ${why}`;
+  if (from !== to) return `${from} → ${to}${isStandbyReplica ? " replica" : ""}${words}`;
   if (node.isConclusive !== isConclusive)
     return `${to}, now ${isConclusive ? "conclusive" : "inconclusive"}${words}`;
   const { ip = node.ip } = transition;

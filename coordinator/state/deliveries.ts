@@ -39,7 +39,7 @@ export function recordDelivery(
   const wasConvergedHere =
     before?.error === "" && before.isLate !== true && before.appliedGeneration === appliedGeneration;
   if (isConverged && !wasConvergedHere) {
-    const message = `${proxy} is in sync (generation ${appliedGeneration})`;
+    const message = `${proxy} is in sync (generation ${appliedGeneration.slice(0, 12)})`;
     context.emit({ type: "delivery.converged", message, data });
   }
   if (allows(context.state, "forgottenProxies")) forgetOthers(context);

@@ -91,6 +91,8 @@ export const SINCE = {
   incidentUpdates: 16,
   /** Comments in nginx files are reworded. They are part of the generation, which all coordinators must agree on. */
   rewordedComments: 16,
+  /** An unreported incident that had recovered begins again when other nodes fail. */
+  incidentRestarts: 16,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -83,6 +83,45 @@ test("a death is told with its own time and cause, not with those of a moment's 
   ]);
 });
 
+test("an incident does not begin with another node that had recovered, once all coordinators support that", () => {
+  const message = (level: number, first: string): string => {
+    const tier = new Tier(cluster("web", 3), cluster("api", 3), level);
+    tier.judge(first, "down", ["10.0.0.2:80"]);
+    tier.pass(3_000);
+    tier.judge(first, "healthy", ["10.0.0.2:80"]);
+    tier.pass(12_000);
+    tier.judge("web", "down", addrs(1));
+    tier.pass(MINUTE_MS);
+    return tier.told("people")[0] ?? "";
+  };
+
+  assert.match(message(FEATURE_LEVEL, "web"), /began at 03:07:15 UTC/);
+  assert.match(message(FEATURE_LEVEL, "api"), /began at 03:07:15 UTC/);
+  assert.match(message(SINCE.incidentRestarts - 1, "web"), /began at 03:07:00 UTC/);
+});
+
+test("nodes that take turns to fail briefly are reported", () => {
+  const tier = new Tier(cluster("web", 4));
+
+  for (const addr of addrs(4)) {
+    tier.judge("web", "down", [addr]);
+    tier.pass(6_000);
+    tier.judge("web", "healthy", [addr]);
+    tier.pass(6_000);
+  }
+
+  assert.equal(tier.told("people").length, 1);
+});
+
+test("the start of panic mode does not claim that nodes are in rotation that never were", () => {
+  const tier = new Tier(cluster("web", 2));
+
+  tier.judge("web", "down", addrs(2));
+
+  const panic = tier.machine.view.events.find(({ type }) => type === "panic");
+  assert.match(panic?.message ?? "", /nodes that never passed a check stay out$/);
+});
+
 test("clusters that fail together are one message to those who are told of all of them", () => {
   const others = [trigger("others")];
   const tier = new Tier(

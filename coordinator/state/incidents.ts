@@ -90,7 +90,7 @@ function begin(context: Context, name: string, lookAt: LookAt): void {
   );
   if (other !== undefined) {
     const [first, ...others] = other.clusters;
-    advance(context, { ...other, clusters: [first, ...others, lookAt(name)] }, lookAt);
+    advance(context, { ...other, clusters: [first, ...others, lookAt(name)] }, lookAt, other.clusters);
     return;
   }
   // Several may begin in one entry, but those have another audience.
@@ -106,7 +106,12 @@ function begin(context: Context, name: string, lookAt: LookAt): void {
 }
 
 /** Brings an incident up to date with its clusters and with the time, and tells whoever has to know. */
-function advance(context: Context, before: IncidentRecord, lookAt: LookAt): void {
+function advance(
+  context: Context,
+  before: IncidentRecord,
+  lookAt: LookAt,
+  earlier: readonly Casualty[] = before.clusters,
+): void {
   const { state, atMs } = context;
   const now = before.clusters.map(({ name }) => lookAt(name));
   const isWell = !now.some(isHurt);
@@ -116,14 +121,18 @@ function advance(context: Context, before: IncidentRecord, lookAt: LookAt): void
     .map(gravityOf);
   const [first = before.clusters[0], ...others] = before.clusters.map((worst, at) => worseOf(worst, now[at]));
   // Every planned change of a primary leaves replicas unwell for a moment: a death soon after that did not begin then.
-  const isAnew =
-    allows(state, "incidentDeaths") &&
-    before.news.length === 0 &&
-    before.wellSinceMs !== null &&
-    !before.clusters.some(hasDead) &&
-    now.some(hasDead);
+  const hadPassed = before.news.length === 0 && before.wellSinceMs !== null && now.some(hasDead);
+  const isFirstDeath = allows(state, "incidentDeaths") && hadPassed && !before.clusters.some(hasDead);
+  // A replica is down during its first sync. Only once, or nodes that take turns to fail would never be reported.
+  const isRestart =
+    allows(state, "incidentRestarts") &&
+    hadPassed &&
+    before.isRestarted !== true &&
+    !sharesNode(earlier, now);
+  const isAnew = isFirstDeath || isRestart;
   const incident: IncidentRecord = {
     ...before,
+    ...(isRestart && !isFirstDeath ? { isRestarted: true } : {}),
     openedAtMs: isAnew ? atMs : before.openedAtMs,
     clusters: isAnew ? [now[0] ?? first, ...now.slice(1)] : [first, ...others],
     wellSinceMs: isWell ? (before.wellSinceMs ?? atMs) : null,
@@ -351,6 +360,13 @@ function isHurt({ lost, lacksPrimary }: Casualty): boolean {
 
 function hasDead({ examples }: Casualty): boolean {
   return examples.some(({ state }) => state === "down");
+}
+
+function sharesNode(left: readonly Casualty[], right: readonly Casualty[]): boolean {
+  const keysOf = (clusters: readonly Casualty[]): readonly string[] =>
+    clusters.flatMap(({ name, examples }) => examples.map(({ addr }) => `${name}/${addr}`));
+  const known = new Set(keysOf(left));
+  return keysOf(right).some((key) => known.has(key));
 }
 
 const NOBODY_LEFT = 3;

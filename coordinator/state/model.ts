@@ -456,6 +456,8 @@ export type IncidentRecord = {
   }[];
   /** Null: nobody has said that they look after it. */
   readonly acknowledged: Acknowledgement | null;
+  /** Its start was moved to the failure of other nodes, after the first ones had recovered. */
+  readonly isRestarted?: true;
 };
 
 /** A server that an agent runs so that a cluster has enough nodes. */

@@ -120,7 +120,7 @@ function updatePanic(context: Context, cluster: string): void {
   else panics.delete(cluster);
   const down = `${bad} of ${counted(nodes.length, "node")} ${bad === 1 ? "is" : "are"} down`;
   const message = isPanic
-    ? `Panic mode started: ${down}; nodes stay in rotation unless their failure is conclusive`
+    ? `Panic mode started: ${down}; nodes in rotation stay there unless their failure is conclusive, and nodes that never passed a check stay out`
     : config === undefined
       ? "Panic mode ended: the cluster was removed from the configuration"
       : `Panic mode ended: ${down}`;

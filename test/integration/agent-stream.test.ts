@@ -321,7 +321,7 @@ test("an agent of another cluster is refused without being taken for found or lo
   assert.equal(second.schedule.assigned.length, 1);
   assert.match(
     (await streamOf())?.error ?? "",
-    /"x1" and agent "a2" belong to different installations \(cluster ids "cluster-2" and "cluster-1"/,
+    /"x1" and agent "a2" belong to different installations \(cluster IDs "cluster-2" and "cluster-1"/,
   );
   assert.deepEqual(theirs.heard.events, []);
   await assert.rejects(converse(theirs.address, [hello("a3", { clusterId: "cluster-1" })]), {
@@ -369,8 +369,8 @@ test("a second agent with the same id is refused on another host, and takes over
 
   await assert.rejects(converse(address, [hello("a1", { bootId: "other", networkIdentity: "elsewhere" })]), {
     code: "CONFLICT",
-    message: /Agent id "a1" is in use by host/,
-    hint: /unique id/,
+    message: /Agent ID "a1" is in use by host/,
+    hint: /unique ID/,
   });
 
   const first = converse(address, [hello("d1", { bootId: "boot-1" })]);

@@ -186,7 +186,7 @@ test("intents set and end overlays, and say when there was nothing to do", async
   assert.match(await say("enable", node), /is already enabled\n/);
   assert.match(await say("drain", node), /draining\n/);
   assert.match(await say("undrain", node), /undrained\n/);
-  assert.match(await say("maintenance", node, "--for", "30m"), /under maintenance\n/);
+  assert.match(await say("maintenance", node, "--for", "30m"), /under maintenance for 30m, until .*UTC\n/);
   assert.match(await say("get", node), /\(maintenance.* until 20/);
   await say("enable", node);
 });
@@ -227,8 +227,13 @@ test("errors say what, why and what to try, on standard error alone, with an exi
     [["nodes", "disable", "127.0.0.1:9"], 3, /No node "127.0.0.1:9" in any cluster/],
     [["nodes", "disable", "127.0.0.1:2", "--for", "soon"], 2, /"soon" is not a duration/],
     [["triggers", "list", "api"], 3, /No cluster "api"/],
-    [["triggers", "runs", "web", "none"], 3, /No trigger "none" in cluster "web": the triggers are "note"/],
-    [["balancers", "list", "none"], 3, /No load balancer "none": the load balancers are "edge"/],
+    [
+      ["triggers", "runs", "web", "none"],
+      3,
+      /No trigger "none" in cluster "web": the only trigger is "note"/,
+    ],
+    [["nodes", "list", "wbe"], 3, /No cluster "wbe": did you mean "web"\?/],
+    [["balancers", "list", "none"], 3, /No load balancer "none": the only load balancer is "edge"/],
     [["balancers", "config", "none"], 3, /No load balancer "none"/],
     [
       ["checks", "run", "web", addr(0), "--check", "none"],
@@ -354,7 +359,7 @@ test("explain names observers, the ballot, the cut and the rules", async () => {
   for (const title of ["Latest health checks", "Decisions", "Actions after the last decision", "Rules"])
     assert.match(out, new RegExp(`^${title}$`, "m"));
   assert.match(out, /^ {2}decision \d+ \(term \d+, 20.*\): unknown → healthy/m);
-  assert.match(out, /^ {4}vote of c1: healthy/m);
+  assert.match(out, /^ {4}vote of coordinator c1: healthy/m);
 });
 
 test("balancers config prints the text that proxies should run", async () => {
@@ -367,6 +372,7 @@ test("balancers config prints the text that proxies should run", async () => {
 
 test("balancers list has a row per proxy; wait ends when they run what they should, or says what is missing", async () => {
   const waited = await tier.duckctl("wait", "balancers", "edge", "--timeout", "1m");
+  assert.equal((await tier.duckctl("rollout", "status")).err, "load balancer edge is in sync\n");
   const list = await tier.duckctl("balancers", "list");
   const data = JSON.parse((await tier.duckctl("balancers", "list", "-o", "json")).out) as Json[];
   const one = await tier.duckctl("balancers", "get", "edge");

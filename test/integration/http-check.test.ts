@@ -129,6 +129,10 @@ test("statuses outside the accepted ones fail, and degraded ones degrade", async
   const gistOf = async (status: number, options: JsonObject = {}) =>
     gist(await runOnce(makeCheck(context, address, { url: `/${status}`, ...options })));
 
+  assert.match(
+    JSON.stringify(await runOnce(makeCheck(context, address, { url: "/404?token=secret" }))),
+    /"status 404 for \\"\/404\\"[^?]*$/,
+  );
   assert.deepEqual(await gistOf(503), {
     outcome: "failed",
     reason: "badStatus",

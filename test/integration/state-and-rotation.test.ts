@@ -37,7 +37,7 @@ test("ten servers that all answer 500 are down at once, and go on getting their 
     status.out,
     /error: cluster web: 10 of 10 nodes of web are in rotation although they are down: the cluster is in panic mode/,
   );
-  assert.match(status.out, /error: cluster web: 10 nodes are down: http: badStatus \(status 500/);
+  assert.match(status.out, /error: cluster web: 10 nodes are down: http: bad status \(status 500/);
 });
 
 test("a hung Redis primary is down though its replica refuses writes, and the replica is no fault", async (t) => {

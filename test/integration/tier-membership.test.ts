@@ -76,7 +76,7 @@ test("a fourth joins by token, catches up, votes; one is replaced; a removed id 
   await eventually("three are left", async () => (await rowsOf(tier)).length === 3);
   const again = await tier.duckctl("coordinators", "add", "c1");
   assert.equal(again.code, 6);
-  assert.match(again.err, /was removed, and ids cannot be reused/);
+  assert.match(again.err, /was removed, and IDs cannot be reused/);
 
   const third = tier.of("c3");
   await third.program().kill();

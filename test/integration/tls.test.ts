@@ -114,7 +114,7 @@ test("coordinator, agent and duckctl work together over mutual TLS, each in its 
   assert.equal(denied.code, 7);
   assert.match(
     denied.err,
-    /rejected the certificate ".*agent-a1.*": it is for agent "a1", but ControlService requires a certificate for a client/,
+    /does not allow this request with the certificate ".*agent-a1.*": it is for agent "a1", but ControlService requires a certificate for a client/,
   );
   assert.match(denied.err, /try: .*duckctl tls issue client NAME/);
   // Whoever may open the coordinator's socket on this host needs no certificate.
@@ -149,7 +149,7 @@ test("an agent speaks under the name in its certificate and no other", async (t)
     {
       code: "PERMISSION_DENIED",
       message:
-        /rejected the certificate ".*agent-a2.*": the certificate is for agent "a2", but the agent's id is "a1"/,
+        /does not allow this request with the certificate ".*agent-a2.*": the certificate is for agent "a2", but the agent's ID is "a1"/,
       hint: /duckctl tls issue agent a1, or set agent\.id to a2/,
     },
   );

@@ -2,6 +2,7 @@ import { useComputed, useSignal } from "@preact/signals";
 import type { Signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 
+import { causeWords } from "../../common/cause-words.js";
 import { roleWord } from "../../common/role-word.js";
 import type { Node } from "../live/model.js";
 import { nodes, nowMs, session } from "../live/store.js";
@@ -93,7 +94,7 @@ function Row({
   const kind = kindNow(node.value);
   const latency = latencyMs > 0 ? `${latencyMs.toFixed(1)} ms` : "";
   const calm = [roleWord(node.value), latency].filter((word) => word !== "").join(", ");
-  const said = isKeptOut(node.value) ? rotationReason : kind === "calm" ? calm : cause;
+  const said = isKeptOut(node.value) ? rotationReason : kind === "calm" ? calm : causeWords(cause);
   return (
     <li style={{ top: `${top}px` }}>
       <Mark kind={kind} />

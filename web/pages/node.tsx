@@ -1,7 +1,8 @@
 import { useEffect, useState } from "preact/hooks";
 
+import { causeWords } from "../../common/cause-words.js";
 import { transitionPrefix } from "../../common/transition-text.js";
-import { roleWord, routedWords } from "../../common/role-word.js";
+import { STANDBY_REPLICA, roleWord, routedWords } from "../../common/role-word.js";
 import { ask } from "../live/ask.js";
 import { keyOf } from "../live/model.js";
 import type { Event, Explanation, Node } from "../live/model.js";
@@ -98,7 +99,7 @@ export function NodePage({ cluster, addr, cut: wantedCut }: NodeRoute) {
                   {decidedAt === null ? index : clockTime(decidedAt, nowMs.value)}
                 </a>{" "}
                 {transitionPrefix(transition?.from ?? "", transition?.to ?? "")} {transition?.to}:{" "}
-                {transition?.cause}
+                {causeWords(transition?.cause ?? "")}
               </li>
             ))}
           </ul>
@@ -121,6 +122,7 @@ function trafficWords(
   lateProxies: readonly string[],
 ): string {
   if (rotation === "in") return "In rotation";
+  if (routedRole === "replica") return STANDBY_REPLICA;
   if (routedRole !== "") return `Out of rotation, but ${routedWords(routedRole)}`;
   if (lateProxies.length > 0)
     return `Out of rotation, but ${lateProxies.join(", ")} may still send requests to it`;

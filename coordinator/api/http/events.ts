@@ -123,7 +123,7 @@ export function assertKnown(query: Query, names: readonly string[]): void {
 
 function readSince(given: string | readonly string[]): EventPlace {
   const place = typeof given === "string" ? readPlace(given) : null;
-  if (place === null) throw invalid("since", given, "a log index or an event id");
+  if (place === null) throw invalid("since", given, "a log index or an event ID");
   return place;
 }
 

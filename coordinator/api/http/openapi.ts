@@ -249,7 +249,7 @@ function eventsOperation(schemas: Map<string, JsonObject>): JsonObject {
         name: "since",
         in: "query",
         schema: { type: "string", pattern: "^[0-9]{1,15}(\\.[0-9]{1,9})?$" },
-        description: "Start after this log index or event id; same as Last-Event-ID",
+        description: "Start after this log index or event ID; same as Last-Event-ID",
       },
     ],
     responses: streamedResponsesOf(change, "One message per log entry"),

@@ -161,7 +161,7 @@ export class VoteReceiver {
     if (opening.clusterId !== "" && opening.clusterId !== state.clusterId) {
       throw new ClusterduckError(
         "CONFLICT",
-        `Coordinators "${id}" and "${member.id}" belong to different installations (cluster ids ${state.clusterId} and ${opening.clusterId})`,
+        `Coordinators "${id}" and "${member.id}" belong to different installations (cluster IDs ${state.clusterId} and ${opening.clusterId})`,
       );
     }
     assertLeads(this.#options, term);
@@ -169,7 +169,7 @@ export class VoteReceiver {
       const removedAtMs = state.members.get(member.id)?.removedAtMs ?? null;
       const why = removedAtMs === null ? "" : `: it was removed at ${new Date(removedAtMs).toISOString()}`;
       throw new ClusterduckError("CONFLICT", `Coordinator "${member.id}" is not a member${why}`, {
-        hint: "Stop it, remove its data directory, give it a new id and join it again",
+        hint: "Stop it, remove its data directory, give it a new ID and join it again",
       });
     }
     await admit(member);
