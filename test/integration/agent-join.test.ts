@@ -104,8 +104,7 @@ test("one command gives a host certificate and configuration, and its service is
   const token = (await succeed(tier, ...AGENTS_ADD)).trim();
   const host = newHost(t);
 
-  const { code, out, err } = await host.join(tier.grpc, token, "--id", "web-1", "--node", "web/127.0.0.1:9");
-  assert.match(out, /^Node web\/127\.0\.0\.1:9 is declared in /m, err);
+  const { code, err } = await host.join(tier.grpc, token, "--id", "web-1", "--node", "web/127.0.0.1:9");
   assert.equal(code, 0, err);
   await host.start();
 

@@ -227,11 +227,7 @@ test("errors say what, why and what to try, on standard error alone, with an exi
     [["nodes", "disable", "127.0.0.1:9"], 3, /No node "127.0.0.1:9" in any cluster/],
     [["nodes", "disable", "127.0.0.1:2", "--for", "soon"], 2, /"soon" is not a duration/],
     [["triggers", "list", "api"], 3, /No cluster "api"/],
-    [
-      ["triggers", "runs", "web", "none"],
-      3,
-      /No trigger "none" in cluster "web": the only trigger is "note"/,
-    ],
+    [["triggers", "runs", "web", "none"], 3, /No trigger "none" in cluster "web": did you mean "note"\?/],
     [["nodes", "list", "wbe"], 3, /No cluster "wbe": did you mean "web"\?/],
     [["balancers", "list", "none"], 3, /No load balancer "none": the only load balancer is "edge"/],
     [["balancers", "config", "none"], 3, /No load balancer "none"/],

@@ -123,7 +123,7 @@ test("a URL's port is where the node tells of its health, and its host only whom
 
 test("statuses outside the accepted ones fail, and degraded ones degrade", async (context) => {
   const { address } = await serve(context, (request, response) => {
-    response.statusCode = Number(request.url?.slice(1));
+    response.statusCode = Number.parseInt(request.url?.slice(1) ?? "", 10);
     response.setHeader("location", "/login").end("x");
   });
   const gistOf = async (status: number, options: JsonObject = {}) =>
