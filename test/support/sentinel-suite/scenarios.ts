@@ -89,7 +89,7 @@ export const SCENARIOS: readonly Scenario[] = [
       const promote = () => tier.duckctl("nodes", "promote", cluster, one.addr);
       const { err } = await promote();
       // The leader was killed before the switchover had changed anything.
-      if (err !== "") assert.match(err, /The primary is who it was/);
+      if (err !== "") assert.match(err, /The primary was not changed/);
       if (err !== "") assert.equal((await promote()).err, "");
       assert.equal(await client(one).get("last"), "1");
       await followed(client, [old, two], [one]);
