@@ -56,7 +56,7 @@ function describe(
       resting.map((node) => nodeLine(node, io)),
       "none",
     ),
-    ...section("Protections", protections, "none active"),
+    ...section("Safeguards", protections, "none active"),
     ...section(
       "Load balancers",
       balancers.flatMap((balancer) => balancerLines(balancer, io)),

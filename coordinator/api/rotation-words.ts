@@ -17,7 +17,7 @@ export function rotationWords(
         ? `its state is unknown, so it stays ${place === "in" ? "in" : "out of"} rotation`
         : "";
     case "certain":
-      return "its failure is confirmed";
+      return "its failure is conclusive";
     case "new":
       return "it has not passed its health checks yet";
     case "overlay":
@@ -34,7 +34,7 @@ export function rotationWords(
     case "pace":
       return "removals are rate-limited, and other nodes were just taken out";
     case "panic":
-      return "the cluster is in panic mode, which keeps all nodes in rotation except confirmed failures";
+      return "the cluster is in panic mode, which keeps all nodes in rotation unless their failure is conclusive";
     case "damping":
       // A moment, not a while: people may read it later.
       return `it is flapping; flap damping ends by ${timeWords(returnAtMs(node.damping), clock.wallMs())}`;
