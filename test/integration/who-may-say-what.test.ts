@@ -33,6 +33,8 @@ before(async () => {
 });
 after(() => tls.remove());
 
+/** Stands for another host. The kernel refuses TCP connections to a multicast address, so no check leaves this host. */
+const ELSEWHERE = "239.255.0.1";
 const YAML = `clusters: {web: {type: http, nodes: ["127.0.0.1:1"], health_checks: [{type: tcp, every: 1h}]}}`;
 
 test("a coordinator that never joined is not followed, whatever it claims to lead", async (t) => {
@@ -59,11 +61,11 @@ test("an agent brings down no nodes of other hosts, whatever it says that it saw
   const node = { cluster: "web", addr: service };
   const tier = await startCoordinatorTier(t, {
     size: 1,
-    yaml: `clusters: {web: {type: http, nodes: ["${service}", "10.99.0.1:80"], health_checks: [{type: tcp, every: 200ms}]}}`,
+    yaml: `clusters: {web: {type: http, nodes: ["${service}", "${ELSEWHERE}:80"], health_checks: [{type: tcp, every: 200ms}]}}`,
     tls,
   });
   await eventually("the node is up", async () => (await stateOf(tier, service)) === "healthy");
-  const mallory = await connectAgent(t, tier.of("c1").grpc, { addresses: ["10.99.0.1"], host: "elsewhere" });
+  const mallory = await connectAgent(t, tier.of("c1").grpc, { addresses: [ELSEWHERE], host: "elsewhere" });
 
   mallory.report({
     ...{ node, check: "tcp", consecutive: 9, refusals: 9, hasProcessExited: true, isDoubt: false },
@@ -116,7 +118,7 @@ test("an agent that is asked for another opinion is told no secrets of a cluster
   const checks = "[{type: basic, password: s3cret, every: 200ms}, {type: tcp, every: 200ms}]";
   const tier = await startCoordinatorTier(t, {
     size: 1,
-    yaml: `clusters: {cache: {type: redis, nodes: ["127.0.0.2:1", "10.99.0.1:1"], health_checks: ${checks}}}`,
+    yaml: `clusters: {cache: {type: redis, nodes: ["127.0.0.2:1", "${ELSEWHERE}:1"], health_checks: ${checks}}}`,
     tls,
   });
 
