@@ -257,15 +257,14 @@ function complaint(evidence: Evidence): Evidence | null {
   return evidence.standing === "degraded" ? evidence : null;
 }
 
-/** "failed 3 times in a row", "failed once; down after 3 failures". */
+/** "failed 3 times in a row", "failed once (threshold 3)". Names no state: people grep lists of nodes for their state. */
 export function progress(evidence: Evidence): string {
   const { outcome } = evidence.memory.report.observation;
   const needed = outcome === "passed" ? evidence.check.rise : evidence.check.fall;
   const row = outcome === "failed" ? evidence.memory.report.consecutive : evidence.memory.sameOutcome;
   const sofar = `${outcome} ${row === 1 ? "once" : `${row} times in a row`}`;
   if (row >= needed || outcome === "inconclusive") return sofar;
-  if (outcome === "failed") return `${sofar}; down after ${needed} failures`;
-  return `${sofar}; ${outcome === "passed" ? `healthy after ${needed} passes` : `degraded after ${needed} such results`}`;
+  return `${sofar} (threshold ${needed})`;
 }
 
 /** What an observer complains of: "basic: refused (connect ECONNREFUSED)". */

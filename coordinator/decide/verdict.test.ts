@@ -328,7 +328,7 @@ test("a rule never says that nobody has looked at what has answered", () => {
     judged([{ role: "local", sees: PASSED, ...word }], { isLocalExpected: false }).rule;
 
   assert.equal(judged([]).rule, "not checked yet");
-  assert.equal(rule({ times: 1 }), "agent local: passed once; healthy after 2 passes");
+  assert.equal(rule({ times: 1 }), "agent local: passed once (threshold 2)");
   assert.equal(rule({ isAway: true }), "agent local is disconnected; last result: passed 3 times in a row");
   assert.equal(
     rule({ ageMs: 60_000 }),
