@@ -40,7 +40,7 @@ const ATTEMPTS: Readonly<Record<FailoverKind, string>> = {
 export function failoverTitle({ cluster, kind, outcome, from, to }: FailoverReport): string {
   const route = from === null ? `to ${to}` : `from ${from} to ${to}`;
   if (kind === "initial" && outcome === "under way")
-    return `${cluster}: ${to} has been waiting to become the initial primary`;
+    return `${cluster}: setup of ${to} as the initial primary has been in progress`;
   if (outcome !== "done") {
     const attempt = `${ATTEMPTS[kind]} ${kind === "failover" || kind === "switchover" ? route : to}`;
     return `${cluster}: ${attempt} ${outcome === "undone" ? "was aborted" : "has been in progress"}`;

@@ -21,7 +21,7 @@ export function toldWords(news: IncidentNews, nowMs: number): IncidentWords {
   const names = named(clusters.map(({ name }) => name));
   // Only the incident has a start time: its nodes may have failed later.
   const status = [
-    ...perCluster(clusters, clusterStatus),
+    ...perCluster(clusters, (cluster) => clusterStatus(cluster, clusters.length > 1)),
     `The incident began at ${timeWords(sinceMs, nowMs)}`,
   ].join(". ");
   switch (phase) {
@@ -35,7 +35,10 @@ export function toldWords(news: IncidentNews, nowMs: number): IncidentWords {
         text: `Not acknowledged: ${status}.`,
       };
     case "acknowledged": {
-      const until = acknowledged?.untilMs == null ? "" : ` until ${timeWords(acknowledged.untilMs, nowMs)}`;
+      const until =
+        acknowledged?.untilMs == null
+          ? ""
+          : `. Escalation is paused until ${timeWords(acknowledged.untilMs, nowMs)}`;
       const caller = callerWords(acknowledged?.by ?? "");
       return {
         title: `${names}: acknowledged`,
@@ -100,7 +103,7 @@ function perCluster(
   ];
 }
 
-function clusterStatus(cluster: Casualty): string {
+function clusterStatus(cluster: Casualty, isOneOfSeveral: boolean): string {
   const { name, nodes, lost, healthy, lacksPrimary } = cluster;
   if (lost === 0) return `${name} has no healthy primary`;
   const failed = failedNodes(cluster, ["is", "are"]);
@@ -109,7 +112,7 @@ function clusterStatus(cluster: Casualty): string {
   const left =
     healthy === undefined
       ? `${nodes - lost} of ${nodes} nodes ${nodes - lost === 1 ? "remains" : "remain"}`
-      : describeCounts({ nodes, healthy, setAside: 0 });
+      : describeCounts({ nodes, healthy, setAside: 0 }, isOneOfSeveral ? name : undefined);
   return `${failed}. ${left}${lacksPrimary ? ". There is no healthy primary" : ""}`;
 }
 

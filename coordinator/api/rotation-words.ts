@@ -17,7 +17,7 @@ export function rotationWords(
         ? `its state is unknown, so it stays ${place === "in" ? "in" : "out of"} rotation`
         : "";
     case "certain":
-      return "its failure is conclusive";
+      return "its failure is conclusive (process exited or connections refused)";
     case "new":
       return "it has not passed its health checks yet";
     case "overlay":

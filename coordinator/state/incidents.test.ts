@@ -135,9 +135,11 @@ test("clusters that fail together are one message to those who are told of all o
   tier.pass(15 * MINUTE_MS);
 
   const down = (name: string): string =>
-    `10.0.0.0:80 in ${name} is down (refused). 1 of 2 nodes is healthy. `;
+    `10.0.0.0:80 in ${name} is down (refused). 1 of 2 nodes of ${name} is healthy. `;
   assert.deepEqual(tier.told("people"), [`${down("api")}${down("shop")}${down("web")}${BEGAN}`]);
-  assert.deepEqual(tier.told("others"), [`${down("zoo")}${BEGAN}`]);
+  assert.deepEqual(tier.told("others"), [
+    `10.0.0.0:80 in zoo is down (refused). 1 of 2 nodes is healthy. ${BEGAN}`,
+  ]);
 });
 
 test("an old trouble hides no new one", () => {
@@ -218,7 +220,10 @@ test("whoever waits for an acknowledgement is told without one, and again when i
   const untilMs = tier.atMs + 60 * MINUTE_MS;
   tier.propose({ type: "acknowledgeIncident", id, untilMs }, "api:anna");
   tier.pass(59 * MINUTE_MS);
-  assert.equal(tier.told("people")[1], "anna acknowledged the incident in web until 04:23:00 UTC.");
+  assert.equal(
+    tier.told("people")[1],
+    "anna acknowledged the incident in web. Escalation is paused until 04:23:00 UTC.",
+  );
   assert.equal(tier.told("chief").length, 2);
   tier.pass(2 * MINUTE_MS);
   assert.equal(tier.told("chief").length, 3);

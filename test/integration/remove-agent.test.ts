@@ -40,5 +40,5 @@ longTest("status and the web UI blame a lost agent, not its host, where the lead
     /agent old: The agent on host \S+ is disconnected/.test(out),
   );
   const page = await openPage(await startBrowser(t), `http://${tier.coordinator.httpAddress}/coordinators`);
-  await page.getByText(/^old on \S+ is disconnected/).waitFor();
+  await page.getByText(/^old on \S+ has been disconnected/).waitFor();
 });
