@@ -96,7 +96,7 @@ async function apply(
   if (ifRevision !== null && ifRevision !== before.revision) {
     throw new ClusterduckError(
       "CONFLICT",
-      `The configuration has changed: expected revision ${ifRevision}, but the current revision is ${before.revision}`,
+      `Cannot apply the configuration: it is based on revision ${ifRevision}, but the current revision is ${before.revision}`,
       { hint: "duckctl config diff" },
     );
   }
