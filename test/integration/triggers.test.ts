@@ -61,7 +61,7 @@ test("a command can tell people how all stands, in the words of the status", asy
   const [run] = await runsWhen(tier, ([newest]) => hasEnded(newest));
 
   // It gets traffic before it is judged.
-  assert.match(run?.outputTail ?? "", /^(0 of 1 nodes checked, 1 unknown|The only node is healthy)\.\n$/);
+  assert.match(run?.outputTail ?? "", /^(0 of 1 node checked, 1 unknown|The only node is healthy)\.\n$/);
 });
 
 test("a run records exit code and the end of its output, and duckctl shows both", async (t) => {
