@@ -170,5 +170,7 @@ async function replicaOf(t: TestContext, primary: RedisServer): Promise<RedisSer
 
 /** The agent finds the Redis process in its first check. */
 async function waitForAgentCheck(tier: TestTier, server: RedisServer): Promise<void> {
-  await tier.eventually(["explain", "cache", server.addr], ({ out }) => /^ +a1: info passed/m.test(out));
+  await tier.eventually(["explain", "cache", server.addr], ({ out }) =>
+    /^ +agent a1: info passed/m.test(out),
+  );
 }
