@@ -85,9 +85,9 @@ test("nginx files keep the comments of the last release until all coordinators a
     return text.match(/(?<=^ +)#.*/gm) ?? [];
   };
 
-  assert.deepEqual(commentsAt(14), [
+  assert.deepEqual(commentsAt(15), [
     "# A WebSocket may be silent for long.",
     "# What changes something is never sent twice.",
   ]);
-  assert.deepEqual(commentsAt(15), [TUNNEL_COMMENT, ONCE_COMMENT]);
+  assert.deepEqual(commentsAt(16), [TUNNEL_COMMENT, ONCE_COMMENT]);
 });
