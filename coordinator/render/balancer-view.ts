@@ -16,6 +16,8 @@ export type BalancerView = {
   readonly missing: readonly string[];
   /** Set while older coordinators may be members: rendered comments must then match theirs, or the generations would differ. */
   readonly hasLegacyComments?: true;
+  /** Set below the feature level `alignedProxies`, for the same reason: the settings of that level are left out. */
+  readonly hasLegacySettings?: true;
 };
 
 export type ClusterSlice = {
@@ -78,8 +80,13 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     const slice = { name: cluster, type: config.type, visibleRole: visibleRoleOf(config), nodes };
     found.push(...sidesOf(slice, balancer, config, state));
   }
-  const view = { balancer, clusters: found, missing };
-  return allows(state, "rewordedComments") ? view : { ...view, hasLegacyComments: true };
+  return {
+    balancer,
+    clusters: found,
+    missing,
+    ...(!allows(state, "rewordedComments") && { hasLegacyComments: true }),
+    ...(!allows(state, "alignedProxies") && { hasLegacySettings: true }),
+  };
 }
 
 /** A cluster as each of the frontends has it that lead to it. */

@@ -9,7 +9,7 @@ import type { CommandResult, FeatureLevel, MemberRecord, StateView } from "./mod
  * say below from which level on that is put there. Programs of two levels then form one tier: nobody proposes what is
  * new before all of them know it. Raise the version in package.json with it: level N is version 1.0.0-alpha.N.
  */
-export const FEATURE_LEVEL: number = 16;
+export const FEATURE_LEVEL: number = 17;
 
 /** From which level on something may stand in the log. */
 export const SINCE = {
@@ -93,6 +93,8 @@ export const SINCE = {
   rewordedComments: 16,
   /** An unreported incident that had recovered begins again when other nodes fail. */
   incidentRestarts: 16,
+  /** HAProxy, nginx and Envoy get settings that make them treat traffic alike. These are part of the generation. */
+  alignedProxies: 17,
 } as const;
 
 export type Feature = keyof typeof SINCE;
