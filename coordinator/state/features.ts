@@ -95,6 +95,8 @@ export const SINCE = {
   incidentRestarts: 16,
   /** HAProxy, nginx and Envoy get settings that make them treat traffic alike. These are part of the generation. */
   alignedProxies: 17,
+  /** The audit log records who acknowledged an incident. */
+  auditedAcknowledgements: 17,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -1,6 +1,7 @@
 import type { LogEntry, LogPosition, Pieces } from "../log/replicated-log.js";
 import { assertNever } from "../../common/errors.js";
-import { addAccessToken, audit, noteAccess, revokeAccess } from "./access.js";
+import { addAccessToken, revokeAccess } from "./access.js";
+import { audit, noteAccess } from "./audit.js";
 import { agentFound, agentLost, removeAgent } from "./agents.js";
 import { applyConfig } from "./apply-config.js";
 import { decodeCommand, encodeCommand } from "./codec.js";

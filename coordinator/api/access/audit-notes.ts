@@ -3,7 +3,7 @@ import { messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logger.js";
 import { shortened } from "../../../common/shortened.js";
 import type { Replica } from "../../log/replica/replica.js";
-import { JOINED_MS, whoOf } from "../../state/access.js";
+import { JOINED_MS, whoOf } from "../../state/audit.js";
 import type { AuditRecord } from "../../state/model.js";
 import { allows } from "../../state/features.js";
 

@@ -40,7 +40,7 @@ function unary({ handlers }: BoundService, method: DescMethod, options: GuardOpt
     const { who } = context;
     assertMay(context, name, request, options);
     const answer = await handler(request, context);
-    if (isNoted(name)) {
+    if (isNoted(name, request)) {
       const what = [name, ...subjectOf(request)].join(" ");
       options.notes.add({ by: byOf(who), what, why: "", isRefused: false });
     }
@@ -54,7 +54,7 @@ function streaming({ handlers }: BoundService, method: DescMethod, options: Guar
   return async function* (request: Message, context: CallContext): AsyncGenerator<Init> {
     const { who } = context;
     assertMay(context, name, request, options);
-    if (isNoted(name)) options.notes.add({ by: byOf(who), what: name, why: "", isRefused: false });
+    if (isNoted(name, request)) options.notes.add({ by: byOf(who), what: name, why: "", isRefused: false });
     const end = options.allowances.stream(who);
     const over = new AbortController();
     const leave = options.stays.begin(who, () => over.abort());

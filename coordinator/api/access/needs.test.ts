@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Grant, Role } from "../../../common/access.js";
 import { ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { clusterOf, refusalOf } from "./needs.js";
+import { clusterOf, isNoted, refusalOf } from "./needs.js";
 import type { ControlMethod } from "./needs.js";
 
 const METHODS = ControlService.methods.map(({ localName }) => localName as ControlMethod);
@@ -60,4 +60,9 @@ test("what a refusal advises works: nobody makes a token for a guest", () => {
 
   assert.match(look?.hint ?? "", /--role viewer$/);
   assert.match(change?.hint ?? "", /--role operator$/);
+});
+
+test("a resync is recorded in the audit log, but its dry run is not", () => {
+  assert.equal(isNoted("resyncNode", { isDryRun: false }), true);
+  assert.equal(isNoted("resyncNode", { isDryRun: true }), false);
 });

@@ -4,6 +4,7 @@ import type { Grant, Role } from "../../../common/access.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { socketHint } from "../../../common/net/local-socket.js";
 import type { ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import type { AuditedCommand } from "../../state/audited-commands.js";
 
 type Methods = (typeof ControlService)["method"];
 export type ControlMethod = keyof Methods;
@@ -16,68 +17,73 @@ type Need<Request> = {
    * answer tells of nothing else.
    */
   readonly about: "tier" | "visible" | ((request: Request) => string);
-  /** A change that the log does not tell of by itself: the audit trail has to be told. */
-  readonly isNoted?: true;
+  /**
+   * How a call reaches the audit log. A command's name: the state machine records that command. `call`: the call has an
+   * effect but no such command, so the guard records it. `none`: the call changes nothing.
+   */
+  readonly audit: AuditedCommand | "call" | "none";
 };
 
 const ofNode = ({ node }: { readonly node?: { readonly cluster: string } | undefined }): string =>
   node?.cluster ?? "";
 const ofCluster = ({ cluster }: { readonly cluster: string }): string => cluster;
 
-/** Who may do what. A new method does not compile before it stands here. */
+/** Who may call each method, and how it is audited. A new method does not compile until it is listed here. */
 const NEEDS: { readonly [Name in keyof Methods]: Need<MessageShape<Methods[Name]["input"]>> } = {
-  getStatus: { role: "guest", about: "visible" },
-  listClusters: { role: "guest", about: "visible" },
-  listNodes: { role: "guest", about: ofCluster },
-  listChecks: { role: "guest", about: ofCluster },
-  listTriggers: { role: "guest", about: ofCluster },
-  listFailovers: { role: "guest", about: ofCluster },
-  listIncidents: { role: "guest", about: ofCluster },
-  listRuns: { role: "guest", about: ofCluster },
-  listAgents: { role: "guest", about: "visible" },
-  listBalancers: { role: "guest", about: "visible" },
-  listCoordinators: { role: "guest", about: "visible" },
-  watchEvents: { role: "guest", about: ofCluster },
-  explain: { role: "guest", about: ofNode },
-  explainCluster: { role: "guest", about: ({ name }) => name },
-  checkFailover: { role: "viewer", about: ofCluster },
-  getConfig: { role: "viewer", about: "tier" },
-  listConfigs: { role: "viewer", about: "tier" },
-  compareConfigs: { role: "viewer", about: "tier" },
-  createSignInCode: { role: "viewer", about: "visible" },
+  getStatus: { role: "guest", about: "visible", audit: "none" },
+  listClusters: { role: "guest", about: "visible", audit: "none" },
+  listNodes: { role: "guest", about: ofCluster, audit: "none" },
+  listChecks: { role: "guest", about: ofCluster, audit: "none" },
+  listTriggers: { role: "guest", about: ofCluster, audit: "none" },
+  listFailovers: { role: "guest", about: ofCluster, audit: "none" },
+  listIncidents: { role: "guest", about: ofCluster, audit: "none" },
+  listRuns: { role: "guest", about: ofCluster, audit: "none" },
+  listAgents: { role: "guest", about: "visible", audit: "none" },
+  listBalancers: { role: "guest", about: "visible", audit: "none" },
+  listCoordinators: { role: "guest", about: "visible", audit: "none" },
+  watchEvents: { role: "guest", about: ofCluster, audit: "none" },
+  explain: { role: "guest", about: ofNode, audit: "none" },
+  explainCluster: { role: "guest", about: ({ name }) => name, audit: "none" },
+  checkFailover: { role: "viewer", about: ofCluster, audit: "none" },
+  getConfig: { role: "viewer", about: "tier", audit: "none" },
+  listConfigs: { role: "viewer", about: "tier", audit: "none" },
+  compareConfigs: { role: "viewer", about: "tier", audit: "none" },
+  // The sign-in that uses the code is recorded.
+  createSignInCode: { role: "viewer", about: "visible", audit: "none" },
 
-  addNode: { role: "operator", about: ofNode },
-  removeNode: { role: "operator", about: ofNode },
-  setNodeIntent: { role: "operator", about: ofNode },
-  promoteNode: { role: "operator", about: ofNode },
-  resyncNode: { role: "operator", about: ofNode, isNoted: true },
-  acknowledgeIncident: { role: "operator", about: "tier" },
-  runCheck: { role: "operator", about: ofNode, isNoted: true },
-  runTrigger: { role: "operator", about: ofCluster },
-  removeAgent: { role: "operator", about: "tier" },
-  drainAgent: { role: "operator", about: "tier" },
-  undrainAgent: { role: "operator", about: "tier" },
-  reloadBalancer: { role: "operator", about: "tier", isNoted: true },
-  rollBackBalancer: { role: "operator", about: "tier" },
-  listJoinTokens: { role: "operator", about: "tier" },
-  watchLog: { role: "operator", about: "tier" },
+  addNode: { role: "operator", about: ofNode, audit: "addNode" },
+  removeNode: { role: "operator", about: ofNode, audit: "removeNode" },
+  setNodeIntent: { role: "operator", about: ofNode, audit: "setOverlay" },
+  promoteNode: { role: "operator", about: ofNode, audit: "beginFailover" },
+  resyncNode: { role: "operator", about: ofNode, audit: "call" },
+  acknowledgeIncident: { role: "operator", about: "tier", audit: "acknowledgeIncident" },
+  runCheck: { role: "operator", about: ofNode, audit: "call" },
+  runTrigger: { role: "operator", about: ofCluster, audit: "runTrigger" },
+  removeAgent: { role: "operator", about: "tier", audit: "removeAgent" },
+  drainAgent: { role: "operator", about: "tier", audit: "drainAgent" },
+  undrainAgent: { role: "operator", about: "tier", audit: "undrainAgent" },
+  reloadBalancer: { role: "operator", about: "tier", audit: "call" },
+  rollBackBalancer: { role: "operator", about: "tier", audit: "moveRollout" },
+  listJoinTokens: { role: "operator", about: "tier", audit: "none" },
+  watchLog: { role: "operator", about: "tier", audit: "none" },
 
   // It may hold shell commands, which coordinators and agents then run.
-  applyConfig: { role: "admin", about: "tier" },
-  createJoinToken: { role: "admin", about: "tier" },
-  revokeJoinToken: { role: "admin", about: "tier" },
-  removeCoordinator: { role: "admin", about: "tier" },
-  promoteCoordinator: { role: "admin", about: "tier", isNoted: true },
-  transferLeadership: { role: "admin", about: "tier", isNoted: true },
-  saveSnapshot: { role: "admin", about: "tier", isNoted: true },
-  createAccessToken: { role: "admin", about: "tier" },
-  listAccessTokens: { role: "admin", about: "tier" },
-  revokeAccess: { role: "admin", about: "tier" },
-  listAudit: { role: "admin", about: "tier" },
+  applyConfig: { role: "admin", about: "tier", audit: "applyConfig" },
+  createJoinToken: { role: "admin", about: "tier", audit: "addJoinToken" },
+  revokeJoinToken: { role: "admin", about: "tier", audit: "revokeJoinToken" },
+  removeCoordinator: { role: "admin", about: "tier", audit: "removeMember" },
+  promoteCoordinator: { role: "admin", about: "tier", audit: "call" },
+  transferLeadership: { role: "admin", about: "tier", audit: "call" },
+  saveSnapshot: { role: "admin", about: "tier", audit: "call" },
+  createAccessToken: { role: "admin", about: "tier", audit: "addAccessToken" },
+  listAccessTokens: { role: "admin", about: "tier", audit: "none" },
+  revokeAccess: { role: "admin", about: "tier", audit: "revokeAccess" },
+  listAudit: { role: "admin", about: "tier", audit: "none" },
 };
 
-export function isNoted(method: ControlMethod): boolean {
-  return NEEDS[method].isNoted === true;
+/** Whether the guard must record the call. A dry run has no effect. */
+export function isNoted(method: ControlMethod, request: object): boolean {
+  return NEEDS[method].audit === "call" && !("isDryRun" in request && request.isDryRun === true);
 }
 
 /** Whether it is about what all clusters have in common, whatever its request says. */
