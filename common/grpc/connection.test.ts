@@ -153,3 +153,29 @@ test("whoever waits in a busy server's queue keeps the place for longer than it 
 
   await rejected;
 });
+
+/** A socket that stays in the connecting state, as one does whose packets are dropped. */
+function unanswered() {
+  const socket = connect({ host: "silent.test", port: 1, lookup: () => undefined });
+  return { socket, options: { keepaliveMs: 60_000, open: () => socket } };
+}
+
+test("a connection to a host that drops packets fails at its timeout and releases the socket", async () => {
+  const { socket, options } = unanswered();
+  const connection = new Connection("silent.test:1", { ...options, connectMs: 20 });
+
+  await assert.rejects(connection.session(), { code: "ETIMEDOUT" });
+
+  assert.equal(socket.destroyed, true);
+});
+
+test("close() releases a socket that is still connecting", async () => {
+  const { socket, options } = unanswered();
+  const connection = new Connection("silent.test:1", { ...options, connectMs: 600_000 });
+  const session = connection.session();
+
+  connection.close();
+
+  assert.equal(socket.destroyed, true);
+  await assert.rejects(session);
+});

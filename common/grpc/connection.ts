@@ -24,6 +24,8 @@ export class Connection {
   readonly #address: Address;
   readonly #options: ConnectionOptions;
   #session: ClientHttp2Session | null = null;
+  /** The socket of the newest session, until its handshake is complete. */
+  #connecting: Socket | null = null;
   #ready: Promise<ClientHttp2Session> | null = null;
   /** Without TLS, and not at the socket that stands for the port: nobody could open one when it began. */
   #isAtPort = false;
@@ -61,6 +63,8 @@ export class Connection {
   close(): void {
     this.#isClosed = true;
     this.#session?.destroy();
+    // Before the handshake is complete, the session would wait for the other host.
+    this.#connecting?.destroy();
   }
 
   #begin(): Promise<ClientHttp2Session> {
@@ -77,11 +81,14 @@ export class Connection {
       maxSessionMemory: Number.MAX_SAFE_INTEGER,
     });
     this.#session = session;
+    this.#connecting = socket;
     return new Promise((resolve, reject) => {
       const giveUpIn = (limitMs: number) =>
-        systemClock.deadline(limitMs, () =>
-          session.destroy(socketError("ETIMEDOUT", `no connection within ${Math.round(limitMs)} ms`)),
-        );
+        systemClock.deadline(limitMs, () => {
+          session.destroy(socketError("ETIMEDOUT", `no connection within ${Math.round(limitMs)} ms`));
+          // The session waits for its socket to end, which takes two minutes if the host drops packets.
+          socket.destroy();
+        });
       let cancel = giveUpIn(connectMs);
       socket.once("connect", () => {
         if (handshakeMs === undefined || session.destroyed) return;
@@ -97,6 +104,7 @@ export class Connection {
       // Many a server takes a connection and never says a word.
       session.once("remoteSettings", () => {
         cancel();
+        if (this.#connecting === socket) this.#connecting = null;
         keepAlive(session, socket, keepaliveMs);
         resolve(session);
       });
