@@ -26,6 +26,7 @@ const STYLES: Readonly<Record<string, Style>> = {
   "disk-full": "red",
   "etcd-away": "red",
   "disk-slow": "red",
+  "cannot-commit": "red",
   failed: "red",
   unreachable: "red",
   error: "red",

@@ -20,6 +20,8 @@ export type Situation = {
     /** Unix milliseconds; null: nobody has led since this coordinator began. */
     readonly sinceMs: number | null;
   } | null;
+  /** The leader, if it cannot commit changes. */
+  readonly stalledLeader?: Gone[number] | undefined;
   /** Coordinators that do not answer while others decide. */
   readonly missing: readonly Absent[];
   /** With the state in etcd somebody leads even so. */
@@ -72,6 +74,7 @@ const TROUBLES: Readonly<Record<string, string>> = {
   "disk-full": "has a full disk",
   "disk-slow": "has a slow or stalled disk",
   "etcd-away": "cannot use etcd",
+  "cannot-commit": "cannot commit changes",
 };
 
 export function headlineOf(situation: Situation): string {
@@ -80,6 +83,7 @@ export function headlineOf(situation: Situation): string {
   );
   return (
     leaderlessWords(situation) ??
+    stalledWords(situation) ??
     minorityWords(situation) ??
     outageWords(known, situation) ??
     primaryWords(known, situation) ??
@@ -106,6 +110,12 @@ function leaderlessWords({ leaderless, nowMs }: Situation): string | null {
     (gone) => `${joined(gone.map(({ name }) => name))} ${gone.length === 1 ? "is" : "are"} unreachable`,
   );
   return [`${what}.`, rejected, why, kept].filter((each) => each !== "").join(" ");
+}
+
+function stalledWords({ stalledLeader, nowMs }: Situation): string | null {
+  if (stalledLeader === undefined) return null;
+  const { name, sinceMs } = stalledLeader;
+  return `The leader, ${name}, has been unable to commit changes since ${timeWords(sinceMs, nowMs)}. Node states may be out of date, and no failover is possible.`;
 }
 
 function minorityWords({ isMajorityAway, missing, nowMs }: Situation): string | null {

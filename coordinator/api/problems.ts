@@ -103,13 +103,18 @@ function memberProblems({ log, tier }: ControlContext): Problem[] {
   const { answering, needed } = quorumOf(all);
   // Others do not hear from all.
   const isStopped = isLeader && answering < needed;
-  const members = all.flatMap(({ id, isSelf, problem, trouble }): Problem[] => {
+  const members = all.flatMap(({ id, isSelf, problem, trouble, warning }): Problem[] => {
     const subject = `coordinator ${id}`;
     const told: Problem[] = problem === undefined ? [] : [{ severity: "warning", subject, ...problem }];
+    if (warning !== undefined) {
+      const { message, hint, sinceMs } = warning;
+      const consequence = "When the disk is full, the coordinator cannot commit changes";
+      told.push({ severity: "warning", subject, message, hint, consequence, ...sinceOf(sinceMs) });
+    }
     // Without a leader, why there is none says it already.
     if (trouble === undefined || (isSelf && leaderId === null)) return told;
     const { message, hint, sinceMs } = trouble;
-    const severity = isStopped ? "error" : "warning";
+    const severity = isStopped || id === leaderId ? "error" : "warning";
     return [{ severity, subject, message, hint, ...sinceOf(sinceMs) }, ...told];
   });
   return [...strangers, ...members];

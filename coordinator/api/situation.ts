@@ -31,6 +31,7 @@ export function situationOf(context: ControlContext, problems: readonly Problem[
       log.leadership().leaderId === null
         ? { missing: [...ownTrouble(members), ...missing], rejecting, sinceMs: tier.knownAtMs() }
         : null,
+    stalledLeader: log.leadership().isLeader ? ownTrouble(members)[0] : undefined,
     missing,
     isMajorityAway: missing.length > 0 && isMajorityAway(members) && log.status().storeSilentMs !== undefined,
     clusters: Object.values(config.value.clusters).map((cluster) => {

@@ -30,7 +30,7 @@ export type MemberProblem = { readonly message: string; readonly hint: string };
 
 /** Why the log of a member that is there does not answer, as that member tells itself. */
 export type MemberTrouble = MemberProblem & {
-  /** `disk-full`, `disk-slow`, `etcd-away`, or what a newer program calls it. */
+  /** `disk-full`, `disk-slow`, `etcd-away`, `cannot-commit`, or what a newer program calls it. */
   readonly kind: string;
   /** Unix milliseconds, by that member's clock. */
   readonly sinceMs: number;

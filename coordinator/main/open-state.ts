@@ -3,6 +3,8 @@ import type { Clock } from "../../common/clock.js";
 import { openTlsSource } from "../../common/tls/source.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { VERSION } from "../../common/version.js";
+import { CommitWatch } from "../log/replica/commit-watch.js";
+import { FreeSpaceWatch } from "../log/free-space-watch.js";
 import { openReplica } from "../log/replica/replica-over-log.js";
 import type { OpenReplica } from "../log/replica/replica.js";
 import { readSkipped } from "../log/replica/skipped-entries.js";
@@ -71,8 +73,13 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     await log.close();
   });
   const steady = steadyClock(clock);
+  const commits = new CommitWatch({ log, clock: steady });
+  closers.add(() => commits.close());
+  const space = config.store === null ? new FreeSpaceWatch(config.dataDir, clock) : null;
+  closers.add(() => space?.close());
   const replica = await openReplica({
     log,
+    proposer: commits,
     clock: steady,
     logger: logger.child("state"),
     snapshotEntries: config.snapshotEntries,
@@ -81,7 +88,7 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
   });
   closers.add(() => replica.close());
   membership?.transport?.hearOnly(rollOf({ log, state: replica.state, file: membership.file }));
-  const watch = new TierWatch({ id: config.id, log, clock, logger: logger.child("tier") });
+  const watch = new TierWatch({ id: config.id, log, commits, space, clock, logger: logger.child("tier") });
   closers.add(() => watch.close());
   const decisionClock = leaderClock(steady, () => replica.state.atMs);
   return { tls, passphrase, log, membership, replica, watch, clock: decisionClock };

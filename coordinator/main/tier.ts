@@ -102,7 +102,7 @@ export function startTier(options: TierOptions): Tier {
     clock,
     logger,
   });
-  watch.hearTroubles((member) => receiver.troubleOf(member));
+  watch.hearReports((member) => receiver.reportOf(member));
   options.envoys.hearOthers(() => {
     const told = receiver.envoys();
     const owing = watch.members().filter((member) => member.state !== "missing" && member.id !== id);
@@ -113,6 +113,7 @@ export function startTier(options: TierOptions): Tier {
     log,
     state: replica.state,
     clients,
+    report: () => watch.ownReport(),
     fileTrouble: options.fileTrouble,
     envoys: () => options.envoys.connected(),
     localProxies: () => localProxiesToWire(options.ledger(), boot, clock.monotonicMs()),

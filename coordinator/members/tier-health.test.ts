@@ -159,9 +159,9 @@ test("whose own log no longer names it is not told to begin again without those 
 test("who reports that its disk is full is there, counts as silent, and says why", () => {
   const peers = [peer("c1", 0), peer("c2", 50), peer("c3", 60_000)];
   const trouble = { kind: "disk-full", sinceMs: NOW_MS, message: "Its disk is full", hint: "Free space" };
-  const troubleOf = (id: string) => (id === "c3" ? trouble : null);
+  const reportOf = (id: string) => (id === "c3" ? { trouble } : {});
 
-  const members = healthOf({ selfId: "c1", leadership: led("c1"), peers, sinceMs: 600_000, troubleOf });
+  const members = healthOf({ selfId: "c1", leadership: led("c1"), peers, sinceMs: 600_000, reportOf });
 
   assert.deepEqual(quorumOf(members), { voters: 3, answering: 2, missing: 1, needed: 2 });
   assert.deepEqual(members.map(isHeldUp), [false, false, true]);
@@ -174,9 +174,9 @@ test("who reports that its disk is full is there, counts as silent, and says why
 test("without a leader, one whose own disk is full says that first, and what it knows of the others", () => {
   const peers = [peer("c1", 0), peer("c2", 50), peer("c3", 60_000)];
   const trouble = { kind: "disk-full", sinceMs: NOW_MS, message: "Its disk is full", hint: "Free space" };
-  const troubleOf = (id: string) => (id === "c1" ? trouble : null);
+  const reportOf = (id: string) => (id === "c1" ? { trouble } : {});
 
-  const members = healthOf({ selfId: "c1", leadership: nobody, peers, sinceMs: 60_000, troubleOf });
+  const members = healthOf({ selfId: "c1", leadership: nobody, peers, sinceMs: 60_000, reportOf });
   const { message, hint } = describeNoLeader(members, { term: 7, selfId: "c1", nowMs: NOW_MS });
 
   assert.equal(

@@ -4,7 +4,15 @@ import { counted } from "../../common/plural.js";
 import { timeWords } from "../../common/time-words.js";
 import type { Leadership, MemberTrouble, MemberProblem, MemberStatus } from "../log/replicated-log.js";
 
-export type MemberHealth = {
+/** What a coordinator reports about itself. It is running, whether its log responds or not. */
+export type SelfReport = {
+  /** Why it cannot commit. */
+  readonly trouble?: MemberTrouble;
+  /** What will keep it from committing unless an operator acts: `disk-low`. */
+  readonly warning?: MemberTrouble;
+};
+
+export type MemberHealth = SelfReport & {
   readonly id: string;
   readonly role: MemberStatus["role"];
   readonly address: string;
@@ -21,8 +29,6 @@ export type MemberHealth = {
   readonly matchIndex: number | null;
   /** As `MemberStatus.problem`. */
   readonly problem?: MemberProblem;
-  /** What it says itself to be wrong with it: it is there, whether its log answers or not. Left out: nothing. */
-  readonly trouble?: MemberTrouble;
 };
 
 export type TierView = {
@@ -31,8 +37,7 @@ export type TierView = {
   readonly peers: readonly MemberStatus[];
   /** Since when nobody leads, or this coordinator does, milliseconds; before that it did not hear from all. */
   readonly sinceMs: number;
-  /** What members say to be wrong with them, this one too; null: nothing that is known here. */
-  readonly troubleOf?: (id: string) => MemberTrouble | null;
+  readonly reportOf?: (id: string) => SelfReport;
 };
 
 /** Silence that counts as missing: several heartbeats and an election. Milliseconds. */
@@ -46,12 +51,7 @@ export function healthOf(view: TierView): readonly MemberHealth[] {
     const { id, role, address, matchIndex, problem } = peer;
     const unheardMs = silentMs === null || isSelf ? silentMs : peer.silentMs;
     const health = { id, role, address, isSelf, state, silentMs, unheardMs, matchIndex } as const;
-    const trouble = view.troubleOf?.(id) ?? null;
-    return {
-      ...health,
-      ...(problem === undefined ? {} : { problem }),
-      ...(trouble === null ? {} : { trouble }),
-    };
+    return { ...health, ...(problem === undefined ? {} : { problem }), ...view.reportOf?.(id) };
   });
 }
 
@@ -118,6 +118,7 @@ const TROUBLE_WORDS: ReadonlyMap<string, string> = new Map([
   ["disk-full", "disk full"],
   ["disk-slow", "disk slow or stalled"],
   ["etcd-away", "cannot use etcd"],
+  ["cannot-commit", "cannot commit changes"],
 ]);
 
 function describeSilent(members: readonly MemberHealth[], nowMs: number): string {

@@ -35,7 +35,7 @@ test("the leader tells a member's full disk once, though its words change, and t
     clock,
     logger,
   });
-  watch.hearTroubles((id) => (id === "c2" ? trouble : null));
+  watch.hearReports((id) => (id === "c2" && trouble !== null ? { trouble } : {}));
   await clock.advance(10_000);
 
   silentMs = 60_000;

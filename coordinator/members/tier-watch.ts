@@ -2,7 +2,9 @@ import type { Clock } from "../../common/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import { majorityOf } from "../../common/majority.js";
-import type { MemberTrouble, ReplicatedLog } from "../log/replicated-log.js";
+import type { CommitWatch } from "../log/replica/commit-watch.js";
+import type { FreeSpaceWatch } from "../log/free-space-watch.js";
+import type { ReplicatedLog } from "../log/replicated-log.js";
 import {
   describeConsequence,
   describeMissing,
@@ -13,11 +15,14 @@ import {
   MISSING_AFTER_MS,
   quorumOf,
 } from "./tier-health.js";
-import type { MemberHealth } from "./tier-health.js";
+import type { MemberHealth, SelfReport } from "./tier-health.js";
 
 export type TierWatchOptions = {
   readonly id: string;
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership" | "status">;
+  readonly commits?: Pick<CommitWatch, "trouble">;
+  /** Null: the log is not on this host's disk. */
+  readonly space?: Pick<FreeSpaceWatch, "warning"> | null;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -56,7 +61,7 @@ export class TierWatch {
   #missing: ReadonlyMap<string, boolean> = new Map();
   /** By member and what is wrong, what was seen at the look before, and whether it was told. */
   #problems: ReadonlyMap<string, boolean> = new Map();
-  #heardTrouble: (id: string) => MemberTrouble | null = () => null;
+  #heardReport: (id: string) => SelfReport = () => ({});
 
   constructor(options: TierWatchOptions) {
     this.#options = options;
@@ -67,20 +72,28 @@ export class TierWatch {
     this.#cancel = options.clock.after(LOOK_EVERY_MS, () => this.#look());
   }
 
-  /** What members tell this one, while it leads, to be wrong with them comes from there. */
-  hearTroubles(heard: (id: string) => MemberTrouble | null): void {
-    this.#heardTrouble = heard;
+  /** Sets the source of the other coordinators' reports. Only the leader receives them. */
+  hearReports(heard: (id: string) => SelfReport): void {
+    this.#heardReport = heard;
+  }
+
+  /** What this coordinator reports about itself. A fault that the log has identified comes before a stalled commit. */
+  ownReport(): SelfReport {
+    const { log, commits, space } = this.#options;
+    const trouble = log.status().trouble ?? commits?.trouble ?? null;
+    const warning = trouble?.kind === "disk-full" ? null : (space?.warning ?? null);
+    return { ...(trouble !== null && { trouble }), ...(warning !== null && { warning }) };
   }
 
   /** All members, sorted by id. */
   members(): readonly MemberHealth[] {
     const { id, log } = this.#options;
-    const [leadership, { members: peers, trouble, storeSilentMs }] = [log.leadership(), log.status()];
-    const troubleOf = (member: string): MemberTrouble | null => {
-      if (member === id) return trouble ?? null;
-      return leadership.isLeader ? this.#heardTrouble(member) : null;
+    const [leadership, { members: peers, storeSilentMs }] = [log.leadership(), log.status()];
+    const reportOf = (member: string): SelfReport => {
+      if (member === id) return this.ownReport();
+      return leadership.isLeader ? this.#heardReport(member) : {};
     };
-    const all = healthOf({ selfId: id, leadership, peers, sinceMs: this.leadershipMs(), troubleOf });
+    const all = healthOf({ selfId: id, leadership, peers, sinceMs: this.leadershipMs(), reportOf });
     if (storeSilentMs === undefined || leadership.leaderId !== null) return all;
     // They know of each other by the store alone, and where nobody leads it is the store that fails.
     return all.map((each) =>
@@ -209,11 +222,12 @@ export class TierWatch {
   #tellProblems(members: readonly MemberHealth[]): void {
     const { logger } = this.#options;
     const seen = new Map<string, boolean>();
-    for (const { id, problem, trouble } of members) {
+    for (const { id, problem, trouble, warning } of members) {
       // A trouble's words count bytes and seconds: it is another one when it began at another time.
       for (const [key, found] of [
         [`${id} ${problem?.message ?? ""}`, problem],
         [`${id} ${trouble?.kind ?? ""} ${trouble?.sinceMs ?? ""}`, trouble],
+        [`${id} warning ${warning?.sinceMs ?? ""}`, warning],
       ] as const) {
         if (found === undefined) continue;
         const before = this.#problems.get(key);

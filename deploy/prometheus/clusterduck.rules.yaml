@@ -74,6 +74,14 @@ groups:
           summary: "Coordinator {{ $labels.coordinator }} cannot write its log: {{ $labels.kind }}"
           description: "Check the disk that holds its `data_dir`, or its connection to etcd."
           runbook: docs/troubleshooting.md#clusterduckcoordinatorintrouble
+      - alert: ClusterduckDiskLow
+        expr: max by (coordinator) (clusterduck_raft_member_disk_low) == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk of coordinator {{ $labels.coordinator }} is nearly full"
+          description: "Run `duckctl status` to see the directory and the free space."
+          runbook: docs/troubleshooting.md#clusterduckdisklow
       - alert: ClusterduckProxyBehind
         expr: min by (balancer, proxy) (clusterduck_proxy_converged) == 0
         for: 2m

@@ -21,8 +21,8 @@ type Status = {
   }[];
 };
 
-/** A segment of the log and what stays free beside it, and some more. */
-const DISK_MIB = 64;
+/** Large enough that the log alone causes no warning about free space. */
+const DISK_MIB = 192;
 const FULL =
   /^Disk full since \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC: Cannot extend the log in ".*data": [\d.]+ \w+ free, [\d.]+ \w+ needed/;
 
@@ -34,6 +34,18 @@ test("a member whose disk is full is shown with that, wherever one asks, until t
   const leader = await tier.leader();
   const follower = tier.members.find((each) => each !== leader) ?? assert.fail();
   fill(follower.id);
+
+  // The current segment has room, so the follower still commits.
+  const warning = await eventually(
+    "the leader warns about the follower's disk",
+    async () =>
+      (await problemsOf(tier, leader.id)).find(({ subject }) => subject === `coordinator ${follower.id}`) ??
+      null,
+  );
+  assert.match(warning.message, /^The file system of ".*data" is nearly full: 0 bytes of 201\.3 MB free/);
+  assert.equal((await rowsOf(tier, leader.id)).find(({ id }) => id === follower.id)?.state, "answers");
+  const early = await (await fetch(`http://${leader.http}/metrics`)).text();
+  assert.ok(early.includes(`raft_member_disk_low{coordinator="${follower.id}"} 1`));
 
   await fillLog(tier, [follower.id]);
 
@@ -72,7 +84,8 @@ test("a member whose disk is full is shown with that, wherever one asks, until t
     leading
       .program()
       .events.filter(
-        ({ event, coordinator }) => event === "tier.member_problem" && coordinator === follower.id,
+        ({ event, coordinator, message }) =>
+          event === "tier.member_problem" && coordinator === follower.id && FULL.test(message),
       );
   await eventually("the leader has logged it", async () => logged().length > 0);
   assert.equal(logged().length, 1, JSON.stringify(logged()));

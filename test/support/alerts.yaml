@@ -160,6 +160,7 @@ tests:
       - { series: 'clusterduck_proxy_converged{balancer="edge", proxy="a1", instance="c1"}', values: 0x60 }
       - { series: 'clusterduck_panic{cluster="web", instance="c1"}', values: 1x60 }
       - { series: 'clusterduck_raft_member_trouble{coordinator="c2", kind="disk-full"}', values: 1x60 }
+      - { series: 'clusterduck_raft_member_disk_low{coordinator="c3"}', values: 1x60 }
     alert_rule_test:
       - eval_time: 0m
         alertname: ClusterduckCertificateEnds
@@ -209,6 +210,14 @@ tests:
               summary: "Cluster web is in panic mode: unhealthy nodes stay in rotation"
               description: "Too many nodes are failing their health checks. Run `duckctl nodes list web`."
               runbook: docs/troubleshooting.md#clusterduckpanic
+      - eval_time: 5m
+        alertname: ClusterduckDiskLow
+        exp_alerts:
+          - exp_labels: { severity: warning, coordinator: c3 }
+            exp_annotations:
+              summary: "The disk of coordinator c3 is nearly full"
+              description: "Run `duckctl status` to see the directory and the free space."
+              runbook: docs/troubleshooting.md#clusterduckdisklow
       - eval_time: 5m
         alertname: ClusterduckCoordinatorInTrouble
         exp_alerts:

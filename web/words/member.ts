@@ -4,6 +4,8 @@ import { clockTime } from "./time.js";
 const STATES: Readonly<Record<string, string>> = {
   "disk-full": "but its disk is full",
   "disk-slow": "but its disk is slow",
+  "etcd-away": "but it cannot use etcd",
+  "cannot-commit": "but it cannot commit changes",
   unknown: "status unknown",
 };
 

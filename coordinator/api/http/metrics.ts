@@ -133,12 +133,23 @@ function addTierGauges(registry: Registry, context: ControlContext): void {
   gauge(
     registry,
     "raft_member_trouble",
-    "1 for a coordinator that cannot write its log: disk-full, disk-slow or etcd-away; the leader reports all coordinators",
+    "1 for a coordinator that cannot write its log: disk-full, disk-slow, etcd-away or cannot-commit; the leader reports all coordinators",
     ["coordinator", "kind"],
     (self) => {
       self.reset();
       for (const { id, trouble } of context.tier.members())
         if (trouble !== undefined) self.set({ coordinator: id, kind: trouble.kind }, 1);
+    },
+  );
+  gauge(
+    registry,
+    "raft_member_disk_low",
+    "1 for a coordinator whose data directory is on a nearly full file system; the leader reports all coordinators",
+    ["coordinator"],
+    (self) => {
+      self.reset();
+      for (const { id, warning } of context.tier.members())
+        if (warning?.kind === "disk-low") self.set({ coordinator: id }, 1);
     },
   );
   gauge(registry, "raft_commit_index", "Highest committed log index", [], (self) =>

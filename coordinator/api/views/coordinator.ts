@@ -11,7 +11,7 @@ export function coordinatorViews(context: ControlContext): MessageInitShape<type
   const { log, replica, clock, tier } = context;
   const { leaderId } = log.leadership();
   return tier.members().map((member) => {
-    const { id, role, address, isSelf, state, unheardMs, matchIndex, problem, trouble } = member;
+    const { id, role, address, isSelf, state, unheardMs, matchIndex, problem, trouble, warning } = member;
     // It may lead others, should those that this one does not hear hear each other.
     const isSilent = leaderId === null && state !== "answers";
     const known = replica.state.members.get(id);
@@ -25,7 +25,7 @@ export function coordinatorViews(context: ControlContext): MessageInitShape<type
       version: isSelf ? context.version : (known?.version ?? ""),
       featureLevel: isSelf ? FEATURE_LEVEL : (known?.featureLevel ?? 0),
       state: trouble !== undefined && isHeldUp(member) ? trouble.kind : state,
-      problem: [trouble, problem]
+      problem: [trouble, warning, problem]
         .flatMap((each) => (each === undefined ? [] : [`${each.message}. ${each.hint}`]))
         .join(". "),
       ...(unheardMs === null ? {} : { lastHeardAt: timestampFromMs(Math.round(clock.wallMs() - unheardMs)) }),

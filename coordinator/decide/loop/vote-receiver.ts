@@ -12,12 +12,13 @@ import type {
   ReportRequest,
   ReportResponseSchema,
 } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
-import type { MemberTrouble, ReplicatedLog } from "../../log/replicated-log.js";
+import type { ReplicatedLog } from "../../log/replicated-log.js";
 import { assertSpeaksForItself, decodeMember } from "../../members/identity.js";
 import type { LivingMember } from "../../members/identity.js";
 import type { StateView } from "../../state/model.js";
 import type { MemberVotes } from "./decision-loop.js";
-import { decodeTrouble, decodeVote } from "./vote-wire.js";
+import type { SelfReport } from "../../members/tier-health.js";
+import { decodeReport, decodeVote } from "./vote-wire.js";
 
 type VoteReceiverOptions = {
   readonly id: string;
@@ -53,7 +54,7 @@ export class VoteReceiver {
   readonly #streams = new Map<string, symbol>();
 
   /** What each of them last said to be wrong with it. */
-  readonly #troubles = new Map<string, { readonly trouble: MemberTrouble; readonly atMs: number }>();
+  readonly #reports = new Map<string, { readonly report: SelfReport; readonly atMs: number }>();
 
   /** What is wrong with the configuration files of those that report now. */
   readonly #fileTroubles = new Map<string, FileTrouble>();
@@ -68,11 +69,11 @@ export class VoteReceiver {
     this.#options = options;
   }
 
-  /** What a member says to be wrong with it, while it reports; null: nothing, or it does not report. */
-  troubleOf(id: string): MemberTrouble | null {
-    const told = this.#troubles.get(id);
-    const isFresh = told !== undefined && this.#options.clock.monotonicMs() - told.atMs < STALE_MS;
-    return isFresh ? told.trouble : null;
+  /** What a member last reported about itself. Empty once its heartbeats have stopped. */
+  reportOf(id: string): SelfReport {
+    const last = this.#reports.get(id);
+    const isFresh = last !== undefined && this.#options.clock.monotonicMs() - last.atMs < STALE_MS;
+    return isFresh ? last.report : {};
   }
 
   /** Of the other members' configuration files, by member, while they report. */
@@ -118,7 +119,10 @@ export class VoteReceiver {
           }
         } else if (message.case === "heartbeat") {
           votes.heard(id);
-          this.#hear(id, decodeTrouble(message.value.trouble));
+          this.#reports.set(id, {
+            report: decodeReport(message.value),
+            atMs: this.#options.clock.monotonicMs(),
+          });
           const ofFile = decodeFileTrouble(message.value.fileTrouble, this.#options.clock.monotonicMs());
           if (ofFile === null) this.#fileTroubles.delete(id);
           else this.#fileTroubles.set(id, ofFile);
@@ -133,7 +137,7 @@ export class VoteReceiver {
       if (session !== null && this.#streams.get(session.member.id) === session.stream) {
         const { id, bootId } = session.member;
         this.#streams.delete(id);
-        this.#troubles.delete(id);
+        this.#reports.delete(id);
         this.#fileTroubles.delete(id);
         this.#envoys.delete(id);
         this.#localProxies.delete(id);
@@ -142,11 +146,6 @@ export class VoteReceiver {
         logger.info("tier.member_gone", { coordinator: id });
       }
     }
-  }
-
-  #hear(id: string, trouble: MemberTrouble | null): void {
-    if (trouble === null) this.#troubles.delete(id);
-    else this.#troubles.set(id, { trouble, atMs: this.#options.clock.monotonicMs() });
   }
 
   /** @throws ClusterduckError when this member may not report, or not here. */

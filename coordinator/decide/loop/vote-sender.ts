@@ -15,14 +15,16 @@ import type { LivingMember } from "../../members/identity.js";
 import type { MemberClients } from "../../members/member-clients.js";
 import type { StateView } from "../../state/model.js";
 import type { MemberVote } from "../world.js";
-import { encodeTrouble, encodeVote } from "./vote-wire.js";
+import type { SelfReport } from "../../members/tier-health.js";
+import { encodeReport, encodeVote } from "./vote-wire.js";
 import type { NodeVote } from "./vote-wire.js";
 
 type VoteSenderOptions = {
   readonly self: () => LivingMember;
-  readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership" | "status">;
+  readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
   readonly state: Pick<StateView, "clusterId" | "nodes">;
   readonly clients: Pick<MemberClients, "to">;
+  readonly report: () => SelfReport;
   /** What is wrong with this coordinator's configuration file; null: nothing. */
   readonly fileTrouble: () => FileTrouble | null;
   /** Envoys that take their configuration from this coordinator, `BALANCER@PROXY` each. */
@@ -201,8 +203,7 @@ class VoteStream {
       this.#heartbeats++;
       this.#sentAtMs = this.#options.clock.monotonicMs();
       const sequence = toUint64(this.#heartbeats);
-      const { trouble } = this.#options.log.status();
-      const told = trouble === undefined ? {} : { trouble: encodeTrouble(trouble) };
+      const told = encodeReport(this.#options.report());
       const ofFile = encodeFileTrouble(this.#options.fileTrouble(), this.#sentAtMs);
       const envoys = { names: [...this.#options.envoys()] };
       const localProxies = [...this.#options.localProxies()];

@@ -7,9 +7,11 @@ import type {
   HealthVote,
   HealthVoteSchema,
   MemberTrouble as WireTrouble,
-  MemberTroubleSchema,
+  ReportHeartbeat,
+  ReportHeartbeatSchema,
 } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { MemberTrouble } from "../../log/replicated-log.js";
+import type { SelfReport } from "../../members/tier-health.js";
 import type { MemberVote } from "../world.js";
 
 export type NodeVote = { readonly node: NodeRef; readonly vote: MemberVote };
@@ -46,13 +48,20 @@ export function decodeVote(wire: HealthVote, voter: string): NodeVote {
   return { node: fromNodeRef(wire.node), vote };
 }
 
-export function encodeTrouble(trouble: MemberTrouble): MessageInitShape<typeof MemberTroubleSchema> {
-  const { kind, message, hint, sinceMs } = trouble;
-  return { kind, message, hint, since: timestampFromMs(sinceMs) };
+export function encodeReport({
+  trouble,
+  warning,
+}: SelfReport): Pick<MessageInitShape<typeof ReportHeartbeatSchema>, "trouble" | "warning"> {
+  const encode = ({ sinceMs, ...text }: MemberTrouble) => ({ ...text, since: timestampFromMs(sinceMs) });
+  return { ...(trouble && { trouble: encode(trouble) }), ...(warning && { warning: encode(warning) }) };
 }
 
-/** Null: none was told. */
-export function decodeTrouble(wire: WireTrouble | undefined): MemberTrouble | null {
+export function decodeReport(heartbeat: ReportHeartbeat): SelfReport {
+  const [trouble, warning] = [decodeTrouble(heartbeat.trouble), decodeTrouble(heartbeat.warning)];
+  return { ...(trouble && { trouble }), ...(warning && { warning }) };
+}
+
+function decodeTrouble(wire: WireTrouble | undefined): MemberTrouble | null {
   if (wire?.since === undefined) return null;
   const { kind, message, hint, since } = wire;
   return { kind, message, hint, sinceMs: timestampMs(since) };

@@ -16,6 +16,8 @@ import { cannotApply } from "./skipped-entries.js";
 
 type ReplicaOptions = {
   readonly log: ReplicatedLog;
+  /** Takes the proposals in place of `log`. */
+  readonly proposer?: Pick<ReplicatedLog, "propose">;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Entries applied before a snapshot replaces them (`coordinator.snapshotEntries`). */
@@ -122,7 +124,8 @@ class LogReplica implements OpenReplica {
     const payload = packPayload(encodeCommand(isNamed ? { ...stamped, requestId } : stamped));
     this.#proposing++;
     try {
-      const position = await this.#options.log.propose(payload);
+      const { log, proposer = log } = this.#options;
+      const position = await proposer.propose(payload);
       await this.#applied(position.index);
       const result = this.#outcomes.get(position.index);
       this.#outcomes.delete(position.index);

@@ -18,7 +18,7 @@ import { draftSnapshotFile, headerMembers, readSnapshotFile, snapshotPath } from
 import type { SnapshotFile } from "./snapshot-file.js";
 
 /** Left free for snapshots, which let old segments go, and for the operator. */
-const RESERVE_BYTES = 32 * 1024 * 1024;
+export const RESERVE_BYTES = 32 * 1024 * 1024;
 
 export type LogStorageOptions = {
   readonly directory: string;

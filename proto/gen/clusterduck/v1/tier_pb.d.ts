@@ -238,6 +238,13 @@ export declare type ReportHeartbeat = Message<"clusterduck.v1.ReportHeartbeat"> 
    * @generated from field: repeated clusterduck.v1.LocalProxy local_proxies = 5;
    */
   localProxies: LocalProxy[];
+
+  /**
+   * What will keep the member from committing unless an operator acts: "disk-low". Unset: nothing.
+   *
+   * @generated from field: clusterduck.v1.MemberTrouble warning = 6;
+   */
+  warning?: MemberTrouble | undefined;
 };
 
 /**
@@ -357,7 +364,7 @@ export declare const ConnectedEnvoysSchema: GenMessage<ConnectedEnvoys>;
  */
 export declare type MemberTrouble = Message<"clusterduck.v1.MemberTrouble"> & {
   /**
-   * "disk-full" or "disk-slow"; whoever does not know a kind shows it as it is.
+   * "disk-full", "disk-slow", "etcd-away" or "cannot-commit"; whoever does not know a kind shows it as it is.
    *
    * @generated from field: string kind = 1;
    */

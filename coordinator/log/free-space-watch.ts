@@ -1,0 +1,69 @@
+/** Warns that the file system of the data directory is nearly full, while the log can still be written. */
+import { statfs } from "node:fs/promises";
+import type { Clock } from "../../common/clock.js";
+import { formatBytes } from "../../common/failover-text.js";
+import { counted } from "../../common/plural.js";
+import type { MemberTrouble } from "./replicated-log.js";
+import { RESERVE_BYTES } from "./storage/log-storage.js";
+import { SEGMENT_BYTES } from "./storage/segment.js";
+
+const CHECK_INTERVAL_MS = 2_000;
+/** With less, the log cannot create its next segment. */
+const REQUIRED_BYTES = SEGMENT_BYTES + RESERVE_BYTES;
+const LOW_SHARE = 0.1;
+/** A tenth of a large disk is more than the log will ever need. */
+const LOW_BYTES_MAX = 1e9;
+/** More than twice what is required, which leaves time to act. */
+const LOW_BYTES_MIN = 100e6;
+const LOW_INODES = 100;
+
+/** As `statfs` reports it. `files` is 0 on file systems without an inode limit. */
+type Space = Readonly<Record<"bsize" | "blocks" | "bavail" | "files" | "ffree", number>>;
+
+/** What is running out, in words. Null: nothing. */
+export function describeShortage({ bsize, blocks, bavail, files, ffree }: Space): string | null {
+  const [freeBytes, totalBytes] = [bavail * bsize, blocks * bsize];
+  const lowBytes = Math.max(LOW_BYTES_MIN, Math.min(LOW_SHARE * totalBytes, LOW_BYTES_MAX));
+  if (freeBytes < lowBytes)
+    return `${formatBytes(freeBytes)} of ${formatBytes(totalBytes)} free, and the log needs ${formatBytes(REQUIRED_BYTES)} to grow`;
+  return files > 0 && ffree < LOW_INODES ? `${counted(ffree, "inode")} free` : null;
+}
+
+export class FreeSpaceWatch {
+  readonly #directory: string;
+  readonly #clock: Clock;
+  readonly #closing = new AbortController();
+  #warning: MemberTrouble | null = null;
+
+  constructor(directory: string, clock: Clock) {
+    this.#directory = directory;
+    this.#clock = clock;
+    void this.#run(this.#closing.signal);
+  }
+
+  get warning(): MemberTrouble | null {
+    return this.#warning;
+  }
+
+  close(): void {
+    this.#closing.abort();
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      // The log itself reports a directory that cannot be used.
+      const shortage = await statfs(this.#directory).then(describeShortage, () => null);
+      this.#warning = shortage === null ? null : this.#warningFor(shortage);
+      await this.#clock.sleep(CHECK_INTERVAL_MS, signal);
+    }
+  }
+
+  #warningFor(shortage: string): MemberTrouble {
+    return {
+      kind: "disk-low",
+      sinceMs: this.#warning?.sinceMs ?? this.#clock.wallMs(),
+      message: `The file system of "${this.#directory}" is nearly full: ${shortage}`,
+      hint: "Free space on that file system, but delete nothing inside data_dir",
+    };
+  }
+}

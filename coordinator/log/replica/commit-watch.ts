@@ -1,0 +1,104 @@
+/**
+ * Notices that this coordinator cannot commit, whatever the store and the cause. The log reports the faults that it
+ * recognizes; this catches the others, which would otherwise stop all decisions while the status looks healthy.
+ */
+import type { Clock } from "../../../common/clock.js";
+import { ClusterduckError, messageOf } from "../../../common/errors.js";
+import { timeWords } from "../../../common/time-words.js";
+import { encodeCommand } from "../../state/codec.js";
+import type { LogPosition, MemberTrouble, ReplicatedLog } from "../replicated-log.js";
+
+/** A commit normally takes milliseconds, and a leader election less than this. */
+const STALLED_AFTER_MS = 3_000;
+const PROBE_INTERVAL_MS = 1_000;
+
+type CommitWatchOptions = {
+  readonly log: Pick<ReplicatedLog, "propose" | "leadership" | "onLeadership">;
+  readonly clock: Clock;
+};
+
+export class CommitWatch {
+  readonly #options: CommitWatchOptions;
+  readonly #unsubscribe: () => void;
+  #pendingCount = 0;
+  /** Since when changes have waited without a commit, Unix milliseconds. Null: none has waited or failed since the last commit. */
+  #waitingSinceMs: number | null = null;
+  #isStalled = false;
+  #lastError: unknown = null;
+  #cancelTimer: () => void = () => undefined;
+  #isClosed = false;
+
+  constructor(options: CommitWatchOptions) {
+    this.#options = options;
+    // Time without a leader is reported as such, and does not count against the next leader.
+    this.#unsubscribe = options.log.onLeadership(() => this.#restart());
+  }
+
+  /** Null while commits succeed, and while there is no leader. */
+  get trouble(): MemberTrouble | null {
+    const { log, clock } = this.#options;
+    const sinceMs = this.#waitingSinceMs;
+    if (!this.#isStalled || sinceMs === null || log.leadership().leaderId === null) return null;
+    const error = this.#lastError;
+    const cause = error === null ? "the store has not confirmed a pending change" : messageOf(error);
+    return {
+      kind: "cannot-commit",
+      sinceMs,
+      message: `No change has been committed since ${timeWords(sinceMs, clock.wallMs())}: ${cause}`,
+      hint: "Read this coordinator's log, and check the store: the coordinators' disks and network, or etcd",
+    };
+  }
+
+  /** As `ReplicatedLog.propose`. */
+  async propose(payload: Uint8Array): Promise<LogPosition> {
+    // What the log throws synchronously is a fault of the request, or a shutdown.
+    const proposal = this.#options.log.propose(payload);
+    this.#pendingCount++;
+    if (this.#waitingSinceMs === null) this.#restart();
+    try {
+      const position = await proposal.finally(() => this.#pendingCount--);
+      this.#restart();
+      return position;
+    } catch (thrown) {
+      if (thrown instanceof ClusterduckError && thrown.code === "INVALID_ARGUMENT") this.#restart();
+      else this.#lastError = thrown;
+      throw thrown;
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#unsubscribe();
+    this.#cancelTimer();
+  }
+
+  #restart(): void {
+    const { clock } = this.#options;
+    this.#cancelTimer();
+    this.#isStalled = false;
+    this.#lastError = null;
+    this.#waitingSinceMs = this.#pendingCount === 0 ? null : clock.wallMs();
+    if (this.#waitingSinceMs === null || this.#isClosed) return;
+    const cancelDeadline = clock.deadline(STALLED_AFTER_MS, () => (this.#isStalled = true));
+    let cancelProbe = (): void => undefined;
+    const scheduleProbe = (): void => {
+      cancelProbe = clock.after(PROBE_INTERVAL_MS, () => {
+        scheduleProbe();
+        this.#probe();
+      });
+    };
+    scheduleProbe();
+    this.#cancelTimer = () => {
+      cancelDeadline();
+      cancelProbe();
+    };
+  }
+
+  /** After a failure, an idle coordinator learns of the recovery only by trying. The command changes nothing. */
+  #probe(): void {
+    const { log, clock } = this.#options;
+    if (this.#pendingCount > 0 || log.leadership().leaderId === null) return;
+    const command = encodeCommand({ atMs: clock.wallMs(), by: "probe", command: { type: "closeRequest" } });
+    this.propose(command).catch(() => undefined);
+  }
+}
