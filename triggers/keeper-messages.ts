@@ -1,6 +1,6 @@
 import type { ActionConfig } from "../common/config/model.js";
 import type { RunNote } from "./run-notes.js";
-import type { ActionOutcome } from "./actions/action.js";
+import type { ActionContext, ActionOutcome } from "./actions/action.js";
 
 /** What the coordinator and its keeper say to each other. Both are of one build, so nothing is checked. */
 export type ToKeeper =
@@ -20,6 +20,7 @@ export type KeptRun = {
   readonly key: string;
   /** For the standard input of every command. */
   readonly input: string;
+  readonly recipients?: ActionContext["recipients"];
 };
 
 export type KeptAction = {

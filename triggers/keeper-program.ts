@@ -63,19 +63,27 @@ async function runWithinLimit(run: KeptRun, abort: AbortController): Promise<Act
   return isOverLimit && !outcome.isSuccess ? { ...outcome, error } : outcome;
 }
 
-async function runActions({ path, note: about, actions, ...run }: KeptRun, signal: AbortSignal) {
-  let last: ActionOutcome = NOTHING_DONE;
+/** Stops at the first failure. A partial failure lets the following actions run, and is then the run's result. */
+async function runActions(
+  { path, note: about, actions, input, ...run }: KeptRun,
+  signal: AbortSignal,
+): Promise<ActionOutcome> {
+  let result: ActionOutcome = NOTHING_DONE;
+  let { recipients } = run;
   try {
     for (const [position, { action, env }] of actions.entries()) {
       const onStarted = (pid: number): void => note(path, { ...about, group: identify(pid) });
-      const key = `${run.key}_${position}`;
-      last = await runAction(action, { env, key, input: run.input, clock: systemClock, signal, onStarted });
-      if (!last.isSuccess) return { ...last, position };
+      const context = { env, key: `${run.key}_${position}`, input, recipients, signal, onStarted };
+      const outcome = await runAction(action, { ...context, clock: systemClock });
+      recipients = outcome.recipients ?? recipients;
+      if (result.isSuccess || !outcome.isSuccess) result = outcome;
+      if (!result.isSuccess) result = { ...result, position };
+      if (!outcome.isSuccess && outcome.isPartial !== true) break;
     }
-    return last;
   } catch (thrown) {
-    return { ...last, isSuccess: false, error: messageOf(thrown) };
+    result = { ...result, isSuccess: false, error: messageOf(thrown) };
   }
+  return recipients === undefined ? result : { ...result, recipients };
 }
 
 function note(path: string, content: RunNote): void {

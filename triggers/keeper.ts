@@ -42,7 +42,7 @@ export type Inherited =
 /** What a keeper may take and begin. */
 export type Order = { readonly child: ChildProcess; readonly note: RunNote };
 
-type Work = Pick<KeptRun, "actions" | "key" | "input"> & {
+type Work = Pick<KeptRun, "actions" | "key" | "input" | "recipients"> & {
   /** Null: there is none yet. */
   readonly order: Order | null;
   readonly signal: AbortSignal;

@@ -201,16 +201,21 @@ type Receiver =
       readonly routing_key?: string | undefined;
       readonly routing_key_file?: string | undefined;
     }
-  | {
-      readonly via: "mail";
-      /** `smtp://` or `smtps://`, host and port. */
-      readonly server: string;
-      readonly username?: string | undefined;
-      readonly password?: string | undefined;
-      readonly password_file?: string | undefined;
-      readonly from: string;
-      readonly to: readonly string[];
-    };
+  | ({ readonly via: "mail" } & MailSettings);
+
+export type MailSettings = {
+  /** `smtp://` or `smtps://`, host and port. */
+  readonly server: string;
+  /** Absent: STARTTLS if the server offers it. */
+  readonly tls?: TlsOption | undefined;
+  readonly helo?: string | undefined;
+  readonly username?: string | undefined;
+  readonly password?: string | undefined;
+  readonly password_file?: string | undefined;
+  readonly allow_insecure_auth?: boolean | undefined;
+  readonly from: string;
+  readonly to: readonly string[];
+};
 type SecretUrl = { readonly url?: string | undefined; readonly url_file?: string | undefined };
 
 export type WebhookAction = {

@@ -51,6 +51,22 @@ test("shared notifications are refused while a coordinator is too old to keep th
   await actionsKnownToAll({ clock, replica }, replicated);
 });
 
+test("mail settings that an older coordinator would ignore are refused until it is upgraded", async () => {
+  const { clock, replica, tell } = await tier();
+  const check = (keys: string): Promise<void> => {
+    const text = `notifications: {mail: {via: mail, from: a@b, ${keys}}}`;
+    return actionsKnownToAll({ clock, replica }, parseConfigText(text, "a.yaml", {}).replicated);
+  };
+  await tell(16);
+
+  await check("to: c@d");
+  for (const keys of ["to: c@d, tls: true", "to: root"])
+    await assert.rejects(check(keys), { code: "VERSION_UNSUPPORTED", message: /mail receiver/ });
+
+  await tell(FEATURE_LEVEL);
+  await check("to: root, tls: true");
+});
+
 async function tier() {
   const clock = new VirtualClock();
   const replica = machineReplica(clock);

@@ -1,4 +1,5 @@
 import type { ReplicatedConfig } from "../../common/config/model.js";
+import { usesRelaySettings } from "../../common/config/schema/mail.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { ELECTION_PATIENCE_MS } from "../members/with-leader.js";
 import { allows, membersWithout } from "../state/features.js";
@@ -16,6 +17,13 @@ export async function actionsKnownToAll(
   if (notifications !== undefined || Object.values(clusters).some((each) => each.notifications !== undefined))
     await knownToAll(context, "sharedNotifications", "the notifications key");
   const triggers = Object.values(clusters).flatMap((cluster) => cluster.triggers);
+  const receivers = [...Object.values(notifications ?? {}), ...triggers.flatMap(({ actions }) => actions)];
+  if (receivers.some((each) => each.type === "notify" && each.via === "mail" && usesRelaySettings(each)))
+    await knownToAll(
+      context,
+      "mailRelays",
+      "tls, helo, allow_insecure_auth or local users in a mail receiver",
+    );
   const types = new Set<string>(triggers.flatMap(({ actions }) => actions.map(({ type }) => type)));
   if (triggers.some(({ runOn }) => runOn !== undefined)) types.add("run_on");
   types.delete("shell");

@@ -1,6 +1,7 @@
 import type { ReplicatedConfig } from "../../common/config/model.js";
 import type { Transition } from "../../common/model/cut.js";
 import type { NodeAttributes, NodeRef, Overlay } from "../../common/model/node.js";
+import type { RecipientResult } from "../../common/model/recipient.js";
 import type {
   AccessTokenRecord,
   AgentCertificate,
@@ -130,6 +131,8 @@ export type Command =
       readonly isSuccess: boolean;
       /** Try again at this time (Unix milliseconds); null: this was the last attempt. */
       readonly retryAtMs: number | null;
+      /** For the next attempt. Absent: unchanged. */
+      readonly recipients?: readonly RecipientResult[];
     }
   | { readonly type: "recordDelivery"; readonly delivery: Omit<DeliveryRecord, "atMs"> }
   | {

@@ -97,6 +97,8 @@ export const SINCE = {
   alignedProxies: 17,
   /** The audit log records who acknowledged an incident. */
   auditedAcknowledgements: 17,
+  /** Mail receivers have TLS and EHLO settings, and a run records which recipients need no retry. */
+  mailRelays: 17,
 } as const;
 
 export type Feature = keyof typeof SINCE;

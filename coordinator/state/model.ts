@@ -15,6 +15,7 @@ import type {
   Rotation,
 } from "../../common/model/node.js";
 import type { PoolOrder } from "../../common/model/pool.js";
+import type { RecipientResult } from "../../common/model/recipient.js";
 
 /** Everything the tier has agreed on. The state machine alone changes it; others read. */
 export type StateView = {
@@ -282,6 +283,8 @@ export type RunRecord = {
   readonly action?: number;
   /** Of the entry that began the newest attempt; only with a host. */
   readonly startIndex?: number;
+  /** Mail recipients that the next attempt skips. Only while the run is open. */
+  readonly recipients?: readonly RecipientResult[];
 };
 
 /** What a trigger's action is told: the seed's environment and JSON come from it. */

@@ -54,7 +54,9 @@ export function finishRun(context: Context, command: Extract<Command, { type: "f
     outputTail: command.outputTail.slice(-MAX_OUTPUT_TAIL),
     error,
   };
-  if (finished.outcome === "pending") context.state.runs.set(run.id, finished);
+  const { recipients } = command;
+  const progress = recipients !== undefined && allows(context.state, "mailRelays") ? { recipients } : {};
+  if (finished.outcome === "pending") context.state.runs.set(run.id, { ...finished, ...progress });
   else settleRun(context, finished);
   return ACCEPTED;
 }
@@ -73,7 +75,7 @@ export function failRun(context: Context, run: RunRecord, error: string): void {
   settleRun(context, { ...run, outcome: "failed", finishedAtMs: context.atMs, error });
 }
 
-function settleRun(context: Context, run: RunRecord): void {
+function settleRun(context: Context, { recipients: _settled, ...run }: RunRecord): void {
   const { id, cluster, trigger, outcome, exitCode, signal, attempts, error } = run;
   const host = run.host === undefined ? null : hostName(run.host);
   context.state.runs.set(id, allows(context.state, "boundedRuns") ? withoutAddrs(run) : run);

@@ -21,6 +21,8 @@ export type RunsView = {
   /** Of this coordinator: runs that belong to it are its own business, whoever leads. */
   readonly ownId: string | undefined;
   readonly placeOf: (run: RunRecord) => RunPlace;
+  /** Whether later runs of the trigger may start while this run waits for a retry. Default: never. */
+  readonly mayBeOvertaken?: (run: RunRecord) => boolean;
 };
 
 export type NextRuns = {
@@ -57,7 +59,8 @@ export function nextRuns({ runs, mine, nowMs, placeOf, ...view }: RunsView): Nex
     const isLeader = view.isLeader || isOwn;
     const lane = `${run.cluster}/${run.trigger}/${run.action ?? ""}`;
     if (taken.has(lane)) continue;
-    taken.add(lane);
+    const isWaiting = run.outcome === "pending" && run.notBeforeMs > nowMs;
+    if (!isWaiting || view.mayBeOvertaken?.(run) !== true) taken.add(lane);
     if (mine.has(run.id)) continue;
     if (run.outcome === "started") {
       const place = isOwn ? "here" : placeOf(run);

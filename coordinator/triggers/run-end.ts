@@ -23,6 +23,13 @@ export function actionsOf(
   return action === undefined ? actions : actions.slice(action, action + 1);
 }
 
+/** Whether a run only has to retry some recipients of one mail. Newer mails to the other recipients do not wait for it. */
+export function isPartlyDeliveredMail(run: RunRecord, trigger: TriggerConfig | undefined): boolean {
+  return (
+    run.recipients?.some(({ refusal }) => refusal === null) === true && actionsOf(run, trigger).length === 1
+  );
+}
+
 /** Records how an attempt ended, and whether there is another one. */
 export function endOf(
   run: RunRecord,
@@ -30,10 +37,21 @@ export function endOf(
   outcome: ActionOutcome,
   nowMs: number,
 ): Extract<Command, { type: "finishRun" }> {
-  const { isSuccess, exitCode, signal, outputTail, error } = outcome;
+  const { isSuccess, exitCode, signal, outputTail, error, recipients } = outcome;
   const retryAtMs = retryTime(run, trigger, outcome, nowMs);
   const { id: runId, attempts: attempt } = run;
-  return { type: "finishRun", runId, attempt, isSuccess, exitCode, signal, outputTail, error, retryAtMs };
+  return {
+    type: "finishRun",
+    runId,
+    attempt,
+    isSuccess,
+    exitCode,
+    signal,
+    outputTail,
+    error,
+    retryAtMs,
+    ...(recipients === undefined || retryAtMs === null ? {} : { recipients }),
+  };
 }
 
 /**

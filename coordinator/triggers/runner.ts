@@ -15,7 +15,7 @@ import { admit } from "./admission.js";
 import type { Cost } from "./admission.js";
 import { nextRuns } from "./queue.js";
 import type { RunPlace } from "./queue.js";
-import { actionsOf, endOf, triggerOf } from "./run-end.js";
+import { actionsOf, endOf, isPartlyDeliveredMail, triggerOf } from "./run-end.js";
 import { coordinatorOf } from "./run-owners.js";
 import { NOTHING_DONE } from "../../triggers/actions/action.js";
 import type { ActionOutcome } from "../../triggers/actions/action.js";
@@ -103,6 +103,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
       isLeader: options.isLeader(),
       ownId: coordinatorOf(options.owner),
       placeOf: options.placeOf ?? (() => "here"),
+      mayBeOvertaken: (run) => isPartlyDeliveredMail(run, triggerOf(replica, run)),
     });
     for (const run of inherited) own(run, () => settle(run));
     for (const run of lost) own(run, () => finish(run, LOST_OUTCOME));
@@ -188,7 +189,8 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
     }));
     // A log that was lost numbers its runs anew.
     const key = `run_${run.id.replaceAll(".", "-")}_${run.createdAtMs}`;
-    return keeper.run(run, { order, actions, key, input: eventJson(run), signal: abort.signal });
+    const { recipients } = run;
+    return keeper.run(run, { order, actions, key, input: eventJson(run), recipients, signal: abort.signal });
   };
 
   const finish = async (run: RunRecord, outcome: ActionOutcome): Promise<void> => {

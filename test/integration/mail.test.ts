@@ -1,125 +1,96 @@
-/** Mail as a real server of Debian's takes it, with STARTTLS and with TLS from the beginning. */
+/** Mail from a coordinator to a real Exim. mail-relay.test.ts covers the SMTP session itself. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { networkInterfaces } from "node:os";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { TestContext } from "node:test";
+import { test } from "node:test";
 
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { startCoordinatorTier } from "../support/coordinator-tier.js";
 import { succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
-import { freePorts } from "../support/free-port.js";
+import { EXIM_PASSWORD, startExim } from "../support/exim.js";
 import { createTlsTier } from "../support/tls.js";
 import { until } from "../support/until.js";
 
-const PASSWORD = "hunter2";
+type Run = { readonly outcome: string; readonly outputTail: string; readonly error: string };
 
-longTest("a mail reaches its server after a login over TLS, whichever way that begins", async (t) => {
-  // On this host itself, mail goes without TLS.
-  const host = Object.values(networkInterfaces())
-    .flatMap((each) => each ?? [])
-    .find(({ family, internal }) => family === "IPv4" && !internal)?.address;
-  if (host === undefined) {
-    t.skip("this host has no address but loopback ones");
-    return;
-  }
-  const tls = await createTlsTier();
-  atEnd(t, () => tls.remove());
-  const { ca, cert, key } = await tls.issue("member", "mail", { hosts: [host] });
-  const server = await startMailServer(t, { cert, key });
-  const mail = `type: notify, via: mail, from: duck@example.com, to: ops@example.com, username: duck, password: ${PASSWORD}`;
-  const triggerTo = (url: string): string => `{on: nodes, do: {${mail}, server: "${url}"}}`;
+longTest(
+  "a mail is sent after a login over STARTTLS or implicit TLS, with NODE_EXTRA_CA_CERTS",
+  async (t) => {
+    const tls = await createTlsTier();
+    atEnd(t, () => tls.remove());
+    const { ca, cert, key } = await tls.issue("member", "mail");
+    const exim = await startExim(t, { tls: { cert, key }, acl: "deny !authenticated = *" });
+    const mail = `type: notify, via: mail, from: duck@example.com, to: ops@example.com, tls: true, username: duck, password: ${EXIM_PASSWORD}`;
+    const triggerTo = (url: string): string => `{on: nodes, do: {${mail}, server: "${url}"}}`;
+    const tier = await startCoordinatorTier(t, {
+      size: 1,
+      env: () => ({ ...process.env, NODE_EXTRA_CA_CERTS: ca }),
+      yaml: `clusters:
+  starttls: {type: tcp, triggers: [${triggerTo(`smtp://127.0.0.1:${exim.port}`)}]}
+  implicit: {type: tcp, triggers: [${triggerTo(`smtps://127.0.0.1:${exim.securePort}`)}]}
+`,
+    });
+    await tier.settled();
+
+    for (const cluster of ["starttls", "implicit"])
+      await succeed(tier, "nodes", "add", cluster, "127.0.0.1:1");
+    await until(
+      () => exim.mails().length === 2,
+      () => `two mails: ${exim.log()}`,
+    );
+    const runs = await until(async () => {
+      const all = JSON.parse(await succeed(tier, "triggers", "runs", "-o", "json")) as Run[];
+      return all.every(({ outcome }) => outcome === "succeeded") && all;
+    }, "both are recorded");
+
+    for (const cluster of ["starttls", "implicit"])
+      assert.ok(exim.mails().some(({ body }) => body.includes(`${cluster} now has 1 node.`)));
+    // `esmtpsa`: over TLS, and logged in.
+    for (const { arrival } of exim.mails()) assert.match(arrival, / P=esmtpsa X=TLS.* A=login:duck /);
+    for (const { outputTail } of runs) assert.match(outputTail, /^250 OK id=/);
+  },
+);
+
+test("each recipient gets a mail once, a deferred one delays no other, and status names a refused one", async (t) => {
+  const folder = await temporaryFolder(t);
+  const [greylistOver, commandRan] = [join(folder, "greylist-over"), join(folder, "command-ran")];
+  const exim = await startExim(t, {
+    acl: `deny local_parts = gone\nmessage = no such user\ndefer local_parts = oncall\n!condition = \${if exists{${greylistOver}}}`,
+  });
+  const mailTo = (to: string): string =>
+    `{type: notify, via: mail, server: "smtp://127.0.0.1:${exim.port}", from: duck@example.com, to: [${to}]}`;
   const tier = await startCoordinatorTier(t, {
     size: 1,
-    env: () => ({ ...process.env, NODE_EXTRA_CA_CERTS: ca }),
     yaml: `clusters:
-  starttls: {type: tcp, triggers: [${triggerTo(`smtp://${host}:${server.port}`)}]}
-  implicit: {type: tcp, triggers: [${triggerTo(`smtps://${host}:${server.securePort}`)}]}
+  web:
+    type: tcp
+    triggers:
+      - {name: people, on: nodes, do: ${mailTo("ops@example.com, oncall@example.com, gone@example.com")}}
+  db:
+    type: tcp
+    triggers:
+      - on: nodes
+        do: [${mailTo("dba@example.com, gone@example.com")}, {type: shell, commands: "touch ${commandRan}"}]
 `,
   });
   await tier.settled();
+  const mailsTo = (user: string): number =>
+    exim.mails().filter(({ recipients }) => recipients.includes(`${user}@example.com`)).length;
 
-  for (const cluster of ["starttls", "implicit"]) await succeed(tier, "nodes", "add", cluster, "10.0.0.1:80");
-  await until(
-    () => server.mails().length === 2,
-    () => `two mails: ${server.log()}`,
-  );
+  for (const addr of ["127.0.0.1:1", "127.0.0.1:2"]) await succeed(tier, "nodes", "add", "web", addr);
+  await until(() => mailsTo("ops") === 2, "the second mail does not wait for the deferred recipient");
+  writeFileSync(greylistOver, "");
+  await succeed(tier, "nodes", "add", "db", "127.0.0.1:1");
+  await until(() => existsSync(commandRan), "the action after a partly refused mail runs");
   const runs = await until(async () => {
-    const out = await succeed(tier, "triggers", "runs", "-o", "json");
-    const all = JSON.parse(out) as { readonly outcome: string; readonly outputTail: string }[];
-    return all.every(({ outcome }) => outcome === "succeeded") && all;
-  }, "both are recorded");
+    const all = JSON.parse(await succeed(tier, "triggers", "runs", "web", "-o", "json")) as Run[];
+    return all.every(({ outcome }) => outcome === "failed") && all;
+  }, "both runs have ended");
 
-  for (const cluster of ["starttls", "implicit"])
-    assert.ok(server.mails().some((text) => text.includes(`${cluster} now has 1 node.`)));
-  // `esmtpsa`: over TLS, and logged in.
-  const taken = server.log().match(/ <= duck@example\.com .* P=esmtpsa X=TLS.* A=plain:duck /g);
-  assert.equal(taken?.length, 2, server.log());
-  for (const { outputTail } of runs) assert.match(outputTail, /^250 OK id=/);
+  assert.deepEqual([mailsTo("ops"), mailsTo("oncall"), mailsTo("dba")], [2, 2, 1]);
+  assert.equal(exim.log().match(/rejected RCPT <gone@/g)?.length, 3);
+  const refusal = /to gone@example\.com: 550 no such user\. The server accepted it for 2 of 3 recipients/;
+  for (const { error } of runs) assert.match(error, refusal);
+  assert.match(await succeed(tier, "status", "-o", "json"), refusal);
 });
-
-/** It takes mail from those who log in, which it lets nobody do without TLS, and keeps all of it. */
-async function startMailServer(t: TestContext, files: { readonly cert: string; readonly key: string }) {
-  const folder = await temporaryFolder(t);
-  const [port = 0, securePort = 0] = await freePorts(2);
-  const file = join(folder, "exim.conf");
-  mkdirSync(join(folder, "spool"));
-  writeFileSync(
-    file,
-    `exim_user = ${process.getuid?.()}
-exim_group = ${process.getgid?.()}
-spool_directory = ${folder}/spool
-log_file_path = ${folder}/%slog
-pid_file_path = ${folder}/pid
-primary_hostname = mail.example.com
-keep_environment =
-queue_only
-daemon_smtp_ports = ${port} : ${securePort}
-tls_on_connect_ports = ${securePort}
-tls_certificate = ${files.cert}
-tls_privatekey = ${files.key}
-tls_advertise_hosts = *
-auth_advertise_hosts = \${if def:tls_in_cipher {*}{}}
-acl_smtp_rcpt = known
-begin acl
-known:
-  accept authenticated = *
-begin authenticators
-plain:
-  driver = plaintext
-  public_name = PLAIN
-  server_condition = \${if and{{eq{$auth2}{duck}}{eq{$auth3}{${PASSWORD}}}}}
-  server_set_id = $auth2
-`,
-  );
-  const child = spawn("exim4", ["-C", file, "-bdf"], {
-    env: { ...process.env, PATH: `${process.env["PATH"]}:/usr/sbin` },
-    stdio: "ignore",
-  });
-  atEnd(t, () => void child.kill("SIGKILL"));
-  const log = (): string => textOf(join(folder, "mainlog"));
-  await until(
-    () => log().includes("daemon started"),
-    () => `exim4 listens: ${textOf(join(folder, "paniclog"))}`,
-  );
-  const input = join(folder, "spool", "input");
-  return {
-    ...{ port, securePort, log },
-    mails: (): readonly string[] =>
-      textOf(join(folder, "mainlog")).includes(" <= ")
-        ? readdirSync(input)
-            .filter((name) => name.endsWith("-D"))
-            .map((name) => textOf(join(input, name)))
-        : [],
-  };
-}
-
-function textOf(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
-}

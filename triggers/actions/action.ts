@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/clock.js";
+import type { RecipientResult } from "../../common/model/recipient.js";
 
 /** How much of a run's output is kept in its record, bytes. */
 export const OUTPUT_TAIL_BYTES = 4_096;
@@ -17,6 +18,10 @@ export type ActionOutcome = {
   readonly position?: number;
   /** After a failure: how long another attempt waits at least, milliseconds; null: it would fail alike, so there is none. */
   readonly retryAfterMs?: number | null;
+  /** The action failed for only some recipients, so the following actions still run. */
+  readonly isPartial?: boolean;
+  /** Replaces the run's `recipients`. Absent: they are unchanged. */
+  readonly recipients?: readonly RecipientResult[];
 };
 
 /** Before the first command: what an action without any would say. */
@@ -34,6 +39,8 @@ export type ActionContext = {
   readonly env: Readonly<Record<string, string>>;
   /** The event as one line of JSON. */
   readonly input: string;
+  /** Mail recipients that earlier attempts of this run have settled. */
+  readonly recipients?: readonly RecipientResult[] | undefined;
   readonly clock: Clock;
   /** Ends what is under way. */
   readonly signal: AbortSignal;

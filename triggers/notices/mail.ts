@@ -1,72 +1,122 @@
-import { once } from "node:events";
-import { connect } from "node:net";
-import { createTransport } from "nodemailer";
-import type { NotifyAction } from "../../common/config/model.js";
+import type { MailSettings, NotifyAction } from "../../common/config/model.js";
+import { mailServerOf } from "../../common/config/schema/mail.js";
 import { formatDuration } from "../../common/duration.js";
-import { messageOf } from "../../common/errors.js";
-import { isLoopbackHost } from "../../common/net/loopback.js";
+import { formatAddress } from "../../common/model/address.js";
+import type { RecipientResult } from "../../common/model/recipient.js";
 import { NOTHING_DONE } from "../actions/action.js";
 import type { ActionContext, ActionOutcome } from "../actions/action.js";
-import { hintOf } from "./notice.js";
+import { describeFailure, isPermanent, printable } from "./mail-errors.js";
+import { composeMail } from "./mail-message.js";
 import type { Notice } from "./notice.js";
+import { SmtpSession, tlsModeOf } from "./smtp.js";
+import type { SmtpError } from "./smtp.js";
 
-/** What a server says stands in the run's record. A line has 512 at most (RFC 5321, section 4.5.3.1.5). */
-const RESPONSE_MAX_BYTES = 8 * 1024;
+/** The result is known before QUIT, so its reply is not worth a long wait. Milliseconds. */
+const QUIT_MAX_MS = 1_000;
+const IMPLICIT_TLS_PORT = 465;
+const ERROR_MAX_CHARACTERS = 2_000;
+
+/** A recipient that does not have the mail. */
+type Failure = { readonly address: string; readonly reason: string };
 
 /**
- * Hands one mail to a server. Beyond this host it goes over TLS wherever the server can, and a password never without.
- * Mails about one incident are one conversation. Never rejects.
+ * Makes one attempt to hand a mail to the server, for the recipients that earlier attempts have not settled.
+ * It succeeds only if every recipient has the mail. Never rejects.
  */
 export async function sendMail(
-  { server, username, from, to, timeoutMs }: Extract<NotifyAction, { readonly via: "mail" }>,
+  action: Extract<NotifyAction, { readonly via: "mail" }>,
   password: string,
   notice: Notice,
-  { key, clock, signal }: Pick<ActionContext, "key" | "clock" | "signal">,
+  { key, clock, signal, recipients = [] }: Pick<ActionContext, "key" | "clock" | "signal" | "recipients">,
 ): Promise<ActionOutcome> {
-  const { protocol, hostname, port: written } = new URL(server);
-  const host = hostname.replace(/^\[|\]$/g, "");
-  const isSecure = protocol === "smtps:";
-  const port = Number(written) || (isSecure ? 465 : 25);
-  const isLocal = !isSecure && isLoopbackHost(host);
-  // Ours, for the transport lets a mail that was given up keep its connection for as long as the server likes.
-  const connection = connect({ host, port }).on("error", () => undefined);
-  const transport = createTransport({
-    connection,
-    maxResponseSize: RESPONSE_MAX_BYTES,
-    ...{ host, port, secure: isSecure, ignoreTLS: isLocal, requireTLS: !isLocal && username !== undefined },
-    ...(username === undefined ? {} : { auth: { user: username, pass: password } }),
-  });
-  let give: (reason: string) => void = () => undefined;
-  const givenUp = new Promise<never>((_, reject) => {
-    give = (reason) => reject(new Error(reason));
-  });
-  const onAbort = (): void => give("clusterduck is shutting down");
-  signal.addEventListener("abort", onAbort);
-  const cancel = clock.deadline(timeoutMs, () => give(`no response within ${formatDuration(timeoutMs)}`));
+  const id = `${key}.${notice.atMs}`;
+  const earlier = recipients.filter(({ mail }) => mail === id);
+  const stop = new AbortController();
+  const onShutdown = (): void => stop.abort(new Error("clusterduck is shutting down"));
+  signal.addEventListener("abort", onShutdown);
+  const cancelTimeout = clock.deadline(action.timeoutMs, () => stop.abort(timeoutError(action)));
   try {
-    await Promise.race([once(connection, "connect"), givenUp]);
-    const sent = transport.sendMail({
-      ...{ from, to: [...to], subject: notice.title },
-      text: [notice.text, ...hintOf(notice), ""].join("\n\n"),
-      references: `<${notice.thread}@clusterduck>`,
-      // The same for each attempt: where a server took one and could not say so, most mailboxes show it once. A run that
-      // waits may be given newer news, which is another mail.
-      messageId: `<${key}.${notice.atMs}@clusterduck>`,
-      // So that nobody's holiday answers.
-      headers: { "Auto-Submitted": "auto-generated" },
-    });
-    const { response } = await Promise.race([sent, givenUp]);
-    return { ...NOTHING_DONE, outputTail: response };
-  } catch (thrown) {
-    const reason = password === "" ? messageOf(thrown) : messageOf(thrown).replaceAll(password, "(secret)");
+    const session = await openSession(action, stop.signal);
+    await session.logIn(password);
+    const message = await composeMail(action, notice, { id, localDomain: session.localDomain });
+    const to = message.to.filter((address) => !earlier.some((each) => each.address === address));
+    const sent = to.length === 0 ? null : await session.send({ ...message, to });
+    await Promise.race([session.quit(), clock.sleep(QUIT_MAX_MS, stop.signal)]);
+
+    const settled = earlier.filter(({ address }) => message.to.includes(address));
+    const deferred: Failure[] = [];
+    for (const address of to) {
+      const error = sent?.failures.get(address);
+      const reason = error === undefined ? null : describeFailure(error, action, password);
+      if (error !== undefined && reason !== null && !isPermanent(error)) deferred.push({ address, reason });
+      else settled.push({ mail: id, address, refusal: reason });
+    }
+    // Other actions of the run keep their results. Those of this action's outdated mails are dropped.
+    const others = recipients.filter(({ mail }) => !mail.startsWith(`${key}.`));
     return {
-      ...NOTHING_DONE,
-      isSuccess: false,
-      error: `Cannot send mail through ${host}:${port}: ${reason}`,
+      ...outcomeOf(action, settled, deferred),
+      outputTail: printable(sent?.response ?? "", action, password),
+      recipients: [...others, ...settled],
     };
+  } catch (thrown) {
+    const cause = (stop.signal.aborted ? stop.signal.reason : thrown) as SmtpError;
+    const error = `Cannot send mail through ${serverOf(action)}: ${describeFailure(cause, action, password)}`;
+    return { ...NOTHING_DONE, isSuccess: false, error };
   } finally {
-    cancel();
-    signal.removeEventListener("abort", onAbort);
-    connection.destroy();
+    cancelTimeout();
+    signal.removeEventListener("abort", onShutdown);
+    stop.abort();
   }
+}
+
+/** Like Postfix and Exim, reconnects without TLS if an optional handshake fails. */
+async function openSession(settings: MailSettings, signal: AbortSignal): Promise<SmtpSession> {
+  const mode = tlsModeOf(settings);
+  try {
+    return await SmtpSession.open(settings, mode, signal);
+  } catch (thrown) {
+    if (mode !== "opportunistic" || signal.aborted || (thrown as SmtpError).code !== "ETLS") throw thrown;
+    return SmtpSession.open(settings, "off", signal);
+  }
+}
+
+function outcomeOf(
+  settings: MailSettings,
+  settled: readonly RecipientResult[],
+  deferred: readonly Failure[],
+): ActionOutcome {
+  const refused = settled.flatMap(({ address, refusal }) =>
+    refusal === null ? [] : [{ address, reason: refusal }],
+  );
+  const failures = [...refused, ...deferred];
+  if (failures.length === 0) return NOTHING_DONE;
+  const byReason = [...new Set(failures.map(({ reason }) => reason))].map((reason) => {
+    const addresses = failures.filter((each) => each.reason === reason).map(({ address }) => address);
+    return `to ${addresses.join(", ")}: ${reason}`;
+  });
+  const accepted = settled.length - refused.length;
+  const total = settled.length + deferred.length;
+  const details = byReason.join("; ").slice(0, ERROR_MAX_CHARACTERS);
+  const summary = accepted === 0 ? "" : `. The server accepted it for ${accepted} of ${total} recipients`;
+  return {
+    ...NOTHING_DONE,
+    isSuccess: false,
+    isPartial: accepted > 0,
+    error: `Cannot send mail through ${serverOf(settings)} ${details}${summary}`,
+    ...(deferred.length === 0 ? { retryAfterMs: null } : {}),
+  };
+}
+
+function timeoutError(action: MailSettings & { readonly timeoutMs: number }): Error {
+  const { port, isImplicitTls } = mailServerOf(action);
+  const advice =
+    port === IMPLICIT_TLS_PORT && !isImplicitTls
+      ? `port ${port} usually uses implicit TLS: use smtps:// in server`
+      : "raise timeout if the server is slow";
+  return new Error(`no response within ${formatDuration(action.timeoutMs)} (${advice})`);
+}
+
+function serverOf(settings: MailSettings): string {
+  const { host, port } = mailServerOf(settings);
+  return formatAddress({ kind: "tcp", host, port });
 }

@@ -2,7 +2,8 @@ import * as z from "zod";
 import { absolutePath } from "../checks/parts.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { NotifyAction, SharedReceiver } from "../model.js";
-import { TIMER, duration, durationOr, line, name, oneOrMore, scalarText } from "./values.js";
+import { checkMailTls, mailKeys } from "./mail.js";
+import { TIMER, duration, durationOr, line, name, scalarText } from "./values.js";
 
 /* Where notifications go. What lets anybody write there is a secret, and may stand in a file of its own. */
 
@@ -23,10 +24,6 @@ const url = {
   url: httpUrl.optional().describe("URL to post to. Treated as a secret"),
   url_file: absolutePath.optional().describe("File that contains the URL. Must exist on every coordinator"),
 };
-const mailAddress = line.regex(
-  /^[^\s@<>]+@[^\s@<>]+$|^[^<>]*<[^\s@<>]+@[^\s@<>]+>$/,
-  "is not a valid email address",
-);
 
 const slack = z.strictObject({
   ...common,
@@ -64,28 +61,14 @@ const mail = z.strictObject({
   ...common,
   via: z.literal("mail").describe("SMTP"),
   timeout: durationOr(DEFAULTS.mailTimeoutMs, TIMER).describe("Timeout of one attempt"),
-  server: z
-    .string()
-    .regex(/^smtps?:\/\/[^\s/:@]+(:\d{1,5})?$|^smtps?:\/\/\[[0-9a-f:]+\](:\d{1,5})?$/i, {
-      message: "is not a valid SMTP server URL: use smtp://HOST:587 or smtps://HOST",
-    })
-    .default(DEFAULTS.mailServer)
-    .describe(
-      "SMTP server. smtps:// uses implicit TLS; smtp:// uses STARTTLS if offered, and port 25 by default",
-    ),
-  username: line.min(1).optional().describe("SMTP user name"),
-  password: line.min(1).optional().describe("SMTP password. Treated as a secret"),
-  password_file: absolutePath.optional().describe("File that contains the password"),
-  from: mailAddress.describe("Sender address"),
-  to: oneOrMore(mailAddress)
-    .refine((addresses) => addresses.length > 0, { message: "is empty: list at least one address" })
-    .describe("Recipient addresses"),
+  ...mailKeys,
 });
 
 const type = z.literal("notify").describe("Send a notification");
 
 export const notifyAction = receiverWith({ type })
   .superRefine(checkSecret)
+  .superRefine(checkMailTls)
   .transform(({ timeout, ...action }): NotifyAction => ({ ...action, timeoutMs: timeout }));
 
 /** Minimum and maximum of `escalate_after`. */
@@ -107,6 +90,7 @@ const sharedReceiver = receiverWith(
   unlessMapping,
 )
   .superRefine(checkSecret)
+  .superRefine(checkMailTls)
   .transform(({ escalate_after: escalateAfterMs, timeout, ...receiver }): SharedReceiver => ({
     ...receiver,
     timeoutMs: timeout,

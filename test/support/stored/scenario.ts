@@ -65,7 +65,7 @@ export function clustersYaml(level: number, algorithm: string): string {
       - { type: grpc }
       - { type: websocket, flow: [{ send: ping }, { expect: { contains: pong } }] }
       - { type: exec, command: probe }
-${since(14, LEVEL_14_CLUSTER)}balancers:
+${since(14, LEVEL_14_CLUSTER)}${since(17, LEVEL_17_MAIL)}balancers:
   remote: { type: haproxy, clusters: [cache, other], deliver: agents, may_be_empty: true }
 ${since(14, LEVEL_14_BALANCERS)}`;
 }
@@ -84,6 +84,11 @@ const LEVEL_14_CLUSTER = `    agents: "pool-*"
           - { type: notify, via: alertmanager, url_file: /absent }
           - { type: notify, via: mail, server: "smtp://mail.invalid", from: a@mail.invalid, to: b@mail.invalid }
       - { on: [state], run_on: { agents: { rack: r9 } }, do: [{ type: command, name: reload }] }
+`;
+
+const LEVEL_17_MAIL = `      - name: relay
+        on: [state]
+        do: { type: notify, via: mail, from: root, to: root, helo: duck.invalid, tls: { server_name: box }, allow_insecure_auth: false }
 `;
 
 const LEVEL_14_BALANCERS = `  front: { type: nginx, clusters: [other], agents: { rack: r9 }, canary: 1m, may_be_empty: true }
