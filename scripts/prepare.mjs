@@ -21,6 +21,8 @@ const TEST_PACKAGES = {
   ...START_PACKAGES,
   openssl: "openssl",
   nginx: "nginx",
+  setfacl: "acl",
+  setfattr: "attr",
   chromium: "chromium",
   dig: "bind9-dnsutils",
   "/usr/lib/python3/dist-packages/dns/resolver.py": "python3-dnspython",

@@ -5,6 +5,7 @@ import { PROXY_RULES } from "../../common/config/proxy-kinds.js";
 import { textOf } from "../../common/model/file-texts.js";
 import { generationOf } from "../../common/model/generation.js";
 import type { ConfigurationFacts, ProxyDriver } from "./driver.js";
+import { encodeFile } from "./file-bytes.js";
 import { editOf, findBlocks, readBundleBlocks, replaceBlocks } from "./marker-block.js";
 import type { ApplierMemory } from "./memory.js";
 
@@ -36,7 +37,8 @@ export function compose(
   const [file] = bundle.files;
   if (file === undefined)
     return refused(`Cannot apply the update to load balancer "${bundle.balancer}": it contains no file`);
-  const text = textOf(bundle.files);
+  // Replaces unpaired surrogates, which `encodeFile` would write as raw bytes.
+  const text = Buffer.from(textOf(bundle.files)).toString();
   if (generationOf(text) !== bundle.generation) {
     return refused(`Cannot apply generation ${bundle.generation}: the content does not match this hash`);
   }
@@ -81,7 +83,7 @@ function refused(problem: string): Desired {
 }
 
 export function checksumOf(text: string): string {
-  return createHash("sha256").update(text).digest("hex");
+  return createHash("sha256").update(encodeFile(text)).digest("hex");
 }
 
 export type DiskFacts = {

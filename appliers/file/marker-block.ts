@@ -75,6 +75,10 @@ export function findBlocks(text: string): BlockSearch {
   if (open !== null)
     return broken(`the marker block that starts at line ${open.number} has no closing "${CLOSE}"`);
   if (blocks.length === 0) {
+    if (text.includes("\0"))
+      return broken(
+        "the file contains NUL bytes, as UTF-16 does; convert it, for example with `iconv -f UTF-16 -t UTF-8`",
+      );
     return broken(
       `the file has no marker block; add the lines "#<servers>" and "${CLOSE}" to a backend or upstream`,
     );

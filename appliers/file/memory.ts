@@ -100,6 +100,6 @@ export async function writeState(path: string, text: string): Promise<void> {
       cause: thrown,
     });
   }
-  const staged = await stageFile(path, text, 0o600);
+  const staged = await stageFile(path, text, 0o600, { isPrivate: true });
   await staged.commit();
 }

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { chmod, lstat, readFile, readdir, stat, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 
 import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
+import { decodeFile } from "./file-bytes.js";
 import { readOrNull, stageFile } from "./replace-file.js";
 
 test("the old file stays until the commit, and its mode stays after it", async (t) => {
@@ -21,6 +22,34 @@ test("the old file stays until the commit, and its mode stays after it", async (
   assert.equal(await readFile(path, "utf8"), "new");
   assert.equal((await stat(path)).mode & 0o7777, 0o604);
   assert.deepEqual(await readdir(dir), ["x.cfg"]);
+});
+
+const aclOf = (path: string): string => execFileSync("getfacl", ["-cnp", path], { encoding: "utf8" });
+
+test("a replaced file keeps its ACL and extended attributes, and gets nothing from its directory's default ACL", async (t) => {
+  const dir = await temporaryFolder(t);
+  const [shared, plain] = [join(dir, "shared.cfg"), join(dir, "plain.cfg")];
+  for (const path of [shared, plain]) await writeFile(path, "old", { mode: 0o640 });
+  if (spawnSync("setfattr", ["-n", "user.origin", "-v", "ansible", shared]).status !== 0) {
+    t.skip("the temporary directory does not support extended attributes");
+    return;
+  }
+  execFileSync("setfacl", ["-m", "u::r,u:4711:rw,g::-,g:4712:r", shared]);
+  execFileSync("setfacl", ["-d", "-m", "u:4713:rw", dir]);
+  const before = [shared, plain].map(aclOf);
+
+  for (const path of [shared, plain]) {
+    const staged = await stageFile(path, "new", 0o600);
+    await staged.commit();
+    assert.deepEqual(staged.warnings, []);
+  }
+
+  assert.deepEqual([shared, plain].map(aclOf), before);
+  assert.equal(
+    execFileSync("getfattr", ["--absolute-names", "--only-values", "-n", "user.origin", shared]).toString(),
+    "ansible",
+  );
+  assert.equal(await readFile(shared, "utf8"), "new");
 });
 
 test("a discarded file leaves nothing behind, nor does one that a crash left", async (t) => {
@@ -101,8 +130,8 @@ test("a file that is mounted by itself is written in place", async (t) => {
   execFileSync("mount", ["--bind", mounted, path]);
   atEnd(t, () => execFileSync("umount", [path]));
 
-  await (await stageFile(path, "new", 0o640)).commit();
+  await (await stageFile(path, decodeFile(Buffer.from("né", "latin1")), 0o640)).commit();
 
-  assert.deepEqual([await readFile(path, "utf8"), await readFile(mounted, "utf8")], ["new", "new"]);
+  assert.deepEqual([await readFile(path, "latin1"), await readFile(mounted, "latin1")], ["né", "né"]);
   assert.deepEqual((await readdir(dir)).sort(), ["from-outside.cfg", "x.cfg"]);
 });

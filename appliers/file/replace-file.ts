@@ -2,6 +2,8 @@ import { open, readFile, readlink, realpath, rename, stat, unlink } from "node:f
 import { basename, dirname, join, resolve } from "node:path";
 
 import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { copyExtendedAttributes, copyOwner } from "./file-attributes.js";
+import { decodeFile, encodeFile } from "./file-bytes.js";
 import { isMountedAlone } from "./mounted-alone.js";
 
 /** A new content that stands beside the old one, on disk, until it replaces it. */
@@ -14,14 +16,14 @@ export type StagedFile = {
   discard(): Promise<void>;
 };
 
-/** Reads a file; null when there is none. @throws ClusterduckError DISK_FAILED. */
+/** Reads a file in any encoding, as `decodeFile` does; null when there is none. @throws ClusterduckError DISK_FAILED. */
 export async function readOrNull(path: string): Promise<string | null> {
   try {
     const found = await stat(path);
     // Reading from a pipe or a device may never end.
     if (!found.isFile() && !found.isDirectory())
       throw new Error("it is not a regular file; remove it, or change the path");
-    return await readFile(path, "utf8");
+    return decodeFile(await readFile(path));
   } catch (thrown) {
     if (hasCode(thrown, "ENOENT")) return null;
     throw new ClusterduckError(
@@ -33,13 +35,19 @@ export async function readOrNull(path: string): Promise<string | null> {
 }
 
 /**
- * Writes the new content beside the file and syncs it. Mode and owner stay those of the file that is there;
- * a symbolic link stays, and what it points to is replaced.
+ * Writes the new content next to the file and syncs it. It gets the mode, owner, ACL and extended attributes of the
+ * existing file. A symbolic link stays, and its target is replaced.
+ * @param options.isPrivate For clusterduck's own state files, which skip the cost of copying attributes.
  * @throws ClusterduckError DISK_FAILED with the file untouched.
  */
-export async function stageFile(path: string, text: string, modeWhenNew: number): Promise<StagedFile> {
+export async function stageFile(
+  path: string,
+  text: string,
+  modeWhenNew: number,
+  { isPrivate = false }: { readonly isPrivate?: boolean } = {},
+): Promise<StagedFile> {
   try {
-    return await stage(await realPlaceOf(path), text, modeWhenNew);
+    return await stage(await realPlaceOf(path), text, modeWhenNew, isPrivate);
   } catch (thrown) {
     throw failure(path, thrown);
   }
@@ -56,7 +64,12 @@ export async function realPlaceOf(path: string): Promise<string> {
   }
 }
 
-async function stage(target: string, text: string, modeWhenNew: number): Promise<StagedFile> {
+async function stage(
+  target: string,
+  text: string,
+  modeWhenNew: number,
+  isPrivate: boolean,
+): Promise<StagedFile> {
   const directory = dirname(target);
   // One writer per file, so one name: what a crash left behind is replaced, not collected.
   const temporaryPath = join(directory, `.${basename(target)}.clusterduck-new`);
@@ -65,13 +78,9 @@ async function stage(target: string, text: string, modeWhenNew: number): Promise
   await unlink(temporaryPath).catch(() => undefined);
   const file = await open(temporaryPath, "wx", 0o600);
   try {
-    await file.writeFile(text);
-    const own = await file.stat();
-    if (old !== null && (old.uid !== own.uid || old.gid !== own.gid)) {
-      await file.chown(old.uid, old.gid).catch((thrown: unknown) => {
-        warnings.push(`Cannot keep the owner ${old.uid}:${old.gid} of "${target}": ${messageOf(thrown)}`);
-      });
-    }
+    await file.writeFile(encodeFile(text));
+    if (old !== null) warnings.push(...(await copyOwner(target, old, file)));
+    if (old?.isFile() === true && !isPrivate) warnings.push(...(await copyExtendedAttributes(target, file)));
     await file.chmod(old === null ? modeWhenNew : old.mode & 0o7777);
     await file.sync();
   } catch (thrown) {
@@ -101,26 +110,26 @@ async function stage(target: string, text: string, modeWhenNew: number): Promise
 /** Replaces a file by another one that stands beside it. */
 export async function moveOver(from: string, to: string): Promise<void> {
   if (!(await isMountedAlone(to))) return rename(from, to);
-  await overwrite(to, await readFile(from, "utf8"));
+  await overwrite(to, await readFile(from));
   await unlink(from);
 }
 
 /** Not at once as a whole: whoever reads it in this moment sees a part. What was there comes back when it fails. */
-async function overwrite(path: string, text: string): Promise<void> {
-  const old = await readFile(path, "utf8");
+async function overwrite(path: string, bytes: Buffer): Promise<void> {
+  const old = await readFile(path);
   try {
-    await fill(path, text);
+    await fill(path, bytes);
   } catch (thrown) {
     await fill(path, old);
     throw thrown;
   }
 }
 
-async function fill(path: string, text: string): Promise<void> {
+async function fill(path: string, bytes: Buffer): Promise<void> {
   const file = await open(path, "r+");
   try {
-    await file.writeFile(text);
-    await file.truncate(Buffer.byteLength(text));
+    await file.writeFile(bytes);
+    await file.truncate(bytes.length);
     await file.sync();
   } finally {
     await file.close();

@@ -1,9 +1,10 @@
-import { copyFile, link, mkdir, rm, symlink, unlink } from "node:fs/promises";
+import { copyFile, link, mkdir, open, rm, symlink, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import * as z from "zod";
 
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { joinTexts, splitTexts } from "../../common/model/file-texts.js";
+import { copyExtendedAttributes } from "./file-attributes.js";
 import { parseState, writeState } from "./memory.js";
 import {
   failure,
@@ -140,8 +141,14 @@ async function keepOld(place: string): Promise<void> {
   const old = oldOf(place);
   try {
     await unlink(old).catch(() => undefined);
-    await link(place, old).catch(() => copyFile(place, old));
+    await link(place, old).catch(() => copyWithAttributes(place, old));
   } catch (thrown) {
     throw failure(place, thrown);
   }
+}
+
+async function copyWithAttributes(from: string, to: string): Promise<void> {
+  await copyFile(from, to);
+  const copy = await open(to, "r");
+  await copyExtendedAttributes(from, copy).finally(() => copy.close());
 }

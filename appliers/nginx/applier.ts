@@ -10,6 +10,7 @@ import type {
   ReloadContext,
   ReloadOutcome,
 } from "../file/driver.js";
+import { encodeFile } from "../file/file-bytes.js";
 import { isHeaderLine } from "../file/marker-block.js";
 import { reloadByProcess } from "../file/reload.js";
 import { withServerLines } from "../file/servers-only.js";
@@ -75,7 +76,12 @@ async function reload(target: ProxyTargetConfig, context: ReloadContext): Promis
 
 function readConfiguration(text: string): ConfigurationFacts {
   const lines = text.split("\n").filter((line) => !isHeaderLine(line.trim()));
-  return { servers: [], structure: createHash("sha256").update(lines.join("\n")).digest("hex") };
+  return {
+    servers: [],
+    structure: createHash("sha256")
+      .update(encodeFile(lines.join("\n")))
+      .digest("hex"),
+  };
 }
 
 /** TCP endpoints of the `listen` lines of a file. */

@@ -287,6 +287,29 @@ test("lines between markers in the user's own file are ours, unless a person edi
   assert.equal((await answering()).size, 2);
 });
 
+test("bytes outside the markers and the file's ACL survive an update and a rollback, in any encoding", async (t) => {
+  const { path, pidFile, port, make, webs, start } = await places(t);
+  const [first = "", second = ""] = webs.map((web) => web.addr);
+  // Latin-1, UTF-8, a truncated UTF-8 sequence and a byte order mark, with Windows line endings.
+  const head = `# \xe4 \xc3\xa4 \xe2\x82 \xef\xbb\xbf\r\npid ${pidFile};\r\nerror_log stderr;\r\nevents {}\r\nhttp {\r\naccess_log off;\r\nupstream web {\r\n#<servers>\r\n`;
+  const tail = `#</servers>\r\n}\r\nserver { listen 127.0.0.1:${port}; location = /men\xfc { return 204; } }\r\n} # \xff\n`;
+  await writeFile(path, `${head}server ${first};\r\n${tail}`, "latin1");
+  execFileSync("setfacl", ["-m", "u:4711:rw", path]);
+  await start();
+  const bundle = (addr: string): Bundle => bundleOf(nginxConfig({ mode: "marker" }), [nodeSlice(addr)]);
+
+  const updated = await make({}, "marker").apply(bundle(second), signal);
+  const written = await readFile(path, "latin1");
+  const failing = { kind: "command", command: "false", timeoutMs: 10_000 } as const;
+  const rolledBack = await make({ reload: failing }, "marker").apply(bundle(first), signal);
+
+  assert.deepEqual([updated.error, rolledBack.method], ["", "restored"]);
+  assert.ok(written.startsWith(head) && written.endsWith(tail) && written.includes(second), written);
+  assert.equal(await readFile(path, "latin1"), written);
+  assert.match(execFileSync("getfacl", ["-cnp", path]).toString(), /^user:4711:rw-$/m);
+  assert.equal((await fetch(`http://127.0.0.1:${port}/men%FC`)).status, 204);
+});
+
 test("an include file is checked where it stands, and one that nginx does not read is named", async (t) => {
   const { folder, pidFile, port, make, webs, answering, start } = await places(t);
   const [first = "", second = ""] = webs.map((web) => web.addr);
