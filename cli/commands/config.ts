@@ -5,6 +5,7 @@ import type { Command } from "commander";
 import { configJsonSchema } from "../../common/config/json-schema.js";
 import { readFileConfig } from "../../common/config/load.js";
 import { attributeNotes } from "../../common/config/attribute-notes.js";
+import { refuseConflicts, sharedAddressNotes } from "../../common/config/balancer-conflicts.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { PlainObject } from "../../common/wire/plain.js";
 import {
@@ -37,7 +38,9 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
     .argument("[file]", "the configuration file", DEFAULT_FILE)
     .description("validate a configuration file and report all problems; needs no coordinator")
     .action((file: string, _options, command: Command) => {
-      const notes = attributeNotes(readFileConfig(file, io.env).replicated);
+      const { replicated } = readFileConfig(file, io.env);
+      refuseConflicts(replicated);
+      const notes = [...attributeNotes(replicated), ...sharedAddressNotes(replicated)];
       for (const note of notes) io.err(`warning: ${note}\n`);
       const { output } = command.optsWithGlobals<GlobalOptions>();
       if (output === "json" || output === "yaml")

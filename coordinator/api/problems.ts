@@ -1,5 +1,6 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
+import { balancerConflicts } from "../../common/config/balancer-conflicts.js";
 import { wholeSecond } from "../../common/time-words.js";
 import { majorityOf } from "../../common/majority.js";
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
@@ -28,6 +29,7 @@ export function problemsOf(context: ControlContext): Problem[] {
     ...placeProblems(context),
     ...nodeProblems(context),
     ...context.balancers.balancers().flatMap((line) => balancerProblems(line, context)),
+    ...conflictProblems(context),
     ...rollbackProblems(context),
     ...agentProblems(context),
     ...drainProblems(context),
@@ -221,6 +223,16 @@ function lagWords({ state, error }: LedgerLine): string {
 /** Unix milliseconds; null: not known. */
 function sinceOf(atMs: number | null): Pick<Problem, "since"> {
   return atMs === null ? {} : { since: timestampFromMs(wholeSecond(atMs)) };
+}
+
+/** Only a configuration that an older version accepted can have these. */
+export function conflictProblems({ replica }: Pick<ControlContext, "replica">): Problem[] {
+  return balancerConflicts(replica.state.config.value).map(({ balancer, message, hint }) => ({
+    severity: "error",
+    subject: `balancer ${balancer}`,
+    message: `Conflicting settings: ${message}`,
+    hint,
+  }));
 }
 
 /** Somebody took settings back, and the configuration still has them. */

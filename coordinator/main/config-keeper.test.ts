@@ -9,6 +9,7 @@ import { silentLogger } from "../../common/logger.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { withoutFields } from "../../test/support/cluster-config.js";
 import { machineReplica } from "../../test/support/machine-replica.js";
+import { conflictProblems } from "../api/problems.js";
 import { FEATURE_LEVEL } from "../state/features.js";
 import { ConfigKeeper } from "./config-keeper.js";
 import { hashOf } from "./file-config.js";
@@ -72,4 +73,43 @@ test("an upgrade is not an edit of the file, although the older program computed
   assert.equal(await keeper.take(own, { isAgreed: false }), false);
 
   assert.equal(replica.state.config.value.balancers["web-haproxy"]?.target?.path, "/other/lb.cfg");
+});
+
+test("frontends on one address that an older version accepted are a problem in the status, and block no other edit", async (t) => {
+  const read = (nodes: string, port: number): ConfigFile => {
+    const text = `clusters: {a: {type: http, nodes: [${nodes}]}, b: {type: http}}
+balancers: {edge: {type: haproxy, mode: file, clusters: [a, b], frontends: {a: {bind: ${port}}, b: {bind: ${port}}}}}`;
+    return { text, config: parseConfigText(text, "test.yaml") };
+  };
+  const stored = read("", 80);
+  const replica = machineReplica(systemClock);
+  await replica.propose(
+    {
+      type: "applyConfig",
+      config: stored.config.replicated,
+      yaml: stored.text,
+      source: "file",
+      fileHash: "",
+      ifRevision: 0,
+    },
+    "file:c1",
+  );
+  const keeper = new ConfigKeeper({
+    coordinatorId: "c1",
+    directory: await temporaryFolder(t),
+    source: null,
+    isAlone: true,
+    extensions: {},
+    replica,
+    clock: systemClock,
+    logger: silentLogger,
+    signal: t.signal,
+  });
+  t.after(() => keeper.close());
+
+  assert.equal(await keeper.take(stored, { isAgreed: false }), false);
+  assert.equal(await keeper.take(read("127.0.0.1:1", 80), { isAgreed: false }), true);
+  await assert.rejects(keeper.take(read("127.0.0.1:1", 81), { isAgreed: false }), /both listen on :81/);
+
+  assert.match(conflictProblems({ replica })[0]?.message ?? "", /"a" and frontend "b" both listen on :80/);
 });

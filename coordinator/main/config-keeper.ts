@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { readFile } from "node:fs/promises";
 import writeFileAtomic from "write-file-atomic";
 import type { Clock } from "../../common/clock.js";
+import { refuseConflicts } from "../../common/config/balancer-conflicts.js";
 import { FileTroubleKeeper } from "../../common/config/file-trouble.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import { mergeConfigs } from "../../common/config/merge.js";
@@ -161,10 +162,17 @@ export class ConfigKeeper {
     // The first one founds a tier, whose coordinators are about to tell what they know. Until then all would run on the leader.
     if (ifRevision > 0 || triggers.some(({ runOn }) => runOn !== undefined))
       await actionsKnownToAll({ replica, clock }, next.config.replicated);
-    await admitModules(this.#options, next.config.replicated).catch((thrown: unknown) => {
+    try {
+      refuseConflicts(next.config.replicated, replica.state.config.value);
+      await admitModules(this.#options, next.config.replicated);
+    } catch (thrown) {
       if (!(thrown instanceof ClusterduckError) || thrown.code !== "CONFIG_INVALID") throw thrown;
-      throw new FileRefused(thrown.code, thrown.message);
-    });
+      throw new FileRefused(
+        thrown.code,
+        thrown.message,
+        thrown.hint === undefined ? {} : { hint: thrown.hint },
+      );
+    }
     const { result } = await replica.propose(
       {
         type: "applyConfig",

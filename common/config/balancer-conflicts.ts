@@ -1,0 +1,212 @@
+import { isDeepStrictEqual } from "node:util";
+
+import { ClusterduckError } from "../errors.js";
+import { listenersOf } from "./listeners.js";
+import type { Listener } from "./listeners.js";
+import type { BalancerConfig, ReplicatedConfig } from "./model.js";
+
+/*
+ * Settings of a load balancer that contradict each other, such as two frontends on one address. They are not checked
+ * while a file is parsed, because a coordinator must still start with a conflict that an older version accepted.
+ */
+
+export type BalancerConflict = {
+  readonly balancer: string;
+  readonly message: string;
+  readonly hint: string;
+  /** Identifies what is involved, so that the conflict is recognized in another revision. */
+  readonly parties: readonly string[];
+};
+
+const known = new WeakMap<ReplicatedConfig, readonly BalancerConflict[]>();
+
+export function balancerConflicts(config: ReplicatedConfig): readonly BalancerConflict[] {
+  const conflicts =
+    known.get(config) ??
+    Object.values(config.balancers).flatMap((balancer) => [
+      ...addressConflicts(balancer, listenersOf(balancer, config)),
+      ...upstreamConflicts(balancer),
+    ]);
+  known.set(config, conflicts);
+  return conflicts;
+}
+
+const SHOWN_MAX = 10;
+
+/**
+ * @param running Its conflicts are tolerated, so that they do not block unrelated changes.
+ * @throws ClusterduckError CONFIG_INVALID
+ */
+export function refuseConflicts(config: ReplicatedConfig, running?: ReplicatedConfig): void {
+  const tolerated = new Set(
+    (running === undefined ? [] : balancerConflicts(running)).flatMap(({ parties }) => parties),
+  );
+  const added = balancerConflicts(config).filter(
+    ({ parties }) => !parties.every((each) => tolerated.has(each)),
+  );
+  if (added.length === 0) return;
+  const shown = added.slice(0, SHOWN_MAX);
+  const problems = shown.map(({ balancer, message }) => `load balancer "${balancer}": ${message}`);
+  if (added.length > shown.length) problems.push(`and ${added.length - shown.length} more`);
+  throw new ClusterduckError("CONFIG_INVALID", `Cannot use the configuration: ${problems.join("; ")}`, {
+    hint: [...new Set(shown.map(({ hint }) => hint))].join(". "),
+  });
+}
+
+/** Two load balancers on one host conflict too, unless their proxies have separate networks, as containers do. */
+export function sharedAddressNotes(config: ReplicatedConfig): readonly string[] {
+  const local = Object.values(config.balancers)
+    .filter(({ deliver }) => deliver === "local")
+    .flatMap((balancer) =>
+      listenersOf(balancer, config).map((listener) => ({ name: balancer.name, listener })),
+    );
+  return local.flatMap(({ name, listener }) => {
+    const first = local.find(
+      (each) => each.listener.host === listener.host && sharePort(each.listener, listener),
+    );
+    return first === undefined || first.name === name
+      ? []
+      : `load balancers ${first.name} and ${name} both listen on ${listener.address}, which works only if their proxies run in separate network namespaces`;
+  });
+}
+
+function addressConflicts(
+  balancer: BalancerConfig,
+  listeners: readonly Listener[],
+): readonly BalancerConflict[] {
+  const conflicts: BalancerConflict[] = [];
+  const earlier: Listener[] = [];
+  for (const second of listeners) {
+    for (const first of earlier) {
+      const clash = sharePort(first, second) ? clashOf(balancer, first, second) : null;
+      if (clash === null) continue;
+      const isAlike = first.address === second.address;
+      const subject =
+        first.owner === second.owner
+          ? `${first.owner} listens on ${isAlike ? `${first.address} twice` : `${first.address} and ${second.address}`}`
+          : isAlike
+            ? `${first.owner} and ${second.owner} both listen on ${first.address}`
+            : `${first.owner} listens on ${first.address} and ${second.owner} on ${second.address}`;
+      conflicts.push({
+        balancer: balancer.name,
+        message: `${subject}, ${clash.reason}`,
+        hint: clash.hint ?? "Give each listener its own address or port",
+        parties: [first, second].map(
+          ({ owner, host, ports }) => `${balancer.name} ${owner} ${host} ${ports[0]}`,
+        ),
+      });
+      break;
+    }
+    earlier.push(second);
+  }
+  return conflicts;
+}
+
+type Clash = { readonly reason: string; readonly hint?: string };
+
+/** Why two listeners with a common port cannot both work; null if they can. A specific address wins over a wildcard. */
+function clashOf(balancer: BalancerConfig, first: Listener, second: Listener): Clash | null {
+  const isSame = first.host === second.host;
+  if (!isSame && !covers(balancer, first, second) && !covers(balancer, second, first)) return null;
+  switch (balancer.type) {
+    case "haproxy":
+      return haproxyClash(balancer, first, second);
+    case "nginx":
+      if (first.frontend?.isTcp !== second.frontend?.isTcp)
+        return { reason: "but nginx cannot share a port between HTTP and TCP frontends" };
+      return isSame ? nginxClash(first, second) : null;
+    case "envoy": {
+      // The admin interface binds without SO_REUSEPORT. Over xDS, an exact repetition is sent only once.
+      const isAdmin = second.frontend === null;
+      const isRepeated = balancer.deliver === "ads" && isDeepStrictEqual(first, second);
+      return isAdmin || (isSame && !isRepeated)
+        ? { reason: "but Envoy can bind an address only once" }
+        : null;
+    }
+    case "template":
+      return null;
+  }
+}
+
+/** HAProxy binds with SO_REUSEPORT, so it reports nothing, and the kernel distributes the connections. */
+function haproxyClash({ globalOptions }: BalancerConfig, first: Listener, second: Listener): Clash | null {
+  if (differIn(["interface", "namespace"], first, second)) return null;
+  if (globalOptions.some((line) => line.trim() === "noreuseport"))
+    return { reason: "but with noreuseport HAProxy can bind an address only once" };
+  if (first.host !== second.host) return null;
+  const isAlike =
+    !differIn(["crt", "crt-list", "proto"], first, second) &&
+    !differInFlags(first, second) &&
+    routeAlike(first, second);
+  if (isAlike) return null;
+  return {
+    reason: "so HAProxy would give each connection to either one at random",
+    hint: 'Give each listener its own address or port, or keep one frontend and route by host name with "use_backend" in its options',
+  };
+}
+
+/** Whether it makes no difference which of two HAProxy listeners gets a connection. */
+function routeAlike(first: Listener, second: Listener): boolean {
+  const [a, b] = [first.frontend, second.frontend];
+  if (a === null || b === null) return first.owner === second.owner;
+  if (a.cluster === b.cluster && a.role === b.role && isDeepStrictEqual(a.options, b.options)) return true;
+  // The user's rules can send every site to its own backend from both frontends.
+  return [a, b].every(({ options }) => options.some((line) => /^\s*use_backend\s/.test(line)));
+}
+
+function nginxClash(first: Listener, second: Listener): Clash | null {
+  if (first.owner === second.owner)
+    return { reason: "but nginx uses only one bind per address and frontend" };
+  if (differInFlags(first, second))
+    return {
+      reason:
+        'but nginx applies "ssl" and "accept-proxy" to all frontends on an address, and only one has them',
+    };
+  const [taken, names] = [first.frontend?.serverNames, second.frontend?.serverNames];
+  if (taken == null || names == null) return null;
+  for (const name of names) if (!taken.has(name)) return null;
+  return {
+    reason: `so nginx would never use ${second.owner}`,
+    hint: 'Give each frontend its own address or port, or its own "server_name" line in its options',
+  };
+}
+
+function sharePort({ ports: a }: Listener, { ports: b }: Listener): boolean {
+  return a[0] <= b[1] && b[0] <= a[1];
+}
+
+/** Whether `wide` is a wildcard that includes the other's address. For nginx, `::` is rendered to leave IPv4 to others. */
+function covers({ type }: BalancerConfig, wide: Listener, { host }: Listener): boolean {
+  const isIpv6 = host.includes(":");
+  if (wide.host === "0.0.0.0") return !isIpv6;
+  return wide.host === "::" && (isIpv6 || (type !== "nginx" && !wide.parameters.includes("v6only")));
+}
+
+/** Whether clients must open their connections differently. */
+function differInFlags(first: Listener, second: Listener): boolean {
+  return ["ssl", "accept-proxy"].some(
+    (flag) => first.parameters.includes(flag) !== second.parameters.includes(flag),
+  );
+}
+
+function differIn(names: readonly string[], first: Listener, second: Listener): boolean {
+  const valueOf = ({ parameters }: Listener, name: string) =>
+    parameters.find((_, at) => parameters[at - 1] === name);
+  return names.some((name) => valueOf(first, name) !== valueOf(second, name));
+}
+
+/** The user's own file refers to the upstreams of an include file by name, so the renderer cannot rename one. */
+function upstreamConflicts({ name, type, mode, clusters }: BalancerConfig): readonly BalancerConflict[] {
+  if (type !== "nginx" || mode !== "include") return [];
+  const firstOf = new Map(clusters.toReversed().map((cluster) => [cluster.toLowerCase(), cluster]));
+  return clusters.flatMap((cluster) => {
+    const first = firstOf.get(cluster.toLowerCase()) ?? cluster;
+    if (first === cluster) return [];
+    return {
+      balancer: name,
+      message: `clusters "${first}" and "${cluster}" would be the same upstream, because nginx ignores case`,
+      hint: "Rename one of the clusters",
+      parties: [first, cluster].map((each) => `${name} upstream ${each}`),
+    };
+  });
+}

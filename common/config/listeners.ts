@@ -1,0 +1,92 @@
+import ipaddr from "ipaddr.js";
+
+import { formatAddress } from "../model/address.js";
+import type { BalancerConfig, FrontendConfig, ReplicatedConfig } from "./model.js";
+import { serverNamesOf } from "./nginx-directives.js";
+import { protocolOf } from "./protocol.js";
+
+/** One address, or range of ports, that a load balancer's proxies listen on. */
+export type Listener = {
+  /** For messages: `frontend "shop"`, `the admin interface`. */
+  readonly owner: string;
+  /** As the user wrote it. */
+  readonly address: string;
+  /** An IP address in one spelling. Host names, paths and other address families are compared as text. */
+  readonly host: string;
+  /** The first and the last port; 0 for an address without ports. */
+  readonly ports: readonly [number, number];
+  /** The words that follow the address in the bind. */
+  readonly parameters: readonly string[];
+  /** Null for a listener that does not route to a cluster. */
+  readonly frontend: Frontend | null;
+};
+
+type Frontend = FrontendConfig & {
+  readonly cluster: string;
+  readonly isTcp: boolean;
+  /** nginx only. Null if unknown. */
+  readonly serverNames: ReadonlySet<string> | null;
+};
+
+/** All listeners that the configuration shows, frontends in the order in which they are rendered. */
+export function listenersOf(balancer: BalancerConfig, { clusters }: ReplicatedConfig): readonly Listener[] {
+  if (balancer.mode !== "file") return [];
+  const isHaproxy = balancer.type === "haproxy";
+  const frontends = Object.entries(balancer.frontends)
+    .map(([name, config]) => ({ name, config, cluster: config.cluster ?? name }))
+    .sort((a, b) => balancer.clusters.indexOf(a.cluster) - balancer.clusters.indexOf(b.cluster))
+    .flatMap(({ name, config, cluster }) => {
+      const { bind, options } = config;
+      if (isHaproxy && options.some((line) => line.trim() === "disabled")) return [];
+      const frontend = {
+        ...config,
+        cluster,
+        isTcp: protocolOf(balancer, clusters[cluster]?.type ?? "http") === "tcp",
+        serverNames: balancer.type === "nginx" ? serverNamesOf(options) : null,
+      };
+      const binds = [...bind, ...(isHaproxy ? bindsIn(options) : [])];
+      return binds.flatMap((text) => readBind(text, `frontend "${name}"`, frontend));
+    });
+  return [...frontends, ...managementListeners(balancer)];
+}
+
+function managementListeners(balancer: BalancerConfig): readonly Listener[] {
+  const { envoy, target, globalOptions, defaultsOptions } = balancer;
+  if (envoy?.admin != null)
+    return readBind(formatAddress({ kind: "tcp", ...envoy.admin }), "the admin interface");
+  if (balancer.type !== "haproxy") return [];
+  // The renderer leaves stats_socket out when the user's own lines declare a socket.
+  const hasOwnSocket = globalOptions.some((line) => /^\s*stats\s+socket\s/.test(line));
+  return [
+    ...bindsIn(globalOptions).flatMap((text) => readBind(text, 'a line in "global"')),
+    ...bindsIn(defaultsOptions).flatMap((text) => readBind(text, 'a line in "defaults"')),
+    ...(target?.statsSocket == null || hasOwnSocket ? [] : readBind(target.statsSocket, "stats_socket")),
+    ...(target?.reload.kind === "master" ? readBind(target.reload.socket, "the master socket") : []),
+  ];
+}
+
+/** The arguments of HAProxy's `bind` and `stats socket` lines. Only HAProxy can tell which conditional lines apply. */
+function bindsIn(lines: readonly string[]): readonly string[] {
+  if (lines.some((line) => line.trim().startsWith(".if"))) return [];
+  return lines.flatMap((line) => /^\s*(?:bind|stats\s+socket)\s([^#]*)/.exec(line)?.[1] ?? []);
+}
+
+/** Unlike `parseBind`, accepts everything that HAProxy may understand. */
+function readBind(text: string, owner: string, frontend: Frontend | null = null): readonly Listener[] {
+  const [addresses = "", ...parameters] = text.trim().split(/\s+/);
+  return addresses
+    .split(",")
+    .map((address) => ({ owner, address, ...socketOf(address), parameters, frontend }));
+}
+
+function socketOf(address: string): Pick<Listener, "host" | "ports"> {
+  const match = /^(?:(?:ipv|tcp)([46]?)@)?([^@/]*):(\d+)(?:-(\d+))?$/.exec(address);
+  if (match === null) return { host: address.replace(/^unix@/, ""), ports: [0, 0] };
+  const [, family, written = "", first, last = first] = match;
+  const any = family === "6" ? "::" : "0.0.0.0";
+  const host = written === "" || written === "*" ? any : written.replace(/^\[(.*)\]$/, "$1");
+  return {
+    host: ipaddr.isValid(host) ? ipaddr.process(host).toString() : host.toLowerCase(),
+    ports: [Number(first), Number(last)],
+  };
+}

@@ -1,0 +1,31 @@
+/** Stands for a frontend without a name, or with only `_`, the conventional name of a catch-all server. */
+const CATCH_ALL = "";
+
+/** The host names that an nginx frontend's `server_name` lines declare. Null if they may be in an included file. */
+export function serverNamesOf(options: readonly string[]): ReadonlySet<string> | null {
+  const directives = directivesOf(options);
+  if (directives.some(([name]) => name === "include")) return null;
+  const names = directives
+    .flatMap(([name, ...values]) => (name === "server_name" ? values : []))
+    .flatMap((name) => (name.startsWith(".") ? [name.slice(1), `*${name}`] : name))
+    // Names that start with "~" are regular expressions.
+    .map((name) => (name.startsWith("~") ? name : name.toLowerCase()));
+  return new Set(names.every((name) => name === "_") ? [CATCH_ALL] : names);
+}
+
+export function isCatchAll(options: readonly string[]): boolean {
+  const names = serverNamesOf(options);
+  return names?.size === 1 && names.has(CATCH_ALL);
+}
+
+const TOKEN = /"[^"]*"|'[^']*'|#.*|[;{}]|[^\s;{}]+/g;
+
+/** Splits lines of nginx configuration into the words of each directive, without quotes, comments or nesting. */
+export function directivesOf(lines: readonly string[]): readonly (readonly string[])[] {
+  const directives: string[][] = [[]];
+  for (const token of lines.flatMap((line) => line.match(TOKEN) ?? [])) {
+    if (/^[;{}]$/.test(token)) directives.push([]);
+    else if (!token.startsWith("#")) directives.at(-1)?.push(token.replace(/^(["'])(.*)\1$/, "$2"));
+  }
+  return directives;
+}

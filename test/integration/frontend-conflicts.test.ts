@@ -1,0 +1,31 @@
+/** Every way of giving a configuration to the coordinators refuses two frontends on one address. */
+import assert from "node:assert/strict";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { atEnd } from "../support/at-end.js";
+import { startTestTier } from "../support/test-tier.js";
+
+const sites = (blogPort: number): string => `clusters: {shop: {type: http}, blog: {type: http}}
+balancers:
+  edge: {type: haproxy, mode: file, clusters: [shop, blog], frontends: {shop: {bind: 8080}, blog: {bind: ${blogPort}}}}
+`;
+const REFUSAL = /load balancer "edge": frontend "shop" and frontend "blog" both listen on :8080/;
+
+test("a first file, `config validate` and `config apply` refuse two frontends on one address", async (t) => {
+  const tier = await startTestTier({ yaml: sites(8080) });
+  atEnd(t, () => tier.stop());
+  const [bad, good] = [join(tier.folder, "bad.yaml"), join(tier.folder, "good.yaml")];
+  await writeFile(bad, sites(8080));
+  await writeFile(good, sites(8081));
+
+  await tier.eventually(["status"], ({ out }) => REFUSAL.test(out.replaceAll(/\s+/g, " ")));
+  for (const command of [["validate"], ["apply"], ["apply", "--dry-run"]]) {
+    const { code, err } = await tier.duckctl("config", ...command, bad);
+    assert.equal(code, 2);
+    assert.match(err, REFUSAL);
+  }
+  assert.equal((await tier.duckctl("clusters", "list", "-o", "name")).out, "");
+  assert.equal((await tier.duckctl("config", "apply", good)).code, 0);
+});
