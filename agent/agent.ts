@@ -325,6 +325,10 @@ class Agent {
         [config.tls, config.dns, config.http, config.agentCheck, config.sentinel],
         [before.tls, before.dns, before.http, before.agentCheck, before.sentinel],
       ) ||
+      !isDeepStrictEqual(
+        [config.recursors, config.dnsTrustedClients],
+        [before.recursors, before.dnsTrustedClients],
+      ) ||
       config.coordinators.length === 0 ||
       !isDeepStrictEqual([config.execChecks, config.extensions], [before.execChecks, before.extensions]);
     if (needsStart) return false;

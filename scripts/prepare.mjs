@@ -25,6 +25,8 @@ const TEST_PACKAGES = {
   setfattr: "attr",
   chromium: "chromium",
   dig: "bind9-dnsutils",
+  unbound: "unbound",
+  dnsmasq: "dnsmasq-base",
   "/usr/lib/python3/dist-packages/dns/resolver.py": "python3-dnspython",
   "prometheus-alertmanager": "prometheus-alertmanager",
   prometheus: "prometheus",

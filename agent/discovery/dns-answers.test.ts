@@ -1,13 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TRUNCATED_RESPONSE, decode, encode } from "dns-packet";
-import type { Answer, Packet, RecordType } from "dns-packet";
-import type { ServiceNode, Services } from "../../common/model/services.js";
+import { CHECKING_DISABLED, DNSSEC_OK, decode, encode } from "dns-packet";
+import type { Answer, DecodedPacket, RecordType } from "dns-packet";
+import { silentLogger } from "../../common/logger.js";
+import type { Services } from "../../common/model/services.js";
 import { seededRandom } from "../../common/random.js";
-import { answerTo, bytesFor, encodeWithin } from "./dns-answers.js";
-import { KnownServices } from "./known-services.js";
+import { VirtualClock } from "../../common/virtual-clock.js";
+import { HERE, cluster, clusterOfSize, edns, known, query, rcodeOf } from "../../test/support/dns.js";
+import { DnsResponder } from "./dns-responder.js";
+import type { Client } from "./dns-responder.js";
 
-const HERE = "this host";
+const WEB = "web.service.duck";
 
 test("a cluster's name leads to its nodes in rotation, and to those in reserve when there are no others", async () => {
   const web = cluster("web", [
@@ -22,10 +25,7 @@ test("a cluster's name leads to its nodes in rotation, and to those in reserve w
 
   assert.deepEqual(await ask(services, "web.service.duck"), { rcode: "NOERROR", found: ["10.0.0.1"] });
   assert.deepEqual((await ask(services, "WEB.Service.duck", "AAAA")).found, ["fd00::1"]);
-  assert.deepEqual((await ask(services, "web.service.duck", "ANY" as RecordType)).found, [
-    "10.0.0.1",
-    "fd00::1",
-  ]);
+  assert.deepEqual((await ask(services, "web.service.duck", "ANY")).found, ["10.0.0.1", "fd00::1"]);
   assert.deepEqual((await ask(services, "reserve.service.duck")).found, ["10.0.0.2"]);
 });
 
@@ -91,23 +91,105 @@ test("an address that means another host is not told, and names are looked up wh
   assert.deepEqual(found, ["10.0.0.1", "10.0.0.7", "127.0.0.2"]);
 });
 
-test("what does not fit is cut off and says so, with what advice there is left out first", async () => {
-  const nodes = Array.from({ length: 200 }, (_, at) => ({ addr: `10.0.1.${at}:80` }));
-  const services = cluster("web", nodes);
-  const addresses = await answer(services, "web.service.duck");
-  const records = await answer(cluster("web", nodes.slice(0, 8)), "web.service.duck", "SRV");
-
-  const [cut, whole, bare] = [
-    decode(encodeWithin(addresses, 512)),
-    decode(encodeWithin(addresses, 65_535)),
-    decode(encodeWithin(records, 512)),
+test("every parent of a name that exists is NODATA, and every negative answer has the SOA record", async () => {
+  const services = new Map([...cluster("web", [{ addr: "10.0.0.1:80" }]), ...cluster("Shop.front", [])]);
+  const negative = async (name: string): Promise<string | undefined> => {
+    const response = await answer(services, name, "TXT");
+    assert.deepEqual(
+      [response.flag_aa, response.answers, response.authorities?.map(dataOf)],
+      [true, [], ["SOA"]],
+    );
+    return rcodeOf(response);
+  };
+  const leaves = [
+    "_web._tcp.service",
+    "_web._UDP.service",
+    "_http._tcp.web.service",
+    "_redis._tcp.primary.web.service",
+    "_x._udp.replica.shop.front.service",
+    "10-0-0-1.addr",
+    "ns",
   ];
 
-  assert.deepEqual([cut.flag_tc, whole.flag_tc, bare.flag_tc], [true, false, false]);
-  assert.deepEqual([whole.answers?.length, bare.answers?.length, bare.additionals?.length], [200, 8, 0]);
-  assert.ok((cut.answers?.length ?? 0) >= 10, "some programs make do with a part");
-  assert.ok(encodeWithin(addresses, 512).length <= 512);
-  assert.equal((addresses.flags ?? 0) & TRUNCATED_RESPONSE, 0);
+  for (const labels of leaves.map((leaf) => `${leaf}.DuCk`.split(".")))
+    for (const name of labels.map((_, at) => labels.slice(at).join(".")))
+      assert.equal(await negative(name), "NOERROR", name);
+  for (const name of [
+    "_tcp.nope.service",
+    "_x._tcp.front.service",
+    "_nope._tcp.service",
+    "10.0.0.1.addr",
+    "a.ns",
+  ])
+    assert.equal(await negative(`${name}.duck`), "NXDOMAIN", name);
+});
+
+test("the apex has SOA and NS records, also before any coordinator has sent the services", async () => {
+  assert.deepEqual((await ask(null, "DUCK", "SOA")).found, ["SOA"]);
+  assert.deepEqual((await ask(null, "duck", "NS")).found, ["ns.duck"]);
+  assert.deepEqual((await ask(null, "duck", "ANY")).found, ["SOA", "ns.duck"]);
+  assert.deepEqual((await ask(null, "ns.duck")).found, ["127.0.0.1"]);
+  assert.equal((await ask(null, "nope.duck")).rcode, "NXDOMAIN");
+});
+
+test("a response repeats the question byte for byte", async () => {
+  const { send } = agentWith(clusterOfSize("web", 1));
+  const odd = query("a-b.service.duck");
+  odd.set([0xff, ".".charCodeAt(0)], 13);
+  const dotted = query("web-service.duck");
+  dotted.write(".", 16);
+
+  for (const data of [query("wEb.SerVice.duCK"), odd, dotted])
+    assert.deepEqual((await send(data)).subarray(12, data.length), data.subarray(12));
+  assert.equal(rcodeOf(decode(await send(dotted))), "NXDOMAIN");
+  assert.equal(decode(await send(query("wEb.SerVice.duCK"))).answers?.[0]?.name, "wEb.SerVice.duCK");
+});
+
+test("a UDP response uses the client's EDNS size, and keeps its OPT record when it is truncated", async () => {
+  const { send } = agentWith(clusterOfSize("web", 300));
+  const within = async (...opt: Answer[]) => {
+    const data = await send(query(WEB, "A", ...opt), { isTcp: false });
+    const { flag_tc, answers = [], additionals = [] } = decode(data);
+    return [data.length, flag_tc, answers.length, additionals.map(dataOf)];
+  };
+
+  assert.deepEqual(await within(), [498, true, 29, []]);
+  assert.deepEqual(await within(edns(100)), [509, true, 29, ["OPT"]]);
+  assert.deepEqual(await within(edns(4_844)), [4_829, true, 299, ["OPT"]]);
+  assert.deepEqual(await within(edns(4_845)), [4_845, false, 300, ["OPT"]]);
+});
+
+test("additional records that do not all fit are left out, and the response is not truncated", async () => {
+  const { send } = agentWith(clusterOfSize("web", 40));
+  const within = async (bytes: number) => {
+    const response = decode(await send(query(WEB, "SRV", edns(bytes)), { isTcp: false }));
+    return [response.flag_tc, response.answers?.length, response.additionals?.length];
+  };
+
+  assert.deepEqual(await within(2_000), [false, 40, 1]);
+  assert.deepEqual(await within(3_000), [false, 40, 41]);
+});
+
+test("untrusted clients get large UDP responses only up to a size and a rate", async () => {
+  const { send, clock } = agentWith(clusterOfSize("web", 600), ["203.0.113.0/24", "2001:db8::/32"]);
+  const data = query(WEB, "A", edns(65_535));
+  const bytesFor = async (address: string, isTcp = false) => (await send(data, { address, isTcp })).length;
+  const [whole, inPrivate, inPublic] = [9_645, 8_189, 1_229];
+
+  for (let sent = 0; sent < 100; sent++)
+    assert.deepEqual(
+      [await bytesFor(`10.0.0.${sent}`), await bytesFor(`198.51.100.${sent}`)],
+      [inPrivate, inPublic],
+    );
+
+  assert.equal(await bytesFor("fe80::1%eth0"), 1_229);
+  assert.ok((await bytesFor("198.51.100.1")) <= 3 * data.length);
+  assert.equal(decode(await send(data, { address: "198.51.100.1", isTcp: false })).flag_tc, true);
+  assert.equal(await bytesFor("198.51.100.1", true), whole);
+  for (const trusted of ["127.0.0.2", "::1", "::ffff:203.0.113.7", "2001:db8::1"])
+    assert.equal(await bytesFor(trusted), whole);
+  await clock.advance(1_000);
+  assert.equal(await bytesFor("198.51.100.1"), inPublic);
 });
 
 test("of a cluster that fits into no answer there is a part, without those in reserve", async () => {
@@ -115,13 +197,9 @@ test("of a cluster that fits into no answer there is a part, without those in re
     addr: `10.0.${at >> 8}.${at % 256}:80`,
     isBackup: at % 2 === 0,
   }));
-  const options = around(known(cluster("web", [...many, { addr: "[fd00::1]:80" }])));
-  const askWithin = async (type: RecordType, bytesMax: number) => {
-    const query = decode(encode({ type: "query", questions: [{ name: "web.service.duck", type }] }));
-    const response = await answerTo(query, options, bytesMax);
-    assert.ok((response.answers?.length ?? 0) < bytesMax / 16, "what cannot be sent is not made");
-    return decode(encodeWithin(response, bytesMax));
-  };
+  const { send } = agentWith(cluster("web", [...many, { addr: "[fd00::1]:80" }]));
+  const askWithin = async (type: RecordType, bytesMax: number) =>
+    decode(await send(query(WEB, type), { isTcp: bytesMax > 512 }));
 
   const { flag_tc: isCut, answers = [] } = await askWithin("SRV", 65_535);
 
@@ -131,82 +209,95 @@ test("of a cluster that fits into no answer there is a part, without those in re
   assert.deepEqual((await askWithin("AAAA", 512)).answers?.map(dataOf), ["fd00::1"]);
 });
 
-test("EDNS says how much may come, and an unknown version of it is refused as such", async () => {
-  const query = (udpPayloadSize: number, ednsVersion = 0) => {
-    const option = {
-      type: "OPT",
-      name: ".",
-      udpPayloadSize,
-      ednsVersion,
-      extendedRcode: 0,
-      flags: 0,
-    } as const;
-    const questions = [{ name: "web.service.duck", type: "A" } as const];
-    return decode(
-      encode({ type: "query", questions, additionals: [{ ...option, flag_do: false, options: [] }] }),
+test("bad EDNS, other opcodes and other classes get the errors that the RFCs name", async () => {
+  const { send } = agentWith(clusterOfSize("web", 1));
+  const outcome = async (data: Buffer) => {
+    const response = decode(await send(data));
+    const opts = (response.additionals ?? []).flatMap((each) =>
+      each.type === "OPT" ? [each.extendedRcode] : [],
     );
+    return [rcodeOf(response), response.flag_aa, response.answers?.length, opts];
   };
-  const services = known(cluster("web", [{ addr: "10.0.0.1:80" }]));
+  const inClass = (of: "CH" | "ANY") => encode({ questions: [{ name: WEB, type: "A", class: of }] });
+  const update = encode({
+    flags: 5 << 11,
+    questions: [{ name: "duck", type: "SOA" }],
+    additionals: [edns(512)],
+  });
+  const withOpt = query(WEB, "A", edns(512));
+  const namedOpt = Buffer.concat([withOpt.subarray(0, -11), Buffer.from("\x01a"), withOpt.subarray(-11)]);
 
-  const { answers, additionals = [] } = await answerTo(query(1_232, 1), around(services));
+  // BADVERS is 16: 0 in the header, and 1 in the OPT record.
+  assert.deepEqual(await outcome(query(WEB, "A", edns(512, { ednsVersion: 1 }))), ["NOERROR", false, 0, [1]]);
+  assert.deepEqual(await outcome(query(WEB, "A", edns(512), edns(512))), ["FORMERR", false, 0, [0]]);
+  assert.deepEqual(await outcome(namedOpt), ["FORMERR", false, 0, [0]]);
+  assert.deepEqual(await outcome(query(WEB).subarray(0, 20)), ["FORMERR", false, 0, []]);
+  assert.deepEqual(await outcome(update), ["NOTIMP", false, 0, [0]]);
+  assert.deepEqual(await outcome(query("duck", "AXFR")), ["REFUSED", false, 0, []]);
+  assert.deepEqual(await outcome(inClass("CH")), ["REFUSED", false, 0, []]);
+  assert.deepEqual(await outcome(inClass("ANY")), ["NOERROR", true, 1, []]);
+});
 
-  assert.deepEqual([bytesFor(query(100)), bytesFor(query(900)), bytesFor(query(9_000))], [512, 900, 1_232]);
-  assert.ok(additionals[0]?.type === "OPT" && additionals[0].extendedRcode === 1);
-  assert.deepEqual(answers, []);
+test("the DO and CD bits are copied, and unknown EDNS flags and options are not", async () => {
+  const opt = edns(512, { flags: DNSSEC_OK | 1, options: [{ code: 12, length: 8 }] });
+  const data = encode({
+    flags: CHECKING_DISABLED,
+    questions: [{ name: WEB, type: "A" }],
+    additionals: [opt],
+  });
+
+  const { flag_cd, additionals = [] } = decode(await agentWith(clusterOfSize("web", 1)).send(data));
+
+  assert.ok(flag_cd && additionals[0]?.type === "OPT");
+  assert.deepEqual([additionals[0].flags, additionals[0].options], [DNSSEC_OK, []]);
 });
 
 test("each node comes first as often as its weight says", async () => {
-  const services = known(
+  const { send } = agentWith(
     cluster("web", [
       { addr: "10.0.0.1:80", weight: 3 },
       { addr: "10.0.0.2:80", weight: 1 },
     ]),
   );
-  const query = decode(encode({ type: "query", questions: [{ name: "web.service.duck", type: "A" }] }));
-  const options = around(services);
   let first = 0;
 
   for (let asked = 0; asked < 1_000; asked++)
-    if (dataOf((await answerTo(query, options)).answers?.[0]) === "10.0.0.1") first++;
+    if (dataOf(decode(await send(query(WEB))).answers?.[0]) === "10.0.0.1") first++;
 
   assert.ok(first > 700 && first < 800, String(first));
 });
 
-type Part = Partial<ServiceNode> & { readonly addr: string };
-
-function cluster(name: string, parts: readonly Part[]): Services {
-  const nodes = parts.map((part) => ({
-    ...{ ip: "", weight: 1, isBackup: false, isActive: true, isPrimary: false, isReplica: false },
-    networkIdentity: "",
-    ...part,
-  }));
-  return new Map([[name, new Map(nodes.map((node) => [node.addr, node]))]]);
-}
-
-function known(services: Services | null): KnownServices {
-  const kept = services === null ? null : { position: { term: 1, index: 7 }, services, indexes: new Map() };
-  return new KnownServices(HERE, kept);
-}
-
-function around(services: KnownServices): Parameters<typeof answerTo>[1] {
+function agentWith(services: Services | null, dnsTrustedClients: readonly string[] = []) {
   const ipsOf = async (name: string) => (name === "unseen.example.org" ? ["10.0.0.7"] : []);
-  return { services, ipsOf, random: seededRandom(1) };
+  const zone = { services: known(services), ownIps: ["127.0.0.1"], ipsOf, random: seededRandom(1) };
+  const clock = new VirtualClock();
+  const responder = new DnsResponder({
+    zone,
+    config: { recursors: [], dnsTrustedClients },
+    clock,
+    logger: silentLogger,
+  });
+  const send = async (data: Buffer, client: Partial<Client> = {}): Promise<Buffer> =>
+    (await responder.respond(data, { address: "127.0.0.1", isTcp: true, ...client })) ??
+    assert.fail("no response");
+  return { send, clock };
 }
 
-function answer(services: Services | null, name: string, type: RecordType = "A"): Promise<Packet> {
-  const query = decode(encode({ type: "query", id: 5, questions: [{ name, type }] }));
-  return answerTo(query, around(known(services)));
+async function answer(
+  services: Services | null,
+  name: string,
+  type?: RecordType | "ANY",
+): Promise<DecodedPacket> {
+  return decode(await agentWith(services).send(query(name, type)));
 }
 
-/** As whoever asks reads it. */
-async function ask(services: Services | null, name: string, type?: RecordType) {
-  const response = decode(encode(await answer(services, name, type)));
-  const { rcode } = response as { readonly rcode?: string };
-  return { rcode, found: (response.answers ?? []).map(dataOf).sort() };
+async function ask(services: Services | null, name: string, type?: RecordType | "ANY") {
+  const response = await answer(services, name, type);
+  return { rcode: rcodeOf(response), found: (response.answers ?? []).map(dataOf).sort() };
 }
 
 function dataOf(record: Answer | undefined): string {
-  if (record?.type === "A" || record?.type === "AAAA") return record.data;
+  if (record?.type === "A" || record?.type === "AAAA" || record?.type === "NS") return record.data;
   if (record?.type !== "SRV") return record?.type ?? "nothing";
   const { priority = 0, weight = 0, port, target } = record.data;
   return `${priority} ${weight} ${port} ${target}`;

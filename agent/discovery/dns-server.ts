@@ -2,38 +2,40 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer, isIPv6 } from "node:net";
 import type { Socket } from "node:net";
-import { decode, encode } from "dns-packet";
-import type { DecodedPacket } from "dns-packet";
 import type { ListenConfig } from "../../common/config/model.js";
 import { limitConnections } from "../../common/net/connection-limit.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { nextTurn } from "../../common/next-turn.js";
-import { TCP_BYTES_MAX, answerTo, bytesFor, encodeWithin, failed, malformed } from "./dns-answers.js";
-import type { Around } from "./dns-answers.js";
+import { UNFRAGMENTED_BYTES, withLength } from "./dns-message.js";
+import { DnsResponder } from "./dns-responder.js";
+import type { Client, ResponderOptions } from "./dns-responder.js";
 
 /** Of a question; ours have a few dozen. */
 const QUESTION_BYTES_MAX = 4_096;
 const LENGTH_BYTES = 2;
-const HEADER_BYTES = 12;
-/** In its third byte. */
-const RESPONSE_BIT = 0x80;
 /** A connection that asks nothing is closed. Milliseconds. */
 const IDLE_MS = 10_000;
 
 /** Answers by UDP and by TCP, on the same port. @throws Error when one of them cannot be had. */
 export async function serveDns(
   { host, port }: ListenConfig,
-  around: Around,
+  options: ResponderOptions,
 ): Promise<{ close(): Promise<void> }> {
+  const responder = new DnsResponder(options);
   const datagrams = createSocket(isIPv6(host) ? "udp6" : "udp4");
+  const respond = async (data: Buffer, client: Client, clientPort: number): Promise<void> => {
+    const response = await responder.respond(data, client);
+    if (response === null || isClosed) return;
+    datagrams.send(response, clientPort, client.address, (error: NodeJS.ErrnoException | null) => {
+      // Some systems limit the size of a datagram, macOS to 9,216 bytes. After other errors the client retries.
+      if (error?.code === "EMSGSIZE" && client.datagramBytesMax === undefined)
+        void respond(data, { ...client, datagramBytesMax: UNFRAGMENTED_BYTES }, clientPort);
+    });
+  };
   datagrams.on("message", (data, from) => {
     // Nothing can be sent to port 0, and Node throws at whoever tries.
     if (from.port === 0 || data.length > QUESTION_BYTES_MAX) return;
-    void answer(data, around, bytesFor).then((response) => {
-      if (response === null || isClosed) return;
-      // Whoever has gone meanwhile needs no answer.
-      datagrams.send(response, from.port, from.address, () => undefined);
-    });
+    void respond(data, { address: from.address, isTcp: false }, from.port);
   });
   const sockets = new Set<Socket>();
   // Some end their half as soon as they have asked.
@@ -42,12 +44,13 @@ export async function serveDns(
     socket.once("close", () => sockets.delete(socket));
     socket.on("error", () => socket.destroy());
     socket.setTimeout(IDLE_MS, () => socket.destroy());
-    void converse(socket, around).catch(() => socket.destroy());
+    void converse(socket, responder).catch(() => socket.destroy());
   });
   limitConnections(streams, { isLoopback: isLoopbackHost(host) });
   let isClosed = false;
   const close = async (): Promise<void> => {
     isClosed = true;
+    responder.close();
     for (const socket of sockets) socket.destroy();
     datagrams.close();
     if (streams.listening) await new Promise((resolve) => streams.close(resolve));
@@ -67,7 +70,8 @@ export async function serveDns(
 }
 
 /** Question by question, in order. */
-async function converse(socket: Socket, around: Around): Promise<void> {
+async function converse(socket: Socket, responder: DnsResponder): Promise<void> {
+  const client = { address: socket.remoteAddress ?? "", isTcp: true };
   let waiting = Buffer.alloc(0);
   for await (const chunk of socket.iterator({ destroyOnReturn: false })) {
     waiting = Buffer.concat([waiting, chunk as Buffer]);
@@ -75,43 +79,14 @@ async function converse(socket: Socket, around: Around): Promise<void> {
       const length = waiting.readUInt16BE(0);
       if (length > QUESTION_BYTES_MAX) return void socket.destroy();
       if (waiting.length < LENGTH_BYTES + length) break;
-      const response = await answer(
-        waiting.subarray(LENGTH_BYTES, LENGTH_BYTES + length),
-        around,
-        () => TCP_BYTES_MAX,
-      );
+      const response = await responder.respond(waiting.subarray(LENGTH_BYTES, LENGTH_BYTES + length), client);
       waiting = waiting.subarray(LENGTH_BYTES + length);
       if (response === null) return void socket.destroy();
-      const head = Buffer.alloc(LENGTH_BYTES);
-      head.writeUInt16BE(response.length);
       // Who does not read gets no more, and who asks thousands at once keeps no check waiting.
-      await new Promise((resolve) => socket.write(Buffer.concat([head, response]), resolve));
+      await new Promise((resolve) => socket.write(withLength(response), resolve));
       await nextTurn();
       if (socket.destroyed) return;
     }
   }
   socket.end();
-}
-
-/** Null: it is no question. */
-async function answer(
-  data: Buffer,
-  around: Around,
-  bytesMax: (query: DecodedPacket) => number,
-): Promise<Buffer | null> {
-  const isQuestion = data.length >= HEADER_BYTES && (data.readUInt8(2) & RESPONSE_BIT) === 0;
-  if (!isQuestion) return null;
-  let query: DecodedPacket;
-  try {
-    query = decode(data);
-  } catch {
-    return encode(malformed(data.readUInt16BE(0)));
-  }
-  try {
-    const bytes = bytesMax(query);
-    return encodeWithin(await answerTo(query, around, bytes), bytes);
-  } catch {
-    // Questions and nodes' addresses are others' words: neither ends the agent.
-    return encode(failed(query));
-  }
 }

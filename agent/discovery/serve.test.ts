@@ -86,7 +86,12 @@ async function serve(t: TestContext, weight = 1) {
       return () => void waits.delete(end);
     },
   };
-  const config = { dns: { host: HOST, port: dns }, http: { host: HOST, port: http } };
+  const config = {
+    dns: { host: HOST, port: dns },
+    http: { host: HOST, port: http },
+    recursors: [],
+    dnsTrustedClients: [],
+  };
   const served = await serveDiscovery({
     config,
     services,

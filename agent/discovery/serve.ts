@@ -1,4 +1,5 @@
 /** Answers programs on this host that ask where services are, from what the agent has been told. */
+import { isIP } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { Names } from "../../checks/names.js";
 import type { Clock } from "../../common/clock.js";
@@ -8,6 +9,7 @@ import { raceDeadline } from "../../common/deadline.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import { formatAddress } from "../../common/model/address.js";
+import { localAddresses } from "../../common/net/host-identity.js";
 import type { Random } from "../../common/random.js";
 import type { KnownServices } from "./known-services.js";
 
@@ -15,7 +17,7 @@ import type { KnownServices } from "./known-services.js";
 const NAME_TIMEOUT_MS = 1_000;
 
 type Options = {
-  readonly config: Pick<AgentConfig, "dns" | "http">;
+  readonly config: Pick<AgentConfig, "dns" | "http" | "recursors" | "dnsTrustedClients">;
   readonly services: KnownServices;
   readonly clock: Clock;
   readonly random: Random;
@@ -24,14 +26,19 @@ type Options = {
 
 /** @throws ClusterduckError LISTEN_FAILED */
 export async function serveDiscovery(options: Options): Promise<readonly { close(): Promise<void> }[]> {
-  const { config, services, clock, random } = options;
+  const { config, services, clock, random, logger } = options;
   const names = new Names(clock);
   const ipsOf = (name: string): Promise<readonly string[]> =>
     raceDeadline(clock, NAME_TIMEOUT_MS, names.ipsOf(name), []);
   const served = [
     await listen("dns", config.dns, options, async (at) => {
       const { serveDns } = await import("./dns-server.js");
-      return serveDns(at, { services, ipsOf, random });
+      return serveDns(at, {
+        zone: { services, ownIps: ipsOfListener(at), ipsOf, random },
+        config,
+        clock,
+        logger,
+      });
     }),
   ];
   try {
@@ -46,6 +53,11 @@ export async function serveDiscovery(options: Options): Promise<readonly { close
     throw thrown;
   }
   return served.filter((each) => each !== null);
+}
+
+function ipsOfListener({ host }: ListenConfig): readonly string[] {
+  if (host === "0.0.0.0" || host === "::") return localAddresses();
+  return isIP(host) === 0 || host.includes("%") ? [] : [host];
 }
 
 /** Null: it does not. Only a port that somebody has asked for must be had: several agents may run on one host, or Consul. */

@@ -466,6 +466,10 @@ export type AgentConfig = {
   /** Where programs ask by DNS, and by HTTP, where services are; null: nowhere. */
   readonly dns: ListenConfig | null;
   readonly http: ListenConfig | null;
+  /** DNS servers that get the queries for names outside our zone; empty: such queries are refused. */
+  readonly recursors: readonly ListenConfig[];
+  /** Networks in CIDR notation whose DNS clients are treated like those on loopback. */
+  readonly dnsTrustedClients: readonly string[];
   /** Where HAProxies ask about the nodes beside this agent; null: nowhere. */
   readonly agentCheck: ListenConfig | null;
   /** Null: clients of Redis Sentinel are not answered. */

@@ -20,6 +20,7 @@ import { isLoopbackHost } from "../net/loopback.js";
 import { protocolOf } from "./protocol.js";
 import type { PathSegment } from "./problem.js";
 import type { FileEntries } from "./schema.js";
+import { isOwnListener } from "./schema/dns.js";
 import type { BalancerEntry } from "./schema/balancer.js";
 import type { ClusterEntry } from "./schema/cluster.js";
 import type { SentinelEntry } from "./schema/sentinel.js";
@@ -342,6 +343,13 @@ function toAgent(file: FileEntries, around: Surroundings, paths: Paths, report: 
     );
     return Object.fromEntries(entries);
   };
+  const dns = toListen(agent.dns, CONFIG_DEFAULTS.agent.dns);
+  for (const [at, recursor] of agent.recursors.entries())
+    if (dns !== null && isOwnListener(recursor, dns))
+      report(
+        ["agent", "recursors", at],
+        "is the agent's own DNS address: use the address of another DNS server",
+      );
   return {
     id: agent.id ?? around.hostName,
     coordinators: [...new Set(agent.coordinators)],
@@ -353,8 +361,10 @@ function toAgent(file: FileEntries, around: Surroundings, paths: Paths, report: 
     execChecks: inPlace(agent.exec_checks),
     commands: inPlace(agent.commands),
     extensions: mapValues(agent.extensions, (path) => paths.local(path)),
-    dns: toListen(agent.dns, CONFIG_DEFAULTS.agent.dns),
+    dns,
     http: toListen(agent.http, CONFIG_DEFAULTS.agent.http),
+    recursors: agent.recursors,
+    dnsTrustedClients: agent.dns_trusted_clients,
     agentCheck: agent.agent_check ?? null,
     sentinel: toSentinel(agent.sentinel, paths),
     stateDir: paths.local(agent.state_dir ?? around.stateDirs.agent),

@@ -9,7 +9,17 @@ const NAMES_IN_FILE: Readonly<Record<string, string>> = {
 /** What of the agent's section a running embedded agent cannot take; all else of it takes effect at once. */
 type AgentStartSettings = Pick<
   AgentConfig,
-  "id" | "stateDir" | "execChecks" | "extensions" | "tls" | "dns" | "http" | "agentCheck" | "sentinel"
+  | "id"
+  | "stateDir"
+  | "execChecks"
+  | "extensions"
+  | "tls"
+  | "dns"
+  | "http"
+  | "recursors"
+  | "dnsTrustedClients"
+  | "agentCheck"
+  | "sentinel"
 >;
 
 /** What of a coordinator's file its process takes at its start only. */
@@ -26,7 +36,20 @@ export function settingsOf({ coordinator, agent }: FileConfig, hasAgent: boolean
 
 export function agentStartSettings(config: AgentConfig): AgentStartSettings {
   const { id, stateDir, execChecks, extensions, tls, dns, http, agentCheck, sentinel } = config;
-  return { id, stateDir, execChecks, extensions, tls, dns, http, agentCheck, sentinel };
+  const { recursors, dnsTrustedClients } = config;
+  return {
+    id,
+    stateDir,
+    execChecks,
+    extensions,
+    tls,
+    dns,
+    http,
+    recursors,
+    dnsTrustedClients,
+    agentCheck,
+    sentinel,
+  };
 }
 
 /** The settings that differ, as the file names them: they need a restart. */

@@ -14,7 +14,7 @@ clusters: { web: { type: http, health_checks: [{ type: tcp }] } }
 coordinator: { id: c1, stream_workers: 1, tls: { ca: ${TLS}/ca.crt, cert: ${TLS}/member-c1.crt, key: ${TLS}/member-c1.key } }
 `;
 /** As docs/how-to/discovery.md has it. */
-const RESOLVED = "[Resolve]\nDNS=127.0.0.1:8600\nDomains=~duck\n";
+const RESOLVED = "[Resolve]\nDNS=\nDNS=127.0.0.1:8600\nDomains=~duck\n";
 const NETWORK = `link add eth0 type veth peer name eth1
 link set eth0 up
 link set eth1 up

@@ -300,6 +300,8 @@ export async function startAgent(
     commands: {},
     extensions: {},
     dns: null,
+    recursors: [],
+    dnsTrustedClients: [],
     http: null,
     agentCheck: null,
     sentinel: null,

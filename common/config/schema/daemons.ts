@@ -3,6 +3,7 @@ import { PASSPHRASE_LENGTH_MIN } from "../../tls/passphrase.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { ExecCommandConfig } from "../model.js";
 import { proxyTarget } from "./balancer.js";
+import { clientNetworks, recursors } from "./dns.js";
 import { nodeObject, toNode } from "./node.js";
 import { sentinel } from "./sentinel.js";
 import { store } from "./store.js";
@@ -225,6 +226,12 @@ export const agent = z.strictObject({
     .describe(
       "Listen address for HTTP service discovery: a port, host:port, or false. Default: 127.0.0.1:8601",
     ),
+  recursors: recursors
+    .prefault([])
+    .describe("DNS servers to which the agent forwards queries for names outside .duck: IP or IP:PORT"),
+  dns_trusted_clients: clientNetworks
+    .prefault([])
+    .describe("Networks besides loopback that may use the recursors and get UDP responses of any size"),
   agent_check: listen
     .optional()
     .describe("Listen address for HAProxy agent checks of local nodes: a port, or host:port. Default: off"),

@@ -1,0 +1,118 @@
+/** Turns one DNS query into its response: from our zone, from a recursor, or an error. */
+import type { Clock } from "../../common/clock.js";
+import type { AgentConfig } from "../../common/config/model.js";
+import { RefusalLog } from "../../common/grpc/refusals.js";
+import type { Logger } from "../../common/logger.js";
+import { replyTo } from "./dns-answers.js";
+import type { Zone } from "./dns-answers.js";
+import { DnsClients, UDP_BYTES_MAX } from "./dns-clients.js";
+import type { ClientKind } from "./dns-clients.js";
+import { DnsForwarder } from "./dns-forwarder.js";
+import { TCP_BYTES_MAX, UDP_BYTES_MIN, readQuery, writeResponse } from "./dns-message.js";
+import type { Query, Reply } from "./dns-message.js";
+import { isInZone } from "./service-names.js";
+
+export type ResponderOptions = {
+  readonly zone: Zone;
+  readonly config: Pick<AgentConfig, "recursors" | "dnsTrustedClients">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+};
+
+export type Client = {
+  readonly address: string;
+  readonly isTcp: boolean;
+  /** The largest datagram that this host can send, where that is a limit. */
+  readonly datagramBytesMax?: number;
+};
+
+export class DnsResponder {
+  readonly #zone: Zone;
+  readonly #clients: DnsClients;
+  readonly #forwarder: DnsForwarder | null;
+  readonly #log: RefusalLog;
+  #hasRefused = false;
+
+  constructor({ zone, config, clock, logger }: ResponderOptions) {
+    this.#zone = zone;
+    this.#clients = new DnsClients(config.dnsTrustedClients, clock);
+    this.#log = new RefusalLog(logger, () => clock.monotonicMs());
+    this.#forwarder =
+      config.recursors.length === 0 ? null : new DnsForwarder(config.recursors, clock, this.#log);
+  }
+
+  /** Null: the message is no query. */
+  async respond(
+    data: Buffer,
+    { address, isTcp, datagramBytesMax = Infinity }: Client,
+  ): Promise<Buffer | null> {
+    const query = readQuery(data);
+    if (query === null) return null;
+    const kind = this.#clients.kindOf(address);
+    const offeredBytes = query.edns?.udpBytes ?? UDP_BYTES_MIN;
+    const bytesMax = isTcp ? TCP_BYTES_MAX : Math.min(offeredBytes, UDP_BYTES_MAX[kind], datagramBytesMax);
+    const options = { bytesMax, isTcp, isRecursionAvailable: this.#forwarder !== null && kind === "trusted" };
+    try {
+      const reply = await this.#reply(query, { address, isTcp, kind }, bytesMax);
+      if (Buffer.isBuffer(reply)) return reply;
+      const response = writeResponse(query, reply, options);
+      if (isTcp) return response;
+      const allowed = this.#clients.allowance(kind, {
+        queryBytes: data.length,
+        responseBytes: response.length,
+      });
+      if (allowed >= response.length) return response;
+      this.#warn("dns.rate_limited", address, "Large UDP responses to untrusted clients are being truncated");
+      return writeResponse(query, reply, { ...options, bytesMax: allowed });
+    } catch {
+      // A node that cannot be encoded must not stop the agent.
+      return writeResponse(query, { rcode: "SERVFAIL" }, options);
+    }
+  }
+
+  close(): void {
+    this.#forwarder?.close();
+  }
+
+  /** A buffer is a recursor's finished response. */
+  async #reply(
+    query: Query,
+    client: Client & { readonly kind: ClientKind },
+    bytesMax: number,
+  ): Promise<Reply | Buffer> {
+    const { question, error } = query;
+    if (error !== null || question === null) return { rcode: error ?? "FORMERR" };
+    const isTransfer = question.type === "AXFR" || question.type === "IXFR";
+    if (isTransfer || (question.class !== "IN" && question.class !== "ANY")) return { rcode: "REFUSED" };
+    if (isInZone(question.name)) return replyTo(question, this.#zone, bytesMax);
+    if (this.#forwarder === null) {
+      this.#noteFirstRefusal(client.address);
+      return { rcode: "REFUSED" };
+    }
+    if (client.kind !== "trusted") {
+      this.#warn(
+        "dns.query_refused",
+        client.address,
+        "A DNS query from an untrusted client was not forwarded",
+      );
+      return { rcode: "REFUSED" };
+    }
+    return (await this.#forwarder.forward(query, question.bytes, client.isTcp)) ?? { rcode: "SERVFAIL" };
+  }
+
+  /** Once only: systemd-resolved sends every name to all its servers, and a refusal does no harm there. */
+  #noteFirstRefusal(client: string): void {
+    if (this.#hasRefused) return;
+    this.#hasRefused = true;
+    const message = "A DNS query for a name outside .duck was refused";
+    const hint =
+      "If other lookups on this host fail, set agent.recursors or send only .duck queries to the agent";
+    this.#log.tell("no recursors", "dns.query_refused", { client, message, hint });
+  }
+
+  /** Throttled by event, not by client, because client addresses can be forged. */
+  #warn(event: string, client: string, message: string): void {
+    const hint = "If the client is yours, add its network to agent.dns_trusted_clients";
+    this.#log.tell(event, event, { client, message, hint });
+  }
+}

@@ -1,0 +1,154 @@
+/** The agent's DNS server, queried by real load balancers and caching resolvers. */
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { Resolver } from "node:dns/promises";
+import { once } from "node:events";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+
+import { ask } from "../../appliers/haproxy/cli.js";
+import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { cluster, clusterOfSize, startDns, startRecursor } from "../support/dns.js";
+import { freeDnsPort, freePort } from "../support/free-port.js";
+import { startHaproxy } from "../support/haproxy.js";
+import { until } from "../support/until.js";
+
+const SERVICES = new Map([
+  ...clusterOfSize("web", 100),
+  ...clusterOfSize("large", 180),
+  ...cluster("empty", []),
+  ...cluster("eu.cache", [{ addr: "10.0.0.1:6379", isPrimary: true }]),
+]);
+
+test("HAProxy finds every node by A and SRV records, with and without additional records", async (t) => {
+  const folder = await temporaryFolder(t);
+  const [file, masterSocket] = [join(folder, "haproxy.cfg"), join(folder, "m.sock")];
+  const backends = {
+    a: "web.service.duck:80",
+    srv: "_web._tcp.service.duck",
+    bare: "_large._tcp.service.duck",
+  };
+  const templates = Object.entries(backends).map(
+    ([name, source]) =>
+      `backend ${name}\n  server-template node 200 ${source} resolvers duck resolve-prefer ipv4 init-addr none\n`,
+  );
+  await writeFile(
+    file,
+    `defaults
+  timeout connect 1s
+  timeout client 1s
+  timeout server 1s
+resolvers duck
+  nameserver agent 127.0.0.1:${await startDns(t, SERVICES)}
+  accepted_payload_size 8192
+frontend unused
+  bind 127.0.0.1:${await freePort()}
+${templates.join("")}`,
+  );
+  const haproxy = await startHaproxy({ files: [file], masterSocket });
+  atEnd(t, () => haproxy.stop());
+  const addressesIn = async (backend: string): Promise<number> =>
+    new Set((await ask(masterSocket, `@1 show servers state ${backend}`)).match(/ 127\.0\.1\.\d+ /g)).size;
+
+  for (const [backend, count] of Object.entries({ a: 100, srv: 100, bare: 180 }))
+    await until(
+      async () => (await addressesIn(backend)) === count,
+      `${count} addresses in backend ${backend}`,
+    );
+});
+
+test("Unbound with strict QNAME minimisation resolves every kind of name", async (t) => {
+  const [agent, port, folder] = [await startDns(t, SERVICES), await freeDnsPort(), await temporaryFolder(t)];
+  const file = join(folder, "unbound.conf");
+  await writeFile(
+    file,
+    `server:
+  interface: 127.0.0.1@${port}
+  username: ""
+  chroot: ""
+  pidfile: ""
+  directory: "${folder}"
+  use-syslog: no
+  module-config: "iterator"
+  qname-minimisation: yes
+  qname-minimisation-strict: yes
+  harden-below-nxdomain: yes
+  use-caps-for-id: yes
+  do-not-query-localhost: no
+  local-zone: "." refuse
+  local-zone: "duck." transparent
+stub-zone:
+  name: "duck"
+  stub-addr: 127.0.0.1@${agent}
+`,
+  );
+
+  await assertResolves(await startResolver(t, port, "unbound", ["-d", "-c", file]));
+});
+
+test("dnsmasq resolves every kind of name through the agent, and other names elsewhere", async (t) => {
+  const [agent, site, port] = [await startDns(t, SERVICES), await startRecursor(t), await freeDnsPort()];
+  const alone = ["--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--bind-interfaces"];
+  const servers = [`--server=/duck/127.0.0.1#${agent}`, `--server=127.0.0.1#${site.port}`];
+
+  const resolver = await startResolver(t, port, "dnsmasq", [
+    ...alone,
+    "--listen-address=127.0.0.1",
+    `--port=${port}`,
+    ...servers,
+  ]);
+
+  await assertResolves(resolver);
+  assert.deepEqual(await resolver.resolve4("other.test"), ["192.0.2.9"]);
+});
+
+test("c-ares resolves all names through an agent with a recursor", async (t) => {
+  const resolver = resolverAt(await startDns(t, SERVICES, [await startRecursor(t)]));
+
+  await assertResolves(resolver);
+  assert.deepEqual(await resolver.resolve4("other.test"), ["192.0.2.9"]);
+});
+
+async function assertResolves(resolver: Resolver): Promise<void> {
+  // Negative answers first: a cache must not draw wrong conclusions from them.
+  for (const name of ["_tcp.service", "_tcp.web.service", "cache.service", "empty.service", "addr"])
+    await assert.rejects(resolver.resolve4(`${name}.duck`), { code: "ENODATA" }, name);
+  await assert.rejects(resolver.resolve6("web.service.duck"), { code: "ENODATA" });
+  await assert.rejects(resolver.resolve4("nope.service.duck"), { code: "ENOTFOUND" });
+  assert.deepEqual(await resolver.resolveNs("duck"), ["ns.duck"]);
+  assert.equal((await resolver.resolveSoa("duck")).minttl, 0);
+  assert.equal((await resolver.resolve4("WEB.service.duck")).length, 100);
+  for (const name of ["_web._tcp.service.duck", "_http._tcp.web.service.duck"])
+    assert.equal((await resolver.resolveSrv(name)).length, 100, name);
+  const [primary] = await resolver.resolveSrv("_redis._tcp.primary.eu.cache.service.duck");
+  assert.deepEqual(await resolver.resolve4(primary?.name ?? ""), ["10.0.0.1"]);
+}
+
+async function startResolver(
+  t: TestContext,
+  port: number,
+  program: string,
+  args: readonly string[],
+): Promise<Resolver> {
+  const env = { ...process.env, PATH: `${process.env["PATH"] ?? ""}:/usr/sbin` };
+  const child = spawn(program, args, { env, stdio: ["ignore", "ignore", "pipe"] });
+  let output = "";
+  child.stderr.on("data", (chunk: Buffer) => void (output += chunk.toString()));
+  await once(child, "spawn");
+  const exited = once(child, "exit");
+  atEnd(t, () => child.kill("SIGKILL") && exited);
+  const resolver = resolverAt(port);
+  await until(
+    () => resolver.resolve4("ns.duck").catch(() => null),
+    () => `${program} responds:\n${output}`,
+  );
+  return resolver;
+}
+
+function resolverAt(port: number): Resolver {
+  const resolver = new Resolver({ timeout: 10_000 });
+  resolver.setServers([`127.0.0.1:${port}`]);
+  return resolver;
+}
