@@ -32,7 +32,13 @@ test("whoever comes second, from another network namespace, takes the next name;
 test("what killed programs have left is removed; whoever listens, and whoever is about to, keeps its own", async (t) => {
   const folder = await temporaryFolder(t);
   const listener = await listenAtSocket(new Server(), () => [join(folder, "7401.sock")], null);
-  const names = ["127.0.0.2:7402.sock", "7403.4026532239.sock", "7404.sock", "haproxy.sock"];
+  const names = [
+    "127.0.0.2:7402.sock",
+    "7403.4026532239.sock",
+    "7403.sock.net4026532239",
+    "7404.sock",
+    "haproxy.sock",
+  ];
   for (const name of names) await leaveDead(join(folder, name));
   const longAgo = new Date(Date.now() - 3_600_000);
   for (const name of ["7401.sock", ...names]) {
@@ -44,7 +50,13 @@ test("what killed programs have left is removed; whoever listens, and whoever is
   await until(() => !existsSync(join(folder, "7403.4026532239.sock")), "a dead socket is removed");
   await removeDeadSockets(folder);
 
-  assert.deepEqual(readdirSync(folder).sort(), ["7400.sock", "7401.sock", "7404.sock", "haproxy.sock"]);
+  assert.equal(existsSync(join(folder, "7403.sock.net4026532239")), false);
+  assert.deepEqual(
+    readdirSync(folder)
+      .filter((name) => name.endsWith(".sock"))
+      .sort(),
+    ["7400.sock", "7401.sock", "7404.sock", "haproxy.sock"],
+  );
 });
 
 test("a dead socket that a neighbour removes at the same moment keeps nobody from listening", async (t) => {
@@ -84,6 +96,35 @@ test("a socket that is removed, with its folder, is there again for its owner al
   assert.equal(statSync(path).mode & 0o777, 0o600);
   listener.close();
   assert.equal(existsSync(path), false);
+});
+
+test("a coordinator whose path another one has taken moves to its next name, and leaves the other's socket", async (t) => {
+  const folder = await temporaryFolder(t);
+  const [shared, own] = [join(folder, "7400.sock"), join(folder, "7400.4026532239.sock")];
+  const listener = await listenAtSocket(new Server(), () => [shared, own], null);
+  t.after(() => listener.close());
+
+  rmSync(shared);
+  const other = createServer((socket) => socket.destroy()).listen(shared);
+  t.after(() => other.close());
+
+  await until(() => listener.path === own, "it moves");
+  listener.close();
+  assert.deepEqual([readdirSync(folder), await connectionTo(shared)], [["7400.sock"], "open"]);
+});
+
+test("a deleted socket is recreated under its previous name, even if the first name is free", async (t) => {
+  const folder = await temporaryFolder(t);
+  const [shared, own] = [join(folder, "7400.sock"), join(folder, "7400.4026532239.sock")];
+  const first = await listenAtSocket(new Server(), () => [shared], null);
+  const second = await listenAtSocket(new Server(), () => [shared, own], null);
+  t.after(() => second.close());
+
+  first.close();
+  rmSync(own);
+
+  await until(() => existsSync(own) || existsSync(shared), "it is back");
+  assert.equal(existsSync(shared), false);
 });
 
 /** As SIGKILL does: under another name it is not found by whoever would remove it. */

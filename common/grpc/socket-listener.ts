@@ -1,5 +1,6 @@
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { chownSync, chmodSync, existsSync, readFileSync, rmSync } from "node:fs";
+import { chownSync, chmodSync, linkSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import type { Server as NetServer, Socket } from "node:net";
 import { dirname } from "node:path";
@@ -7,6 +8,7 @@ import { ServerCredentials } from "@grpc/grpc-js";
 import type { Server } from "@grpc/grpc-js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { connectionTo, removeDeadSockets } from "../net/dead-sockets.js";
+import { fileIdentity, markNamespace, unmarkNamespace } from "../net/socket-namespace.js";
 
 export type SocketListener = {
   readonly path: string;
@@ -45,14 +47,27 @@ export async function listenAtSocket(
   // A connection that cannot be taken, for want of descriptors, is the caller's loss alone.
   acceptor.on("error", () => undefined);
   let path = "";
+  /** Of the file that `acceptor` is bound to; null while it is closed. */
+  let identity: string | null = null;
+  const close = (): void => {
+    if (identity === null) return;
+    unmarkNamespace(path, identity);
+    if (fileIdentity(path) === identity) acceptor.close();
+    else closeKeeping(acceptor, path);
+    identity = null;
+  };
   const open = async (): Promise<void> => {
     try {
-      path = await listenAtFirstFree(acceptor, paths());
+      // The previous name first: another installation may be about to recreate its socket under the other one.
+      const candidates = paths().toSorted((left, right) => Number(right === path) - Number(left === path));
+      path = await listenAtFirstFree(acceptor, candidates);
+      identity = fileIdentity(path) ?? "";
+      markNamespace(path);
       if (gid === null) return;
       chownSync(path, -1, gid);
       chmodSync(path, GROUP_TOO);
     } catch (cause) {
-      acceptor.close();
+      close();
       if (cause instanceof ClusterduckError) throw cause;
       throw new ClusterduckError(
         "LISTEN_FAILED",
@@ -69,12 +84,12 @@ export async function listenAtSocket(
   void removeDeadSockets(dirname(path)).catch(() => undefined);
   let isClosed = false;
   const keep = async (): Promise<void> => {
-    if (!acceptor.listening || !existsSync(path)) {
-      acceptor.close();
+    if (identity === null || fileIdentity(path) !== identity) {
+      close();
       // Where it fails, the next look tries again.
       await open().catch(() => undefined);
     }
-    if (isClosed) acceptor.close();
+    if (isClosed) close();
     else timer.refresh();
   };
   const timer = setTimeout(() => void keep(), LOOK_EVERY_MS).unref();
@@ -85,12 +100,25 @@ export async function listenAtSocket(
     close: () => {
       isClosed = true;
       clearTimeout(timer);
-      acceptor.close();
+      close();
     },
     cut: () => {
       for (const socket of sockets) socket.destroy();
     },
   };
+}
+
+/** Closing a server removes whatever is at its path. When that is another coordinator's socket, it is put back. */
+function closeKeeping(acceptor: NetServer, path: string): void {
+  const aside = `${path}.${randomUUID()}`;
+  try {
+    linkSync(path, aside);
+    acceptor.close();
+    renameSync(aside, path);
+  } catch {
+    // Nothing is at the path, or its owner recreates it.
+    if (acceptor.listening) acceptor.close();
+  }
 }
 
 async function listenAtFirstFree(acceptor: NetServer, paths: readonly string[]): Promise<string> {
@@ -109,12 +137,15 @@ async function listenAtFirstFree(acceptor: NetServer, paths: readonly string[]):
 
 /** Whether somebody is there; a socket that nobody listens on is removed. */
 async function isAnswered(path: string): Promise<boolean> {
+  const identity = fileIdentity(path);
   const connection = await connectionTo(path);
-  if (connection === "open") return true;
-  // Whoever starts beside us removes it, too.
-  if (connection === "ECONNREFUSED") rmSync(path, { force: true });
-  else if (connection !== "ENOENT")
+  // A full backlog, or another user's socket.
+  if (connection === "open" || connection === "EAGAIN" || connection === "EACCES") return true;
+  if (connection === "ENOENT") return false;
+  if (connection !== "ECONNREFUSED")
     throw new Error(`the path exists and is not a usable socket (${connection})`);
+  // A coordinator that starts at the same time may have replaced the stale socket with its own.
+  if (fileIdentity(path) === identity) rmSync(path, { force: true });
   return false;
 }
 

@@ -2,8 +2,8 @@ import { readdirSync, statSync, unlinkSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 
-/** As `socketPathsFor` names them. */
-const NAME = /^(.+:)?\d+(\.\d+)?\.sock$/;
+/** As `socketPathsFor` and `markNamespace` name them. */
+const NAME = /^(.+:)?\d+(\.\d+)?\.sock(\.net\d+)?$/;
 /** A younger one may have been made just now, by somebody who does not listen yet. Milliseconds. */
 const AGE_MIN_MS = 60_000;
 

@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { formatAddress } from "../model/address.js";
 import type { Address } from "../model/address.js";
-import { networkNamespace } from "./host-identity.js";
 import { isLoopbackHost } from "./loopback.js";
+import { isOfOtherNamespace, namespaceNumber } from "./socket-namespace.js";
 import { userName } from "./user-name.js";
 
 /** Of programs that root or the system starts. */
@@ -57,7 +57,7 @@ export function socketInsteadOf(address: Address): string | null {
   const own = userFolder();
   const names = socketNames(address);
   const pathsIn = (folder: string): readonly string[] => names.map((name) => join(folder, name));
-  const isTheir = (path: string): boolean => mayOpen(path) && isListening(path);
+  const isTheir = (path: string): boolean => mayOpen(path) && isListening(path) && !isOfOtherNamespace(path);
   const near = [...(isOurs(own) ? [own] : []), SYSTEM_FOLDER].flatMap(pathsIn).find(isTheir);
   return near ?? othersFolders(address.port, names).flatMap(pathsIn).find(isTheir) ?? null;
 }
@@ -67,7 +67,7 @@ export function socketInsteadOf(address: Address): string | null {
  * somebody's words.
  */
 function othersFolders(port: number, names: readonly string[]): readonly string[] {
-  const sockets = readKernel("/proc/net/unix");
+  const sockets = readKernel("/proc/self/net/unix");
   const users = [...sockets.matchAll(/ \/tmp\/clusterduck-(\d+)\/(\S+)$/gm)]
     .filter(([, , name = ""]) => names.includes(name))
     .map(([, user]) => Number(user));
@@ -90,8 +90,8 @@ const LISTENER = /^[ \t]*\d+: [0-9A-F]+:([0-9A-F]{4}) \S+ 0A \S+ \S+ \S+\s+(\d+)
 function socketNames({ host, port }: { readonly host: string; readonly port: number }): readonly string[] {
   const isOther = isLoopbackHost(host) && host !== "127.0.0.1" && host !== "localhost";
   const place = isOther ? formatAddress({ kind: "tcp", host, port }) : String(port);
-  const namespace = /\d+/.exec(networkNamespace())?.[0];
-  return [`${place}.sock`, ...(namespace === undefined ? [] : [`${place}.${namespace}.sock`])];
+  const namespace = namespaceNumber();
+  return [`${place}.sock`, ...(namespace === null ? [] : [`${place}.${namespace}.sock`])];
 }
 
 /** Null: it is there. */
@@ -124,13 +124,18 @@ function mayOpen(path: string): boolean {
 }
 
 /**
- * A killed program leaves its socket behind, and that of another network namespace is for the same port elsewhere.
- * Linux lists those that are listened on in ours; where it does not, connecting will tell.
+ * Whether a program in this network namespace listens at the path. Linux also lists the path for every connection that
+ * was made to it from here, wherever the listener is, so only a row with the listening flag counts. On other systems,
+ * connecting shows whether the socket is stale.
  */
 function isListening(path: string): boolean {
-  const sockets = readKernel("/proc/net/unix");
-  return sockets === "" || sockets.includes(` ${path}\n`);
+  const sockets = readKernel("/proc/self/net/unix");
+  const isListener = (row: string): boolean =>
+    row.endsWith(` ${path}`) && row.split(" ")[3] === LISTENING_FLAGS;
+  return sockets === "" || sockets.split("\n").some(isListener);
 }
+
+const LISTENING_FLAGS = "00010000";
 
 /** Empty where the system has no such table. */
 function readKernel(table: string): string {

@@ -1,0 +1,55 @@
+/**
+ * Records the network namespace of a Unix socket's listener, as a hard link `PATH.netNAMESPACE`. The kernel's table of
+ * sockets is not enough: it keeps listing a listener whose file was deleted, and another installation may have put its
+ * own socket at that path. A hard link cannot outlive its meaning, because it names the socket itself.
+ */
+import { linkSync, lstatSync, rmSync } from "node:fs";
+import type { BigIntStats } from "node:fs";
+import { networkNamespace } from "./host-identity.js";
+
+/** Null on systems without network namespaces. */
+export function namespaceNumber(): string | null {
+  return /\d+/.exec(networkNamespace())?.[0] ?? null;
+}
+
+export function markNamespace(path: string): void {
+  const mark = markOf(path);
+  if (mark === null) return;
+  try {
+    rmSync(mark, { force: true });
+    linkSync(path, mark);
+  } catch {
+    // Clients accept an unmarked socket, as older coordinators make them.
+  }
+}
+
+/** @param identity Of the socket that was marked. */
+export function unmarkNamespace(path: string, identity: string): void {
+  const mark = markOf(path);
+  if (mark !== null && fileIdentity(mark) === identity) rmSync(mark, { force: true });
+}
+
+/** Whether the socket is marked, and not for this namespace. */
+export function isOfOtherNamespace(path: string): boolean {
+  const mark = markOf(path);
+  return mark !== null && (statOf(path)?.nlink ?? 0n) > 1n && fileIdentity(mark) !== fileIdentity(path);
+}
+
+/** Differs between a file and one that replaces it, even if that reuses the inode number. Null: there is no file. */
+export function fileIdentity(path: string): string | null {
+  const found = statOf(path);
+  return found === null ? null : `${found.dev} ${found.ino} ${found.mtimeNs}`;
+}
+
+function markOf(path: string): string | null {
+  const namespace = namespaceNumber();
+  return namespace === null ? null : `${path}.net${namespace}`;
+}
+
+function statOf(path: string): BigIntStats | null {
+  try {
+    return lstatSync(path, { bigint: true });
+  } catch {
+    return null;
+  }
+}
