@@ -11,10 +11,13 @@ import type { Logger } from "../common/logger.js";
 import type { ApplyOutcome } from "../common/model/delivery.js";
 import type { ObservationReport } from "../common/model/observation.js";
 import type { Random } from "../common/random.js";
+import { localAddresses } from "../common/net/host-identity.js";
 import { nodeKey } from "../common/model/node.js";
 import { COMMIT, VERSION } from "../common/version.js";
 import type { Tier } from "../sentinel/records.js";
 import type { SentinelServer } from "../sentinel/server.js";
+import { withAddresses } from "./address-history.js";
+import type { AddressHistory } from "./address-history.js";
 import { serveAgentCheck } from "./agent-check.js";
 import { ProxyHealthLog } from "./proxy-health.js";
 import { Fencers } from "./fencing/fencers.js";
@@ -78,6 +81,7 @@ export type RunningAgent = {
 const SAVE_SERVICES_AFTER_MS = 2_000;
 /** As often as a coordinator looks at the proxies beside it. Milliseconds. */
 const OBSERVE_EVERY_MS = 10_000;
+const ADDRESSES_EVERY_MS = 5_000;
 
 /**
  * An agent, until `signal` aborts. It begins with the assignment it had when it stopped, so that a restart
@@ -131,6 +135,7 @@ class Agent {
   #appliers: ReadonlyMap<string, { readonly target: AgentProxyConfig; readonly applier: Applier }> =
     new Map();
   #clusterId: string;
+  #addresses: AddressHistory;
   #nodes: readonly ScheduledNode[];
   #saving: Promise<void> | null = null;
   #isSaved = true;
@@ -141,6 +146,7 @@ class Agent {
     this.#config = config;
     this.#store = store;
     this.#clusterId = state.clusterId;
+    this.#addresses = state.addresses;
     this.#nodes = state.nodes;
     this.#primaries = new PrimariesTold(state.primaries, clock);
     this.#startedMs = clock.monotonicMs();
@@ -235,6 +241,7 @@ class Agent {
     const { logger, config } = this.#options;
     const { id, bootId, version } = this.#identity;
     try {
+      this.#updateAddresses();
       this.#schedule.assign(this.#nodes);
       this.#fencers.assign(this.#nodes);
       this.#pool.start();
@@ -256,6 +263,7 @@ class Agent {
       await Promise.all([
         this.#coordinators.run(signal),
         this.#lookForDrift(signal),
+        this.#watchAddresses(signal),
         this.#proxyHealth.run(signal),
         this.#fencers.run(signal),
         this.#servers.run(signal),
@@ -349,7 +357,13 @@ class Agent {
 
   #introduction(): Introduction {
     const nodes = [...this.#config.nodes, ...this.#servers.nodes()];
-    return introduce(this.#identity, { ...this.#config, nodes }, this.#applies.states(), this.#clusterId);
+    return introduce(
+      this.#identity,
+      { ...this.#config, nodes },
+      this.#applies.states(),
+      this.#clusterId,
+      this.#addresses,
+    );
   }
 
   #introduceAgain(): void {
@@ -378,6 +392,28 @@ class Agent {
       await clock.sleep(observeEveryMs, signal);
       if (!signal.aborted) await this.#applies.lookForDrift();
     }
+  }
+
+  /** A stream over another interface or a local socket outlives a change of address, so the agent reports it itself. */
+  async #watchAddresses(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.#options.clock.sleep(ADDRESSES_EVERY_MS, signal);
+      if (!signal.aborted && this.#updateAddresses()) this.#introduceAgain();
+    }
+  }
+
+  /** Returns whether the host's addresses have changed. */
+  #updateAddresses(): boolean {
+    const before = this.#addresses;
+    try {
+      this.#addresses = withAddresses(before, localAddresses());
+    } catch {
+      // Reading them needs a free file descriptor. The next round tries again.
+    }
+    if (this.#addresses === before) return false;
+    // The first welcome saves them. Until then the state directory stays empty.
+    if (this.#clusterId !== "") this.#saveSoon();
+    return true;
   }
 
   #onReports(reports: readonly ObservationReport[]): void {
@@ -464,6 +500,7 @@ class Agent {
           coordinators: this.#coordinators.named(),
           fencing: Object.fromEntries(this.#fencers.memories),
           primaries: this.#primaries.kept,
+          addresses: this.#addresses,
         });
       } catch (thrown) {
         this.#options.logger.error("agent.save_failed", { reason: messageOf(thrown), error: thrown });

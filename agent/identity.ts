@@ -2,7 +2,8 @@ import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import type { AgentConfig } from "../common/config/model.js";
 import type { NodeRef } from "../common/model/node.js";
-import { localAddresses, networkIdentity } from "../common/net/host-identity.js";
+import { networkIdentity } from "../common/net/host-identity.js";
+import type { AddressHistory } from "./address-history.js";
 import type { ProxyState } from "./applies.js";
 
 /** Who this agent is for as long as its process lives. */
@@ -31,6 +32,7 @@ export type Introduction = {
   nodes: { node: NodeRef; attributes: Record<string, string | number | boolean> }[];
   proxies: ProxyState[];
   addresses: string[];
+  formerAddresses: string[];
   networkIdentity: string;
   execChecks: string[];
   /** Empty before the first welcome. */
@@ -41,12 +43,12 @@ export type Introduction = {
   answersDiscovery: boolean;
 };
 
-/** The introduction. Addresses are read anew each time: they change while an agent runs. */
 export function introduce(
   identity: AgentIdentity,
   config: AgentConfig,
   proxies: readonly ProxyState[],
   clusterId: string,
+  addresses: AddressHistory,
 ): Introduction {
   return {
     agentId: identity.id,
@@ -64,7 +66,8 @@ export function introduce(
       },
     })),
     proxies: proxies.map((proxy) => ({ ...proxy })),
-    addresses: [...localAddresses()],
+    addresses: [...addresses.current],
+    formerAddresses: [...addresses.former],
     networkIdentity: identity.networkIdentity,
     execChecks: Object.keys(config.execChecks),
     clusterId,

@@ -4,6 +4,7 @@ import writeFileAtomic from "write-file-atomic";
 import * as z from "zod";
 import type { ScheduledNode } from "../checks/schedule.js";
 import { ClusterduckError } from "../common/errors.js";
+import type { AddressHistory } from "./address-history.js";
 import type { KeptServices } from "./discovery/known-services.js";
 import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
 import type { CheckType, ClusterType } from "../common/config/model.js";
@@ -22,6 +23,7 @@ export type AgentState = {
   readonly fencing: Readonly<Record<string, FencingMemory>>;
   /** For clients of Redis Sentinel. */
   readonly primaries: KeptPrimaries;
+  readonly addresses: AddressHistory;
 };
 
 /** Raise it only for a change that older agents must not ignore: they skip unknown fields. */
@@ -83,6 +85,7 @@ const workSchema = z.object({
   coordinators: z.array(z.string()).default([]),
   /** Absent in files from before agents answered clients of Redis Sentinel. */
   primaries: primariesSchema.optional(),
+  addresses: z.object({ current: z.array(z.string()), former: z.array(z.string()) }).optional(),
   nodes: z.array(
     z.object({
       node: z.object({ cluster: z.string(), addr: z.string() }),
@@ -156,6 +159,7 @@ export class StateStore {
         Object.entries(work?.runs ?? {}).map(([key, runId]) => [key, { ...work?.fencing[key], runId }]),
       ),
       primaries: work?.primaries ?? NOTHING_TOLD,
+      addresses: work?.addresses ?? { current: [], former: [] },
     };
   }
 

@@ -258,6 +258,7 @@ export const AGENTS: Listing<typeof AgentSchema> = {
     },
     { header: "ZONE", value: (agent) => agent.zone || "-", isWide: true },
     { header: "PROXIES", value: (agent) => agent.proxies.join(",") || "-", isWide: true },
+    { header: "ADDRESSES", value: (agent) => agent.addresses.join(",") || "-", isWide: true },
   ],
 };
 
@@ -266,9 +267,14 @@ function drainWord({ drain }: Agent, io: CliIo): string {
   return paint(drain.isEmpty ? ", drained" : ", draining", "yellow", io);
 }
 
-function nodesOfAgent({ nodes, waiting }: Agent): string {
+function nodesOfAgent({ nodes, waiting, atOldAddress, addresses }: Agent): string {
   const clusters = [...new Set(waiting.map(({ cluster }) => cluster))].join(", ");
-  return waiting.length === 0 ? String(nodes) : `${nodes}, ${waiting.length} waiting for cluster ${clusters}`;
+  const current = addresses.join(", ") || "no address";
+  return [
+    String(nodes),
+    ...(waiting.length === 0 ? [] : [`${waiting.length} waiting for cluster ${clusters}`]),
+    ...(atOldAddress.length === 0 ? [] : [`${atOldAddress.length} at an old address (host has ${current})`]),
+  ].join(", ");
 }
 
 /** One proxy in each row (`perProxy`): there may be twenty, and one of them has the trouble. */

@@ -30,6 +30,7 @@ export function helloOf({ id, nodes }: Pick<Player, "id" | "nodes">): Introducti
     nodes: nodes.map((node) => ({ node, attributes: {} })),
     ...{ proxies: [], addresses: [], execChecks: [], clusterId: "", commands: [], serverCommands: [] },
     ...{ answersSentinel: false, answersDiscovery: true },
+    formerAddresses: [],
   };
 }
 

@@ -16,6 +16,7 @@ import type { BalancerLine, LedgerLine } from "../deliver/ledger.js";
 import { consequenceOfLag } from "./consequences.js";
 import type { ControlContext, Problem } from "./context.js";
 import { certificateProblems } from "./certificate-problems.js";
+import { movedHostProblems } from "./moved-hosts.js";
 import { nodeProblems } from "./node-problems.js";
 import { poolProblems } from "./pool-words.js";
 import { missingOf } from "./situation.js";
@@ -32,6 +33,7 @@ export function problemsOf(context: ControlContext): Problem[] {
     ...conflictProblems(context),
     ...rollbackProblems(context),
     ...agentProblems(context),
+    ...movedHostProblems(context),
     ...drainProblems(context),
     ...waitingProblems(context),
     ...poolProblems(context),

@@ -22,6 +22,8 @@ export type AgentHello = {
   /** What the agent's proxies hold now. */
   readonly proxies: readonly ApplyOutcome[];
   readonly addresses: readonly string[];
+  /** Addresses that its host had and has lost. */
+  readonly formerAddresses: readonly string[];
   readonly networkIdentity: string;
   readonly assignmentRevision: number;
   readonly firstSequence: number;
@@ -54,6 +56,7 @@ export function decodeHello(wire: Hello): AgentHello {
   limit(wire.nodes.length, NODES_MAX, "nodes");
   limit(wire.proxies.length, LIST_MAX, "proxies");
   limit(wire.addresses.length, LIST_MAX, "addresses");
+  limit(wire.formerAddresses.length, LIST_MAX, "former addresses");
   limit(wire.commands.length, LIST_MAX, "commands");
   limit(Object.keys(wire.labels).length, LIST_MAX, "labels");
   limit(wire.serverCommands.length, LIST_MAX, "commands");
@@ -65,6 +68,7 @@ export function decodeHello(wire: Hello): AgentHello {
     wire.networkIdentity,
     wire.servicesDigest,
     ...wire.addresses,
+    ...wire.formerAddresses,
     ...wire.commands,
     ...wire.serverCommands,
     ...Object.entries(wire.labels).flat(),
@@ -91,6 +95,7 @@ export function decodeHello(wire: Hello): AgentHello {
       fencing: { term: 0, index: 0 },
     })),
     addresses: wire.addresses,
+    formerAddresses: wire.formerAddresses,
     networkIdentity: wire.networkIdentity,
     assignmentRevision: fromUint64(wire.assignmentRevision, "the assignment's revision"),
     firstSequence: Math.max(1, fromUint64(wire.firstSequence, "the first sequence number")),

@@ -10,6 +10,7 @@ const HELLO: AgentHello = {
   ...{ addresses: [], networkIdentity: "", assignmentRevision: 0, firstSequence: 1, clusterId: "" },
   answersSentinel: false,
   answersDiscovery: false,
+  formerAddresses: [],
   servicesDigest: "",
   commands: [],
   serverCommands: [],

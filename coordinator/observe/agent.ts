@@ -209,6 +209,8 @@ export class FleetAgent {
       proxyHealth: this.proxyHealth,
       guards: this.guards,
       serverCommands: this.hello.serverCommands,
+      addresses: this.hello.addresses,
+      formerAddresses: this.hello.formerAddresses,
     };
     // Not spread into it, which takes several times as long: thousands are made every second.
     if (clusters !== undefined) session.clusters = clusters;

@@ -20,6 +20,9 @@ export type AgentSession = {
   readonly version: string;
   /** Equal for programs to which a loopback address means the same. */
   readonly networkIdentity: string;
+  /** As the agent reports them, unverified: for display only. */
+  readonly addresses?: readonly string[];
+  readonly formerAddresses?: readonly string[];
   readonly isConnected: boolean;
   /** The word for people why the stream ended; empty while it is there. */
   readonly lostCause: string;

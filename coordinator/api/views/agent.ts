@@ -1,10 +1,12 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
+import type { NodeRef } from "../../../common/model/node.js";
 import type { AgentSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { AgentSession } from "../../observe/fleet.js";
 import type { AgentRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
+import { nodesAtFormerAddresses } from "../moved-hosts.js";
 import { hostDrainView } from "./host-drain.js";
 
 /** Every agent: what is committed of it, and how this coordinator hears it now. */
@@ -16,14 +18,28 @@ export function agentViews(context: ControlContext): MessageInitShape<typeof Age
     const agent = fleet.agentBeside(node);
     if (agent !== null) nodes.set(agent, (nodes.get(agent) ?? 0) + 1);
   }
-  return [...replica.state.agents.values()].map((agent) =>
-    agentView(agent, { session: sessions.get(agent.id), nodes: nodes.get(agent.id) ?? 0 }, context),
-  );
+  const stale = nodesAtFormerAddresses(context, [...sessions.values()]);
+  return [...replica.state.agents.values()].map((agent) => {
+    const { id } = agent;
+    return agentView(
+      agent,
+      { session: sessions.get(id), nodes: nodes.get(id) ?? 0, atOldAddress: stale.get(id) ?? [] },
+      context,
+    );
+  });
 }
 
 function agentView(
   agent: AgentRecord,
-  { session, nodes }: { readonly session: AgentSession | undefined; readonly nodes: number },
+  {
+    session,
+    nodes,
+    atOldAddress,
+  }: {
+    readonly session: AgentSession | undefined;
+    readonly nodes: number;
+    readonly atOldAddress: readonly NodeRef[];
+  },
   context: ControlContext,
 ): MessageInitShape<typeof AgentSchema> {
   // How busy it was when it was last heard says nothing of now.
@@ -45,6 +61,8 @@ function agentView(
       : { certificateEnds: timestampFromMs(session.certificate.notAfterMs) }),
     proxies: [...agent.proxies],
     heartbeatAgeMs: session === undefined ? 0 : context.clock.monotonicMs() - session.lastHeartbeatMs,
+    addresses: [...(session?.addresses ?? [])],
+    atOldAddress: atOldAddress.map(({ cluster, addr }) => ({ cluster, addr })),
     waiting: context.declarations.waitingOf(agent.id).map(({ cluster, addr }) => ({ cluster, addr })),
   };
 }

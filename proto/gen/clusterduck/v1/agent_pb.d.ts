@@ -399,6 +399,13 @@ export declare type Hello = Message<"clusterduck.v1.Hello"> & {
    * @generated from field: string services_digest = 19;
    */
   servicesDigest: string;
+
+  /**
+   * Addresses that the agent's host had and has lost.
+   *
+   * @generated from field: repeated string former_addresses = 20;
+   */
+  formerAddresses: string[];
 };
 
 /**

@@ -2048,6 +2048,20 @@ export declare type Agent = Message<"clusterduck.v1.Agent"> & {
    * @generated from field: clusterduck.v1.HostDrain drain = 15;
    */
   drain?: HostDrain | undefined;
+
+  /**
+   * IP addresses of its host, as it last reported them to this coordinator.
+   *
+   * @generated from field: repeated string addresses = 16;
+   */
+  addresses: string[];
+
+  /**
+   * Nodes that are still registered at an address that its host has lost.
+   *
+   * @generated from field: repeated clusterduck.v1.NodeRef at_old_address = 17;
+   */
+  atOldAddress: NodeRef[];
 };
 
 /**

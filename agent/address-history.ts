@@ -1,0 +1,18 @@
+import { isDeepStrictEqual } from "node:util";
+
+/** Temporary IPv6 addresses change daily, so the oldest are forgotten. */
+const FORMER_MAX = 64;
+
+/** The host's IP addresses. They are stored, because a host often gets a new address while the agent is stopped. */
+export type AddressHistory = {
+  readonly current: readonly string[];
+  /** Addresses that the host had and has lost, newest first. */
+  readonly former: readonly string[];
+};
+
+/** Returns `history` itself if the addresses are unchanged. */
+export function withAddresses(history: AddressHistory, current: readonly string[]): AddressHistory {
+  if (isDeepStrictEqual(history.current, current)) return history;
+  const former = [...history.current, ...history.former].filter((address) => !current.includes(address));
+  return { current, former: former.slice(0, FORMER_MAX) };
+}

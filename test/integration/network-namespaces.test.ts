@@ -1,0 +1,141 @@
+/** Programs in network namespaces of their own, which share this machine's socket directory. */
+import assert from "node:assert/strict";
+import { execFile, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+
+import { socketInsteadOf, socketPathsFor } from "../../common/net/local-socket.js";
+import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator-program.js";
+import { freePort } from "../support/free-port.js";
+import { runProgram } from "../support/program.js";
+import type { RunningProgram } from "../support/program.js";
+import { until } from "../support/until.js";
+
+const skip = spawnSync("unshare", ["-n", "true"]).status === 0 ? false : "needs root, for network namespaces";
+const DUCKCTL = fileURLToPath(new URL("../../bin/duckctl.js", import.meta.url));
+const run = promisify(execFile);
+
+test(
+  "an agent that starts before its coordinator does not join the one in another namespace",
+  { skip },
+  async (t) => {
+    const address = { kind: "tcp", host: "127.0.0.1", port: await freePort() } as const;
+    const grpc = `127.0.0.1:${address.port}`;
+    const yaml = coordinatorYaml("clusters: {}", `listen: "${grpc}", http: off`);
+    const other = await startCoordinatorProgram(t, yaml);
+    // Any connection to the other coordinator's socket makes the kernel list its path in the new namespace.
+    const holder = `require("net").connect(${JSON.stringify(socketInsteadOf(address))}, () => console.log()).resume()`;
+    const namespace = await newNamespace(t, holder);
+
+    const agent = (await prepareAgent(t, namespace.enter, `coordinators: ["${grpc}"]`))();
+    await agent.event(({ event }) => event.startsWith("stream."));
+    await assert.rejects(namespace.duckctl("-s", grpc, "status"), { code: 4 });
+    await startCoordinatorProgram(t, yaml, undefined, namespace.enter);
+
+    await until(
+      async () => (await namespace.duckctl("-s", grpc, "agents", "list", "-o", "name")) === "h1\n",
+      "it joins its own",
+    );
+    assert.deepEqual((await other.control.listAgents({})).agents, []);
+  },
+);
+
+test("a socket that another namespace has put in the place of ours is not used", { skip }, async (t) => {
+  const address = { kind: "tcp", host: "127.0.0.1", port: await freePort() } as const;
+  const [path = ""] = socketPathsFor(address);
+  rmSync(path, { force: true });
+  // Like an older coordinator, this listener has no namespace mark and does not notice the replacement.
+  const ours = createServer().listen(path);
+  atEnd(t, () => ours.close());
+  assert.equal(socketInsteadOf(address), path);
+
+  rmSync(path);
+  const yaml = coordinatorYaml("clusters: {}", `listen: "127.0.0.1:${address.port}", http: off`);
+  await startCoordinatorProgram(t, yaml, undefined, (await newNamespace(t)).enter);
+
+  assert.equal(socketInsteadOf(address), null);
+});
+
+test("status and agents list report nodes at an address that their host has lost", { skip }, async (t) => {
+  const { enter, ip, duckctl } = await newNamespace(t);
+  await ip(
+    "link add eth0 type veth peer name eth1",
+    "link set eth0 up",
+    "link set eth1 up",
+    "address add 192.0.2.1/32 dev eth0",
+  );
+  const grpc = `127.0.0.1:${await freePort()}`;
+  const web = '{type: tcp, nodes: ["192.0.2.1:81"], health_checks: [{type: tcp, every: 200ms}]}';
+  await startCoordinatorProgram(
+    t,
+    coordinatorYaml(`clusters: {web: ${web}}`, `listen: "${grpc}", http: off`),
+    undefined,
+    enter,
+  );
+  // The second node was never on this host.
+  const nodes = '[{cluster: web, addr: "192.0.2.1:80"}, {cluster: web, addr: "192.0.2.200:80"}]';
+  const startAgent = await prepareAgent(t, enter, `coordinators: ["${grpc}"], nodes: ${nodes}`);
+  let status = "";
+  const untilStatus = (isRight: () => boolean): Promise<boolean> =>
+    until(
+      async () => (status = await duckctl("-s", grpc, "status")) !== "" && isRight(),
+      () => status,
+    );
+  const first = startAgent();
+  await untilStatus(() => /^h1 +connected .* 3 /m.test(status));
+  assert.doesNotMatch(status, /old address/);
+
+  first.signal("SIGTERM");
+  await first.ended;
+  await ip("address del 192.0.2.1/32 dev eth0", "address add 192.0.2.33/32 dev eth0");
+  startAgent();
+
+  await untilStatus(() => status.includes("2 at an old address (host has 192.0.2.33)"));
+  assert.match(
+    status,
+    /agent h1: The host's address has changed from 192\.0\.2\.1 to 192\.0\.2\.33, but .*web\/192\.0\.2\.1:80/,
+  );
+  assert.match(
+    await duckctl("-s", grpc, "agents", "list", "-o", "wide"),
+    /2 at an old address .* 192\.0\.2\.33$/m,
+  );
+
+  await ip("address add 192.0.2.1/32 dev eth0");
+  await untilStatus(() => !status.includes("old address"));
+});
+
+/** @param script Runs in the namespace and keeps it alive. It prints a line when it is ready. */
+async function newNamespace(t: TestContext, script = "console.log()") {
+  const child = spawn("unshare", ["-n", process.execPath, "-e", `${script}; process.stdin.resume()`]);
+  atEnd(t, () => child.kill());
+  await once(child.stdout, "data");
+  const net = `--net=/proc/${child.pid}/ns/net`;
+  const ip = async (...commands: readonly string[]): Promise<void> => {
+    for (const command of commands) await run("nsenter", [net, "ip", ...command.split(" ")]);
+  };
+  await ip("link set lo up");
+  const duckctl = async (...args: readonly string[]): Promise<string> =>
+    (await run("nsenter", [net, process.execPath, DUCKCTL, ...args])).stdout;
+  return { enter: ["nsenter", net], ip, duckctl };
+}
+
+async function prepareAgent(
+  t: TestContext,
+  enter: readonly string[],
+  keys: string,
+): Promise<() => RunningProgram> {
+  const file = join(await temporaryFolder(t), "agent.yaml");
+  writeFileSync(file, `agent: {id: h1, state_dir: agent, dns: false, http: false, ${keys}}\n`);
+  return () => {
+    const agent = runProgram("duck-agent", ["-c", file], process.env, enter);
+    atEnd(t, () => agent.kill());
+    return agent;
+  };
+}
