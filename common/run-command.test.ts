@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -68,6 +68,41 @@ test("runCommand() ends the whole process group when the time is over, even one 
   assert.equal(outcome.kind, "timedOut");
   const child = Number(readFileSync(file, "utf8"));
   await until(() => identify(child) === null, "the child has ended");
+});
+
+test("runCommand() lets the child of a wrapper script finish after SIGTERM", async () => {
+  const [ready, saved] = [join(folder, "ready"), join(folder, "saved")];
+  const child = `trap "sleep 0.5; touch ${saved}; exit" TERM; touch ${ready}; while :; do sleep 0.05; done`;
+  const abort = new AbortController();
+  const running = runCommand(shell(`sh -c '${child}'; true`, { signal: abort.signal, killAfterMs: 60_000 }));
+  await until(() => existsSync(ready), "the child handles SIGTERM");
+
+  abort.abort();
+
+  assert.equal((await running).kind, "aborted");
+  assert.ok(existsSync(saved));
+});
+
+test("a program that a command left running can write much output after the caller has exited", async () => {
+  const [go, done] = [join(folder, "go"), join(folder, "done")];
+  const write = "head -c 3000000 /dev/zero";
+  const program = `for i in $(seq 1200); do [ -e ${go} ] && break; sleep 0.05; done; ${write} && ${write} >&2 && touch ${done}`;
+  const caller = `const { runCommand } = await import(${JSON.stringify(new URL("./run-command.ts", import.meta.url).href)});
+    console.log((await runCommand(${JSON.stringify(shell(`nohup sh -c '${program}' &`))})).kind);`;
+
+  const { stdout } = spawnSync(process.execPath, ["--import", "tsx", "--input-type=module", "-e", caller]);
+  writeFileSync(go, "");
+
+  assert.equal(stdout.toString(), "exited\n");
+  await until(() => existsSync(done), "the program has written its output");
+});
+
+test("runCommand() does not pass on systemd's notification socket", async () => {
+  const env = { NOTIFY_SOCKET: "/absent", WATCHDOG_USEC: "1", WORD: "duck" };
+
+  const outcome = await runCommand(shell('echo "$NOTIFY_SOCKET$WATCHDOG_USEC$WORD"', { env }));
+
+  assert.equal(outcome.output, "duck\n");
 });
 
 test("runCommand() ends when its signal aborts", async () => {

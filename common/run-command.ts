@@ -1,9 +1,12 @@
 import { spawn } from "node:child_process";
 import type { ChildProcess, ChildProcessByStdio } from "node:child_process";
 import { statSync } from "node:fs";
+import { Socket } from "node:net";
 import type { Readable, Writable } from "node:stream";
 
 import { systemClock } from "./clock.js";
+import { signalGroups, stopGroups } from "./daemon/process-group.js";
+import { withoutServiceManager } from "./daemon/systemd.js";
 import { messageOf } from "./errors.js";
 import { OutputTail } from "./output-tail.js";
 
@@ -77,15 +80,16 @@ export function runCommand(request: CommandRequest): Promise<CommandOutcome> {
     }
     if (child.pid !== undefined) request.onStarted?.(child.pid);
     let ended: "timedOut" | "aborted" | null = null;
-    let kill: NodeJS.Timeout | undefined;
+    const groups = child.pid === undefined ? [] : [child.pid];
+    let stopped: Promise<unknown> = Promise.resolve();
     let finishDrain: (() => void) | null = null;
     const end = (cause: "timedOut" | "aborted"): void => {
       if (ended !== null) return;
       // It ended by itself in time: only the rest of its output is awaited, which decides nothing.
       if (finishDrain !== null) return finishDrain();
       ended = cause;
-      signalGroup(child, "SIGTERM");
-      kill = setTimeout(() => signalGroup(child, "SIGKILL"), request.killAfterMs ?? KILL_AFTER_MS);
+      const deadlineMs = systemClock.monotonicMs() + (request.killAfterMs ?? KILL_AFTER_MS);
+      stopped = stopGroups(groups, { clock: systemClock, deadlineMs });
     };
     const onAbort = (): void => end("aborted");
     const cancelDeadline = systemClock.deadline(request.timeoutMs, () => end("timedOut"));
@@ -94,12 +98,12 @@ export function runCommand(request: CommandRequest): Promise<CommandOutcome> {
 
     const settle = (outcome: DistributedOmit<CommandOutcome, "output" | "durationMs">): void => {
       cancelDeadline();
-      // The leader may have ended while a child of it ignores SIGTERM: the group gets SIGKILL all the same.
-      if (ended !== null || request.leavesNothing === true) signalGroup(child, "SIGKILL");
-      clearTimeout(kill);
       request.signal?.removeEventListener("abort", onAbort);
-      child.stdout.destroy();
-      child.stderr.destroy();
+      if (request.leavesNothing === true) signalGroups(groups, "SIGKILL");
+      for (const output of [child.stdout, child.stderr]) {
+        if (child.pid === undefined || request.leavesNothing === true) output.destroy();
+        else discardRest(output);
+      }
       resolve({ ...outcome, output: tail.text(), durationMs: performance.now() - startedAtMs });
     };
 
@@ -116,7 +120,8 @@ export function runCommand(request: CommandRequest): Promise<CommandOutcome> {
       const finish = (): void => {
         cancelDrain();
         child.off("close", finish);
-        if (ended !== null) settle({ kind: ended });
+        const cause = ended;
+        if (cause !== null) void stopped.then(() => settle({ kind: cause }));
         else if (code !== null) settle({ kind: "exited", code });
         else settle({ kind: "killed", signal: signal ?? "unknown" });
       };
@@ -131,7 +136,7 @@ type DistributedOmit<Union, Key extends PropertyKey> = Union extends unknown ? O
 
 function spawnIn(request: CommandRequest): Child {
   return spawn(request.file, [...request.args], {
-    env: request.env,
+    env: withoutServiceManager(request.env),
     detached: true,
     stdio: request.onMessage === undefined ? "pipe" : ["pipe", "pipe", "pipe", "ipc"],
     ...(request.cwd === undefined ? {} : { cwd: request.cwd }),
@@ -140,11 +145,27 @@ function spawnIn(request: CommandRequest): Child {
   }) as Child;
 }
 
-function signalGroup(child: Child, signal: NodeJS.Signals): void {
-  if (child.pid === undefined) return;
+/**
+ * A program that the command left running (`nohup … &`) still holds this stream, and would die of SIGPIPE if nobody read
+ * it. `cat` reads it instead of us, because that program may outlive this process. `cat` exits when the program does.
+ */
+function discardRest(output: Readable): void {
+  if (output.readableEnded || output.destroyed) return;
+  if (startReader(output)) output.destroy();
+  else if (output instanceof Socket) output.resume().unref();
+}
+
+function startReader(input: Readable): boolean {
   try {
-    process.kill(-child.pid, signal);
+    const reader = spawn("cat", {
+      stdio: [input, "ignore", "ignore"],
+      detached: true,
+      cwd: "/",
+      env: { PATH: process.env["PATH"] ?? "/usr/bin:/bin" },
+    });
+    reader.on("error", () => undefined).unref();
+    return reader.pid !== undefined;
   } catch {
-    // The group has ended already.
+    return false;
   }
 }

@@ -1,6 +1,7 @@
 import { appendFileSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { mkdir, unlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { signalGroups } from "../common/daemon/process-group.js";
 import { identify, isRunning } from "../common/daemon/processes.js";
 import type { ProcessId } from "../common/daemon/processes.js";
 import type { ActionOutcome } from "./actions/action.js";
@@ -160,12 +161,7 @@ export function endGroup({ group }: RunNote): void {
   const now = identify(group.pid);
   // Its leader may have ended before the rest. While the group lasts nobody else gets its number.
   const isOurs = now === null ? group.boot === bootNow() : isRunning(group);
-  if (!isOurs) return;
-  try {
-    process.kill(-group.pid, "SIGKILL");
-  } catch {
-    // All of it has ended.
-  }
+  if (isOurs) signalGroups([group.pid], "SIGKILL");
 }
 
 function bootNow(): string {

@@ -11,7 +11,8 @@ const NOTIFY_TIMEOUT_MS = 5_000;
 export interface ServiceManager {
   ready(status?: string): Promise<void>;
   reloading(): Promise<void>;
-  stopping(): Promise<void>;
+  /** `withinMs`: how long the stop may take, even if `TimeoutStopSec` is shorter. */
+  stopping(withinMs?: number): Promise<void>;
   /** One line for `systemctl status`. */
   status(text: string): Promise<void>;
   /** Ends the heartbeat. */
@@ -56,10 +57,19 @@ export function createServiceManager(options: ServiceManagerOptions): ServiceMan
   return {
     ready: (status) => say("READY=1", ...(status === undefined ? [] : [statusLine(status)])),
     reloading: () => say("RELOADING=1"),
-    stopping: () => say("STOPPING=1"),
+    stopping: (withinMs) =>
+      say(
+        "STOPPING=1",
+        ...(withinMs === undefined ? [] : [`EXTEND_TIMEOUT_USEC=${Math.ceil(withinMs * 1_000)}`]),
+      ),
     status: (text) => say(statusLine(text)),
     close: () => cancelBeat(),
   };
+}
+
+/** A child with these variables could report to systemd in our name, for example that our service is stopping. */
+export function withoutServiceManager(env: ProcessEnvironment): ProcessEnvironment {
+  return { ...env, NOTIFY_SOCKET: undefined, WATCHDOG_PID: undefined, WATCHDOG_USEC: undefined };
 }
 
 /** Half of what systemd waits; null without a watchdog, or when it is meant for another process. */
