@@ -4,7 +4,6 @@ import { ClusterduckError } from "../common/errors.js";
 import type { DaemonProgram } from "../common/daemon/command-line.js";
 import { counted } from "../common/plural.js";
 import { addJoinCommand } from "./join/join-command.js";
-import type { RunServerOptions } from "./servers/run-server.js";
 import { addStatusCommand } from "./status-command.js";
 
 const PROGRAM = "duck-agent";
@@ -45,11 +44,12 @@ export const agentDaemon: DaemonProgram = {
         "address that clients connect to; default: the local address used to reach the coordinators",
       ),
       new Option("--user <name>", "run the server as this user"),
-      new Option("--drain <time>", "time for clients to finish before the server is stopped").default("10s"),
+      new Option("--drain <time>", "time for clients to finish before the server is stopped; default: 10s"),
+      new Option("--stop-timeout <time>", "time from SIGTERM until the server is killed; default: 30s"),
     ],
     run: async (words, { file, logger, options }) => {
       const { runServer } = await import("./servers/run-server.js");
-      await runServer(words, { file, logger, options: options as unknown as RunServerOptions });
+      await runServer(words, { file, logger, options });
     },
   },
   addCommands: (context) => {

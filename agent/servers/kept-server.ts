@@ -2,13 +2,14 @@ import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { chownSync, mkdirSync } from "node:fs";
-import { connect } from "node:net";
-import { portUse } from "../../appliers/file/connections.js";
+import { resolve as resolvePath } from "node:path";
 import type { Clock } from "../../common/clock.js";
 import type { AgentCommandConfig, PortRange } from "../../common/config/model.js";
 import type { PidFile } from "../../common/daemon/pid-file.js";
-import { identify, isRunning } from "../../common/daemon/processes.js";
+import { ancestorsOf, identify, isRunning, readProcess } from "../../common/daemon/processes.js";
 import type { ProcessId } from "../../common/daemon/processes.js";
+import { withoutServiceManager } from "../../common/daemon/systemd.js";
+import { formatDuration } from "../../common/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { inheritedEnvironment } from "../../common/inherited-environment.js";
 import type { Logger } from "../../common/logger.js";
@@ -16,8 +17,11 @@ import { formatAddress, parseAddress } from "../../common/model/address.js";
 import type { PoolOrder } from "../../common/model/pool.js";
 import { lookUpUser } from "../../common/users.js";
 import { claimPort } from "./claim-port.js";
+import { canConnect, drainServer, portOf } from "./server-connections.js";
+import type { Timeout } from "./server-connections.js";
 import { serverCommand } from "./server-command.js";
 import type { ServerNote, ServerNotes } from "./server-notes.js";
+import { MARKER_VARIABLE, ServerProcesses } from "./server-processes.js";
 
 export type KeptServerOptions = {
   /** Claimed by the caller. */
@@ -31,6 +35,10 @@ export type KeptServerOptions = {
   readonly host: string;
   readonly command: Pick<AgentCommandConfig, "command" | "cwd" | "env" | "user">;
   readonly ports: PortRange;
+  /** Read at each stop, so that a reloaded configuration applies to running servers. */
+  readonly timeouts: () => { readonly drain: Timeout; readonly stop: Timeout };
+  /** Stops waiting for a server that is shutting down. The next duck-agent process finishes the stop. */
+  readonly abandon?: AbortSignal;
   readonly notes: ServerNotes;
   /** Where its output goes. */
   readonly output: "inherit" | "ignore";
@@ -44,17 +52,17 @@ export type KeptServerOptions = {
 
 /** How often a server is looked at: whether it answers yet, still runs, or has ended. Milliseconds. */
 const LOOK_EVERY_MS = 100;
-const CONNECT_TIMEOUT_MS = 1_000;
-/** Proxies have heard by then that a node is gone. Milliseconds. */
-const PROXIES_TOLD_MS = 1_000;
 /** Between an end and the next start. Milliseconds. */
 const FIRST_PAUSE_MS = 500;
 const LONGEST_PAUSE_MS = 30_000;
 /** One that ends so often in a row, each time sooner than this, is at fault itself: the pauses grow. Milliseconds. */
 const PATIENT_ENDS = 5;
 const WELL_AFTER_MS = 2_000;
-/** A server that was asked to end gets so long before it is killed. Milliseconds. */
-const END_TIMEOUT_MS = 10_000;
+/** How long a daemon that we can only recognize by its port has to open it. Milliseconds. */
+const DAEMON_LISTENS_MS = 5_000;
+
+/** `killed`: the stop timeout expired. `abandoned`: the server is still shutting down. */
+export type StopResult = "stopped" | "killed" | "abandoned";
 
 /**
  * One server that runs until it is stopped: it has a session of its own, so that it outlives whoever keeps it, and is
@@ -64,12 +72,20 @@ export class KeptServer {
   readonly #options: KeptServerOptions;
   readonly #claim: PidFile | null;
   #note: ServerNote;
+  /** Null if the main process is not our child, so that its exit code is unknown. */
   #child: ChildProcess | null = null;
+  /** Null between two starts. */
+  #processes: ServerProcesses | null;
+  /** Whether the server has ever accepted a connection, or may have before we adopted it. */
+  #hasServed: boolean;
 
   private constructor(options: KeptServerOptions, note: ServerNote, claim: PidFile | null) {
     this.#options = options;
     this.#note = note;
     this.#claim = claim;
+    this.#processes = note.server === null ? null : this.#track(note.server, note.listener);
+    this.#hasServed = note.server !== null || note.phase !== "starting";
+    if (note.signalled !== undefined) this.#processes?.resume();
   }
 
   /** Finds the server of this name that still runs, or a port for a new one. @throws ClusterduckError LISTEN_FAILED, DISK_FAILED */
@@ -97,49 +113,52 @@ export class KeptServer {
 
   /**
    * Keeps it alive until `signal` aborts, when it runs on, or until it has ended and may not start again.
-   * @throws ClusterduckError COMMAND_FAILED when its program cannot be started at all.
+   * @throws ClusterduckError COMMAND_FAILED when its program cannot be started, or a new pool server keeps exiting.
    */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, logger, name, onServing, mayStart = () => true } = this.#options;
+    const { clock, logger, name, pooled, mayStart = () => true } = this.#options;
     let ends = 0;
     while (!signal.aborted) {
       const startedMs = clock.monotonicMs();
-      if (this.#note.server === null && !mayStart()) return;
-      const server = this.#note.server ?? (await this.#start());
-      if (await this.#answers(server, signal)) {
-        this.#write({ phase: "serving" });
-        logger.info("server.serving", { server: name, addr: this.addr, pid: server.pid });
-        onServing?.(this.addr);
-      }
-      while (!signal.aborted && isRunning(server)) await clock.sleep(LOOK_EVERY_MS, signal);
-      if (signal.aborted) return;
-      // What it started itself may still hold its port.
-      signalGroup(server, "SIGKILL");
-      this.#write({ server: null, phase: afterExit(this.#note.phase) });
+      if (this.#processes === null && !mayStart()) return;
+      const processes = this.#processes ?? (await this.#start());
+      const cause = await this.#watch(processes, signal);
+      if (cause === null) return;
+      this.#write({ phase: afterExit(this.#note.phase) });
       const livedMs = clock.monotonicMs() - startedMs;
-      ends = livedMs >= WELL_AFTER_MS ? 1 : ends + 1;
+      ends = livedMs >= WELL_AFTER_MS && this.#hasServed ? 1 : ends + 1;
       const againMs = Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** Math.max(0, ends - PATIENT_ENDS));
-      const cause = await this.#causeOfEnd();
-      logger.warn("server.exited", { server: name, pid: server.pid, cause, livedMs, againMs });
+      logger.warn("server.exited", { server: name, pid: processes.main.pid, cause, livedMs, againMs });
+      // Its other processes may still hold the port, or data to save.
+      if ((await this.#terminate(processes)) === "abandoned") return;
+      // The coordinators can then try another host before the pool's start timeout.
+      if (pooled !== undefined && !this.#hasServed && ends >= PATIENT_ENDS)
+        throw new ClusterduckError(
+          "COMMAND_FAILED",
+          `Server "${name}" exited ${ends} times without listening on ${this.addr}; last cause: ${cause}`,
+        );
       await clock.sleep(againMs, signal);
     }
   }
 
-  /** Has it leave its cluster, waits until its clients have left it or `hurry` aborts, and ends it. */
-  async stop(hurry: AbortSignal): Promise<void> {
-    const { clock, logger, name, notes } = this.#options;
-    const { server } = this.#note;
-    if (server !== null && isRunning(server)) {
+  /** Deregisters the server, drains it unless `hurry` aborts, and stops all of its processes. */
+  async stop(hurry: AbortSignal): Promise<StopResult> {
+    const { logger, name, notes } = this.#options;
+    const processes = this.#processes;
+    let result: StopResult = "stopped";
+    if (processes !== null) {
       this.#write({ phase: "leaving" });
-      await this.#clientsLeave(hurry);
-      signalGroup(server, "SIGTERM");
-      const deadlineMs = clock.monotonicMs() + END_TIMEOUT_MS;
-      while (isRunning(server) && clock.monotonicMs() < deadlineMs) await clock.sleep(LOOK_EVERY_MS);
-      signalGroup(server, "SIGKILL");
-      logger.info("server.stopped", { server: name, addr: this.addr, pid: server.pid });
+      if (processes.isRunning() && this.#note.signalled === undefined) {
+        const { addr } = this;
+        await drainServer({ ...this.#options, addr, timeout: this.#options.timeouts().drain }, hurry);
+      }
+      result = await this.#terminate(processes);
+      if (result === "stopped")
+        logger.info("server.stopped", { server: name, addr: this.addr, pid: processes.main.pid });
     }
-    notes.remove(name);
+    if (result !== "abandoned") notes.remove(name);
     this.release();
+    return result;
   }
 
   /** It runs on without us. */
@@ -147,7 +166,7 @@ export class KeptServer {
     this.#claim?.remove();
   }
 
-  async #start(): Promise<ProcessId> {
+  async #start(): Promise<ServerProcesses> {
     const { command, notes, name, output, pooled } = this.#options;
     const { cwd, env, user } = command;
     const address = parseAddress(this.addr);
@@ -165,8 +184,12 @@ export class KeptServer {
     // The environment of `duck-agent run` is meant for its server. The agent's is not, and may hold a join token.
     const inherited = pooled === undefined ? process.env : inheritedEnvironment();
     const child = spawn(file, words, {
-      // It does not speak to the service manager in our place.
-      env: { ...inherited, NOTIFY_SOCKET: undefined, PORT: String(port), ...env },
+      env: {
+        ...withoutServiceManager(inherited),
+        PORT: String(port),
+        ...env,
+        [MARKER_VARIABLE]: this.#marker(),
+      },
       // A session of its own: Ctrl-C in our terminal is not meant for it, and it outlives us.
       detached: true,
       stdio: ["ignore", output, output],
@@ -174,8 +197,8 @@ export class KeptServer {
       ...identity,
     });
     const { pid = -1 } = child;
-    // One that has ended already is as good as any that has.
-    const server = identify(pid) ?? { pid, start: "", boot: "" };
+    // The child may be a zombie already. Its start time is still needed to recognize a daemon that it forked.
+    const server = identify(pid) ?? { pid, start: readProcess(pid)?.start ?? "", boot: "" };
     // At once: whoever comes after us must find it.
     if (pid > 0) this.#write({ server });
     try {
@@ -189,36 +212,108 @@ export class KeptServer {
     // It keeps nobody from ending.
     child.unref();
     this.#child = child;
-    return server;
+    this.#processes = this.#track(server, undefined);
+    return this.#processes;
   }
 
-  async #causeOfEnd(): Promise<string> {
-    const child = this.#child;
-    if (child === null) return "unknown (the server was started by an earlier duck-agent process)";
-    // Its end may be all that this process waits for.
-    child.ref();
-    if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
-    return child.signalCode ?? `exit code ${child.exitCode}`;
+  #track(main: ProcessId, listener: ProcessId | undefined): ServerProcesses {
+    return new ServerProcesses({ main, listener, port: portOf(this.addr), marker: this.#marker() });
   }
 
-  /** False: it ended before, or `signal` aborted. */
-  async #answers(server: ProcessId, signal: AbortSignal): Promise<boolean> {
-    while (!signal.aborted && isRunning(server)) {
-      if (await canConnect(this.addr)) return isRunning(server);
+  #marker(): string {
+    return resolvePath(this.#options.notes.dir, this.#options.name);
+  }
+
+  /** Registers the server when it accepts connections, and waits for it to exit. @returns The cause; null if `signal` aborted. */
+  async #watch(processes: ServerProcesses, signal: AbortSignal): Promise<string | null> {
+    let isReady = false;
+    for (;;) {
+      // Before the test of `signal`, so that a stop reaches a daemon that has just been forked.
+      if (!processes.isRunning()) {
+        const { cause, mayHaveForked } = await this.#mainExit();
+        const daemon = mayHaveForked ? await this.#findDaemon(processes, isReady) : undefined;
+        if (daemon === undefined) return signal.aborted ? null : cause;
+        this.#follow(processes, daemon);
+      }
+      if (signal.aborted) return null;
+      if (!isReady && (await canConnect(this.addr))) isReady = await this.#register(processes);
       await this.#options.clock.sleep(LOOK_EVERY_MS, signal);
     }
-    return false;
   }
 
-  async #clientsLeave(hurry: AbortSignal): Promise<void> {
-    const { clock, isRegistered } = this.#options;
-    while (!hurry.aborted && (await isRegistered(this.addr))) await clock.sleep(LOOK_EVERY_MS, hurry);
-    await clock.sleep(PROXIES_TOLD_MS, hurry);
-    const isUsed = async (): Promise<boolean> => {
-      const use = await portUse([{ host: "", port: portOf(this.addr) }]);
-      return use !== null && use.connections > 0;
-    };
-    while (!hurry.aborted && (await isUsed())) await clock.sleep(LOOK_EVERY_MS, hurry);
+  /** @returns False if the server has exited meanwhile. */
+  async #register(processes: ServerProcesses): Promise<boolean> {
+    const { logger, name, onServing } = this.#options;
+    const listener = await processes.findListener();
+    if (!processes.isRunning()) return false;
+    processes.listener = listener && idOf(listener);
+    if (listener !== undefined && this.#child === null) {
+      // A launcher can leave several programs. Only now is it known which of them is the server.
+      const lineage = [listener, ...ancestorsOf(listener.pid)];
+      if (!lineage.some(({ pid }) => pid === processes.main.pid)) this.#follow(processes, listener);
+    }
+    this.#hasServed = true;
+    this.#write({ phase: "serving", listener: processes.listener, signalled: undefined });
+    logger.info("server.serving", { server: name, addr: this.addr, pid: processes.main.pid });
+    onServing?.(this.addr);
+    return true;
+  }
+
+  async #mainExit(): Promise<{ readonly cause: string; readonly mayHaveForked: boolean }> {
+    const child = this.#child;
+    if (child === null)
+      return { cause: "unknown (the server is not a child of this duck-agent process)", mayHaveForked: true };
+    // The exit event may be all that keeps this process alive.
+    child.ref();
+    if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
+    return { cause: child.signalCode ?? `exit code ${child.exitCode}`, mayHaveForked: child.exitCode === 0 };
+  }
+
+  /** The process to supervise after the main process has exited, if the server went into the background. */
+  async #findDaemon(processes: ServerProcesses, isReady: boolean): Promise<ProcessId | undefined> {
+    const { clock } = this.#options;
+    if (isReady) {
+      if (processes.listener !== undefined && isRunning(processes.listener)) return processes.listener;
+      // nginx opens its port before it forks. Without an exit code, these could be the workers of a crashed master.
+      return this.#child === null ? undefined : processes.findListener();
+    }
+    // A stop does not shorten this wait, because it must find the daemon too.
+    for (let waitedMs = 0; ; waitedMs += LOOK_EVERY_MS) {
+      const daemon = (await processes.findListener()) ?? processes.members()[0];
+      if (daemon !== undefined || waitedMs >= DAEMON_LISTENS_MS) return daemon;
+      await clock.sleep(LOOK_EVERY_MS);
+    }
+  }
+
+  #follow(processes: ServerProcesses, daemon: ProcessId): void {
+    this.#child = null;
+    processes.main = idOf(daemon);
+    this.#write({ server: processes.main });
+    this.#options.logger.info("server.daemonized", { server: this.#options.name, pid: daemon.pid });
+  }
+
+  async #terminate(processes: ServerProcesses): Promise<StopResult> {
+    const { clock, logger, name, abandon, timeouts } = this.#options;
+    const { ms, setting } = timeouts().stop;
+    const killed = await processes.stop({
+      clock,
+      deadlineMs: clock.monotonicMs() + ms,
+      abandon,
+      signalled: this.#note.signalled,
+      onSignalled: (signalled) => this.#write({ signalled: signalled.map(idOf) }),
+    });
+    if (abandon?.aborted === true) return "abandoned";
+    this.#processes = null;
+    this.#write({ server: null, listener: undefined, signalled: undefined });
+    if (killed.length === 0) return "stopped";
+    logger.error("server.killed", {
+      server: name,
+      addr: this.addr,
+      processes: killed.map((each) => `${each.name} (pid ${each.pid})`).join(", "),
+      reason: `The server did not exit within ${formatDuration(ms)} of SIGTERM and got SIGKILL; unsaved data may be lost`,
+      hint: `Raise ${setting} if the server needs more time`,
+    });
+    return "killed";
   }
 
   #write(change: Partial<ServerNote>): void {
@@ -236,32 +331,7 @@ function afterExit(phase: ServerNote["phase"]): ServerNote["phase"] {
   return phase === "serving" ? "restarting" : phase;
 }
 
-function portOf(addr: string): number {
-  const address = parseAddress(addr);
-  return address.kind === "tcp" ? address.port : 0;
-}
-
-function canConnect(addr: string): Promise<boolean> {
-  const address = parseAddress(addr);
-  if (address.kind === "unix") return Promise.resolve(false);
-  return new Promise((resolve) => {
-    const socket = connect({ host: address.host, port: address.port, timeout: CONNECT_TIMEOUT_MS });
-    const end = (isThere: boolean): void => {
-      socket.destroy();
-      resolve(isThere);
-    };
-    socket.once("connect", () => end(true));
-    socket.once("timeout", () => end(false));
-    socket.once("error", () => end(false));
-  });
-}
-
-/** The server leads a process group, which holds all that it has started. */
-function signalGroup({ pid }: ProcessId, signal: NodeJS.Signals): void {
-  if (pid <= 1) return;
-  try {
-    process.kill(-pid, signal);
-  } catch {
-    // All of it has ended.
-  }
+/** Only these fields are stored in a note. */
+function idOf({ pid, start, boot }: ProcessId): ProcessId {
+  return { pid, start, boot };
 }

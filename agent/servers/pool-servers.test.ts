@@ -1,17 +1,19 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { systemClock } from "../../common/clock.js";
 import type { Clock } from "../../common/clock.js";
 import type { AgentCommandConfig, AgentConfig } from "../../common/config/model.js";
+import { signalGroups } from "../../common/daemon/process-group.js";
 import { identify } from "../../common/daemon/processes.js";
 import { silentLogger } from "../../common/logger.js";
 import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
 import { freePort } from "../../test/support/free-port.js";
+import { logOf, SAVING_SERVER } from "../../test/support/saving-server.js";
 import { until } from "../../test/support/until.js";
 import { PoolServers } from "./pool-servers.js";
 import { ServerNotes } from "./server-notes.js";
@@ -73,6 +75,38 @@ test("a server of another user can write into its folder", { skip: process.getui
   const { stateDir } = await startOne(t, { command: ["touch", "{dir}/seen"], user: "nobody" });
 
   await until(() => existsSync(join(new ServerNotes(stateDir).dataDir("cache-pool-7"), "seen")), "its file");
+});
+
+test("a new pool server that keeps exiting is reported with its exit code", async (t) => {
+  const { pool } = await startOne(t, { command: ["sh", "-c", "exit 3"] });
+
+  const error = await until(() => pool.words()?.get("7")?.error || null, "the start has failed");
+
+  assert.match(error, /exited 5 times without listening on .*; last cause: exit code 3/);
+});
+
+test("the next agent finishes a slow stop without signalling the server again", async (t) => {
+  const cwd = await temporaryFolder(t);
+  writeFileSync(join(cwd, "server.cjs"), SAVING_SERVER);
+  const command = ["sh", "-c", `${process.execPath} server.cjs; sleep 60`];
+  const { stateDir, pool, poolOf } = await startOne(t, { command, cwd, drainMs: 0, stopTimeoutMs: 60_000 });
+  const notes = new ServerNotes(stateDir);
+  const wrapper = await until(
+    () => (notes.all()[0]?.phase === "serving" && notes.all()[0]?.server) || null,
+    "it serves",
+  );
+  atEnd(t, () => signalGroups([wrapper.pid], "SIGKILL"));
+  pool.take({ index: 8, servers: [] });
+  await until(() => logOf(cwd) === "SIGTERM\n", "it is saving");
+
+  await pool.close();
+  assert.equal(notes.all()[0]?.phase, "leaving");
+  poolOf("old").start();
+  writeFileSync(join(cwd, "finish"), "");
+
+  await until(() => notes.all().length === 0, "the stop is finished");
+  assert.equal(logOf(cwd), "SIGTERM\nsaved\n");
+  assert.equal(identify(wrapper.pid), null);
 });
 
 /** Agent "old", which was told to run one server by this command; `poolOf` makes another agent with the same folder. */

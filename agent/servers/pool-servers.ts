@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
 import type { Clock } from "../../common/clock.js";
+import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { AgentConfig } from "../../common/config/model.js";
 import { isRunning, leaderIn } from "../../common/daemon/processes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
@@ -22,8 +23,8 @@ export type PoolServersOptions = {
   readonly logger: Logger;
 };
 
-/** How long a server's clients have to leave before it is stopped. Milliseconds. */
-const DRAIN_MS = 10_000;
+/** How long the agent's own shutdown waits for servers that are stopping. Milliseconds. */
+const CLOSE_WAIT_MS = 3_000;
 
 type Kept = {
   order: PoolOrder;
@@ -40,6 +41,7 @@ export class PoolServers {
   readonly #options: PoolServersOptions;
   readonly #notes: ServerNotes;
   readonly #closing = new AbortController();
+  readonly #abandon = new AbortController();
   /** Key: id. */
   readonly #kept = new Map<string, Kept>();
   /** Position of the newest orders. */
@@ -64,7 +66,7 @@ export class PoolServers {
       if (server === null || !isRunning(server)) continue;
       assertOwn(note, this.#options.config().id);
       if (note.server === null) this.#notes.write({ ...note, server });
-      this.#keep(note.order);
+      this.#keep(note.order, note.phase === "leaving");
     }
   }
 
@@ -91,26 +93,29 @@ export class PoolServers {
     return this.#hasHeard ? new Map([...this.#kept].map(([id, { word }]) => [id, word])) : null;
   }
 
-  /** The servers run on; one that is being stopped ends at once. */
+  /** The servers keep running. One that is draining gets SIGTERM now, and the next agent finishes a slow stop. */
   async close(): Promise<void> {
     this.#closing.abort();
+    const cancel = this.#options.clock.after(CLOSE_WAIT_MS, () => this.#abandon.abort());
     await Promise.all([...this.#kept.values()].map(({ running }) => running));
+    cancel();
   }
 
-  #keep(order: PoolOrder): void {
+  #keep(order: PoolOrder, isLeaving = false): void {
     const kept: Kept = {
       order,
       stopping: new AbortController(),
       word: { addr: "", error: "" },
       running: Promise.resolve(),
     };
+    if (isLeaving) kept.stopping.abort();
     this.#kept.set(order.id, kept);
     kept.running = this.#run(kept);
   }
 
   /** Never rejects. */
   async #run(kept: Kept): Promise<void> {
-    const { clock, logger, onWord } = this.#options;
+    const { logger, onWord } = this.#options;
     const { order, stopping } = kept;
     const closing = this.#closing.signal;
     try {
@@ -118,10 +123,7 @@ export class PoolServers {
       try {
         await underEither([stopping.signal, closing], (over) => server.run(over));
         if (closing.aborted && !stopping.signal.aborted) return;
-        const late = new AbortController();
-        const cancel = clock.after(DRAIN_MS, () => late.abort());
-        await underEither([late.signal, closing], (hurry) => server.stop(hurry));
-        cancel();
+        if ((await server.stop(closing)) === "abandoned") return;
       } finally {
         server.release();
       }
@@ -156,6 +158,15 @@ export class PoolServers {
       mayStart: () => !kept.order.isReplaced,
       command: command ?? { command: [order.command], cwd: null, env: {}, user: null },
       ports: ports ?? { first: 1, last: 0 },
+      timeouts: () => {
+        const { drainMs, stopTimeoutMs } = { ...CONFIG_DEFAULTS.server, ...config().commands[order.command] };
+        const key = `agent.commands.${order.command}`;
+        return {
+          drain: { ms: drainMs, setting: `${key}.drain` },
+          stop: { ms: stopTimeoutMs, setting: `${key}.stop_timeout` },
+        };
+      },
+      abandon: this.#abandon.signal,
       output: "ignore",
       host: isThere ? "" : await addressTowards(coordinators[0] ?? ""),
       isRegistered: async (addr) => isRegistered(order.cluster, addr),

@@ -1,28 +1,31 @@
 import { basename } from "node:path";
 import { systemClock } from "../../common/clock.js";
+import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { readFileConfig } from "../../common/config/load.js";
 import type { AgentCommandConfig, AgentConfig, FileConfig, PortRange } from "../../common/config/model.js";
 import { portRange } from "../../common/config/schema/values.js";
 import type { PidFile } from "../../common/daemon/pid-file.js";
-import { isRunning } from "../../common/daemon/processes.js";
+import { isRunning, warnIfInit } from "../../common/daemon/processes.js";
 import { handleSignals } from "../../common/daemon/signals.js";
 import { createServiceManager } from "../../common/daemon/systemd.js";
-import { parseDuration } from "../../common/duration.js";
-import { ClusterduckError } from "../../common/errors.js";
+import { formatDuration, parseDuration } from "../../common/duration.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import { readStatus } from "../status.js";
 import { addressTowards } from "../../common/net/address-towards.js";
 import { KeptServer } from "./kept-server.js";
+import type { StopResult } from "./kept-server.js";
 import { ServerNotes } from "./server-notes.js";
 
 /** Options of `duck-agent run -- COMMAND`. */
-export type RunServerOptions = {
+type RunServerOptions = {
   readonly cluster?: string;
   readonly name?: string;
   readonly ports?: string;
   readonly host?: string;
   readonly user?: string;
-  readonly drain: string;
+  readonly drain?: string;
+  readonly stopTimeout?: string;
 };
 
 export type RunServerRequest = {
@@ -34,21 +37,33 @@ export type RunServerRequest = {
 
 const DEFAULT_PORTS: PortRange = { first: 7_000, last: 7_099 };
 const NAMES_MAX = 1_000;
-const DRAIN_MAX_MS = 86_400_000;
+const TIMEOUT_RANGE = { minMs: 0, maxMs: 86_400_000 };
+/** Added to the drain and stop timeouts in the time that systemd is asked to wait. Milliseconds. */
+const STOP_MARGIN_MS = 15_000;
 /** By then a server that answers is a node, if it can be one. Milliseconds. */
 const JOINS_WITHIN_MS = 10_000;
 
 /**
  * `duck-agent run -- COMMAND`: a server that is a node of its cluster as long as it runs. Stays in the foreground, as
  * whoever supervises it expects, until SIGTERM or SIGINT; a second one cuts the farewell short.
- * @throws ClusterduckError when the server cannot be started.
+ * @throws ClusterduckError when the server cannot be started, or had to be killed.
  */
 export async function runServer(words: readonly string[], request: RunServerRequest): Promise<void> {
   const { options, logger } = request;
   const config = readFileConfig(request.file);
   const { stateDir } = config.agent;
-  const drainMs = parseDuration(options.drain, { minMs: 0, maxMs: DRAIN_MAX_MS });
   const command = commandOf(words, config.agent);
+  const configured = { ...CONFIG_DEFAULTS.server, ...command };
+  const drainMs = readTimeout("--drain", options.drain) ?? configured.drainMs;
+  const stopTimeoutMs = readTimeout("--stop-timeout", options.stopTimeout) ?? configured.stopTimeoutMs;
+  const settingOf = (flag: string, key: string): string =>
+    Object.hasOwn(config.agent.commands, words[0] ?? "")
+      ? `${flag} or agent.commands.${words[0]}.${key}`
+      : flag;
+  const timeouts = {
+    drain: { ms: drainMs, setting: settingOf("--drain", "drain") },
+    stop: { ms: stopTimeoutMs, setting: settingOf("--stop-timeout", "stop_timeout") },
+  };
   const cluster = options.cluster ?? onlyCluster(config);
   const notes = new ServerNotes(stateDir);
   notes.makeFolder();
@@ -57,11 +72,12 @@ export async function runServer(words: readonly string[], request: RunServerRequ
     wish: options.name ?? basename(words[0] ?? ""),
     mayCount: options.name === undefined,
   });
+  warnIfInit(logger);
   const stopping = new AbortController();
   const hurry = new AbortController();
   const manager = createServiceManager({ logger });
   const stop = (): void => {
-    void manager.stopping();
+    void manager.stopping(drainMs + stopTimeoutMs + STOP_MARGIN_MS);
     stopping.abort();
   };
   const stopListening = handleSignals({
@@ -80,6 +96,7 @@ export async function runServer(words: readonly string[], request: RunServerRequ
     const server = await KeptServer.open({
       ...{ name, cluster, notes, logger, clock: systemClock },
       output: "inherit",
+      timeouts: () => timeouts,
       host: options.host ?? (await addressTowards(config.agent.coordinators[0] ?? "")),
       command: { ...command, user: options.user ?? command.user },
       ports: options.ports === undefined ? (command.ports ?? DEFAULT_PORTS) : readPorts(options.ports),
@@ -90,14 +107,19 @@ export async function runServer(words: readonly string[], request: RunServerRequ
         stopLooking = systemClock.after(JOINS_WITHIN_MS, () => void lookWhetherJoined(addr));
       },
     });
+    let result: StopResult;
     try {
       await server.run(stopping.signal);
     } finally {
       stopLooking();
-      const cancel = systemClock.after(drainMs, () => hurry.abort());
-      await server.stop(hurry.signal);
-      cancel();
+      result = await server.stop(hurry.signal);
     }
+    if (result === "killed")
+      throw new ClusterduckError(
+        "COMMAND_FAILED",
+        `Server "${name}" was killed: it did not exit within ${formatDuration(stopTimeoutMs)} of SIGTERM`,
+        { hint: `Raise ${timeouts.stop.setting} if the server needs more time` },
+      );
   } finally {
     claim.remove();
     stopListening();
@@ -146,6 +168,14 @@ export function claimName(
   throw new ClusterduckError("ALREADY_RUNNING", `Server "${wish}" is already running on this host`, {
     hint: "Use another --name, or stop that server; duck-agent status shows its cluster and address",
   });
+}
+
+function readTimeout(flag: string, text: string | undefined): number | undefined {
+  try {
+    return text === undefined ? undefined : parseDuration(text, TIMEOUT_RANGE);
+  } catch (cause) {
+    throw new ClusterduckError("INVALID_ARGUMENT", `${flag}: ${messageOf(cause)}`, { cause });
+  }
 }
 
 function readPorts(text: string): PortRange {

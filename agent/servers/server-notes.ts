@@ -18,6 +18,10 @@ export type ServerNote = {
   readonly keeper: ProcessId;
   /** Null: between two starts. */
   readonly server: ProcessId | null;
+  /** The process that owned the port when the server became ready. It differs from `server` behind a wrapper. */
+  readonly listener?: ProcessId | undefined;
+  /** The processes that got SIGTERM in a stop that has not finished. */
+  readonly signalled?: readonly ProcessId[] | undefined;
   /** It is a node of its cluster while it serves, and while it restarts: it has exited, and not answered since. */
   readonly phase: "starting" | "serving" | "restarting" | "leaving";
   /** The tier wants it for a pool; left out: somebody has started it by hand. */

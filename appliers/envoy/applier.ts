@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { Applier, ApplierOptions } from "../applier.js";
 import { createFileApplier } from "../file/applier.js";
 import type { Endpoint } from "../file/driver.js";
+import { validateTimeoutOf } from "../file/user-command.js";
 import { createCheck } from "./check.js";
 import { createHandOver } from "./hand-over.js";
 import { folderOf, withNodes } from "./parts.js";
@@ -25,7 +26,7 @@ export function createEnvoyApplier(options: ApplierOptions): Applier {
       forHost: (text) => text,
       asRendered: (text) => text,
       withServers: withNodes,
-      validate: createCheck(target.program),
+      validate: createCheck(target.program, validateTimeoutOf(target)),
       endpoints: endpointsOf,
       // It counts from its start on, whatever it has taken since: that says nothing of a change.
       traffic: null,

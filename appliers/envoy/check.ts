@@ -4,15 +4,18 @@ import type { JsonObject } from "../../common/config/model.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
 import { runCommand } from "../../common/run-command.js";
 import type { Validation } from "../file/driver.js";
+import { timedOut } from "../file/user-command.js";
 
-const TIMEOUT_MS = 30_000;
 const OUTPUT_BYTES = 16_384;
 
 /**
  * Lets Envoy's own program judge a rendering, where it is on this host. Nodes are typed values of ours: as long as nothing else
  * changes, what has passed need not wait for the program again.
  */
-export function createCheck(program: string): (path: string, signal: AbortSignal) => Promise<Validation> {
+export function createCheck(
+  program: string,
+  timeoutMs: number,
+): (path: string, signal: AbortSignal) => Promise<Validation> {
   let passed = "";
   return async (path, signal) => {
     const resources = JSON.parse(await readFile(path, "utf8")) as EnvoyResources;
@@ -21,18 +24,23 @@ export function createCheck(program: string): (path: string, signal: AbortSignal
     // Envoy goes by the end of a file's name.
     const file = `${path}.json`;
     await writeFile(file, text, { mode: 0o600 });
-    const validation = await judge(program, file, signal).finally(() => unlink(file));
+    const validation = await judge(program, file, timeoutMs, signal).finally(() => unlink(file));
     if (validation.kind === "valid") passed = text;
     return validation;
   };
 }
 
-async function judge(program: string, file: string, signal: AbortSignal): Promise<Validation> {
+async function judge(
+  program: string,
+  file: string,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<Validation> {
   const outcome = await runCommand({
     file: program,
     args: ["--mode", "validate", "-c", file, "--log-level", "error"],
     env: { PATH: process.env["PATH"] ?? "", HOME: process.env["HOME"] ?? "" },
-    timeoutMs: TIMEOUT_MS,
+    timeoutMs,
     outputBytes: OUTPUT_BYTES,
     signal,
   });
@@ -48,7 +56,7 @@ async function judge(program: string, file: string, signal: AbortSignal): Promis
       return { kind: "valid", warnings: [warning] };
     }
     case "timedOut":
-      return invalid(`"${program} --mode validate" timed out after ${TIMEOUT_MS / 1_000} s`);
+      return invalid(`"${program} --mode validate" ${timedOut(timeoutMs, "validate_timeout")}`);
     case "killed":
       return invalid(`"${program} --mode validate" was killed by ${outcome.signal}`);
     case "aborted":

@@ -94,6 +94,15 @@ test("a slow command of the user's is asked again while changed settings are sti
   assert.match((await look()).problem, /health command ".*" exited with code 1: mkdir: /);
 });
 
+test("a health command is stopped after health_timeout, and the problem names the key", async (t) => {
+  const proxy = { endpoints: () => [], traffic: null } as unknown as ProxyDriver;
+  const target = proxyTarget({ path: await temporaryFolder(t), health: "sleep 600", healthTimeoutMs: 50 });
+
+  const { problem } = await healthWatch(proxy, { target, clock: systemClock })();
+
+  assert.match(problem, /timed out after 50ms \(the limit is set by health_timeout\)/);
+});
+
 test("the user's command is not asked before there is a file", async () => {
   const proxy = { endpoints: () => [], traffic: null } as unknown as ProxyDriver;
   const target = proxyTarget({ path: "/nowhere/nginx.conf", health: "false" });

@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 
 import type { Clock } from "../../common/clock.js";
+import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { raceDeadline } from "../../common/deadline.js";
 import type { ProxyHealth, ProxyTraffic } from "../../common/model/delivery.js";
 import type { ApplierOptions } from "../applier.js";
@@ -14,7 +15,6 @@ const REQUESTS_MIN = 20;
 /** Shares of failed requests: more than the first is a collapse, unless there were more than the second before. */
 const COLLAPSED = 0.5;
 const CALM = 0.1;
-const COMMAND_MS = 5_000;
 /** However slow the command is, it is asked several times while changed settings are watched. Milliseconds. */
 const COMMAND_PAUSE_MAX_MS = 5_000;
 
@@ -76,7 +76,11 @@ export function healthWatch(
     async () =>
       target.health === "" || !existsSync(target.path)
         ? ""
-        : complaintOf({ command: target.health, timeoutMs: COMMAND_MS }),
+        : complaintOf({
+            command: target.health,
+            timeoutMs: target.healthTimeoutMs ?? CONFIG_DEFAULTS.balancer.healthTimeoutMs,
+            setting: "health_timeout",
+          }),
     COMMAND_PAUSE_MAX_MS,
   );
 

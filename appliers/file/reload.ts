@@ -3,6 +3,7 @@ import { readFile } from "node:fs/promises";
 import type { ProxyKind, ReloadConfig } from "../../common/config/model.js";
 import { PROXY_RULES } from "../../common/config/proxy-kinds.js";
 import { withDeadline } from "../../common/deadline.js";
+import { formatDuration } from "../../common/duration.js";
 import { messageOf } from "../../common/errors.js";
 import { runCommand } from "../../common/run-command.js";
 import type { ReloadContext, ReloadOutcome } from "./driver.js";
@@ -21,7 +22,7 @@ export async function reloadByProcess(
   const { title } = PROXY_RULES[kind];
   switch (config.kind) {
     case "pidFile":
-      return reloadBySignal(kind, config.path, context);
+      return reloadBySignal(kind, config, context);
     case "command":
       return reloadByCommand(title, config, context);
     case "none":
@@ -29,7 +30,11 @@ export async function reloadByProcess(
   }
 }
 
-async function reloadBySignal(kind: ProxyKind, path: string, context: ReloadContext): Promise<ReloadOutcome> {
+async function reloadBySignal(
+  kind: ProxyKind,
+  { path, timeoutMs = WORKER_MS }: Extract<ReloadConfig, { kind: "pidFile" }>,
+  context: ReloadContext,
+): Promise<ReloadOutcome> {
   const { title, reloadSignal } = PROXY_RULES[kind];
   const text = await readFile(path, "utf8").catch((thrown: unknown) => thrown);
   if (typeof text !== "string") {
@@ -49,7 +54,7 @@ async function reloadBySignal(kind: ProxyKind, path: string, context: ReloadCont
       ? { kind: "notRunning", problem }
       : { kind: "rejected", problem };
   }
-  return proveByWorker(title, before, context);
+  return proveByWorker(title, before, timeoutMs, context);
 }
 
 async function reloadByCommand(
@@ -68,26 +73,28 @@ async function reloadByCommand(
     timeoutMs: config.timeoutMs,
     outputBytes: OUTPUT_BYTES,
   });
-  if (outcome.kind === "exited" && outcome.code === 0) return proveByWorker(title, before, context);
+  if (outcome.kind === "exited" && outcome.code === 0)
+    return proveByWorker(title, before, Math.max(WORKER_MS, config.timeoutMs), context);
   const output =
     outcome.output.trim() === "" ? "" : `: ${outcome.output.trim().split("\n").slice(-3).join("; ")}`;
-  const failure = describeFailure(outcome, config.timeoutMs);
+  const failure = describeFailure(outcome, config.timeoutMs, "reload.timeout");
   return { kind: "rejected", problem: `Reload command "${config.command}" ${failure}${output}` };
 }
 
-/** How long a worker of a signalled or commanded reload may take to show. */
+/** How long a worker of a signalled or commanded reload may take to show, unless `reload.timeout` says otherwise. */
 const WORKER_MS = 5_000;
 
 async function proveByWorker(
   title: string,
   before: string | null,
+  timeoutMs: number,
   context: ReloadContext,
 ): Promise<ReloadOutcome> {
   if (before === null) {
     const isThere = (await context.worker()) !== null;
     return { kind: "reloaded", isProven: isThere };
   }
-  return withDeadline(context.clock, WORKER_MS, async (expired) => {
+  return withDeadline(context.clock, timeoutMs, async (expired) => {
     while (!expired.aborted) {
       const now = await context.worker();
       if (now !== null && now !== before) {
@@ -97,7 +104,7 @@ async function proveByWorker(
       }
       await context.clock.sleep(POLL_MS);
     }
-    const problem = `${title} did not start a new worker within ${WORKER_MS / 1_000} s of the reload; see its log for the reason`;
+    const problem = `${title} did not start a new worker within ${formatDuration(timeoutMs)} of the reload; see its log for the reason, or raise reload.timeout`;
     return { kind: "rejected", problem };
   });
 }

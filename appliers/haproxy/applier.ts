@@ -55,7 +55,7 @@ export function driverOf(
     leaving: channel === null ? null : leavingWatch(channel, target, clock),
     reload: (context) =>
       reload.kind === "master"
-        ? reloadByMaster(reload.socket, context)
+        ? reloadByMaster(reload.socket, context, reload.timeoutMs)
         : reloadByProcess("haproxy", reload, context),
   };
 }

@@ -1,5 +1,6 @@
 import type { Clock } from "../../common/clock.js";
 import { withDeadline } from "../../common/deadline.js";
+import { formatDuration } from "../../common/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { ReloadContext, ReloadOutcome } from "../file/driver.js";
 import { ask } from "./cli.js";
@@ -25,6 +26,7 @@ type Processes = {
 export async function reloadByMaster(
   socket: string,
   { clock, signal }: ReloadContext,
+  timeoutMs: number = PROOF_MS,
 ): Promise<ReloadOutcome> {
   let before: Processes;
   try {
@@ -35,12 +37,12 @@ export async function reloadByMaster(
       problem: `${messageOf(thrown)}; check that HAProxy is running with -W -S ${socket}`,
     };
   }
-  const answer = await tellReload(socket, clock, signal);
+  const answer = await tellReload(socket, clock, timeoutMs, signal);
   if (/^Success=0/m.test(answer)) {
     const words = summaryOf(answer) || answer.replace(/^Success=0\s+--\s+/, "").trim();
     return { kind: "rejected", problem: `HAProxy failed to reload: ${words}` };
   }
-  return withDeadline(clock, PROOF_MS, async (expired) => {
+  return withDeadline(clock, timeoutMs, async (expired) => {
     // Once told, a reload is seen through: to stop looking now would be to call it failed and undo it.
     while (!expired.aborted) {
       const now = await processes(socket).catch(() => null);
@@ -58,14 +60,14 @@ export async function reloadByMaster(
     }
     return {
       kind: "rejected",
-      problem: `HAProxy did not start a new worker within ${PROOF_MS / 1_000} s of the reload`,
+      problem: `HAProxy did not start a new worker within ${formatDuration(timeoutMs)} of the reload; raise reload.timeout if it needs more time`,
     };
   });
 }
 
 /** HAProxy from 3.1 on refuses a reload while it still loads what came before, also at its start. */
-function tellReload(socket: string, clock: Clock, signal: AbortSignal): Promise<string> {
-  return withDeadline(clock, PROOF_MS, async (expired) => {
+function tellReload(socket: string, clock: Clock, timeoutMs: number, signal: AbortSignal): Promise<string> {
+  return withDeadline(clock, timeoutMs, async (expired) => {
     for (;;) {
       const answer = await ask(socket, "reload").catch((thrown: unknown) => {
         // The master may replace itself before the answer is out.

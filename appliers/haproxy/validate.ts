@@ -5,10 +5,10 @@ import { resolve } from "node:path";
 import { runCommand } from "../../common/run-command.js";
 import type { Validation } from "../file/driver.js";
 import { hasCode } from "../file/replace-file.js";
+import { timedOut, validateTimeoutOf } from "../file/user-command.js";
 import type { RefusedServers } from "./refused-servers.js";
 import { surroundingsOf } from "./surroundings.js";
 
-const TIMEOUT_MS = 30_000;
 /** Thousands of servers may be wrong, each in its own line. */
 const OUTPUT_BYTES = 4 * 1024 * 1024;
 /** `[/etc/haproxy/haproxy.cfg:12]` */
@@ -26,6 +26,7 @@ export async function validateConfiguration(options: {
   /** Where it will stand: the name that people know. */
   readonly path: string;
   readonly extraFiles: readonly string[];
+  readonly validateTimeoutMs?: number;
   /** The running HAProxy, as seen over a socket of its own; null: nobody knows. */
   readonly worker: string | null;
   /** Learns which servers are at fault. */
@@ -46,7 +47,7 @@ export async function validateConfiguration(options: {
     args: ["-c", ...surroundings.flags, ...files.flatMap((file) => ["-f", file])],
     env: surroundings.environment,
     cwd: surroundings.folder,
-    timeoutMs: TIMEOUT_MS,
+    timeoutMs: validateTimeoutOf(options),
     outputBytes: OUTPUT_BYTES,
     signal,
   });
@@ -72,7 +73,10 @@ export async function validateConfiguration(options: {
         problem: `Cannot run "${program}" to validate the configuration: ${outcome.error}; install HAProxy or set "program"`,
       };
     case "timedOut":
-      return { kind: "invalid", problem: `"${program} -c" timed out after ${TIMEOUT_MS / 1_000} s` };
+      return {
+        kind: "invalid",
+        problem: `"${program} -c" ${timedOut(validateTimeoutOf(options), "validate_timeout")}`,
+      };
     case "killed":
       return { kind: "invalid", problem: `"${program} -c" was killed by ${outcome.signal}` };
     case "aborted":

@@ -3,14 +3,14 @@ import { readFile, realpath } from "node:fs/promises";
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import { runCommand } from "../../common/run-command.js";
 import type { Validation } from "../file/driver.js";
+import { timedOut, validateTimeoutOf } from "../file/user-command.js";
 import { isWhole } from "./host-lines.js";
 import { prefixOf } from "./process-link.js";
 
-const TIMEOUT_MS = 30_000;
 /** `-T` prints the whole configuration. */
 const OUTPUT_BYTES = 64 * 1024 * 1024;
 
-type Target = Pick<ProxyTargetConfig, "program" | "path" | "extraFiles" | "reload">;
+type Target = Pick<ProxyTargetConfig, "program" | "path" | "extraFiles" | "reload" | "validateTimeoutMs">;
 
 /** Lets nginx judge a whole file before it replaces the old one. A part of one says nothing without the rest. */
 export async function checkAlone(
@@ -60,7 +60,7 @@ async function check(
     env: Object.fromEntries(
       Object.entries(process.env).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])),
     ),
-    timeoutMs: TIMEOUT_MS,
+    timeoutMs: validateTimeoutOf(target),
     outputBytes: OUTPUT_BYTES,
     ...(signal === undefined ? {} : { signal }),
   });
@@ -86,7 +86,7 @@ async function check(
         `Cannot run "${program}" to validate the configuration: ${outcome.error}; install nginx or set "program"`,
       );
     case "timedOut":
-      return invalid(`"${program} ${args[0]}" timed out after ${TIMEOUT_MS / 1_000} s`);
+      return invalid(`"${program} ${args[0]}" ${timedOut(validateTimeoutOf(target), "validate_timeout")}`);
     case "killed":
       return invalid(`"${program} ${args[0]}" was killed by ${outcome.signal}`);
     case "aborted":

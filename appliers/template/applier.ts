@@ -4,10 +4,9 @@ import type { Applier, ApplierOptions } from "../applier.js";
 import { createFileApplier } from "../file/applier.js";
 import type { Sight, Validation } from "../file/driver.js";
 import { reloadByProcess } from "../file/reload.js";
-import { complaintOf } from "../file/user-command.js";
+import { complaintOf, validateTimeoutOf } from "../file/user-command.js";
 import { writtenByModule } from "./written-by-module.js";
 
-const CHECK_MS = 30_000;
 const UNSEEN: Sight = {
   kind: "unseen",
   problem: "clusterduck cannot query the program that reads a template file",
@@ -26,7 +25,8 @@ export function createTemplateApplier(options: ApplierOptions): Applier {
       forHost: (text) => text,
       asRendered: (text) => text,
       withServers: null,
-      validate: (path, signal) => judge(check, { [variable]: path }, signal),
+      validate: (path, signal) =>
+        judge(check, { [variable]: path }, validateTimeoutOf(options.target), signal),
       endpoints: () => [],
       traffic: null,
       reload: async (context) => {
@@ -43,10 +43,17 @@ export function createTemplateApplier(options: ApplierOptions): Applier {
 async function judge(
   check: string,
   where: Readonly<Record<string, string>>,
+  timeoutMs: number,
   signal: AbortSignal,
 ): Promise<Validation> {
   if (check === "") return { kind: "valid", warnings: [] };
-  const complaint = await complaintOf({ command: check, env: where, timeoutMs: CHECK_MS, signal });
+  const complaint = await complaintOf({
+    command: check,
+    env: where,
+    timeoutMs,
+    setting: "validate_timeout",
+    signal,
+  });
   return complaint === ""
     ? { kind: "valid", warnings: [] }
     : { kind: "invalid", problem: `The new file was rejected: check command "${check}" ${complaint}` };

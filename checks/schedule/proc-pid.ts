@@ -50,11 +50,12 @@ export function hasExited(process: ProcessId): boolean {
 export async function findHolders(
   inodes: ReadonlySet<string>,
   signal: AbortSignal,
+  pids: readonly string[] = namesIn("/proc"),
 ): Promise<ReadonlyMap<string, readonly (ProcessId & { readonly isForeign: boolean })[]>> {
   const holders = new Map<string, (ProcessId & { readonly isForeign: boolean })[]>();
   const ownNetwork = linkOf("/proc/self/ns/net");
   let sliceEndMs = performance.now() + SLICE_MS;
-  for (const pid of namesIn("/proc")) {
+  for (const pid of pids) {
     if (!/^\d+$/.test(pid)) continue;
     const found = new Set<string>();
     for (const fd of namesIn(`/proc/${pid}/fd`)) {

@@ -13,6 +13,8 @@ export const CONFIG_DEFAULTS = {
     /** Passes in a row that count as passed. Raise it when services come back unsteadily. */
     rise: 2,
   },
+  /** Servers that pools and `duck-agent run` supervise. */
+  server: { startTimeoutMs: 90_000, drainMs: 10_000, stopTimeoutMs: 30_000 },
   cluster: {
     minActiveNodes: 0,
     minSpareNodes: 0,
@@ -86,6 +88,8 @@ export const CONFIG_DEFAULTS = {
     /** Every reload leaves an old worker draining: this bounds how many there are. */
     reloadEveryMs: 1_000,
     reloadCommandTimeoutMs: 10_000,
+    validateTimeoutMs: 30_000,
+    healthTimeoutMs: 5_000,
     envoy: {
       /** Longer where nodes are far away: a node that does not answer is left for another one after it. */
       connectTimeoutMs: 1_000,
@@ -100,6 +104,7 @@ export const CONFIG_DEFAULTS = {
     http: { host: "127.0.0.1", port: 8484 },
     /** The log is cut at this length; larger means longer restarts, smaller more snapshots. */
     snapshotEntries: 10_000,
+    triggerStopTimeoutMs: 5_000,
   },
   raft: {
     address: { host: "127.0.0.1", port: 9910 },

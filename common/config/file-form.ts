@@ -84,7 +84,11 @@ function clusterForm(cluster: ClusterConfig, receivers: readonly string[]): Mapp
     pass_without_checks: cluster.passWithoutChecks,
     min_active_nodes: cluster.minActiveNodes,
     min_spare_nodes: cluster.minSpareNodes,
-    pool: pool && { start: pool.start, max_per_agent: pool.maxPerAgent },
+    pool: pool && {
+      start: pool.start,
+      max_per_agent: pool.maxPerAgent,
+      start_timeout: pool.startTimeoutMs && duration(pool.startTimeoutMs),
+    },
     purge_unavailable: duration(cluster.purgeUnavailableMs),
     failover: cluster.failover ?? "manual",
     failover_policy: cluster.type === "redis" ? failoverPolicy : undefined,
@@ -211,6 +215,8 @@ function targetForm(target: ProxyTargetConfig): Mapping {
     extra_files: unlessEmpty(target.extraFiles),
     stats_socket: unlessEmpty(target.statsSocket),
     health: unlessEmpty(target.health),
+    health_timeout: target.healthTimeoutMs && duration(target.healthTimeoutMs),
+    validate_timeout: target.validateTimeoutMs && duration(target.validateTimeoutMs),
     quiet: duration(target.quietMs),
     quiet_max: duration(target.quietMaxMs),
     reload_every: duration(target.reloadEveryMs),
@@ -220,9 +226,9 @@ function targetForm(target: ProxyTargetConfig): Mapping {
 function reloadForm(reload: ReloadConfig): Mapping | "none" {
   switch (reload.kind) {
     case "master":
-      return { master: reload.socket };
+      return { master: reload.socket, timeout: reload.timeoutMs && duration(reload.timeoutMs) };
     case "pidFile":
-      return { pid_file: reload.path };
+      return { pid_file: reload.path, timeout: reload.timeoutMs && duration(reload.timeoutMs) };
     case "command":
       return { command: reload.command, timeout: duration(reload.timeoutMs) };
     case "none":

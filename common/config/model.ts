@@ -40,6 +40,8 @@ export type ClusterConfig = {
     /** A name from `commands` of the agents' own files. */
     readonly start: string;
     readonly maxPerAgent: number;
+    /** Time for a new server to accept connections. Absent: the default. */
+    readonly startTimeoutMs?: number;
   };
   /** Remove nodes that stayed down this long, milliseconds; null: never. */
   readonly purgeUnavailableMs: number | null;
@@ -331,6 +333,10 @@ export type ProxyTargetConfig = {
   readonly module?: ModuleConfig;
   /** The user's own command that says whether the proxy serves; empty: there is none. */
   readonly health: string;
+  /** Limit for the `health` command. Absent: the default. */
+  readonly healthTimeoutMs?: number;
+  /** Limit for validation by `program` or `check`. Absent: the default. */
+  readonly validateTimeoutMs?: number;
   /** Further files that the proxy is started with, for validation in include mode. */
   readonly extraFiles: readonly string[];
   readonly reload: ReloadConfig;
@@ -348,9 +354,9 @@ export type AgentProxyConfig = ProxyTargetConfig & { readonly type: ProxyKind };
 
 export type ReloadConfig =
   /** Master-worker mode with a master CLI socket (`haproxy -W -S /path`). */
-  | { readonly kind: "master"; readonly socket: string }
+  | { readonly kind: "master"; readonly socket: string; readonly timeoutMs?: number }
   /** The proxy's signal for it to the master process named in the pid file. */
-  | { readonly kind: "pidFile"; readonly path: string }
+  | { readonly kind: "pidFile"; readonly path: string; readonly timeoutMs?: number }
   /** The user's own command; exit 0 is success. */
   | { readonly kind: "command"; readonly command: string; readonly timeoutMs: number }
   /** Write the file only. */
@@ -409,6 +415,8 @@ export type CoordinatorConfig = {
   readonly pidFile: string | null;
   /** Log entries kept before a snapshot replaces them. */
   readonly snapshotEntries: number;
+  /** How long running trigger commands may continue when the coordinator stops. */
+  readonly triggerStopTimeoutMs: number;
   /** Null: by the size of the fleet. */
   readonly agentHeartbeatMs: number | null;
   /** Null: by the size of the fleet. */
@@ -491,6 +499,10 @@ export type AgentCommandConfig = ExecCommandConfig & {
   readonly timeoutMs: number;
   /** Where servers that are started with it may listen; null: it starts none. */
   readonly ports: PortRange | null;
+  /** Time for a server's clients to finish before SIGTERM. Absent: the default. */
+  readonly drainMs?: number;
+  /** Time from SIGTERM to SIGKILL for a server. Absent: the default. */
+  readonly stopTimeoutMs?: number;
 };
 
 /** Both included. */

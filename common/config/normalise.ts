@@ -245,6 +245,7 @@ function toCoordinator(file: FileEntries, around: Surroundings, paths: Paths): C
     logDir: paths.localOrNull(coordinator.log_dir),
     pidFile: paths.localOrNull(coordinator.pid_file),
     snapshotEntries: coordinator.snapshot_entries,
+    triggerStopTimeoutMs: coordinator.trigger_stop_timeout,
     agentHeartbeatMs: coordinator.agent_heartbeat ?? null,
     streamWorkers: coordinator.stream_workers ?? null,
     store: coordinator.store === undefined ? null : toEtcd(coordinator.store.etcd, paths),

@@ -6,6 +6,7 @@ import { systemClock } from "../clock.js";
 import { DEFAULT_CONFIG_PATH } from "../config/defaults.js";
 import { readFileConfig, readOwnSections } from "../config/load.js";
 import type { FileConfig } from "../config/model.js";
+import { formatDuration, parseDuration } from "../duration.js";
 import { ClusterduckError } from "../errors.js";
 import { EXIT, exitCodeOf } from "../exit-code.js";
 import { createLogger } from "../logger.js";
@@ -88,6 +89,8 @@ export type CommonFlags = {
 };
 
 const READY_TIMEOUT_MS = 30_000;
+type StopFlags = { readonly force?: true; readonly timeout: string };
+
 const STOP_TIMEOUT_MS = 15_000;
 /** Without a leader a coordinator waits for one before it gives up. */
 const RELOAD_TIMEOUT_MS = 60_000;
@@ -191,7 +194,8 @@ export function daemonCommands(
   withFile(program.command("stop"))
     .description("stop the background process")
     .option("--force", "send SIGKILL if the process does not exit in time")
-    .action((flags: CommonFlags & { force?: true }) => stop(daemon.name, places(flags).pidFile, flags, io));
+    .option("--timeout <time>", "time to wait for the process to exit", formatDuration(STOP_TIMEOUT_MS))
+    .action((flags: CommonFlags & StopFlags) => stop(daemon.name, places(flags).pidFile, flags, io));
 
   const reloading = withFile(program.command("reload"))
     .description("reload the configuration and certificates; fails if the running process rejects them")
@@ -318,14 +322,9 @@ function readForPlaces(path: string): { readonly config: FileConfig; readonly er
   }
 }
 
-async function stop(
-  program: string,
-  pidFile: string,
-  flags: { readonly force?: true },
-  io: DaemonIo,
-): Promise<void> {
+async function stop(program: string, pidFile: string, flags: StopFlags, io: DaemonIo): Promise<void> {
   const isForced = flags.force === true;
-  const outcome = await stopDaemon({ program, pidFile, timeoutMs: STOP_TIMEOUT_MS, isForced });
+  const outcome = await stopDaemon({ program, pidFile, timeoutMs: parseDuration(flags.timeout), isForced });
   if (outcome.kind === "notRunning") {
     throw new ClusterduckError(
       "NOT_RUNNING",

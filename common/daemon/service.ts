@@ -6,6 +6,7 @@ import { parseMessage, readRole, ROLE_VARIABLE } from "./messages.js";
 import type { DaemonMessage } from "./messages.js";
 import { claimPidFile } from "./pid-file.js";
 import type { PidFile } from "./pid-file.js";
+import { warnIfInit } from "./processes.js";
 import { answerReload } from "./reload.js";
 import type { ReloadWish } from "./reload.js";
 import { handleSignals } from "./signals.js";
@@ -22,6 +23,8 @@ export type ServiceOptions = {
   /** null: none. A daemon's watchdog holds it instead of us. */
   readonly pidFile: string | null;
   readonly onStop: (signal: StopSignal) => void;
+  /** How long systemd is asked to wait for a stop, if that can exceed its `TimeoutStopSec`. Milliseconds. */
+  readonly stopWithinMs?: number;
   /** Where whoever asks for a reload waits for its outcome. */
   readonly stateDir: () => string;
   /**
@@ -49,6 +52,7 @@ export function enterService(options: ServiceOptions): Service {
   const role = readRole(process.env);
   // What we start ourselves is no part of this daemon.
   delete process.env[ROLE_VARIABLE];
+  warnIfInit(logger);
   const clock = options.clock ?? systemClock;
   const closing = new AbortController();
   let isClosed = false;
@@ -69,7 +73,7 @@ export function enterService(options: ServiceOptions): Service {
   const manager = createServiceManager({ logger, clock });
   const stopListening = handleSignals({
     onStop: (signal) => {
-      void manager.stopping();
+      void manager.stopping(options.stopWithinMs);
       options.onStop(signal);
     },
     onReload: () => {

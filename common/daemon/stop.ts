@@ -53,7 +53,7 @@ export async function stopDaemon(request: StopRequest): Promise<StopOutcome> {
     throw new ClusterduckError(
       "TIMED_OUT",
       `Cannot stop ${program}: process ${pid} is still running ${formatDuration(timeoutMs)} after SIGTERM`,
-      { hint: `Wait and try again, or run: ${program} stop --force` },
+      { hint: `Try again with a longer --timeout, or run: ${program} stop --force` },
     );
   }
   signal(program, pid, "SIGKILL");

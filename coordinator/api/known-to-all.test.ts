@@ -67,6 +67,26 @@ test("mail settings that an older coordinator would ignore are refused until it 
   await check("to: root, tls: true");
 });
 
+test("process timeouts are refused while a coordinator would ignore them", async () => {
+  const { clock, replica, tell } = await tier();
+  const balancer = (keys: string): string => `balancers: [{type: nginx, path: /a.conf, ${keys}}]`;
+  await tell(16);
+
+  for (const keys of [
+    "pool: {start: web, start_timeout: 5m}, min_active_nodes: 1",
+    balancer("reload: none, validate_timeout: 1m"),
+    balancer("reload: none, health: 'true', health_timeout: 1m"),
+    balancer("reload: {pid_file: /a.pid, timeout: 1m}"),
+  ]) {
+    const { replicated } = parseConfigText(`clusters: {web: {type: http, ${keys}}}`, "a.yaml", {});
+    await assert.rejects(
+      actionsKnownToAll({ clock, replica }, replicated),
+      { code: "VERSION_UNSUPPORTED" },
+      keys,
+    );
+  }
+});
+
 async function tier() {
   const clock = new VirtualClock();
   const replica = machineReplica(clock);

@@ -1,4 +1,4 @@
-import type { ReplicatedConfig } from "../../common/config/model.js";
+import type { ProxyTargetConfig, ReplicatedConfig } from "../../common/config/model.js";
 import { usesRelaySettings } from "../../common/config/schema/mail.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { ELECTION_PATIENCE_MS } from "../members/with-leader.js";
@@ -12,8 +12,16 @@ const LOOK_AGAIN_MS = 50;
 /** An older coordinator would record as failed what it does not know. @throws as `knownToAll`. */
 export async function actionsKnownToAll(
   context: Pick<ControlContext, "replica" | "clock">,
-  { clusters, notifications }: ReplicatedConfig,
+  { clusters, notifications, balancers }: ReplicatedConfig,
 ): Promise<void> {
+  if (Object.values(clusters).some(({ pool }) => pool?.startTimeoutMs !== undefined))
+    await knownToAll(context, "processTimeouts", "pool.start_timeout");
+  if (Object.values(balancers).some(({ target }) => target !== null && hasNewTimeout(target)))
+    await knownToAll(
+      context,
+      "processTimeouts",
+      "validate_timeout, health_timeout, or reload.timeout without a command",
+    );
   if (notifications !== undefined || Object.values(clusters).some((each) => each.notifications !== undefined))
     await knownToAll(context, "sharedNotifications", "the notifications key");
   const triggers = Object.values(clusters).flatMap((cluster) => cluster.triggers);
@@ -28,6 +36,11 @@ export async function actionsKnownToAll(
   if (triggers.some(({ runOn }) => runOn !== undefined)) types.add("run_on");
   types.delete("shell");
   if (types.size > 0) await knownToAll(context, "triggerActions", `triggers with ${[...types].join(", ")}`);
+}
+
+function hasNewTimeout({ validateTimeoutMs, healthTimeoutMs, reload }: ProxyTargetConfig): boolean {
+  const reloadMs = reload.kind === "master" || reload.kind === "pidFile" ? reload.timeoutMs : undefined;
+  return (validateTimeoutMs ?? healthTimeoutMs ?? reloadMs) !== undefined;
 }
 
 /**

@@ -20,7 +20,7 @@ import type { OpenedState } from "./open-state.js";
 import type { CoordinatorOptions } from "./options.js";
 import { serve } from "./serve.js";
 import type { Served } from "./serve.js";
-import { startSupervision, TRIGGER_GRACE_MS } from "./supervise.js";
+import { startSupervision } from "./supervise.js";
 import type { Supervision } from "./supervise.js";
 import { serveTier, startTier } from "./tier.js";
 import type { Tier } from "./tier.js";
@@ -144,7 +144,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
       stopping.abort();
       if (membership !== null) {
         // Runs are recorded while this one still leads; then another leads before anything here stops.
-        await supervision.triggers.stop(TRIGGER_GRACE_MS);
+        await supervision.triggers.stop(config.triggerStopTimeoutMs);
         await handOver(log, logger);
       }
       await closers.close();

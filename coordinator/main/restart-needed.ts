@@ -4,6 +4,7 @@ import type { AgentConfig, CoordinatorConfig, FileConfig } from "../../common/co
 const NAMES_IN_FILE: Readonly<Record<string, string>> = {
   grpc: "listen",
   agentHeartbeatMs: "agent_heartbeat",
+  triggerStopTimeoutMs: "trigger_stop_timeout",
 };
 
 /** What of the agent's section a running embedded agent cannot take; all else of it takes effect at once. */

@@ -14,6 +14,9 @@ import type { ConfigFile, ConfigSource } from "./file-config.js";
 import { changedSettings, settingsOf } from "./restart-needed.js";
 import type { ProcessSettings } from "./restart-needed.js";
 
+/** For the rest of a stop, after the triggers have finished. Milliseconds. */
+const STOP_MARGIN_MS = 25_000;
+
 export type ServiceRequest = {
   readonly program: string;
   /** A file, which is read again at every SIGHUP, or what the example was made with. */
@@ -57,6 +60,7 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
       stopping.abort();
       end(null);
     },
+    stopWithinMs: file.config.coordinator.triggerStopTimeoutMs + STOP_MARGIN_MS,
     stateDir: () => file.config.coordinator.dataDir,
     onReload: async (wish) => {
       if (coordinator === null) {

@@ -52,9 +52,6 @@ type SupervisionParts = {
   readonly headline: (afterIndex: number) => string;
 };
 
-/** How long running triggers may go on when the coordinator stops, milliseconds. */
-export const TRIGGER_GRACE_MS = 5_000;
-
 export function startSupervision(parts: SupervisionParts, closers: Closers): Supervision {
   const { options, opened, tier } = parts;
   const { random, logger, file } = options;
@@ -217,6 +214,6 @@ function startTriggers(
     headline,
     dir: join(dataDir, "runs"),
   });
-  closers.add(() => triggers.stop(TRIGGER_GRACE_MS));
+  closers.add(() => triggers.stop(options.file.config.coordinator.triggerStopTimeoutMs));
   return triggers;
 }

@@ -99,6 +99,8 @@ export const SINCE = {
   auditedAcknowledgements: 17,
   /** Mail receivers have TLS and EHLO settings, and a run records which recipients need no retry. */
   mailRelays: 17,
+  /** Pools and load balancers may set start, reload, validation and health timeouts, which older coordinators ignore. */
+  processTimeouts: 17,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -134,6 +134,19 @@ test("a file that nginx refuses keeps no server in service that is out", async (
   assert.doesNotMatch(await readFile(path, "utf8"), /nonsense/);
 });
 
+test("a validation that takes longer than validate_timeout is rejected, and the error names the key", async (t) => {
+  const { apply, make, path } = await serving(t);
+  const program = `${path}.slow`;
+  await writeFile(program, '#!/bin/sh\n[ "$1" = -V ] || sleep 600\n', { mode: 0o755 });
+
+  const outcome = await apply(
+    { changes: { backendOptions: ["keepalive_requests 7;"] } },
+    make({ program, validateTimeoutMs: 100 }),
+  );
+
+  assert.match(outcome.error, /timed out after 100ms \(the limit is set by validate_timeout\)/);
+});
+
 test("a reload that fails puts the last good file back", async (t) => {
   const { apply, make, path, answering, webs } = await serving(t);
   const before = await readFile(path, "utf8");

@@ -55,3 +55,26 @@ clusters:
     "the file before it is back",
   );
 });
+
+test("a command that times out is reported with the key that sets its limit", async (t) => {
+  const balancer = (name: string, keys: string): string =>
+    `      - {type: template, name: ${name}, template: text, path: FOLDER/${name}, ${keys}}`;
+  const tier = await startTestTier({
+    yaml: `
+clusters:
+  idle:
+    type: tcp
+    pass_without_checks: true
+    nodes: ["127.0.0.1:1"]
+    balancers:
+${balancer("validate", "reload: none, check: sleep 600, validate_timeout: 100ms")}
+${balancer("reload", "reload: {command: sleep 600, timeout: 100ms}")}
+`,
+  });
+  atEnd(t, () => tier.stop());
+
+  for (const name of ["validate", "reload"]) {
+    const expected = new RegExp(`timed out after 100ms \\(the limit is set by ${name}[._]timeout`);
+    await tier.eventually(["balancers", "get", name], ({ out }) => expected.test(out));
+  }
+});

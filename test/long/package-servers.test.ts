@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { debianHostProblem, debianPackage, startDebianHost } from "../support/debian-host.js";
+import { SAVING_SERVER } from "../support/saving-server.js";
 import { until } from "../support/until.js";
 
 const SERVER =
@@ -14,11 +15,27 @@ const CONFIG = `
 clusters:
   pooled: { type: http, ${CHECKS}, min_active_nodes: 1, pool: { start: pooled } }
   kept: { type: http, ${CHECKS} }
+  saving:
+    type: tcp
+    pass_without_checks: true
+    triggers: [{ name: slow, on: [nodes], do: [{ type: shell, commands: [sh /opt/trigger.sh], timeout: 5m }] }]
+coordinator: { trigger_stop_timeout: 2m }
 agent:
   commands:
     pooled: { command: ${SERVER}, ports: 7000-7009 }
     kept: { command: ${SERVER}, ports: 7010-7019 }
+    saving:
+      command: [sh, -c, "/usr/lib/clusterduck/clusterduck /opt/server.cjs; true"]
+      cwd: /opt
+      ports: 7020-7029
+      drain: 0s
+      stop_timeout: 2m
 `;
+
+const STATE = "/var/lib/clusterduck/coordinator";
+/** Runs until the file `go` exists, if the file `slow` does. */
+const TRIGGER = `cd ${STATE}; [ -e slow ] || exit 0
+echo started >> trigger.log; until [ -e go ]; do sleep 0.1; done; rm go slow; echo finished >> trigger.log`;
 
 const problem = debianHostProblem();
 
@@ -28,6 +45,8 @@ test("servers go on while their agent is restarted, killed and upgraded, and end
   copyFileSync(debianPackage(), join(root, "opt", "clusterduck.deb"));
   run("dpkg -i /opt/clusterduck.deb");
   writeFileSync(join(root, "etc/clusterduck/clusterduck.yaml"), CONFIG);
+  writeFileSync(join(root, "opt/server.cjs"), SAVING_SERVER);
+  writeFileSync(join(root, "opt/trigger.sh"), TRIGGER, { mode: 0o644 });
   const unit = "/usr/lib/systemd/system/duck-server@.service";
   assert.equal(run(`ls ${unit}`), `${unit}\n`);
   run("systemctl enable --now duck-coordinator duck-agent");
@@ -63,7 +82,47 @@ test("servers go on while their agent is restarted, killed and upgraded, and end
   }
   assert.doesNotMatch(run("duckctl events --type state"), /→ (down|unknown)/);
 
+  const mainPid = (name: string): string => run(`systemctl show --value --property MainPID ${name}`);
+  const crash = async (name: string): Promise<void> => {
+    const former = mainPid(name);
+    run(`systemctl kill --signal SIGKILL --kill-who main ${name}`);
+    await until(
+      () => mainPid(name) !== former && run(`systemctl is-active ${name} || true`) === "active\n",
+      `${name} is restarted`,
+    );
+  };
+  await crash("duck-server@kept");
+  assert.equal(servers(), before);
+
   run("systemctl stop duck-server@kept");
   assert.equal(servers().trim().split("\n").length, 1);
   assert.equal(nodes(), "pooled/127.0.0.1:7000\n");
+
+  const becomes = (command: string, text: string): Promise<unknown> =>
+    until(
+      () => run(`${command} 2>&1 || true`) === text,
+      () => `${command}: ${run(`${command} 2>&1 || true`)}`,
+    );
+  const stopSlowly = (name: string, finish: string): void => {
+    // The stop takes longer than the unit allows.
+    run(`mkdir /run/systemd/system/${name}.service.d; cd /run/systemd/system/${name}.service.d
+      printf '[Service]\\nTimeoutStopSec=4s\\n' > short.conf; systemctl daemon-reload
+      systemctl stop --no-block ${name}; sleep 5; touch ${finish}; systemctl stop ${name}`);
+    assert.equal(run(`systemctl show --value --property Result ${name}`), "success\n");
+  };
+
+  // A trigger command survives a crash of the coordinator, and has time to finish when the coordinator stops.
+  run(`touch ${STATE}/slow; duckctl triggers run saving slow > /dev/null 2>&1 &`);
+  await becomes(`cat ${STATE}/trigger.log`, "started\n");
+  await crash("duck-coordinator");
+  run(`touch ${STATE}/go`);
+  await becomes(`cat ${STATE}/trigger.log`, "started\nfinished\n");
+  run(`touch ${STATE}/slow; duckctl triggers run saving slow > /dev/null 2>&1 &`);
+  await becomes(`cat ${STATE}/trigger.log`, "started\nfinished\nstarted\n");
+  stopSlowly("duck-coordinator", `${STATE}/go`);
+  assert.equal(run(`tail -n 1 ${STATE}/trigger.log`), "finished\n");
+
+  run("systemctl start duck-server@saving");
+  stopSlowly("duck-server@saving", "/opt/finish");
+  assert.equal(run("cat /opt/log"), "SIGTERM\nsaved\n");
 });

@@ -77,7 +77,7 @@ function errorOf(outcome: CommandOutcome, shown: string, action: ShellAction): s
     case "timedOut":
       return `Command ${shown} was stopped: it exceeded the action's timeout of ${formatDuration(action.timeoutMs)}`;
     case "aborted":
-      return `Command ${shown} was stopped: clusterduck is shutting down`;
+      return `Command ${shown} was stopped: clusterduck is shutting down (coordinator.trigger_stop_timeout sets how long a coordinator waits)`;
     case "notStarted": {
       const where = action.cwd === null ? "" : ` in ${JSON.stringify(action.cwd)}`;
       return `Cannot start /bin/sh${where}: ${outcome.error}`;

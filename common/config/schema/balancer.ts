@@ -22,13 +22,19 @@ import {
 const DEFAULTS = CONFIG_DEFAULTS.balancer;
 const RELOAD_WAYS = "master: SOCKET, pid_file: FILE, command: COMMAND, or none";
 
+const workerTimeout = duration(TIMER).optional();
+
 const reload = z
   .union(
     [
       z.literal("none"),
-      z.strictObject({ master: path.describe("HAProxy master socket (haproxy -W -S /path)") }),
+      z.strictObject({
+        master: path.describe("HAProxy master socket (haproxy -W -S /path)"),
+        timeout: workerTimeout,
+      }),
       z.strictObject({
         pid_file: path.describe("PID file of the master process, which receives the reload signal"),
+        timeout: workerTimeout,
       }),
       z.strictObject({
         command: line.min(1).describe("Shell command that reloads the proxy. Exit code 0 means success"),
@@ -39,8 +45,9 @@ const reload = z
   )
   .transform((value): ReloadConfig => {
     if (value === "none") return { kind: "none" };
-    if ("master" in value) return { kind: "master", socket: value.master };
-    if ("pid_file" in value) return { kind: "pidFile", path: value.pid_file };
+    const limit = value.timeout === undefined ? {} : { timeoutMs: value.timeout };
+    if ("master" in value) return { kind: "master", socket: value.master, ...limit };
+    if ("pid_file" in value) return { kind: "pidFile", path: value.pid_file, ...limit };
     return { kind: "command", command: value.command, timeoutMs: value.timeout };
   });
 
@@ -76,6 +83,8 @@ const targetShape = {
     .describe(
       "Shell command that exits with 0 while the proxy works. If it starts failing after a settings change, the change is rolled back",
     ),
+  health_timeout: duration(TIMER).optional().describe("Time limit of the health command. Default: 5s"),
+  validate_timeout: duration(TIMER).optional().describe("Time limit for validating a new file. Default: 30s"),
 };
 
 const filePath = oneOrNamed(path).refine(
@@ -395,6 +404,8 @@ const HOST_KEYS = {
   stats_socket: undefined,
   program: undefined,
   health: undefined,
+  health_timeout: undefined,
+  validate_timeout: undefined,
   quiet: DEFAULTS.quietMs,
   quiet_max: DEFAULTS.quietMaxMs,
   reload_every: DEFAULTS.reloadEveryMs,
@@ -466,6 +477,8 @@ type TargetInput = {
   readonly check?: boolean | string | undefined;
   readonly module?: ModuleConfig | undefined;
   readonly health?: string | undefined;
+  readonly health_timeout?: number | undefined;
+  readonly validate_timeout?: number | undefined;
   readonly extra_files: readonly string[];
   readonly reload?: ReloadConfig | undefined;
   readonly quiet: number;
@@ -483,6 +496,8 @@ function toTarget(value: TargetInput): ProxyTargetConfig {
     check: typeof value.check === "string" ? value.check : "",
     ...(value.module === undefined ? {} : { module: value.module }),
     health: value.health ?? "",
+    ...(value.health_timeout === undefined ? {} : { healthTimeoutMs: value.health_timeout }),
+    ...(value.validate_timeout === undefined ? {} : { validateTimeoutMs: value.validate_timeout }),
     extraFiles: value.extra_files,
     // Where it has to be given, it is.
     reload: reloadOf(value.type, value.reload) ?? { kind: "none" },

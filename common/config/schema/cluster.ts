@@ -117,6 +117,9 @@ export const cluster = z
           .max(1_000)
           .default(CONFIG_DEFAULTS.cluster.maxPerAgent)
           .describe("Maximum number of nodes that one agent starts for this cluster"),
+        start_timeout: duration(TIMER)
+          .optional()
+          .describe("Time for a new server to accept connections before it is stopped. Default: 90s"),
       })
       .optional()
       .describe("Let agents start nodes to reach min_active_nodes and min_spare_nodes"),
@@ -160,7 +163,13 @@ export const cluster = z
     minSpareNodes: value.min_spare_nodes,
     ...(value.pool === undefined
       ? {}
-      : { pool: { start: value.pool.start, maxPerAgent: value.pool.max_per_agent } }),
+      : {
+          pool: {
+            start: value.pool.start,
+            maxPerAgent: value.pool.max_per_agent,
+            ...(value.pool.start_timeout === undefined ? {} : { startTimeoutMs: value.pool.start_timeout }),
+          },
+        }),
     purgeUnavailableMs: value.purge_unavailable ?? null,
     ...(value.failover === "manual" ? {} : { failover: value.failover }),
     ...(value.failover_policy === undefined ? {} : { failoverPolicy: value.failover_policy }),

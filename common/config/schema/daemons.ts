@@ -85,6 +85,9 @@ export const coordinator = z.strictObject({
     .max(10_000_000)
     .default(COORDINATOR.snapshotEntries)
     .describe("Number of log entries after which a snapshot is taken"),
+  trigger_stop_timeout: durationOr(COORDINATOR.triggerStopTimeoutMs, { maxMs: TIMER.maxMs }).describe(
+    "Time that running trigger commands get to finish when the coordinator stops",
+  ),
   agent_heartbeat: duration({ minMs: 1_000, maxMs: 60_000 })
     .optional()
     .describe("Heartbeat interval of agents. Default: 1s up to 200 agents, rising to 10s at 2000"),
@@ -168,12 +171,24 @@ const agentCommand = z
       ports: portRange
         .optional()
         .describe("Port range for servers started with this command, such as 7000-7099"),
+      drain: duration({ maxMs: TIMER.maxMs })
+        .optional()
+        .describe("Time for a server's clients to finish before it gets SIGTERM. Default: 10s"),
+      stop_timeout: duration(TIMER)
+        .optional()
+        .describe("Time from SIGTERM until a server is killed. Default: 30s"),
     }),
   ])
   .transform((value) =>
     Array.isArray(value) ? { command: value, env: {}, timeout: CONFIG_DEFAULTS.action.timeoutMs } : value,
   )
-  .transform((value) => ({ ...toCommand(value), timeoutMs: value.timeout, ports: value.ports ?? null }));
+  .transform((value) => ({
+    ...toCommand(value),
+    timeoutMs: value.timeout,
+    ports: value.ports ?? null,
+    ...(value.drain === undefined ? {} : { drainMs: value.drain }),
+    ...(value.stop_timeout === undefined ? {} : { stopTimeoutMs: value.stop_timeout }),
+  }));
 
 function toCommand({ command, cwd, env, user }: z.output<typeof commandObject>): ExecCommandConfig {
   return { command, cwd: cwd ?? null, env, user: user ?? null };

@@ -21,9 +21,15 @@ class Tier {
   });
   atMs = 1_000_000;
 
-  constructor(minActiveNodes: number, maxPerAgent = 3, minSpareNodes = 0, agents = ["*"]) {
+  constructor(
+    minActiveNodes: number,
+    maxPerAgent = 3,
+    minSpareNodes = 0,
+    agents = ["*"],
+    startTimeoutMs?: number,
+  ) {
     this.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "1" });
-    const pool = { start: "redis", maxPerAgent };
+    const pool = { start: "redis", maxPerAgent, ...(startTimeoutMs === undefined ? {} : { startTimeoutMs }) };
     const cache = clusterOf({ name: "cache", minActiveNodes, minSpareNodes, pool, agents });
     this.propose({
       type: "applyConfig",
@@ -266,6 +272,27 @@ test("starts that fail become rarer, and go to other agents first", () => {
   tier.settle();
   assert.deepEqual([tier.serving.length, tier.machine.view.poolServers.size], [1, 1]);
 });
+
+for (const [startTimeoutMs, limitMs, shown] of [
+  [undefined, 90_000, "1m30s"],
+  [300_000, 300_000, "5m"],
+] as const) {
+  test(`a server that does not listen is stopped after ${shown}, and the reason names the setting`, () => {
+    const tier = new Tier(1, 3, 0, ["*"], startTimeoutMs);
+    tier.onOrder = () => ({ addr: "", error: "" });
+    tier.settle();
+    const first = () => [...tier.machine.view.poolServers.values()][0];
+
+    tier.atMs += limitMs;
+    tier.settle();
+    assert.equal(first()?.phase, "starting");
+
+    tier.atMs += 1;
+    tier.settle();
+    assert.equal(first()?.phase, "failed");
+    assert.match(first()?.error ?? "", new RegExp(`within ${shown}; raise pool.start_timeout`));
+  });
+}
 
 test("what is too many is stopped once all is calm", () => {
   const tier = new Tier(1);

@@ -2,7 +2,9 @@
  * Which servers agents start and stop, so that a cluster has as many nodes as its `min_active_nodes` and
  * `min_spare_nodes` say. Pure: the leader asks again after each entry, and a new leader goes on from what is committed.
  */
+import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { ClusterConfig } from "../../../common/config/model.js";
+import { formatDuration } from "../../../common/duration.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { PoolWord } from "../../../common/model/pool.js";
 import { counted } from "../../../common/plural.js";
@@ -27,8 +29,6 @@ export type PoolAgent = {
   readonly poolServers?: ReadonlyMap<string, PoolWord>;
 };
 
-/** A new server that does not answer is given up after this time. Milliseconds. */
-const ANSWER_WITHIN_MS = 30_000;
 /** One that has served is missed when its agent, or after that it, does not bring it back. Milliseconds. */
 const AGENT_BACK_WITHIN_MS = 1_500;
 const BACK_WITHIN_MS = 30_000;
@@ -85,14 +85,20 @@ function follow(server: PoolServerRecord, { state, agents, awayMs, nowMs }: Worl
     reason,
     isFailure,
   });
-  if (clusterConfig(state, cluster)?.pool === undefined)
-    return stop("the pool was removed from its cluster", false);
+  const pool = clusterConfig(state, cluster)?.pool;
+  if (pool === undefined) return stop("the pool was removed from its cluster", false);
+  const { startTimeoutMs = CONFIG_DEFAULTS.server.startTimeoutMs } = pool;
   const agentAwayMs = agent === undefined ? awayMs(agentId) : 0;
   const isAgentLost = agentAwayMs > AGENT_BACK_WITHIN_MS;
   if (phase === "starting") {
     if (word !== undefined && word.addr !== "") return { type: "noteServer", id, addr: word.addr };
     if (isAgentLost) return stop(`agent "${agentId}" is disconnected`, false);
-    return nowMs - sinceMs > ANSWER_WITHIN_MS ? stop("it did not become healthy after starting", true) : null;
+    if (nowMs - sinceMs <= startTimeoutMs) return null;
+    const limit = formatDuration(startTimeoutMs);
+    return stop(
+      `it did not accept connections within ${limit}; raise pool.start_timeout if it needs more time`,
+      true,
+    );
   }
   const node = state.nodes.get(nodeKey({ cluster, addr }));
   const isServing = node !== undefined && node.state !== "down";
@@ -101,8 +107,14 @@ function follow(server: PoolServerRecord, { state, agents, awayMs, nowMs }: Worl
     if (isServing && (agent === undefined || word !== undefined)) return { type: "noteServer", id, addr };
     if (agent !== undefined && node === undefined) return stop("it was removed from its cluster", false);
     const isLeading = node?.role === "primary" && isReplicated(clusterNodes(state, cluster));
-    const hangs = agent !== undefined && nowMs - sinceMs > HANGS_AFTER_MS && !isLeading;
-    return hangs ? stop("its process is running, but it stays unhealthy", true) : null;
+    // A server that restarts needs as long as a new one.
+    const limitMs = Math.max(HANGS_AFTER_MS, startTimeoutMs);
+    if (agent === undefined || nowMs - sinceMs <= limitMs || isLeading) return null;
+    const limit = formatDuration(limitMs);
+    return stop(
+      `its process is running, but it stayed unhealthy for ${limit}; set a longer pool.start_timeout if it needs more time`,
+      true,
+    );
   }
   // Its port may have been taken while it was down.
   if (word !== undefined && word.addr !== "" && word.addr !== addr)

@@ -48,7 +48,7 @@ export function clustersYaml(level: number, algorithm: string): string {
     health_checks: [{ type: http, url: /health, timeout: 20s, fall: 2, rise: 1 }]
     triggers: [{ name: note, on: [nodes], do: [{ type: shell, commands: ["echo noted"] }] }]
     balancers:
-      - { name: edge, type: haproxy, mode: file, path: ${HERE}/haproxy.cfg, bind: 8080, reload: none, program: "true", algorithm: ${algorithm} }
+      - { name: edge, type: haproxy, mode: file, path: ${HERE}/haproxy.cfg, bind: 8080, reload: none, program: "true", algorithm: ${algorithm}${since(17, ", validate_timeout: 1m, health_timeout: 10s")} }
   app:
     type: http
     health_checks: [{ type: http, timeout: 20s, rise: 1 }]
@@ -65,7 +65,7 @@ export function clustersYaml(level: number, algorithm: string): string {
       - { type: grpc }
       - { type: websocket, flow: [{ send: ping }, { expect: { contains: pong } }] }
       - { type: exec, command: probe }
-${since(14, LEVEL_14_CLUSTER)}${since(17, LEVEL_17_MAIL)}balancers:
+${since(14, `    pool: { start: server${since(17, ", start_timeout: 2m")} }\n${LEVEL_14_CLUSTER}`)}${since(17, LEVEL_17_MAIL)}balancers:
   remote: { type: haproxy, clusters: [cache, other], deliver: agents, may_be_empty: true }
 ${since(14, LEVEL_14_BALANCERS)}`;
 }
@@ -74,7 +74,6 @@ const LEVEL_16_NOTIFICATIONS =
   "notifications: { late: { via: url, url_file: /absent, escalate_after: 1d } }\n";
 
 const LEVEL_14_CLUSTER = `    agents: "pool-*"
-    pool: { start: server }
     triggers:
       - { on: [state], do: [{ type: webhook, url: "https://hooks.invalid/", secret: example }] }
       - on: [state]

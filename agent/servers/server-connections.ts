@@ -1,0 +1,66 @@
+/** The TCP side of a supervised server: whether it accepts connections, and draining them before a stop. */
+import { connect } from "node:net";
+import { portUse } from "../../appliers/file/connections.js";
+import type { Clock } from "../../common/clock.js";
+import { formatDuration } from "../../common/duration.js";
+import type { Logger } from "../../common/logger.js";
+import { parseAddress } from "../../common/model/address.js";
+import { underEither } from "../../common/under-either.js";
+
+/** A timeout, with the flag or configuration key that changes it. */
+export type Timeout = { readonly ms: number; readonly setting: string };
+
+type Drain = {
+  readonly name: string;
+  readonly addr: string;
+  readonly timeout: Timeout;
+  readonly isRegistered: (addr: string) => Promise<boolean>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+};
+
+const POLL_MS = 100;
+const CONNECT_TIMEOUT_MS = 1_000;
+/** Load balancers have removed a deregistered node after this time. Milliseconds. */
+const PROXIES_UPDATED_MS = 1_000;
+
+/** Waits until the server is deregistered and has no clients, the timeout expires, or `hurry` aborts. */
+export async function drainServer(drain: Drain, hurry: AbortSignal): Promise<void> {
+  const { name, addr, timeout, isRegistered, clock, logger } = drain;
+  const expired = new AbortController();
+  const cancel = clock.after(timeout.ms, () => expired.abort());
+  await underEither([hurry, expired.signal], async (over) => {
+    while (!over.aborted && (await isRegistered(addr))) await clock.sleep(POLL_MS, over);
+    await clock.sleep(PROXIES_UPDATED_MS, over);
+    while (!over.aborted && (await connectionsTo(addr)) > 0) await clock.sleep(POLL_MS, over);
+  });
+  cancel();
+  const connections = expired.signal.aborted ? await connectionsTo(addr) : 0;
+  if (connections === 0) return;
+  const hint = `Raise ${timeout.setting} if clients need more than ${formatDuration(timeout.ms)} to finish`;
+  logger.info("server.drain_timed_out", { server: name, connections, hint });
+}
+
+async function connectionsTo(addr: string): Promise<number> {
+  return (await portUse([{ host: "", port: portOf(addr) }]))?.connections ?? 0;
+}
+
+export function portOf(addr: string): number {
+  const address = parseAddress(addr);
+  return address.kind === "tcp" ? address.port : 0;
+}
+
+export function canConnect(addr: string): Promise<boolean> {
+  const address = parseAddress(addr);
+  if (address.kind === "unix") return Promise.resolve(false);
+  return new Promise((resolve) => {
+    const socket = connect({ host: address.host, port: address.port, timeout: CONNECT_TIMEOUT_MS });
+    const end = (isThere: boolean): void => {
+      socket.destroy();
+      resolve(isThere);
+    };
+    socket.once("connect", () => end(true));
+    socket.once("timeout", () => end(false));
+    socket.once("error", () => end(false));
+  });
+}

@@ -1,0 +1,213 @@
+/** Supervised servers behind wrapper scripts and npm, and servers that daemonize: real npm, Redis and nginx. */
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { KeptServer } from "../../agent/servers/kept-server.js";
+import { canConnect } from "../../agent/servers/server-connections.js";
+import { ServerNotes } from "../../agent/servers/server-notes.js";
+import { systemClock } from "../../common/clock.js";
+import { identify, listProcesses } from "../../common/daemon/processes.js";
+import { silentLogger } from "../../common/logger.js";
+import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { freePort } from "../support/free-port.js";
+import { runProgram } from "../support/program.js";
+import { logOf, SAVING_SERVER } from "../support/saving-server.js";
+import { until } from "../support/until.js";
+
+const LINUX = { skip: process.platform !== "linux" && "it needs /proc" };
+const SERVER = `${process.execPath} server.cjs`;
+const SAVED = "SIGTERM\nsaved\n";
+
+const WRAPPERS = [
+  ["a script without exec", `${SERVER}; echo exited`, SAVED],
+  [
+    "a script that forwards SIGTERM",
+    `trap 'kill $!; wait; echo trap >> log; exit' TERM; ${SERVER} & wait`,
+    `${SAVED}trap\n`,
+  ],
+  ["a restart loop", `while :; do ${SERVER}; done`, SAVED],
+  ["a pipe to a log program", `${SERVER} | cat`, SAVED],
+  ["a script that exits", `sleep 600 & ${SERVER} &`, SAVED],
+  ["setsid in a script that stays", `setsid env -i PORT=$PORT ${SERVER}; sleep 600`, SAVED],
+  ["npm start", "exec npm start", SAVED],
+  ["npm with a script that uses exec", "exec npm run direct", SAVED],
+] as const;
+
+for (const [title, script, expected] of WRAPPERS) {
+  test(`a server behind ${title} gets one SIGTERM and time to save`, LINUX, async (t) => {
+    const { folder, note, serving, stop } = await supervise(t, script);
+    await serving();
+    const sessions = listProcesses()
+      .filter(({ pid }) => pid === note()?.server?.pid || pid === note()?.listener?.pid)
+      .map(({ session }) => session);
+
+    assert.equal(await stop(), "stopped");
+
+    assert.equal(logOf(folder), expected);
+    assert.deepEqual(
+      listProcesses().filter(({ session }) => sessions.includes(session)),
+      [],
+    );
+  });
+}
+
+test("a daemon that has not opened its port yet is supervised and stopped", LINUX, async (t) => {
+  const { folder, note, stop } = await supervise(t, `touch wait; setsid ${SERVER} &`);
+  await until(() => note()?.server?.pid === pidIn(folder), "the daemon is followed");
+
+  assert.equal(await stop(), "stopped");
+
+  assert.equal(logOf(folder), SAVED);
+});
+
+test("Redis with --daemonize yes is supervised, and saves when it is stopped", LINUX, async (t) => {
+  const redis =
+    "exec redis-server --bind 127.0.0.1 --port $PORT --daemonize yes --pidfile pid --save '3600 1'";
+  const { folder, note, serving, stop } = await supervise(t, redis);
+  await serving();
+  const pid = await until(() => pidIn(folder) || null, "Redis has written its pid file");
+  assert.equal(note()?.server?.pid, pid);
+
+  assert.equal(await stop(), "stopped");
+
+  assert.equal(identify(pid), null);
+  assert.ok(existsSync(join(folder, "dump.rdb")));
+});
+
+test("nginx as a daemon is restarted without its old workers when its master is killed", LINUX, async (t) => {
+  const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path tmp;`);
+  const config = `pid pid; events {} http { access_log off; ${paths.join(" ")} server { listen 127.0.0.1:$PORT; } }`;
+  const script = `echo "${config}" > nginx.conf; PATH=$PATH:/usr/sbin; exec nginx -p "$PWD" -c nginx.conf -e error.log`;
+  const { folder, addr, note, serving, stop } = await supervise(t, script);
+  await serving();
+  const master = await until(
+    () => (note()?.server?.pid === pidIn(folder) ? pidIn(folder) : null),
+    "the master",
+  );
+  const worker = await until(
+    () => listProcesses().find(({ parent }) => parent === master) ?? null,
+    "a worker",
+  );
+
+  process.kill(master, "SIGKILL");
+
+  await until(() => pidIn(folder) !== master && note()?.server?.pid === pidIn(folder), "a new master");
+  assert.equal(identify(worker.pid), null);
+  assert.equal(await stop(), "stopped");
+  assert.equal(await canConnect(addr), false);
+});
+
+test("a server whose wrapper is killed can save before it is restarted", LINUX, async (t) => {
+  const { folder, note, serving } = await supervise(t, `${SERVER}; echo exited`);
+  await serving();
+  const first = pidIn(folder);
+
+  process.kill(note()?.server?.pid ?? assert.fail("no wrapper"), "SIGKILL");
+
+  await until(() => pidIn(folder) !== first, "the restart");
+  assert.equal(logOf(folder), SAVED);
+});
+
+test("another program that has taken the port is not signalled", LINUX, async (t) => {
+  const { folder, port, serving, stop } = await supervise(t, "exec sleep 600");
+  const env = { PORT: String(port) };
+  const other = spawn(process.execPath, ["server.cjs"], {
+    cwd: folder,
+    env,
+    detached: true,
+    stdio: "ignore",
+  });
+  atEnd(t, () => other.kill("SIGKILL"));
+  await serving();
+
+  await stop();
+
+  assert.equal(logOf(folder), "");
+  assert.notEqual(identify(other.pid ?? 0), null);
+});
+
+test("duck-agent run reports a server that it had to kill, and names the flag", LINUX, async (t) => {
+  const folder = await serverFolder(t);
+  rmSync(join(folder, "finish"));
+  const file = join(folder, "agent.yaml");
+  writeFileSync(file, `agent: {id: a1, coordinators: ["127.0.0.1:1"], state_dir: ${folder}/agent}\n`);
+  const flags = `--cluster web --ports ${await freePort()} --drain 0s --stop-timeout 200ms`.split(" ");
+  const keeper = runProgram("duck-agent", [
+    "run",
+    "-c",
+    file,
+    ...flags,
+    "--",
+    "sh",
+    "-c",
+    `cd ${folder}; ${SERVER}; true`,
+  ]);
+  atEnd(t, () => keeper.kill());
+  await keeper.event(({ event }) => event === "server.serving");
+
+  keeper.signal("SIGTERM");
+
+  assert.equal(await keeper.ended, 1);
+  assert.match(keeper.text(), /was killed: it did not exit within 200ms of SIGTERM\s.*--stop-timeout/);
+  const last = keeper.events.at(-1);
+  assert.equal(last?.event, "server.killed");
+  assert.match(String(last["processes"]), new RegExp(`pid ${pidIn(folder)}\\)`));
+  assert.equal(identify(pidIn(folder)), null);
+});
+
+async function serverFolder(t: TestContext): Promise<string> {
+  const folder = await temporaryFolder(t);
+  writeFileSync(join(folder, "server.cjs"), SAVING_SERVER);
+  writeFileSync(join(folder, "finish"), "");
+  writeFileSync(
+    join(folder, "package.json"),
+    JSON.stringify({ scripts: { start: SERVER, direct: `exec ${SERVER}` } }),
+  );
+  return folder;
+}
+
+/** 0 until the server has written its pid file. */
+function pidIn(folder: string): number {
+  try {
+    return Number(readFileSync(join(folder, "pid"), "utf8"));
+  } catch {
+    return 0;
+  }
+}
+
+async function supervise(t: TestContext, script: string) {
+  const [folder, port] = [await serverFolder(t), await freePort()];
+  const notes = new ServerNotes(folder);
+  notes.makeFolder();
+  const server = await KeptServer.open({
+    name: "web",
+    cluster: "web",
+    host: "127.0.0.1",
+    command: {
+      command: ["sh", "-c", script],
+      cwd: folder,
+      env: { npm_config_update_notifier: "false" },
+      user: null,
+    },
+    ports: { first: port, last: port },
+    timeouts: () => ({ drain: { ms: 0, setting: "drain" }, stop: { ms: 60_000, setting: "stop_timeout" } }),
+    notes,
+    output: "ignore",
+    isRegistered: async () => false,
+    clock: systemClock,
+    logger: silentLogger,
+  });
+  const stopping = new AbortController();
+  const stopped = server.run(stopping.signal).then(() => server.stop(stopping.signal));
+  const stop = () => {
+    stopping.abort();
+    return stopped;
+  };
+  atEnd(t, stop);
+  const note = () => notes.read("web");
+  const serving = () => until(() => note()?.phase === "serving", "the server is registered");
+  return { folder, port, addr: server.addr, note, serving, stop };
+}
