@@ -192,11 +192,13 @@ export type NotifyAction = {
 
 /** In the words of people's files, as with the options of checks. */
 type Receiver =
-  | ({ readonly via: "slack" | "teams" | "url" } & SecretUrl)
+  | ({ readonly via: "slack" | "teams" } & SecretUrl)
+  | ({ readonly via: "url" } & SecretUrl & RequestOptions)
   | ({
       readonly via: "alertmanager";
       readonly labels: Readonly<Record<string, string>>;
-    } & SecretUrl)
+    } & SecretUrl &
+      RequestOptions)
   | {
       readonly via: "pagerduty";
       readonly url: string;
@@ -219,6 +221,13 @@ export type MailSettings = {
   readonly to: readonly string[];
 };
 type SecretUrl = { readonly url?: string | undefined; readonly url_file?: string | undefined };
+type RequestOptions = {
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  readonly headers_file?: string | undefined;
+  readonly tls?: TlsOption | undefined;
+};
+
+export type AlertmanagerAction = Extract<NotifyAction, { readonly via: "alertmanager" }>;
 
 export type WebhookAction = {
   readonly type: "webhook";

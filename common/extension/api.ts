@@ -89,6 +89,8 @@ export type Incident = {
   /** `worse`: more or other nodes have failed. `unacknowledged`: `escalate_after` has passed. `over`: resolved. */
   readonly phase: "opened" | "worse" | "unacknowledged" | "acknowledged" | "over";
   readonly sinceMs: number;
+  /** When the first message about the incident was created. Absent until all coordinators are upgraded. */
+  readonly firstReportedMs?: number;
   /** When the last node recovered. Null: the incident is ongoing. */
   readonly untilMs: number | null;
   /** The affected clusters. With `over`: each one at its worst point. */

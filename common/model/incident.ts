@@ -45,6 +45,8 @@ export type IncidentNews = {
   readonly acknowledged: Acknowledgement | null;
   /** The cluster that it began with, also where that is well or gone by now; absent in older records. */
   readonly began?: string;
+  /** When its first message was created. Unlike the id, it differs between installations. Absent in older records. */
+  readonly firstReportedMs?: number;
   /** When it is over: how many nodes are not well, and do not count because operators have set them aside. Left out: none. */
   readonly aside?: number;
 };

@@ -20,6 +20,7 @@ import type { NoLeaderWords } from "../members/tier-watch.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { Readiness } from "../readiness/readiness.js";
 import type { JoinTokenRecord } from "../state/model.js";
+import type { AlertResender } from "../triggers/alert-resender.js";
 import type { Sessions } from "./access/sessions.js";
 
 /** What the control service reads and writes; the composition root gathers it. */
@@ -39,6 +40,8 @@ export type ControlContext = {
   readonly knowledge: NodeKnowledge;
   readonly failovers: Pick<Failovers, "promote" | "preview" | "resync" | "assess" | "problemsOf">;
   readonly readiness: Pick<Readiness, "check" | "problemsOf">;
+  /** Left out: this context has no resender. */
+  readonly alerts?: Pick<AlertResender, "failures">;
   readonly balancers: BalancerLedger;
   /** Null or left out: without TLS. */
   readonly tls?: TlsSource | null;

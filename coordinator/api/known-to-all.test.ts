@@ -87,6 +87,21 @@ test("process timeouts are refused while a coordinator would ignore them", async
   }
 });
 
+test("a receiver's headers are refused while a coordinator would send without them", async () => {
+  const { clock, replica, tell } = await tier();
+  const configs = [
+    "notifications: {hook: {via: url, url_file: /url, headers: {X-Key: a}}}",
+    "clusters: {web: {type: http, triggers: [{do: {type: notify, via: alertmanager, url_file: /url, headers_file: /h}}]}}",
+  ].map((yaml) => parseConfigText(yaml, "a.yaml", {}).replicated);
+  await tell(16);
+
+  for (const config of configs)
+    await assert.rejects(actionsKnownToAll({ clock, replica }, config), { code: "VERSION_UNSUPPORTED" });
+
+  await tell(FEATURE_LEVEL);
+  for (const config of configs) await actionsKnownToAll({ clock, replica }, config);
+});
+
 async function tier() {
   const clock = new VirtualClock();
   const replica = machineReplica(clock);

@@ -1,4 +1,4 @@
-import type { ProxyTargetConfig, ReplicatedConfig } from "../../common/config/model.js";
+import type { ActionConfig, ProxyTargetConfig, ReplicatedConfig } from "../../common/config/model.js";
 import { usesRelaySettings } from "../../common/config/schema/mail.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { ELECTION_PATIENCE_MS } from "../members/with-leader.js";
@@ -32,6 +32,8 @@ export async function actionsKnownToAll(
       "mailRelays",
       "tls, helo, allow_insecure_auth or local users in a mail receiver",
     );
+  if (receivers.some(hasRequestOptions))
+    await knownToAll(context, "receiverHeaders", "headers, headers_file or tls in a receiver");
   const types = new Set<string>(triggers.flatMap(({ actions }) => actions.map(({ type }) => type)));
   if (triggers.some(({ runOn }) => runOn !== undefined)) types.add("run_on");
   types.delete("shell");
@@ -41,6 +43,11 @@ export async function actionsKnownToAll(
 function hasNewTimeout({ validateTimeoutMs, healthTimeoutMs, reload }: ProxyTargetConfig): boolean {
   const reloadMs = reload.kind === "master" || reload.kind === "pidFile" ? reload.timeoutMs : undefined;
   return (validateTimeoutMs ?? healthTimeoutMs ?? reloadMs) !== undefined;
+}
+
+function hasRequestOptions(action: ActionConfig): boolean {
+  if (action.type !== "notify" || (action.via !== "url" && action.via !== "alertmanager")) return false;
+  return (action.headers ?? action.headers_file ?? action.tls) !== undefined;
 }
 
 /**

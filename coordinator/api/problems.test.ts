@@ -33,13 +33,36 @@ test("a failed run stops being a problem when its trigger or cluster is removed"
   assert.deepEqual(messagesOf(failed, {}), []);
 });
 
+test("a receiver that succeeded does not hide another one of its trigger that failed", () => {
+  const action = { type: "notify", via: "slack", url_file: "/url", timeoutMs: 1, retries: 0 } as const;
+  const withActions = (count: number): Record<string, ClusterConfig> => ({
+    web: clusterOf({
+      name: "web",
+      triggers: [
+        { ...triggerOf("hook", ["incident"]), actions: Array.from({ length: count }, () => action) },
+      ],
+    }),
+  });
+  const failed = { outcome: "failed", action: 1 } as const;
+  const other = { id: "8.0", outcome: "succeeded", action: 0 } as const;
+
+  assert.deepEqual(messagesOf(failed, withActions(2), [other]), ["Run 7.0 failed: refused"]);
+  assert.deepEqual(messagesOf(failed, withActions(2), [{ ...other, action: 1 }]), []);
+  assert.deepEqual(messagesOf(failed, withActions(1), [other]), []);
+});
+
 function messagesOf(
   changes: Partial<RunRecord>,
   clusters: Readonly<Record<string, ClusterConfig>>,
+  later: readonly Partial<RunRecord>[] = [],
 ): readonly unknown[] {
   const run = { ...newRun({ id: "7.0", trigger: "hook" }, EVENT, 0), error: "refused", ...changes };
   const { view } = new StateMachine();
   const config = { ...view.config, value: { clusters, balancers: {} } };
-  const state = { ...view, config, runs: new Map([[run.id, run]]) };
+  const state = {
+    ...view,
+    config,
+    runs: new Map([run, ...later.map((each) => ({ ...run, ...each }))].map((each) => [each.id, each])),
+  };
   return runProblems({ replica: { state } } as unknown as ControlContext).map(({ message }) => message);
 }

@@ -10,8 +10,9 @@ import { adviceOn } from "../observe/may-declare.js";
 import { quorumOf } from "../members/tier-health.js";
 import type { RunRecord } from "../state/model.js";
 import { currentRuns } from "../state/host-runs.js";
-import { hostName, openRuns } from "../state/run-records.js";
+import { hostName, newestOfEachAction, openRuns } from "../state/run-records.js";
 import { clusterConfig, listed } from "../state/state.js";
+import { actionsOf, triggerOf } from "../triggers/run-end.js";
 import type { BalancerLine, LedgerLine } from "../deliver/ledger.js";
 import { consequenceOfLag } from "./consequences.js";
 import type { ControlContext, Problem } from "./context.js";
@@ -38,6 +39,7 @@ export function problemsOf(context: ControlContext): Problem[] {
     ...waitingProblems(context),
     ...poolProblems(context),
     ...runProblems(context),
+    ...resendProblems(context),
     ...doubtProblems(context),
     ...certificateProblems(context),
   ];
@@ -299,7 +301,11 @@ const FAILED_ATTEMPTS_TOLD = 3;
 /** One for each trigger, on however many hosts its newest run has failed, or one keeps failing. */
 export function runProblems({ replica }: Pick<ControlContext, "replica">): Problem[] {
   const byTrigger = new Map<string, { readonly run: RunRecord; readonly hosts: string[] }>();
-  const failed = currentRuns(replica.state).filter(({ outcome }) => outcome === "failed");
+  const failed = currentRuns(replica.state)
+    .flatMap((run) => newestOfEachAction(replica.state.runs, run))
+    // The action may have been removed from its trigger.
+    .filter((run) => run.action === undefined || actionsOf(run, triggerOf(replica, run)).length > 0)
+    .filter(({ outcome }) => outcome === "failed");
   const failing = [...openRuns(replica.state.runs)].filter(
     ({ outcome, attempts }) =>
       (outcome === "pending" && attempts >= FAILED_ATTEMPTS_TOLD) ||
@@ -323,6 +329,17 @@ export function runProblems({ replica }: Pick<ControlContext, "replica">): Probl
     ].join(""),
     hint: `duckctl triggers runs ${run.cluster} ${run.trigger}`,
     ...sinceOf(run.finishedAtMs),
+  }));
+}
+
+function resendProblems({ alerts }: ControlContext): Problem[] {
+  return (alerts?.failures() ?? []).map(({ cluster, trigger, error, sinceMs }) => ({
+    severity: "warning",
+    subject: `trigger ${cluster}/${trigger}`,
+    message: `Cannot resend alerts to Alertmanager: ${error}`,
+    hint: `duckctl triggers test ${cluster}/${trigger}`,
+    consequence: "Alertmanager resolves an alert that it has not received for 5 minutes",
+    ...sinceOf(sinceMs),
   }));
 }
 

@@ -256,6 +256,7 @@ function controlContext(
     knowledge: decisions,
     failovers,
     readiness: supervision.readiness,
+    alerts: supervision.alerts,
     balancers: {
       reload: (name) => delivery.reload(name),
       balancers: () => withProxiesElsewhere(ledger(), { id, boot }, localProxies(), clock.monotonicMs()),

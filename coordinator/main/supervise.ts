@@ -20,6 +20,7 @@ import { Readiness } from "../readiness/readiness.js";
 import { primariesFor } from "../sentinel/primaries.js";
 import { RedisClusters } from "../sentinel/redis-clusters.js";
 import { AgentRuns } from "../triggers/agent-runs.js";
+import { AlertResender } from "../triggers/alert-resender.js";
 import { placeOfRun } from "../triggers/run-owners.js";
 import { startTriggerRunner } from "../triggers/runner.js";
 import type { TriggerRunner } from "../triggers/runner.js";
@@ -36,6 +37,7 @@ export type Supervision = {
   readonly delivery: Delivery;
   readonly envoys: EnvoyService;
   readonly triggers: TriggerRunner;
+  readonly alerts: AlertResender;
   readonly declarations: Declarations;
   readonly failovers: Failovers;
   readonly readiness: Readiness;
@@ -136,10 +138,18 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
     logger: logger.child("triggers"),
   });
   closers.add(() => agentRuns.close());
+  const alerts = new AlertResender({
+    replica,
+    clock,
+    isLeader: () => log.leadership().isLeader,
+    logger: logger.child("triggers"),
+  });
+  closers.add(() => alerts.close());
   closers.add(
     log.onLeadership(() => {
       triggers.wake();
       agentRuns.wake();
+      void alerts.resend();
       declarations.review();
     }),
   );
@@ -150,6 +160,7 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
     delivery,
     envoys,
     triggers,
+    alerts,
     declarations,
     failovers,
     readiness,

@@ -101,6 +101,10 @@ export const SINCE = {
   mailRelays: 17,
   /** Pools and load balancers may set start, reload, validation and health timeouts, which older coordinators ignore. */
   processTimeouts: 17,
+  /** The leader resends alerts to Alertmanager, and incidents record when they were first reported, for an alert label. */
+  resentAlerts: 17,
+  /** `url` and `alertmanager` receivers may have headers and TLS settings. Older coordinators would ignore them. */
+  receiverHeaders: 17,
 } as const;
 
 export type Feature = keyof typeof SINCE;

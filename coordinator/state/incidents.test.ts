@@ -1,18 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { toldWords } from "../../common/incident-words.js";
 import type { ClusterConfig, TriggerConfig } from "../../common/config/model.js";
-import type { NodeState, Overlay } from "../../common/model/node.js";
+import type { NodeState } from "../../common/model/node.js";
 import { clusterOf, nodeOf } from "../../test/support/cluster-config.js";
+import { Tier } from "../../test/support/incident-tier.js";
 import { restore, snapshotOf } from "../../test/support/snapshots.js";
 import { incidentView } from "../api/views/incident.js";
-import { nodeChores } from "../decide/housekeeping.js";
-import { encodeCommand } from "./codec.js";
-import type { Command } from "./commands.js";
 import { FEATURE_LEVEL, SINCE } from "./features.js";
-import { StateMachine } from "./machine.js";
 
-const START_MS = Date.UTC(2026, 0, 1, 3, 7);
 const MINUTE_MS = 60_000;
 const BEGAN = "The incident began at 03:07:00 UTC.";
 
@@ -320,73 +315,4 @@ function cluster(name: string, count: number, wish: Partial<ClusterConfig> = {})
     ...{ name, nodes: addrs(count).map((addr) => nodeOf(addr)), triggers: [trigger("people")] },
     ...wish,
   });
-}
-
-/** A state machine whose leader does its chores. */
-class Tier {
-  readonly machine = new StateMachine();
-  atMs = START_MS;
-
-  constructor(...clusters: readonly (ClusterConfig | number)[]) {
-    const configs = clusters.filter((each) => typeof each !== "number");
-    const level = clusters.find((each) => typeof each === "number") ?? FEATURE_LEVEL;
-    this.propose({ type: "raiseFeatureLevel", level, version: "1" });
-    const config = { clusters: Object.fromEntries(configs.map((each) => [each.name, each])), balancers: {} };
-    this.propose({ type: "applyConfig", config, yaml: "", source: "file", fileHash: "", ifRevision: null });
-    for (const { name, nodes } of configs)
-      this.judge(
-        name,
-        "healthy",
-        nodes.map(({ addr }) => addr),
-      );
-  }
-
-  propose(command: Command, by = "leader") {
-    const payload = encodeCommand({ atMs: this.atMs, by, command });
-    return this.machine.apply({ index: this.machine.view.index + 1, term: 1, payload });
-  }
-
-  judge(cluster: string, to: NodeState, nodes: readonly string[]): void {
-    const transitions = nodes.flatMap((addr) => {
-      const node = this.machine.view.nodes.get(`${cluster}/${addr}`);
-      const { epoch = 0, state: from = "unknown" } = node ?? {};
-      const cause = to === "down" ? "refused" : "";
-      return [{ node: { cluster, addr }, epoch, from, to, cause, isConclusive: true, ballots: [] }];
-    });
-    assert.equal(this.propose({ type: "cut", transitions }).result.isAccepted, true);
-  }
-
-  setAside(cluster: string, nodes: readonly string[], overlay: Overlay): void {
-    for (const addr of nodes) this.propose({ type: "setOverlay", node: { cluster, addr }, overlay });
-  }
-
-  /** Second by second; whoever is told has got it at once. */
-  pass(spanMs: number): void {
-    for (let passedMs = 0; passedMs < spanMs; passedMs += 1_000) {
-      this.wait(1_000);
-      for (const { id, outcome } of [...this.machine.view.runs.values()]) {
-        if (outcome !== "pending") continue;
-        this.propose({ type: "startRun", runId: id });
-        const end = { exitCode: null, signal: null, outputTail: "", error: "", isSuccess: true };
-        this.propose({ type: "finishRun", runId: id, retryAtMs: null, ...end });
-      }
-    }
-  }
-
-  /** The same where nobody can be told. */
-  wait(spanMs: number): void {
-    for (let passedMs = 0; passedMs < spanMs; passedMs += 1_000) {
-      this.atMs += 1_000;
-      for (const { command } of nodeChores(this.machine.view, this.atMs)) this.propose(command);
-    }
-  }
-
-  told(id: string): readonly string[] {
-    const { runs } = this.machine.view;
-    return [...runs.values()]
-      .filter((run) => run.trigger === id)
-      .flatMap(({ event }) =>
-        event.incident === undefined ? [] : [toldWords(event.incident, event.atMs).text],
-      );
-  }
 }

@@ -4,7 +4,7 @@
  */
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { IncidentTimes, TriggerConfig } from "../../common/config/model.js";
-import type { Casualty, IncidentPhase } from "../../common/model/incident.js";
+import type { Casualty, IncidentNews, IncidentPhase } from "../../common/model/incident.js";
 import { toldWords } from "../../common/incident-words.js";
 import { MAX_INCIDENTS, MAX_INCIDENT_NEWS } from "./bounds.js";
 import type { Command } from "./commands.js";
@@ -73,6 +73,13 @@ export function acknowledgeIncident(
 /** The clusters of an incident that are affected now. Its record holds each one at its worst instead. */
 export function affectedClusters(state: StateView, { clusters }: IncidentRecord): readonly Casualty[] {
   return clusters.map(({ name }) => casualtyOf(state, name, clusterNodes(state, name))).filter(isHurt);
+}
+
+/** What a message about the incident would contain now. */
+export function currentNews(state: StateView, incident: IncidentRecord): IncidentNews {
+  return incident.closedAtMs === null
+    ? newsOf(state, incident, "opened", affectedClusters(state, incident))
+    : newsOf(state, incident, "over", incident.clusters);
 }
 
 function openIncidents({ incidents }: Pick<StateView, "incidents">): readonly IncidentRecord[] {
@@ -250,19 +257,15 @@ function escalationMs(incident: IncidentRecord, { id, escalateAfterMs }: Trigger
 /** @param now How its clusters stand; left out: as each stood at its worst. */
 function tell(
   context: Context,
-  incident: IncidentRecord,
+  before: IncidentRecord,
   phase: IncidentPhase,
-  now: readonly Casualty[] = incident.clusters,
+  now: readonly Casualty[] = before.clusters,
 ): IncidentRecord {
   const { state, atMs } = context;
-  const { id, openedAtMs: sinceMs, wellSinceMs: untilMs, acknowledged } = incident;
-  const [first = incident.clusters[0], ...others] = now.filter(isHurt);
-  const aside = phase === "over" && allows(state, "incidentNames") ? setAside(state, incident) : 0;
-  const news = {
-    ...{ id, phase, sinceMs, untilMs, clusters: [first, ...others] as const, acknowledged },
-    ...(allows(state, "incidentNames") ? { began: incident.clusters[0].name } : {}),
-    ...(aside > 0 ? { aside } : {}),
-  };
+  const isFirst = before.news.length === 0 && allows(state, "resentAlerts");
+  const incident = isFirst ? { ...before, firstReportedMs: atMs } : before;
+  const { id } = incident;
+  const news = newsOf(state, incident, phase, now);
   const triggers = triggersOf(state, incident).filter((trigger) => hears(trigger, phase, incident, atMs));
   const isStanding = phase === "opened" || phase === "worse" || phase === "acknowledged";
   const told: IncidentRecord = {
@@ -282,6 +285,28 @@ function tell(
   }
   createIncidentRuns(context, { cluster, triggers, news });
   return told;
+}
+
+function newsOf(
+  state: StateView,
+  incident: IncidentRecord,
+  phase: IncidentPhase,
+  now: readonly Casualty[],
+): IncidentNews {
+  const { id, openedAtMs: sinceMs, wellSinceMs: untilMs, acknowledged, firstReportedMs } = incident;
+  const [first = incident.clusters[0], ...others] = now.filter(isHurt);
+  const aside = phase === "over" && allows(state, "incidentNames") ? setAside(state, incident) : 0;
+  return {
+    id,
+    phase,
+    sinceMs,
+    untilMs,
+    clusters: [first, ...others],
+    acknowledged,
+    ...(allows(state, "incidentNames") ? { began: incident.clusters[0].name } : {}),
+    ...(aside > 0 ? { aside } : {}),
+    ...(firstReportedMs === undefined ? {} : { firstReportedMs }),
+  };
 }
 
 /** Who was told of the beginning has to be told of the end: that stays. */
@@ -304,7 +329,7 @@ function hears(
 }
 
 /** The cluster that it began with, as long as there is one, has the triggers of all. */
-function homeOf({ config }: Pick<StateView, "config">, { clusters }: IncidentRecord): string {
+export function homeOf({ config }: Pick<StateView, "config">, { clusters }: IncidentRecord): string {
   const home = clusters.find(({ name }) => clusterConfig({ config }, name) !== undefined) ?? clusters[0];
   return home.name;
 }
@@ -313,7 +338,10 @@ function triggersOf(state: Pick<StateView, "config">, incident: IncidentRecord):
   return incidentTriggers(state, homeOf(state, incident));
 }
 
-function incidentTriggers(state: Pick<StateView, "config">, cluster: string): readonly TriggerConfig[] {
+export function incidentTriggers(
+  state: Pick<StateView, "config">,
+  cluster: string,
+): readonly TriggerConfig[] {
   return clusterConfig(state, cluster)?.triggers.filter(({ on }) => on.includes("incident")) ?? [];
 }
 

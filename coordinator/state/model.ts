@@ -461,6 +461,8 @@ export type IncidentRecord = {
   readonly acknowledged: Acknowledgement | null;
   /** Its start was moved to the failure of other nodes, after the first ones had recovered. */
   readonly isRestarted?: true;
+  /** Never added to an incident that is already reported, because that would change the labels of its alert. */
+  readonly firstReportedMs?: number;
 };
 
 /** A server that an agent runs so that a cluster has enough nodes. */

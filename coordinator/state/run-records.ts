@@ -110,3 +110,23 @@ export function openRuns(runs: ReadonlyMap<string, RunRecord>): Iterable<RunReco
 export function newestRuns(runs: ReadonlyMap<string, RunRecord>): Iterable<RunRecord> {
   return (runs instanceof RunRecords ? runs : new RunRecords(runs)).newest.values();
 }
+
+/**
+ * Each `notify` action of a trigger has its own runs, so the success of one must not hide the failure of another.
+ * @param newest The newest run of a trigger.
+ */
+export function newestOfEachAction(
+  runs: ReadonlyMap<string, RunRecord>,
+  newest: RunRecord,
+): readonly RunRecord[] {
+  if (newest.action === undefined) return [newest];
+  const ofCluster = (runs instanceof RunRecords ? runs : new RunRecords(runs)).ofCluster(newest.cluster);
+  const byAction = new Map<number, RunRecord>();
+  for (const run of ofCluster) {
+    if (run.trigger !== newest.trigger) continue;
+    // A manual run covers all actions.
+    if (run.action === undefined) byAction.clear();
+    else byAction.set(run.action, run);
+  }
+  return [...byAction.values()];
+}

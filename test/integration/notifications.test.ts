@@ -1,28 +1,19 @@
 /** People are told of an incident: here by a real Alertmanager, which they ask. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { TestContext } from "node:test";
 
-import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { startAlertmanager } from "../support/alertmanager.js";
+import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
-import { freePort } from "../support/free-port.js";
 import { answer, startReceiver } from "../support/receiver.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
 
-type Alert = {
-  readonly labels: Readonly<Record<string, string>>;
-  readonly annotations: { readonly summary: string; readonly description: string };
-};
-
 test("Alertmanager has one alert from the first failure until all is well, and nobody sees where it is", async (t) => {
-  const alertmanager = await startAlertmanager(t);
-  const alerts = async (): Promise<readonly Alert[]> =>
-    (await (await fetch(`${alertmanager}/api/v2/alerts`)).json()) as readonly Alert[];
+  const { url: alertmanager, alerts, stop, start } = await startAlertmanager(t);
   const [one, two] = [await startWebServer(), await startWebServer()];
   atEnd(t, () => Promise.all([one.stop(), two.stop()]));
   const tier = await startTestTier({
@@ -45,9 +36,9 @@ clusters:
 
   const alert = await until(async () => (await alerts())[0] ?? null, "an alert");
   const [id = ""] = (await succeed(tier, "incidents", "list", "-o", "name")).split("\n");
-  assert.deepEqual(alert.labels, {
-    ...{ alertname: "ClusterduckIncident", cluster: "web", incident: id, team: "shop" },
-  });
+  const { reported = "", ...labels } = alert.labels;
+  assert.deepEqual(labels, { alertname: "ClusterduckIncident", cluster: "web", incident: id, team: "shop" });
+  assert.match(reported, /^\d{4}-.*Z$/);
   assert.equal(alert.annotations.summary, "web: 1 of 2 nodes down");
   assert.match(
     alert.annotations.description,
@@ -57,6 +48,17 @@ clusters:
   );
   assert.match(await succeed(tier, "incidents", "ack"), /^Incident \d+, open: .*\nAcknowledged by \S+\.\n/);
   assert.ok(!(await succeed(tier, "config", "show")).includes(alertmanager));
+
+  await tier.eventually(["incidents", "show"], ({ out }) => /acknowledged: notified/.test(out));
+  await stop();
+  await tier.restart();
+  await tier.eventually(["status"], ({ out }) =>
+    /web\/people[^]*Cannot resend alerts to Alertmanager/.test(out),
+  );
+  await start();
+  await tier.restart();
+  const resent = await until(async () => (await alerts())[0] ?? null, "the alert is resent");
+  assert.deepEqual(resent.labels, alert.labels);
 
   const again = await startWebServer(one.port);
   atEnd(t, () => again.stop());
@@ -125,30 +127,3 @@ ${cluster("web")}${cluster("lab", `notifications: false\n    ${own}`)}`,
     /^\+ notifications\.pager:\n\+ +via: url\n\+ +url: \(secret\)\n(?:\+ .*\n)*\+ +escalate_after: 15m$/m,
   );
 });
-
-/** Its URL. */
-async function startAlertmanager(t: TestContext): Promise<string> {
-  const folder = await temporaryFolder(t);
-  const port = await freePort();
-  const config = join(folder, "alertmanager.yml");
-  writeFileSync(config, "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n");
-  const child = spawn(
-    "prometheus-alertmanager",
-    [
-      ...[`--config.file=${config}`, `--storage.path=${folder}`, "--cluster.listen-address="],
-      `--web.listen-address=127.0.0.1:${port}`,
-    ],
-    { stdio: "ignore" },
-  );
-  atEnd(t, () => void child.kill("SIGKILL"));
-  const url = `http://127.0.0.1:${port}`;
-  await until(
-    () =>
-      fetch(`${url}/-/ready`).then(
-        ({ ok }) => ok,
-        () => false,
-      ),
-    "Alertmanager answers",
-  );
-  return url;
-}

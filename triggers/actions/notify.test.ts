@@ -175,9 +175,10 @@ test("every receiver gets the failover sentence, and no alert stays open", async
   const sentence =
     "cache: failed over from a:1 to b:1 at 03:07:00 UTC; writes were unavailable for 2.4 s. Reason: a:1 exited.";
   assert.equal(received.filter(({ body }) => JSON.stringify(body).includes(sentence)).length, 6);
-  const [alert] = received[3]?.body as readonly [{ endsAt: string }];
-  assert.equal(Date.parse(alert.endsAt), SINCE_MS + 300_000);
-  const pages = received.slice(4).map(({ body }) => body as { event_action: string; dedup_key: string });
+  const [alert] = received[4]?.body as readonly [{ endsAt: string }];
+  const leftMs = Date.parse(alert.endsAt) - Date.now();
+  assert.ok(leftMs > 0 && leftMs <= 300_000, "an old event still fires, and then expires");
+  const pages = received.slice(5).map(({ body }) => body as { event_action: string; dedup_key: string });
   assert.deepEqual(
     pages.map((page) => [page.event_action, page.dedup_key]),
     ["trigger", "resolve"].map((action) => [action, pages[0]?.dedup_key]),

@@ -7,6 +7,7 @@ import { formatDuration } from "../../common/duration.js";
 import { messageOf } from "../../common/errors.js";
 import { OutputTail } from "../../common/output-tail.js";
 import { loadTls } from "../../common/tls/client-options.js";
+import type { Refusal } from "../notices/refusals.js";
 import { NOTHING_DONE, OUTPUT_TAIL_BYTES } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
 import { decoded, originOf, withoutSecrets } from "./without-secrets.js";
@@ -18,6 +19,16 @@ export type Message = Sent & {
   readonly tls?: TlsOption | undefined;
   /** For all of the exchange, milliseconds. */
   readonly timeoutMs: number;
+  /** Finds an error in the body of a 2xx response. */
+  readonly refusalIn?: (body: string) => Refusal | null;
+};
+
+type Response = {
+  readonly status: number;
+  /** The end of the body, without secrets. */
+  readonly text: string;
+  /** The Date header in Unix milliseconds. Null: there is none. */
+  readonly dateMs: number | null;
 };
 
 /** The status has said it all: whoever goes on to talk is not listened to for longer. */
@@ -33,9 +44,17 @@ const PASSING = new Set([302, 303, 307, 408, 425, 429]);
  * @throws TypeError when `url` is none; of nothing else.
  */
 export async function send(
+  message: Message,
+  context: Pick<ActionContext, "clock" | "signal">,
+): Promise<ActionOutcome> {
+  return (await exchange(message, context)).outcome;
+}
+
+/** Like `send`, and also returns the response if there was one. */
+export async function exchange(
   written: Message,
   { clock, signal }: Pick<ActionContext, "clock" | "signal">,
-): Promise<ActionOutcome> {
+): Promise<{ readonly outcome: ActionOutcome; readonly response: Response | null }> {
   const message = { ...written, headers: { ...loginOf(written.url), ...written.headers } };
   const to = originOf(message.url);
   const end = new AbortController();
@@ -50,14 +69,24 @@ export async function send(
     const answer = await Promise.race([asked, aborted(limit)]);
     const cancelBody = clock.deadline(BODY_MAX_MS, () => end.abort());
     const text = await readEnd(answer.body).finally(cancelBody);
-    return judge(answer, { to, text: withoutSecrets(text, message), nowMs: clock.wallMs() });
+    const dateMs = Date.parse(String(answer.headers["date"]));
+    const response = {
+      status: answer.statusCode,
+      text: withoutSecrets(text, message),
+      dateMs: Number.isNaN(dateMs) ? null : dateMs,
+    };
+    const waitMs = retryAfter(answer.headers, response.dateMs ?? clock.wallMs());
+    return {
+      outcome: outcomeOf(response, { to, waitMs, refusal: message.refusalIn?.(text) ?? null }),
+      response,
+    };
   } catch (thrown) {
     const error = signal.aborted
       ? `The request to ${to} was cancelled: clusterduck is shutting down`
       : end.signal.aborted
         ? `${to} did not respond within the timeout of ${formatDuration(message.timeoutMs)}`
         : `Cannot reach ${to}: ${withoutSecrets(messageOf(thrown), message)}`;
-    return { ...NOTHING_DONE, isSuccess: false, error };
+    return { outcome: { ...NOTHING_DONE, isSuccess: false, error }, response: null };
   } finally {
     cancel();
     void dispatcher?.destroy().catch(() => undefined);
@@ -109,27 +138,29 @@ async function readEnd(body: AsyncIterable<Buffer>): Promise<string> {
   return tail.text();
 }
 
-function judge(
-  { statusCode, headers }: Pick<Dispatcher.ResponseData, "statusCode" | "headers">,
-  { to, text, nowMs }: { readonly to: string; readonly text: string; readonly nowMs: number },
+function outcomeOf(
+  { status, text }: Response,
+  { to, waitMs, refusal }: { readonly to: string; readonly waitMs: number; readonly refusal: Refusal | null },
 ): ActionOutcome {
-  const status = `${statusCode} ${STATUS_CODES[statusCode] ?? ""}`.trim();
-  const outputTail = `${status}\n${text}`.trimEnd();
-  if (statusCode >= 200 && statusCode < 300) return { ...NOTHING_DONE, outputTail };
-  const isRedirect = statusCode >= 300 && statusCode < 400;
-  const hint = isRedirect ? "; redirects are not followed, so set url to the new location" : "";
-  return {
+  const statusLine = `${status} ${STATUS_CODES[status] ?? ""}`.trim();
+  const outputTail = `${statusLine}\n${text}`.trimEnd();
+  const failure = (code: number, detail: string): ActionOutcome => ({
     ...NOTHING_DONE,
     isSuccess: false,
     outputTail,
-    error: `${to} returned ${status}${hint}`,
-    retryAfterMs: statusCode >= 500 || PASSING.has(statusCode) ? retryAfter(headers, nowMs) : null,
-  };
+    error: `${to} returned ${statusLine}${detail}`,
+    retryAfterMs: code >= 500 || PASSING.has(code) ? waitMs : null,
+  });
+  if (status >= 400) return failure(status, "");
+  if (status >= 300) return failure(status, "; redirects are not followed, so set url to the new location");
+  return refusal === null
+    ? { ...NOTHING_DONE, outputTail }
+    : failure(refusal.status, `, but ${refusal.reason}`);
 }
 
-/** In seconds, or a date (RFC 9110, section 10.2.3). */
+/** In seconds, or a date on the receiver's clock (RFC 9110, section 10.2.3). Some receivers send fractions. */
 function retryAfter(headers: Dispatcher.ResponseData["headers"], nowMs: number): number {
   const value = String(headers["retry-after"] ?? "").trim();
-  const waitMs = /^\d+$/.test(value) ? Number(value) * 1_000 : Date.parse(value) - nowMs;
+  const waitMs = /^[\d.]+$/.test(value) ? Math.ceil(Number(value) * 1_000) : Date.parse(value) - nowMs;
   return Number.isFinite(waitMs) ? Math.max(0, waitMs) : 0;
 }

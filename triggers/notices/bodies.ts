@@ -1,70 +1,60 @@
-/** A notice in the words of each receiver that takes JSON over HTTP. Pure. */
-import type { NotifyAction } from "../../common/config/model.js";
+/** The JSON that chats, PagerDuty and plain URLs receive for a notice. Pure. */
 import type { IncidentPhase } from "../../common/model/incident.js";
+import { shortened } from "../../common/shortened.js";
+import { slackText, teamsElement } from "./chat-text.js";
 import { hintOf } from "./notice.js";
 import type { Notice } from "./notice.js";
 
-/** Alertmanager forgets what nobody repeats, unless it is told until when to remember. Milliseconds. */
-const ALERT_MAX_MS = 30 * 86_400_000;
-/** What happened in a moment and has no end. Milliseconds. */
-const ALERT_SHORT_MS = 300_000;
-/** PagerDuty cuts nothing off, but refuses what is longer. Characters. */
+/** PagerDuty rejects a longer summary. Characters. */
 const SUMMARY_MAX = 1_024;
+/** The length that Slack recommends. It also keeps a Teams card below its limit of 28 KB. Characters. */
+const CHAT_MAX = 4_000;
+/** Discord rejects a longer message. Characters. */
+const DISCORD_MAX = 2_000;
+const TITLE_MAX = 300;
 
-export type Posting = {
-  readonly url: string;
-  /** Sent in order. */
-  readonly bodies: readonly unknown[];
-};
-
-/** @param secret The URL, or with PagerDuty the routing key. */
-export function postingFor(
-  action: Exclude<NotifyAction, { readonly via: "mail" }>,
+/**
+ * The request bodies, to be sent in order.
+ * @param secret The URL, or with PagerDuty the routing key.
+ */
+export function bodiesFor(
+  via: "slack" | "teams" | "pagerduty" | "url",
   secret: string,
   notice: Notice,
   input: string,
-): Posting {
-  switch (action.via) {
+): readonly unknown[] {
+  switch (via) {
     case "slack":
-      return { url: secret, bodies: [slackBody(notice)] };
+      // Discord's Slack-compatible endpoint is the webhook URL with this suffix.
+      return [slackBody(notice, new URL(secret).pathname.endsWith("/slack") ? DISCORD_MAX : CHAT_MAX)];
     case "teams":
-      return { url: secret, bodies: [teamsBody(notice)] };
+      return [teamsBody(notice)];
     case "pagerduty":
-      return {
-        url: action.url,
-        bodies: pagerdutyActions(notice).map((each) => pagerdutyBody(secret, each, notice)),
-      };
-    case "alertmanager":
-      return {
-        url: `${secret.replace(/(?<!\/)\/+$/, "")}/api/v2/alerts`,
-        bodies: [[alertOf(notice, action.labels)]],
-      };
+      return pagerdutyActions(notice).map((each) => pagerdutyBody(secret, each, notice));
     case "url":
-      return {
-        url: secret,
-        bodies: [{ title: notice.title, text: notice.text, ...(JSON.parse(input) as object) }],
-      };
+      return [{ title: notice.title, text: notice.text, ...(JSON.parse(input) as object) }];
   }
 }
 
-function slackBody(notice: Notice): unknown {
-  // All that Slack's text knows (https://docs.slack.dev/messaging/formatting-message-text).
-  const plain = (text: string): string =>
-    text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
-  return { text: [`*${plain(notice.title)}*`, plain(notice.text), ...hintOf(notice, "`")].join("\n") };
+function slackBody(notice: Notice, charsMax: number): unknown {
+  const title = `*${slackText(shortened(notice.title, TITLE_MAX), notice.addrs)}*`;
+  // Shortened before it is escaped, because a cut through inline code would expose the markup in it.
+  for (let kept = charsMax; ; kept = Math.floor(kept * 0.9)) {
+    const lines = [title, slackText(shortened(notice.text, kept), notice.addrs)];
+    const text = [...lines, ...hintOf(notice, "`")].join("\n");
+    if (text.length > charsMax && kept > 1) continue;
+    // Without `parse`, Slack links the host name in a node address.
+    return lines.some((line) => line.includes("`"))
+      ? { text, parse: "none", unfurl_links: false, unfurl_media: false }
+      : { text };
+  }
 }
 
-/** An adaptive card, as workflows take it. */
+/** An Adaptive Card, as workflows expect it. */
 function teamsBody(notice: Notice): unknown {
-  const block = (text: string, more: object = {}): object => ({
-    type: "TextBlock",
-    text,
-    wrap: true,
-    ...more,
-  });
   const body = [
-    block(notice.title, { weight: "bolder", size: "medium" }),
-    ...[notice.text, ...hintOf(notice)].map((text) => block(text)),
+    teamsElement(shortened(notice.title, TITLE_MAX), notice.addrs, { weight: "bolder", size: "medium" }),
+    ...[shortened(notice.text, CHAT_MAX), ...hintOf(notice)].map((text) => teamsElement(text, notice.addrs)),
   ];
   const card = { $schema: "http://adaptivecards.io/schemas/adaptive-card.json", type: "AdaptiveCard" };
   const content = { ...card, version: "1.4", body };
@@ -99,11 +89,15 @@ function pagerdutyBody(routingKey: string, action: PagerdutyAction, notice: Noti
     dedup_key: thread.slice(0, 255),
     client: "clusterduck",
     payload: {
-      summary: text.slice(0, SUMMARY_MAX),
+      summary: shortened(text, SUMMARY_MAX),
       source: cluster,
       severity: severityOf(notice),
       timestamp: new Date(atMs).toISOString(),
-      custom_details: { title, ...(incident === null ? {} : { incident: incident.id }) },
+      custom_details: {
+        title,
+        ...(text.length > SUMMARY_MAX ? { text } : {}),
+        ...(incident === null ? {} : { incident: incident.id }),
+      },
     },
   };
 }
@@ -111,23 +105,4 @@ function pagerdutyBody(routingKey: string, action: PagerdutyAction, notice: Noti
 function severityOf({ incident, failover }: Notice): string {
   if (failover !== undefined) return (failover.lostBytes ?? 0) > 0 ? "error" : "warning";
   return incident?.clusters.some(({ nodes, lost }) => lost === nodes) === true ? "critical" : "error";
-}
-
-/** API v2: the labels say which alert it is, and stay as they are until it is over. */
-function alertOf(notice: Notice, labels: Readonly<Record<string, string>>): unknown {
-  const { title, text, cluster, atMs, incident, failover } = notice;
-  const lastsMs = incident === null ? ALERT_SHORT_MS : incident.phase === "over" ? 0 : ALERT_MAX_MS;
-  return {
-    labels: {
-      ...labels,
-      alertname: "ClusterduckIncident",
-      cluster,
-      ...(incident === null ? {} : { incident: incident.id }),
-      // Alertmanager does not notify again for changed annotations, so a later report must differ in a label.
-      ...(failover === undefined ? {} : { failover: failover.id, reported: new Date(atMs).toISOString() }),
-    },
-    annotations: { summary: title, description: text },
-    startsAt: new Date(incident?.sinceMs ?? atMs).toISOString(),
-    endsAt: new Date(atMs + lastsMs).toISOString(),
-  };
 }

@@ -21,6 +21,10 @@ export type Notice = {
   readonly isTest: boolean;
   /** The same for all that is told of one incident, and in no other tier. */
   readonly thread: string;
+  /** Distinguishes events that have the same time. `index` is that of the log entry, and `node` an address. */
+  readonly event: { readonly type: string; readonly index: number; readonly node: string | null };
+  /** The node addresses that the text may contain. */
+  readonly addrs: ReadonlySet<string>;
 };
 
 /** What the coordinator tells every action, as far as it is used here. */
@@ -28,6 +32,7 @@ type ToldEvent = {
   readonly run: string;
   readonly type: string;
   readonly cluster: string;
+  readonly index: number;
   readonly atMs: number;
   readonly activeAddrs: readonly string[];
   readonly allAddrs: readonly string[];
@@ -41,6 +46,16 @@ type ToldEvent = {
 /** @param input The event as JSON. */
 export function noticeOf(input: string): Notice {
   const event = JSON.parse(input) as ToldEvent;
+  const { type, index, node, allAddrs, incident } = event;
+  const failed = incident?.clusters.flatMap(({ examples }) => examples.map(({ addr }) => addr)) ?? [];
+  return {
+    ...contentOf(event),
+    event: { type, index, node: node?.addr ?? null },
+    addrs: new Set([...allAddrs, ...failed]),
+  };
+}
+
+function contentOf(event: ToldEvent): Omit<Notice, "event" | "addrs"> {
   const { atMs, incident, failover } = event;
   // What receivers know an incident by stays as it is until it is over.
   const cluster = incident?.began ?? event.cluster;

@@ -1,5 +1,6 @@
 import * as z from "zod";
-import { absolutePath } from "../checks/parts.js";
+import { requestHeaders } from "../checks/http-parts.js";
+import { absolutePath, tlsOption } from "../checks/parts.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { NotifyAction, SharedReceiver } from "../model.js";
 import { checkMailTls, mailKeys } from "./mail.js";
@@ -24,6 +25,15 @@ const url = {
   url: httpUrl.optional().describe("URL to post to. Treated as a secret"),
   url_file: absolutePath.optional().describe("File that contains the URL. Must exist on every coordinator"),
 };
+const requestOptions = {
+  headers: requestHeaders
+    .optional()
+    .describe("Additional headers, such as Authorization. Treated as secrets"),
+  headers_file: absolutePath
+    .optional()
+    .describe("File with more headers, one Name: value per line. Must exist on every coordinator"),
+  tls: tlsOption.optional().describe("CA to trust, and client certificate"),
+};
 
 const slack = z.strictObject({
   ...common,
@@ -35,7 +45,12 @@ const teams = z.strictObject({
   via: z.literal("teams").describe("Microsoft Teams workflow webhook"),
   ...url,
 });
-const plain = z.strictObject({ ...common, via: z.literal("url").describe("JSON POST to any URL"), ...url });
+const plain = z.strictObject({
+  ...common,
+  via: z.literal("url").describe("JSON POST to any URL"),
+  ...url,
+  ...requestOptions,
+});
 const pagerduty = z.strictObject({
   ...common,
   via: z.literal("pagerduty").describe("PagerDuty Events API v2"),
@@ -49,13 +64,14 @@ const alertmanager = z.strictObject({
   ...common,
   via: z.literal("alertmanager").describe("Prometheus Alertmanager, API v2"),
   ...url,
+  ...requestOptions,
   labels: z
     .record(
       z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/, "is not a valid label name: use letters, digits and _"),
       scalarText,
     )
     .prefault({})
-    .describe("Labels in addition to alertname, cluster and incident"),
+    .describe("Labels to add to every alert"),
 });
 const mail = z.strictObject({
   ...common,

@@ -65,7 +65,7 @@ export function clustersYaml(level: number, algorithm: string): string {
       - { type: grpc }
       - { type: websocket, flow: [{ send: ping }, { expect: { contains: pong } }] }
       - { type: exec, command: probe }
-${since(14, `    pool: { start: server${since(17, ", start_timeout: 2m")} }\n${LEVEL_14_CLUSTER}`)}${since(17, LEVEL_17_MAIL)}balancers:
+${since(14, `    pool: { start: server${since(17, ", start_timeout: 2m")} }\n${LEVEL_14_CLUSTER}`)}${since(17, LEVEL_17_MAIL)}${since(17, LEVEL_17_HEADERS)}balancers:
   remote: { type: haproxy, clusters: [cache, other], deliver: agents, may_be_empty: true }
 ${since(14, LEVEL_14_BALANCERS)}`;
 }
@@ -88,6 +88,13 @@ const LEVEL_14_CLUSTER = `    agents: "pool-*"
 const LEVEL_17_MAIL = `      - name: relay
         on: [state]
         do: { type: notify, via: mail, from: root, to: root, helo: duck.invalid, tls: { server_name: box }, allow_insecure_auth: false }
+`;
+
+const LEVEL_17_HEADERS = `      - name: authenticated
+        on: [state]
+        do:
+          - { type: notify, via: url, url_file: /absent, headers: { X-Key: example }, headers_file: /absent, tls: { server_name: box } }
+          - { type: notify, via: alertmanager, url_file: /absent, headers: { X-Key: example }, headers_file: /absent, tls: true }
 `;
 
 const LEVEL_14_BALANCERS = `  front: { type: nginx, clusters: [other], agents: { rack: r9 }, canary: 1m, may_be_empty: true }

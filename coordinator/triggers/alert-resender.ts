@@ -1,0 +1,125 @@
+import type { Clock } from "../../common/clock.js";
+import { messageOf } from "../../common/errors.js";
+import type { Logger } from "../../common/logger.js";
+import type { Replica } from "../log/replica/replica.js";
+import { stableJson } from "../state/state.js";
+import { dueAlerts } from "./due-alerts.js";
+import type { DueAlert } from "./due-alerts.js";
+
+/** A tenth of the time for which an alert is valid, so that it survives failed requests and an election. Milliseconds. */
+const RESEND_EVERY_MS = 30_000;
+
+export type AlertResenderOptions = {
+  readonly replica: Pick<Replica, "state" | "readBarrier">;
+  readonly isLeader: () => boolean;
+  readonly clock: Clock;
+  readonly logger: Logger;
+};
+
+export type ResendFailure = {
+  readonly cluster: string;
+  readonly trigger: string;
+  readonly error: string;
+  /** Unix milliseconds. */
+  readonly sinceMs: number;
+};
+
+type Batch = readonly [DueAlert, ...DueAlert[]];
+
+/**
+ * Repeats alerts while this coordinator is the leader, because Alertmanager keeps them only in memory. A trigger run
+ * sends each change; the repeats write nothing to the log.
+ */
+export class AlertResender {
+  readonly #options: AlertResenderOptions;
+  readonly #closing = new AbortController();
+  /** The key of both is the receiver's configuration. */
+  readonly #sending = new Map<string, Promise<void>>();
+  readonly #failures = new Map<string, ResendFailure>();
+  #cancelTimer: (() => void) | null = null;
+
+  constructor(options: AlertResenderOptions) {
+    this.#options = options;
+    void this.resend();
+  }
+
+  /** The receivers whose last resend failed. */
+  failures(): readonly ResendFailure[] {
+    return [...this.#failures.values()];
+  }
+
+  /** Resends now and restarts the interval. Call it when leadership changes. Never rejects. */
+  async resend(): Promise<void> {
+    const { replica, clock, logger } = this.#options;
+    if (this.#closing.signal.aborted) return;
+    this.#cancelTimer?.();
+    this.#cancelTimer = clock.after(RESEND_EVERY_MS, () => void this.resend());
+    try {
+      // A new or deposed leader with old state would fire alerts that are resolved.
+      if (this.#batches().size > 0) await replica.readBarrier();
+    } catch (thrown) {
+      logger.warn("trigger.resend_skipped", { error: messageOf(thrown) });
+      return;
+    }
+    const batches = this.#batches();
+    for (const key of this.#failures.keys()) if (!batches.has(key)) this.#failures.delete(key);
+    // A receiver that hangs delays no other receiver.
+    for (const [key, batch] of batches) {
+      if (this.#sending.has(key)) continue;
+      this.#sending.set(
+        key,
+        this.#send(key, batch).finally(() => this.#sending.delete(key)),
+      );
+    }
+    await Promise.all(this.#sending.values());
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort();
+    this.#cancelTimer?.();
+    await Promise.all(this.#sending.values());
+  }
+
+  /** Clusters that share a receiver share its requests. */
+  #batches(): ReadonlyMap<string, Batch> {
+    const { replica, clock, isLeader } = this.#options;
+    const batches = new Map<string, [DueAlert, ...DueAlert[]]>();
+    if (!isLeader() || this.#closing.signal.aborted) return batches;
+    for (const due of dueAlerts(replica.state, clock.wallMs())) {
+      const key = stableJson(due.action);
+      const batch = batches.get(key);
+      if (batch === undefined) batches.set(key, [due]);
+      else batch.push(due);
+    }
+    return batches;
+  }
+
+  async #send(key: string, batch: Batch): Promise<void> {
+    const { replica, clock, logger } = this.#options;
+    const open = [...replica.state.incidents.values()].filter(({ closedAtMs }) => closedAtMs === null);
+    const error = await this.#post(batch);
+    if (this.#closing.signal.aborted) return;
+    const { cluster, trigger } = batch[0];
+    const before = this.#failures.get(key);
+    if (error !== "") {
+      if (error !== before?.error) logger.warn("trigger.resend_failed", { cluster, trigger, error });
+      this.#failures.set(key, { cluster, trigger, error, sinceMs: before?.sinceMs ?? clock.wallMs() });
+    } else if (this.#failures.delete(key)) logger.info("trigger.resend_recovered", { cluster, trigger });
+    // Our firing alert may have arrived after the resolution that a run sent in the meantime.
+    const isOutdated = open.some(({ id }) => replica.state.incidents.get(id)?.closedAtMs !== null);
+    const current = isOutdated ? this.#batches().get(key) : undefined;
+    if (current !== undefined) await this.#send(key, current);
+  }
+
+  /** Resolves to the error, or to an empty string. */
+  async #post(batch: Batch): Promise<string> {
+    try {
+      const { postAlerts } = await import("../../triggers/actions/alertmanager.js");
+      const alerts = batch.map(({ alert }) => alert);
+      const context = { clock: this.#options.clock, signal: this.#closing.signal };
+      return (await postAlerts(batch[0].action, alerts, context)).error;
+    } catch (thrown) {
+      return messageOf(thrown);
+    }
+  }
+}

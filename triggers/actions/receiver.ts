@@ -1,0 +1,69 @@
+import { requestHeaders } from "../../common/config/checks/http-parts.js";
+import type { NotifyAction } from "../../common/config/model.js";
+import { ClusterduckError } from "../../common/errors.js";
+import { readSecretFile } from "../../common/secret-file.js";
+import { VERSION } from "../../common/version.js";
+import { refusalIn } from "../notices/refusals.js";
+import type { Message } from "./send.js";
+
+export type HttpReceiver = Exclude<NotifyAction, { readonly via: "mail" }>;
+
+/**
+ * The receiver's password, routing key or URL. Empty: it needs none.
+ * @throws ClusterduckError that names the file.
+ */
+export async function secretOf(action: NotifyAction): Promise<string> {
+  const read = async (text: string | undefined, file: string | undefined, key: string): Promise<string> =>
+    text ?? (file === undefined ? "" : (await readSecretFile(file, key)).trim());
+  if (action.via === "mail") return read(action.password, action.password_file, "password_file");
+  if (action.via === "pagerduty")
+    return read(action.routing_key, action.routing_key_file, "routing_key_file");
+  const url = await read(action.url, action.url_file, "url_file");
+  if (URL.canParse(url) && /^https?:$/.test(new URL(url).protocol)) return url;
+  throw new ClusterduckError(
+    "CONFIG_INVALID",
+    `Cannot use url_file "${action.url_file}": it does not contain a URL such as https://HOST/PATH`,
+  );
+}
+
+/**
+ * What all requests to a receiver have in common.
+ * @throws ClusterduckError for a `headers_file` that cannot be used.
+ */
+export async function requestTo(action: HttpReceiver, secret: string): Promise<Omit<Message, "body">> {
+  const { via, timeoutMs } = action;
+  const { headers = {}, headers_file: file, tls } = via === "url" || via === "alertmanager" ? action : {};
+  const configured = Object.entries({ ...headers, ...(file === undefined ? {} : await readHeaders(file)) });
+  return {
+    url: via === "pagerduty" ? action.url : secret,
+    headers: {
+      "content-type": "application/json",
+      "user-agent": `clusterduck/${VERSION}`,
+      ...Object.fromEntries(configured.map(([name, value]) => [name.toLowerCase(), value])),
+    },
+    secrets: [secret],
+    tls,
+    timeoutMs,
+    refusalIn: (body) => refusalIn(via, body),
+  };
+}
+
+/** One `Name: value` per line, as for `curl -H @FILE`. Errors give only the line number, because any text may be a secret. */
+async function readHeaders(file: string): Promise<Record<string, string>> {
+  const lines = (await readSecretFile(file, "headers_file")).split("\n").map((line) => line.trim());
+  const headers = lines.flatMap((line, at) => {
+    if (line === "") return [];
+    const colon = line.indexOf(":");
+    const [name, value] = [line.slice(0, Math.max(0, colon)), line.slice(colon + 1).trim()];
+    const problem =
+      colon < 1
+        ? 'is not "Name: value"'
+        : requestHeaders.safeParse({ [name]: value }).error?.issues[0]?.message;
+    if (problem === undefined) return [[name, value] as const];
+    throw new ClusterduckError(
+      "CONFIG_INVALID",
+      `Cannot use headers_file "${file}": line ${at + 1} ${problem}`,
+    );
+  });
+  return Object.fromEntries(headers);
+}

@@ -1,0 +1,99 @@
+/** Notices as alerts of Alertmanager's API v2. Pure. */
+import { callerWords, toldWords } from "../../common/incident-words.js";
+import type { IncidentNews } from "../../common/model/incident.js";
+import type { Notice } from "./notice.js";
+
+/** How long Alertmanager keeps an alert firing after it was last sent. Milliseconds. */
+export const ALERT_VALID_MS = 300_000;
+
+/** A larger difference from the Date header is a clock offset, not rounding or latency. Milliseconds. */
+const CLOCK_TOLERANCE_MS = 2_000;
+
+type Labels = Readonly<Record<string, string>>;
+
+/** Times are Unix milliseconds of our clock. */
+export type Alert = {
+  /** The alert's identity. It names no receiver, so that the members of an Alertmanager cluster can deduplicate it. */
+  readonly labels: Labels;
+  readonly annotations: Labels;
+  readonly sinceMs: number;
+  readonly end: { readonly expiresInMs: number } | { readonly resolvedAtMs: number };
+};
+
+/** @param configured The receiver's `labels`. */
+export function alertOf(notice: Notice, configured: Labels, nowMs: number): Alert {
+  const { title, text, cluster, incident, failover, event, isTest } = notice;
+  if (incident !== null) return incidentAlert(incident, { cluster, atMs: notice.atMs }, configured);
+  // A test carries the time of the last log entry, which may be days old.
+  const sinceMs = isTest ? nowMs : notice.atMs;
+  const identity = isTest
+    ? { event: "test" }
+    : failover === undefined
+      ? {
+          event: event.type,
+          event_index: String(event.index),
+          ...(event.node === null ? {} : { node: event.node }),
+        }
+      : { failover: failover.id };
+  return {
+    // Alertmanager does not notify again for changed annotations, so a later report must differ in a label.
+    labels: labelsOf(configured, { cluster }, { ...identity, reported: iso(sinceMs) }),
+    annotations: { summary: title, description: text },
+    sinceMs,
+    end: { expiresInMs: ALERT_VALID_MS },
+  };
+}
+
+/** The labels stay the same from the first message about an incident to the last. */
+export function incidentAlert(
+  incident: IncidentNews,
+  { cluster, atMs }: Pick<Notice, "cluster" | "atMs">,
+  configured: Labels,
+): Alert {
+  const { id, phase, sinceMs, acknowledged, firstReportedMs } = incident;
+  // Annotations replace the previous ones, so they describe the whole incident and not its latest change.
+  const { title, text } = toldWords({ ...incident, phase: phase === "over" ? phase : "opened" }, atMs);
+  return {
+    labels: labelsOf(
+      configured,
+      { cluster, incident: id },
+      firstReportedMs === undefined ? {} : { reported: iso(firstReportedMs) },
+    ),
+    annotations: {
+      summary: title,
+      description: text,
+      ...(acknowledged === null ? {} : { acknowledged_by: callerWords(acknowledged.by) }),
+    },
+    sinceMs,
+    end: phase === "over" ? { resolvedAtMs: atMs } : { expiresInMs: ALERT_VALID_MS },
+  };
+}
+
+/**
+ * An alert with its times on Alertmanager's clock. Alertmanager treats an `endsAt` in its future as firing and then
+ * keeps the later of two ends, so a resolution that is one millisecond early would be ignored.
+ * @param theirsMs From the Date header: rounded down, so never ahead of Alertmanager.
+ */
+export function postableAlert(
+  { labels, annotations, sinceMs, end }: Alert,
+  { oursMs, theirsMs }: { readonly oursMs: number; readonly theirsMs: number },
+): object {
+  const offsetMs = Math.abs(theirsMs - oursMs) > CLOCK_TOLERANCE_MS ? theirsMs - oursMs : 0;
+  const endMs =
+    "resolvedAtMs" in end ? Math.min(end.resolvedAtMs + offsetMs, theirsMs) : theirsMs + end.expiresInMs;
+  // Alertmanager rejects an alert that ends before it starts.
+  const startMs = Math.min(sinceMs + offsetMs, theirsMs, endMs);
+  return { labels, annotations, startsAt: iso(startMs), endsAt: iso(endMs) };
+}
+
+/** `fixed` replaces configured labels. `identity` yields its name to them, because routes may depend on their values. */
+function labelsOf(configured: Labels, fixed: Labels, identity: Labels): Labels {
+  const renamed = Object.entries(identity).map(
+    ([name, value]) => [Object.hasOwn(configured, name) ? `clusterduck_${name}` : name, value] as const,
+  );
+  return { ...configured, alertname: "ClusterduckIncident", ...fixed, ...Object.fromEntries(renamed) };
+}
+
+function iso(atMs: number): string {
+  return new Date(atMs).toISOString();
+}
