@@ -34,6 +34,7 @@ export async function applyWish(session: Session, wish: Wish, options: Choices):
     },
     session.call,
   );
+  if (!mustAsk) printWarnings(session, answer);
   if (answer.isRepeated && isForPeople(session)) {
     // The first answer was lost with its leader, and what changed with it.
     session.io.err(`Applied as revision ${answer.revision}\n`);
@@ -63,6 +64,7 @@ async function confirm(
     ...(ifRevision === undefined ? {} : { ifRevision: BigInt(ifRevision) }),
   };
   const plan = await control.applyConfig(request, call);
+  printWarnings(session, plan);
   const isHarmless = plan.losses.length === 0;
   if (plan.changes.length === 0 || (isHarmless && (io.ask === null || !isAlwaysAsked))) return ifRevision;
   const stake = isHarmless ? "" : `This removes ${plan.losses.join(", ")}. `;
@@ -84,6 +86,10 @@ async function confirm(
 
 export function isForPeople({ format }: Session): boolean {
   return format === "table" || format === "wide";
+}
+
+export function printWarnings({ io }: Session, plan: ApplyConfigResponse): void {
+  for (const warning of plan.warnings) io.err(`warning: ${warning}\n`);
 }
 
 export function printPlan(session: Session, plan: ApplyConfigResponse): void {

@@ -59,3 +59,33 @@ test("parseAttributes() refuses the one name that would vanish on the way", () =
   assert.throws(() => parseAttributes(["__proto__=5"]), /"__proto__=5": this name is reserved/);
   assert.deepEqual(parseAttributes(["constructor=5"]), { constructor: 5 });
 });
+
+test("parseAttributes() keeps the spelling of text, and reads known attributes as a file does", () => {
+  const words = [
+    "version=1.10",
+    "cookie=True",
+    "zero=-0",
+    "owner=null",
+    "weight=010",
+    "backup=yes",
+    "check=True",
+  ];
+
+  assert.deepEqual(parseAttributes(words), {
+    version: "1.10",
+    cookie: "True",
+    zero: "-0",
+    owner: "null",
+    weight: 10,
+    backup: true,
+    check: true,
+  });
+});
+
+test("parseAttributes() warns about a misspelt attribute", () => {
+  const warnings: string[] = [];
+
+  parseAttributes(["wieght=5", "rack=a"], { err: (text) => void warnings.push(text) });
+
+  assert.deepEqual(warnings, ['warning: "wieght" is read as a custom attribute: did you mean "weight"?\n']);
+});

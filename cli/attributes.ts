@@ -1,16 +1,20 @@
-import { isTextAttribute } from "../common/config/node-attributes.js";
+import { interpretAttributes } from "../common/config/node-attributes.js";
 import { ClusterduckError } from "../common/errors.js";
+import { SILENT_IO } from "./io.js";
+import type { CliIo } from "./io.js";
 
 export type AttributeValue = string | number | boolean;
 
 /**
- * Reads `weight=10 backup=true comment="the new one"`: numbers and true/false as such, the rest as text,
- * and so everything of an attribute that only text can be.
+ * Reads `weight=10 backup=true comment="the new one"`. The values get the types that they would have in a file.
  * @throws ClusterduckError INVALID_ARGUMENT for what has no `=`, names an attribute twice or as no object can,
  * or is not one line.
  */
-export function parseAttributes(words: readonly string[]): Record<string, AttributeValue> {
-  const attributes: Record<string, AttributeValue> = {};
+export function parseAttributes(
+  words: readonly string[],
+  io: Pick<CliIo, "err"> = SILENT_IO,
+): Record<string, AttributeValue> {
+  const attributes: Record<string, string> = {};
   for (const word of words) {
     const at = word.indexOf("=");
     const name = word.slice(0, at);
@@ -36,13 +40,7 @@ export function parseAttributes(words: readonly string[]): Record<string, Attrib
     if (Object.hasOwn(attributes, name)) {
       throw new ClusterduckError("INVALID_ARGUMENT", `Attribute "${name}" is given twice`);
     }
-    const text = word.slice(at + 1);
-    attributes[name] = isTextAttribute(name) ? text : parseValue(text);
+    attributes[name] = word.slice(at + 1);
   }
-  return attributes;
-}
-
-function parseValue(text: string): AttributeValue {
-  if (text === "true" || text === "false") return text === "true";
-  return /^-?(0|[1-9]\d{0,14})(\.\d+)?$/.test(text) ? Number(text) : text;
+  return interpretAttributes(attributes, (message) => io.err(`warning: ${message}\n`));
 }

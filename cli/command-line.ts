@@ -7,7 +7,7 @@ import { loadCommand, outlineCommands, tellHelp } from "./commands/commands.js";
 import { examplesText } from "./commands/examples.js";
 import { EXIT, exitCodeOf } from "../common/exit-code.js";
 import type { CliIo } from "./io.js";
-import { DEFAULT_SERVER, durationOption } from "./options.js";
+import { DEFAULT_SERVER, durationOption, optionWarnings } from "./options.js";
 import { cleanIo } from "./output/clean.js";
 import { FORMATS } from "./output/format.js";
 import type { Format } from "./output/format.js";
@@ -138,6 +138,7 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
   program.hook("preSubcommand", (_program, command) => load(command));
   program.hook("preAction", async (_program, command) => {
     refuseEmptyWords(command);
+    for (const warning of optionWarnings(command)) io.err(`warning: ${warning}\n`);
     if (program.opts<{ output: Format }>().output !== "yaml") return;
     const { prepareYaml } = await import("./output/print.js");
     await prepareYaml();

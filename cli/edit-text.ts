@@ -1,8 +1,9 @@
 import { spawn } from "node:child_process";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
+import { readConfigText } from "../common/config/read-file.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import type { CliIo } from "./io.js";
 
@@ -26,9 +27,9 @@ export async function editText(
   const file = join(folder, "clusterduck.yaml");
   await writeFile(file, before, { mode: 0o600 });
   await runEditor(editor, file);
-  const after = await readFile(file, "utf8");
   try {
-    if (after === before) io.err("Nothing was changed\n");
+    const after = readConfigText(file);
+    if (after === before.replace(/^\ufeff/, "")) io.err("Nothing was changed\n");
     else await save(after);
   } catch (thrown) {
     io.err(`Your edits are saved in ${file}\n`);

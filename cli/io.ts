@@ -14,8 +14,8 @@ export type CliIo = {
   readonly width: number;
   /** Asks one question; null where nobody can answer. */
   readonly ask: ((question: string) => Promise<string>) | null;
-  /** Everything on standard input. */
-  readonly readInput: () => Promise<string>;
+  /** Everything on standard input. Rejects if that is more than a configuration may have. */
+  readonly readInput: () => Promise<string | Buffer>;
   /** Aborts at Ctrl-C. */
   readonly signal: AbortSignal;
   readonly nowMs: () => number;

@@ -1,20 +1,35 @@
 import { InvalidArgumentError, Option } from "commander";
+import type { Command } from "commander";
 
-import { parseDuration } from "../common/duration.js";
+import { bareNumberAdvice, parseDuration } from "../common/duration.js";
 import { messageOf } from "../common/errors.js";
 
 /** The embedded form and a coordinator beside us listen here. */
 export const DEFAULT_SERVER = "127.0.0.1:7400";
 
+const warnings = new WeakMap<Option, string>();
+
 /** An option that takes a duration and gives milliseconds. */
 export function durationOption(flags: string, description: string): Option {
-  return new Option(flags, description).argParser((text: string) => {
+  const option = new Option(flags, description);
+  return option.argParser((text: string) => {
+    const advice = bareNumberAdvice(text, 1_000);
+    if (advice !== null) warnings.set(option, `${option.long} ${text}: ${advice}`);
     try {
       return parseDuration(text);
     } catch (thrown) {
       throw new InvalidArgumentError(messageOf(thrown));
     }
   });
+}
+
+/** Warnings about the values given to the options of a command and its parents. */
+export function optionWarnings(command: Command | null): readonly string[] {
+  if (command === null) return [];
+  return [
+    ...optionWarnings(command.parent),
+    ...command.options.flatMap((option) => warnings.get(option) ?? []),
+  ];
 }
 
 /** An option that takes a whole number from `min` on. */

@@ -1,5 +1,4 @@
 import { createInterface } from "node:readline/promises";
-import { text } from "node:stream/consumers";
 
 import { runCli } from "./command-line.js";
 import type { CliIo } from "./io.js";
@@ -19,7 +18,7 @@ const io: CliIo = {
   hasColours: process.stdout.isTTY && process.stdout.hasColors() && !process.env["NO_COLOR"],
   width: process.stdout.columns,
   ask: process.stdin.isTTY && process.stderr.isTTY ? ask : null,
-  readInput: () => text(process.stdin),
+  readInput,
   signal: interrupt.signal,
   nowMs: () => Date.now(),
 };
@@ -33,4 +32,16 @@ async function ask(question: string): Promise<string> {
   } finally {
     lines.close();
   }
+}
+
+async function readInput(): Promise<Buffer> {
+  const { assertConfigSize } = await import("../common/config/read-file.js");
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    assertConfigSize("standard input", bytes);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
 }

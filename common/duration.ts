@@ -60,6 +60,18 @@ export function formatDuration(durationMs: number): string {
   return parts.join("");
 }
 
+/**
+ * A warning for a duration without a unit that was probably meant as seconds; otherwise null.
+ * @param plausibleFromMs Values from here on are accepted as milliseconds, except whole minutes such as 300 or 3600.
+ */
+export function bareNumberAdvice(text: string, plausibleFromMs = 100): string | null {
+  if (!/^\d{1,15}(\.\d{1,9})?$/.test(text.trim())) return null;
+  const value = Number(text);
+  const isWholeMinutes = value % 60 === 0 && value % 500 !== 0;
+  if (value === 0 || (value >= plausibleFromMs && !isWholeMinutes)) return null;
+  return `a number without a unit is milliseconds: did you mean ${value}s? If not, write ${value}ms`;
+}
+
 function readText(text: string): number | null {
   // A leading minus is let through so that the message can say "negative" rather than "not a duration".
   const isNegative = text.startsWith("-");

@@ -5,6 +5,8 @@ import { messageOf } from "./errors.js";
 export const SEARCHED_CHARACTERS = 64 * 1024;
 /** Instructions of a compiled pattern; its length for plain text. Time grows with this times the text's length. */
 const MAX_PROGRAM_SIZE = 250;
+/** Checked before compiling, which takes seconds for a megabyte. Characters. */
+const MAX_SOURCE_LENGTH = 16 * 1024;
 
 /**
  * A regular expression for text that others write. JavaScript's own tries every way to match: with `.*(ready|ok).*`
@@ -17,6 +19,8 @@ export class Pattern {
   /** @throws Error that says what would work. */
   constructor(source: string) {
     this.source = source;
+    if (source.length > MAX_SOURCE_LENGTH)
+      throw new Error(`is longer than ${MAX_SOURCE_LENGTH} characters: use a shorter pattern`);
     this.#compiled = compile(source);
     if (this.#compiled.programSize() > MAX_PROGRAM_SIZE) {
       throw new Error(

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
-import { parseDocument } from "yaml";
 import { parseConfigText } from "../../common/config/load.js";
+import { editableYaml } from "../../common/config/yaml-document.js";
 import type { TlsConfig } from "../../common/config/model.js";
 import type { NodeRef } from "../../common/model/node.js";
 
@@ -18,8 +18,8 @@ export type JoinedAgent = {
  * @throws ClusterduckError CONFIG_INVALID
  */
 export function nameTier(text: string, fileName: string, joined: JoinedAgent): string {
-  const document = parseDocument(text);
   const before = text.trim() === "" ? [] : parseConfigText(text, fileName).agent.nodes;
+  const document = editableYaml(text);
   const { id, coordinators, tls } = joined;
   document.setIn(["agent", "id"], id);
   document.setIn(["agent", "coordinators"], document.createNode(coordinators, { flow: true }));

@@ -1,6 +1,6 @@
 import { createTwoFilesPatch } from "diff";
 
-import { readText } from "../read-text.js";
+import { readConfigArgument } from "../read-text.js";
 import type { Session } from "../session.js";
 
 /** What proxies would be told otherwise with another configuration of the tier, as a unified diff. */
@@ -9,7 +9,7 @@ export async function showDifference(
   name: string,
   file: string,
 ): Promise<void> {
-  const yaml = await readText(file, io);
+  const yaml = await readConfigArgument(file, io);
   // Tells whether there is such a balancer.
   await control.listBalancers({ name }, call);
   const plan = await control.applyConfig({ yaml, isDryRun: true, withRendered: true }, call);

@@ -1,9 +1,12 @@
+import { resolve } from "node:path";
+
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { Option } from "commander";
 import type { Command } from "commander";
 
 import { configJsonSchema } from "../../common/config/json-schema.js";
-import { readFileConfig } from "../../common/config/load.js";
+import { parseConfigText } from "../../common/config/load.js";
+import { formatWarnings } from "../../common/config/problem.js";
 import { attributeNotes } from "../../common/config/attribute-notes.js";
 import { refuseConflicts, sharedAddressNotes } from "../../common/config/balancer-conflicts.js";
 import { ClusterduckError } from "../../common/errors.js";
@@ -13,10 +16,10 @@ import {
   ConfigRevisionSchema,
   GetConfigResponseSchema,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { applyWish, isForPeople, printPlan } from "../apply-config.js";
+import { applyWish, isForPeople, printPlan, printWarnings } from "../apply-config.js";
 import { editText } from "../edit-text.js";
 import { formatChange } from "../format-change.js";
-import { readText } from "../read-text.js";
+import { nameOf, readConfigArgument } from "../read-text.js";
 import { EXIT } from "../../common/exit-code.js";
 import type { CliIo } from "../io.js";
 import { dateOf } from "../join-tokens.js";
@@ -35,12 +38,17 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
 
   config
     .command("validate")
-    .argument("[file]", "the configuration file", DEFAULT_FILE)
+    .argument("[file]", "the configuration file, or - for standard input", DEFAULT_FILE)
     .description("validate a configuration file and report all problems; needs no coordinator")
-    .action((file: string, _options, command: Command) => {
-      const { replicated } = readFileConfig(file, io.env);
+    .action(async (file: string, _options, command: Command) => {
+      const parsed = parseConfigText(await readConfigArgument(file, io), resolve(file), io.env);
+      const { replicated } = parsed;
       refuseConflicts(replicated);
-      const notes = [...attributeNotes(replicated), ...sharedAddressNotes(replicated)];
+      const notes = [
+        ...formatWarnings(parsed, nameOf(file)),
+        ...attributeNotes(replicated),
+        ...sharedAddressNotes(replicated),
+      ];
       for (const note of notes) io.err(`warning: ${note}\n`);
       const { output } = command.optsWithGlobals<GlobalOptions>();
       if (output === "json" || output === "yaml")
@@ -120,7 +128,7 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
     .description("replace the whole configuration atomically")
     .action((file: string, options: ApplyOptions, command: Command) =>
       inSession(context, command, async (session) => {
-        const yaml = await readText(file, io);
+        const yaml = await readConfigArgument(file, io);
         const { reason = "" } = options;
         await applyWish(session, { yaml, fileName: nameOf(file), reason }, choicesOf(options));
       }),
@@ -181,15 +189,11 @@ export async function editConfig(session: Session, reason = ""): Promise<void> {
   });
 }
 
-/** As the reader's editor or terminal finds it. */
-function nameOf(file: string): string {
-  return file === "-" ? "standard input" : file;
-}
-
 async function planFile(session: Session, file: string): Promise<boolean> {
-  const yaml = await readText(file, session.io);
+  const yaml = await readConfigArgument(file, session.io);
   const request = { yaml, fileName: nameOf(file), isDryRun: true };
   const plan = await session.control.applyConfig(request, session.call);
+  printWarnings(session, plan);
   printPlan(session, plan);
   return plan.changes.length > 0;
 }

@@ -68,7 +68,7 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
           const answer = await session.control.addNode(
             {
               node: { cluster, addr: written.addr },
-              attributes: parseAttributes(words),
+              attributes: parseAttributes(words, session.io),
               isIdempotent: options.ifAbsent === true,
             },
             session.call,

@@ -23,7 +23,7 @@ export function defineInsertNode(insertNode: Command, context: CommandContext): 
         const answer = await session.control.addNode(
           {
             node: { cluster, addr: splitNode(cluster, addr).addr },
-            attributes: { ...attributes, ...parseAttributes(words) },
+            attributes: { ...attributes, ...parseAttributes(words, session.io) },
           },
           session.call,
         );

@@ -1,8 +1,9 @@
 /** Edits the configuration's text. Comments and everything unrelated stay as they are. */
-import { isMap, parseDocument } from "yaml";
+import { isMap } from "yaml";
 
 import type { TlsOption } from "../../common/config/checks/parts.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
+import { editableYaml, parseYaml, toData } from "../../common/config/yaml-document.js";
 import { formatDuration } from "../../common/duration.js";
 import type { Logins } from "./logins.js";
 
@@ -22,7 +23,7 @@ const DOWN_AFTER = { minMs: 100, maxMs: 86_400_000 };
 
 /** Adds the clusters with `failover: off`. An existing cluster keeps its other settings, its own timeouts included. */
 export function withClusters(text: string, found: readonly Found[]): string {
-  const document = parseDocument(text);
+  const document = editableYaml(text);
   if (!isMap(document.getIn(["clusters"]))) document.setIn(["clusters"], document.createNode({}));
   for (const { name, nodes, login, tls, downAfterMs } of found) {
     if (!document.hasIn(["clusters", name])) {
@@ -56,7 +57,7 @@ export function withClusters(text: string, found: readonly Found[]): string {
 }
 
 export function withFailover(text: string, names: readonly string[], failover: "auto" | "off"): string {
-  const document = parseDocument(text);
+  const document = editableYaml(text);
   for (const name of names) document.setIn(["clusters", name, "failover"], failover);
   return document.toString();
 }
@@ -66,7 +67,7 @@ export function policyIn(text: string, name: string): Readonly<Record<string, un
   type Written = {
     readonly clusters: Record<string, { readonly failover_policy?: Record<string, unknown> }>;
   };
-  return (parseDocument(text, { merge: true }).toJS() as Written).clusters[name]?.failover_policy ?? {};
+  return (toData(parseYaml(text)) as Written).clusters[name]?.failover_policy ?? {};
 }
 
 /** Sentinel waits equally long for a busy primary and a dead one. Neither timeout may become shorter than that. */

@@ -125,15 +125,23 @@ export const CONFIG_DEFAULTS = {
   },
 } as const;
 
-/** Limits that only a mistake passes. */
+/** Listed in docs/reference/limits.md. `bench/config-limits.ts` measures what a refusal costs. */
 export const CONFIG_LIMITS = {
   fileBytes: 16 * 1024 * 1024,
+  /** Keys, values, punctuation, comments and line breaks. A node with two keys has 9 to 11. */
+  tokens: 1_000_000,
+  /** Of one list or mapping. */
+  entries: 100_000,
+  /** Characters of one key, value or comment. A template can have a million, plus indentation. */
+  valueLength: 2 * 1024 * 1024,
   /** Values that aliases may add up to, so that a few lines cannot fill the memory. */
-  aliasedValues: 100_000,
+  aliasedValues: 500_000,
+  /** Characters of all keys and values, with aliases and variables expanded. */
+  expandedLength: 32 * 1024 * 1024,
   /** Nesting that no configuration needs. */
   depth: 100,
-  /** Problems that are collected before reading stops. */
-  problems: 1_000,
+  /** Problems that are collected before validation stops. */
+  problems: 250,
 } as const;
 
 /** Where both daemons look when no `-c` is given. */

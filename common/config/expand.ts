@@ -10,8 +10,13 @@ const REFERENCE = /\$\$|\$\{([A-Za-z_][A-Za-z0-9_]*)(?:(:?-)([^{}]*))?\}|\$\{[^}
 /**
  * Replaces `${VAR}`, `${VAR:-default}` (unset or empty) and `${VAR-default}` (unset); `$$` is one dollar
  * sign. A dollar sign before anything else stays, so that `$nodes_active_addrs` reaches the shell.
+ * @param onUse Called for each variable that is set.
  */
-export function expandVariables(text: string, env: Environment): Expansion {
+export function expandVariables(
+  text: string,
+  env: Environment,
+  onUse?: (name: string, value: string) => void,
+): Expansion {
   const problems: string[] = [];
   const expanded = text.replaceAll(
     REFERENCE,
@@ -24,6 +29,7 @@ export function expandVariables(text: string, env: Environment): Expansion {
         return whole;
       }
       const value = Object.hasOwn(env, name) ? env[name] : undefined;
+      if (value !== undefined) onUse?.(name, value);
       if (value !== undefined && (value !== "" || operator !== ":-")) return value;
       if (operator !== undefined) return fallback ?? "";
       problems.push(

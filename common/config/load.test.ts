@@ -445,8 +445,8 @@ test("where a value may have several forms, the problem is that of the form that
     'agent.exec_checks.a.cmd: unknown key "cmd"',
   ]);
   assert.match(
-    problemsOf("agent: {exec_checks: {a: 3}}").join(),
-    /a: expected text, or a list, or a mapping, found 3/,
+    problemsOf("agent: {exec_checks: {a: }}").join(),
+    /a: expected text, or a list, or a mapping, found nothing/,
   );
   assert.deepEqual(problemsOf("nodes: [h:1]"), ["nodes: is a cluster setting: move it under clusters.NAME"]);
 });
@@ -563,10 +563,10 @@ test("text that is no YAML, too deep or too large for its size is refused quickl
     ["a: &a [*a]", /contains itself/],
     ["- a\n- b", /expected a mapping/],
     ["just text", /expected a mapping/],
-    ["agent: {labels: {a: .nan}}", /must be a finite number/],
-    ["agent: {labels: {a: 12345678901234567890}}", /put it in quotes/],
-    ["[".repeat(100_000), /nested too deeply/],
-    [`${"- ".repeat(3_000)}a`, /nested (too deeply|more than)/],
+    ["coordinator: {snapshot_entries: .nan}", /must be a finite number/],
+    ["coordinator: {snapshot_entries: 12345678901234567890}", /put it in quotes/],
+    ["[".repeat(100_000), /nested more than 100 levels/],
+    [`${"- ".repeat(3_000)}a`, /nested more than 100 levels/],
     [`a: ${"[".repeat(150)}${"]".repeat(150)}`, /nested more than 100 levels/],
     [bomb.join("\n"), /aliases .* expand to more than/],
   ];

@@ -1,28 +1,33 @@
-import { readFileSync, statSync } from "node:fs";
-import { hostname } from "node:os";
+import { homedir, hostname } from "node:os";
 import { dirname, isAbsolute, resolve } from "node:path";
-import { parseDocument } from "yaml";
-import { ClusterduckError, messageOf } from "../errors.js";
-import { arrange, isObject } from "./arrange.js";
+import { arrange, isExtensionKey, isObject } from "./arrange.js";
 import { crossCheck } from "./cross-checks.js";
-import { CONFIG_DEFAULTS, CONFIG_LIMITS } from "./defaults.js";
+import { CONFIG_DEFAULTS } from "./defaults.js";
 import type { Environment } from "./expand.js";
-import type { FileConfig, ReplicatedConfig } from "./model.js";
+import { interpret } from "./interpret.js";
+import { findManyIssues } from "./many-issues.js";
+import type { FileConfig, JsonObject, ReplicatedConfig } from "./model.js";
 import { normalise } from "./normalise.js";
-import { ConfigError } from "./problem.js";
+import { ConfigError, formatPath } from "./problem.js";
 import type { PathSegment } from "./problem.js";
+import { assertConfigSize, readConfigText } from "./read-file.js";
 import { fileSchema, TOP_LEVEL_KEYS } from "./schema.js";
-import { defaultStateDir } from "./state-dir.js";
 import { CLUSTER_KEYS } from "./schema/cluster.js";
+import { Shape } from "./shape.js";
+import { yamlValue } from "./spelled.js";
+import { defaultStateDir } from "./state-dir.js";
+import { TooManyProblems, YamlProblems } from "./yaml-problems.js";
+import type { ProblemDetails } from "./yaml-problems.js";
 import { YamlSource } from "./yaml-source.js";
-import type { ProblemDetails } from "./yaml-source.js";
-import { noteAllowed, reportIssues } from "./zod-problems.js";
+import { PARSE_OPTIONS, reportIssues } from "./zod-problems.js";
 
 export const emptyReplicatedConfig: ReplicatedConfig = { clusters: {}, balancers: {} };
 
 export type ConfigSource =
   | { readonly path: string; readonly env?: Environment }
   | { readonly text: string; readonly fileName: string; readonly env?: Environment };
+
+const FILE_SHAPE = new Shape([fileSchema]);
 
 /**
  * Reads and checks a configuration. Relative paths count from the file's directory.
@@ -41,49 +46,22 @@ export function readFileConfig(path: string, env: Environment = process.env): Fi
   return parseConfigText(readConfigText(path), resolve(path), env);
 }
 
-/** What a file that cannot be used still says of its own host: where a program keeps things. Never throws. */
+/** The `coordinator` and `agent` sections of an invalid file, to find a daemon's pid file and state. Never throws. */
 export function readOwnSections(path: string, env: Environment = process.env): FileConfig {
+  const fileName = resolve(path);
   try {
-    const data: unknown = parseDocument(readConfigText(path), { logLevel: "silent" }).toJS();
-    const { coordinator = {}, agent = {} } = data as Readonly<Record<string, unknown>>;
-    return parseConfigText(JSON.stringify({ coordinator, agent }), resolve(path), env);
+    const text = readConfigText(path);
+    const problems = new YamlProblems(text, fileName);
+    const source = new YamlSource(text, env, problems);
+    const { coordinator = null, agent = null } = source.data as JsonObject;
+    const others = problems.problems.filter((problem) => !/^(coordinator|agent)\b/.test(problem.path));
+    if (others.length === problems.problems.length) problems.problems.length = 0;
+    const config = check(source, { coordinator, agent }, problems, fileName, env);
+    if (config !== undefined && problems.problems.length === 0) return config;
   } catch {
-    return parseConfigText("", resolve(path), env);
+    // The defaults apply.
   }
-}
-
-/** The text of a configuration file: UTF-8, and not too large. Throws as `loadConfig` does. */
-export function readConfigText(path: string): string {
-  try {
-    const stat = statSync(path);
-    if (stat.isDirectory()) throw unreadable(path, "it is a directory", "Specify a file in that directory.");
-    if (stat.size > CONFIG_LIMITS.fileBytes) throw tooLarge(path, stat.size);
-    const bytes = readFileSync(path);
-    if (bytes.length > CONFIG_LIMITS.fileBytes) throw tooLarge(path, bytes.length);
-    return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
-  } catch (thrown) {
-    if (thrown instanceof ClusterduckError) throw thrown;
-    const code = (thrown as NodeJS.ErrnoException).code;
-    if (code === "ENOENT" || code === "ENOTDIR") {
-      throw unreadable(
-        path,
-        "no such file",
-        "Specify another file with -c FILE, or create this one. A file with only `clusters:` is valid.",
-        thrown,
-      );
-    }
-    if (code === "EACCES")
-      throw unreadable(path, "permission denied", "Run as a user that can read the file.", thrown);
-    if (code === "ERR_ENCODING_INVALID_ENCODED_DATA") {
-      throw unreadable(
-        path,
-        "it is not UTF-8 text",
-        "Convert it, for example with `iconv -t UTF-8`.",
-        thrown,
-      );
-    }
-    throw unreadable(path, messageOf(thrown), undefined, thrown);
-  }
+  return parseConfigText("", fileName, env);
 }
 
 /**
@@ -92,67 +70,70 @@ export function readConfigText(path: string): string {
  * @throws ConfigError with every problem at once
  */
 export function parseConfigText(text: string, fileName: string, env: Environment = process.env): FileConfig {
-  if (text.length > CONFIG_LIMITS.fileBytes) throw tooLarge(fileName, text.length);
-  const source = new YamlSource(text.startsWith("\ufeff") ? text.slice(1) : text, fileName, env);
-  const config = source.data === undefined ? undefined : check(source, source.data ?? {}, fileName, env);
-  if (source.problems.length === 0 && config !== undefined) return config;
-  throw new ConfigError(
-    fileName,
-    [...source.problems].sort((left, right) => left.line - right.line || left.column - right.column),
-  );
+  assertConfigSize(fileName, Buffer.byteLength(text));
+  const yaml = text.startsWith("\ufeff") ? text.slice(1) : text;
+  const found = new YamlProblems(yaml, fileName);
+  try {
+    const source = new YamlSource(yaml, env, found);
+    const data = source.data === undefined ? undefined : (yamlValue(source.data) ?? {});
+    if (data !== undefined && !isObject(data)) found.report([], NO_MAPPING);
+    const config = isObject(data) ? check(source, data, found, fileName, env) : undefined;
+    if (found.problems.length === 0 && config !== undefined)
+      return found.warnings.length === 0 ? config : { ...config, warnings: found.warnings.sort(byPosition) };
+  } catch (thrown) {
+    if (!(thrown instanceof TooManyProblems)) throw thrown;
+  }
+  throw new ConfigError(fileName, found.problems.sort(byPosition));
 }
 
 function check(
   source: YamlSource,
-  data: NonNullable<YamlSource["data"]>,
+  data: JsonObject,
+  found: YamlProblems,
   fileName: string,
   env: Environment,
 ): FileConfig | undefined {
-  if (!isObject(data)) {
-    source.report(
-      [],
-      "expected a mapping with clusters, balancers, notifications, transports, coordinator or agent",
-    );
-    return undefined;
-  }
-  // What could not even be read as a value stands as null by now; judging it again would only repeat that.
-  const unread = new Set(source.problems.map((problem) => problem.path));
-  const { data: arranged, pathInFile } = arrange(data);
+  const { data: arranged, pathInFile, clustersAtTop } = arrange(data, source.anchorKeys);
+  source.reportDeferred(clustersAtTop);
+  for (const name of clustersAtTop.filter(isExtensionKey)) found.warn([name], EXTENSION_AS_CLUSTER, true);
+  const typed = interpret(FILE_SHAPE, arranged, {
+    refuse: (path, message) => found.report(pathInFile(path), message),
+    warn: (path, message, isAboutKey) => found.warn(pathInFile(path), message, isAboutKey),
+  }) as JsonObject;
+  // These values could not be read. Validating their placeholders would only repeat the problem.
+  const unread = new Set(found.problems.map((problem) => problem.path));
   const report = (path: readonly PathSegment[], message: string, details?: ProblemDetails): void => {
-    source.report(pathInFile(path), isStrayClusterKey(path) ? STRAY_CLUSTER_KEY : message, details, unread);
+    if (unread.size > 0 && unread.has(formatPath(pathInFile(path)))) return;
+    found.report(pathInFile(path), isStrayClusterKey(path) ? STRAY_CLUSTER_KEY : message, details);
   };
-  // Zod would compile a parser for each object schema, which takes longer than one file's validation saves.
-  const parsed = fileSchema.safeParse(arranged, { error: noteAllowed, jitless: true });
-  if (!parsed.success) reportIssues(parsed.error.issues, arranged, report);
-  crossCheck(arranged, report);
-  if (!parsed.success || source.problems.length > 0) return undefined;
+  const manyIssues = findManyIssues(FILE_SHAPE, typed);
+  if (manyIssues !== null) return void reportIssues(manyIssues, typed, report);
+  const parsed = fileSchema.safeParse(typed, PARSE_OPTIONS);
+  if (!parsed.success) reportIssues(parsed.error.issues, typed, report);
+  crossCheck(typed, report);
+  if (!parsed.success || found.problems.length > 0) return undefined;
   const baseDirectory = isAbsolute(fileName) ? dirname(fileName) : null;
   const stateDirs = {
     coordinator: defaultStateDir(CONFIG_DEFAULTS.coordinator.dataDir, "coordinator", env),
     agent: defaultStateDir(CONFIG_DEFAULTS.agent.stateDir, "agent", env),
   };
-  return normalise(parsed.data, { baseDirectory, hostName: hostname(), stateDirs }, report);
+  const home = (): string => env["HOME"] || homedir();
+  return normalise(parsed.data, { baseDirectory, home, hostName: hostname(), stateDirs }, report);
 }
 
+const NO_MAPPING =
+  "expected a mapping with clusters, balancers, notifications, transports, coordinator or agent";
 const STRAY_CLUSTER_KEY = "is a cluster setting: move it under clusters.NAME";
+const EXTENSION_AS_CLUSTER =
+  "is read as a cluster, although top-level x- keys are meant for anchors: move it under clusters, or remove it";
 
 function isStrayClusterKey(path: readonly PathSegment[]): boolean {
   const [key] = path;
   return path.length === 1 && !TOP_LEVEL_KEYS.includes(String(key)) && CLUSTER_KEYS.includes(String(key));
 }
 
-function unreadable(path: string, why: string, hint?: string, cause?: unknown): ClusterduckError {
-  return new ClusterduckError("CONFIG_UNREADABLE", `Cannot read configuration "${path}": ${why}`, {
-    ...(hint === undefined ? {} : { hint }),
-    cause,
-  });
-}
+type Position = { readonly line: number; readonly column: number };
 
-function tooLarge(path: string, bytes: number): ClusterduckError {
-  const limit = CONFIG_LIMITS.fileBytes / 1024 / 1024;
-  return unreadable(
-    path,
-    `the file has ${bytes} bytes, the limit is ${limit} MiB`,
-    "Check that this is the right file.",
-  );
+function byPosition(left: Position, right: Position): number {
+  return left.line - right.line || left.column - right.column;
 }

@@ -1,11 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
 
-import { parseDocument, stringify } from "yaml";
+import type { Document } from "yaml";
 
 import { arrange, isObject } from "./arrange.js";
 import type { JsonObject, JsonValue } from "./model.js";
 import { formatPath } from "./problem.js";
 import type { PathSegment } from "./problem.js";
+import { editableYaml, toData } from "./yaml-document.js";
+import { anchorKeysOf } from "./yaml-nodes.js";
 
 /** One configuration and two that were made from it. Texts, as they were written. */
 export type ThreeTexts = {
@@ -27,11 +29,12 @@ export type Merged =
  */
 export function mergeConfigs({ base, ours, theirs }: ThreeTexts): Merged {
   const file = read(ours);
+  const sources = [read(base), file, read(theirs)];
   const conflicts: (readonly PathSegment[])[] = [];
   const merged = Object.fromEntries(
     SECTIONS.map((section) => {
       const value = merge(
-        [read(base), file, read(theirs)].map((each) => each.data[section] ?? {}) as unknown as Versions,
+        sources.map((each) => each.data[section] ?? {}) as unknown as Versions,
         [section],
         conflicts,
       );
@@ -87,18 +90,15 @@ function byAddress(nodes: Value): Value {
 type Source = ReturnType<typeof arrange>;
 
 function read(text: string): Source {
-  const data = parseDocument(text, {
-    merge: true,
-    uniqueKeys: false,
-    logLevel: "silent",
-  }).toJS() as JsonValue;
-  return arrange(isObject(data) ? data : {});
+  const document = editableYaml(text);
+  const data = toData(document);
+  return arrange(isObject(data) ? data : {}, anchorKeysOf(document));
 }
 
 /** Into the file's own text, with its comments, where that can be. */
 function write(text: string, { data, pathInFile }: Source, merged: Sections): string {
   if (isDeepStrictEqual(merged, sectionsOf(data))) return text;
-  const document = parseDocument(text, { merge: true, uniqueKeys: false, logLevel: "silent" });
+  const document = editableYaml(text);
   try {
     for (const section of SECTIONS) {
       const before = sectionsOf(data)[section];
@@ -125,14 +125,12 @@ function write(text: string, { data, pathInFile }: Source, merged: Sections): st
   const { notifications, ...sections } = merged;
   // Older versions reject this key even when it is empty.
   const shared = Object.keys(notifications).length === 0 ? undefined : notifications;
-  return stringify({ ...data, ...sections, notifications: shared });
+  const fresh: Document = editableYaml("");
+  fresh.contents = fresh.createNode({ ...data, ...sections, notifications: shared });
+  return fresh.toString();
 }
 
-function setIn(
-  document: ReturnType<typeof parseDocument>,
-  path: readonly PathSegment[],
-  value: JsonValue,
-): void {
+function setIn(document: Document, path: readonly PathSegment[], value: JsonValue): void {
   // An empty section holds null, where nothing can be put in.
   if (document.getIn(path.slice(0, 1)) === null) document.deleteIn(path.slice(0, 1));
   document.setIn(path, document.createNode(value));

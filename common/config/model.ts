@@ -376,6 +376,16 @@ export type FileConfig = {
   readonly replicated: ReplicatedConfig;
   readonly coordinator: CoordinatorConfig;
   readonly agent: AgentConfig;
+  /** Absent if there are none. */
+  readonly warnings?: readonly ConfigWarning[];
+};
+
+/** Something valid that is probably not what the author meant. The fields are those of `ConfigProblem`. */
+export type ConfigWarning = {
+  readonly line: number;
+  readonly column: number;
+  readonly path: string;
+  readonly message: string;
 };
 
 export type ListenConfig = {

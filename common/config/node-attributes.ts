@@ -1,9 +1,12 @@
 import { ClusterduckError } from "../errors.js";
 import type { NodeAttributes } from "../model/node.js";
+import { interpret } from "./interpret.js";
 import type { JsonValue } from "./model.js";
 import { nodeAttributes } from "./schema/node.js";
+import { Shape } from "./shape.js";
+import { readUnquoted, yamlValue } from "./spelled.js";
 import { UNUSABLE_KEY } from "./yaml-nodes.js";
-import { noteAllowed, reportIssues } from "./zod-problems.js";
+import { PARSE_OPTIONS, reportIssues } from "./zod-problems.js";
 
 /** Of all attributes of a node, in characters: each coordinator keeps them, and each proxy's file has a line for them. */
 const SIZE_MAX = 8_192;
@@ -37,7 +40,7 @@ export function readNodeAttributes(given: Readonly<Record<string, unknown>>): No
       `Invalid attribute "${UNUSABLE_KEY}": is a reserved name: use another name`,
     );
   }
-  const parsed = nodeAttributes.safeParse(given, { error: noteAllowed });
+  const parsed = nodeAttributes.safeParse(given, PARSE_OPTIONS);
   if (parsed.success) return definedOf(parsed.data);
   const problems: string[] = [];
   reportIssues(parsed.error.issues, given as JsonValue, (path, message) => {
@@ -46,10 +49,18 @@ export function readNodeAttributes(given: Readonly<Record<string, unknown>>): No
   throw new ClusterduckError("INVALID_ARGUMENT", problems.join("; "));
 }
 
-/** Whether an attribute is text whatever it looks like: a comment `2024` is no number. */
-export function isTextAttribute(name: string): boolean {
-  const isTaken = (value: unknown): boolean => nodeAttributes.safeParse({ [name]: value }).success;
-  return isTaken("1") && !isTaken(1);
+/** Gives the `NAME=VALUE` arguments of a command the types that they would have in a file. Does not validate them. */
+export function interpretAttributes(
+  texts: Readonly<Record<string, string>>,
+  warn: (message: string) => void,
+): NodeAttributes {
+  const written = Object.entries(texts).map(([name, text]) => {
+    const value = readUnquoted(text);
+    return [name, yamlValue(value) === null ? text : value] as const;
+  });
+  const report = (path: readonly unknown[], message: string): void => warn(`"${path.join(".")}" ${message}`);
+  const findings = { refuse: report, warn: report };
+  return interpret(new Shape([nodeAttributes]), Object.fromEntries(written), findings) as NodeAttributes;
 }
 
 function definedOf(

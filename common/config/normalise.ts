@@ -1,5 +1,6 @@
 import { isAbsolute, resolve } from "node:path";
 import { CONFIG_DEFAULTS } from "./defaults.js";
+import { expandHome } from "./home-path.js";
 import type {
   ActionConfig,
   AgentConfig,
@@ -30,6 +31,8 @@ import { filesOfPattern, isPem } from "./schema/tls.js";
 export type Surroundings = {
   /** Relative paths count from here; null for a text that came over the network, which then may hold none. */
   readonly baseDirectory: string | null;
+  /** The directory that `~` stands for. */
+  readonly home: () => string;
   /** The default id of coordinator and agent. */
   readonly hostName: string;
   /** Where they keep their state by default. */
@@ -40,7 +43,7 @@ type Report = (path: readonly PathSegment[], message: string) => void;
 
 /** From the file's words to the model: names and ids given, balancers in one place, paths absolute. */
 export function normalise(file: FileEntries, around: Surroundings, report: Report): FileConfig {
-  const paths = new Paths(around.baseDirectory, report);
+  const paths = new Paths(around, report);
   const clusters = Object.entries(file.clusters).map(
     ([name, entry]) => [name, toCluster(name, entry, file.notifications, paths)] as const,
   );
@@ -112,10 +115,13 @@ function numbered(
   reserved: readonly string[] = [],
 ): string[] {
   const taken = new Set([...reserved, ...entries.flatMap((entry) => entry.given ?? [])]);
+  const nextNumbers = new Map<string, number>();
   return entries.map(({ given, proposed }) => {
     if (given !== undefined) return given;
     let id = proposed;
-    for (let number = 2; taken.has(id); number += 1) id = `${proposed}-${number}`;
+    let number = nextNumbers.get(proposed) ?? 2;
+    while (taken.has(id)) id = `${proposed}-${number++}`;
+    nextNumbers.set(proposed, number);
     taken.add(id);
     return id;
   });
@@ -277,13 +283,13 @@ function toEtcd(etcd: StoreEntry["etcd"], paths: Paths): EtcdConfig {
 
 function toListen(
   entry: ListenConfig | false | "off" | undefined,
-  byDefault: ListenConfig,
+  byDefault: ListenConfig | null,
 ): ListenConfig | null {
   return entry === false || entry === "off" ? null : (entry ?? byDefault);
 }
 
 function toSentinel(entry: SentinelEntry | undefined, paths: Paths): SentinelConfig | null {
-  if (entry === undefined) return null;
+  if (entry === undefined || entry === "off") return null;
   return {
     listen: entry.listen,
     username: entry.username ?? null,
@@ -366,7 +372,7 @@ function toAgent(file: FileEntries, around: Surroundings, paths: Paths, report: 
     http: toListen(agent.http, CONFIG_DEFAULTS.agent.http),
     recursors: agent.recursors,
     dnsTrustedClients: agent.dns_trusted_clients,
-    agentCheck: agent.agent_check ?? null,
+    agentCheck: toListen(agent.agent_check, null),
     sentinel: toSentinel(agent.sentinel, paths),
     stateDir: paths.local(agent.state_dir ?? around.stateDirs.agent),
     logDir: paths.localOrNull(agent.log_dir),
@@ -376,16 +382,19 @@ function toAgent(file: FileEntries, around: Surroundings, paths: Paths, report: 
 
 class Paths {
   readonly #base: string | null;
+  readonly #home: () => string;
   readonly #report: Report;
 
-  constructor(base: string | null, report: Report) {
-    this.#base = base;
+  constructor({ baseDirectory, home }: Surroundings, report: Report) {
+    this.#base = baseDirectory;
+    this.#home = home;
     this.#report = report;
   }
 
   /** A path in a section that only its own host reads. */
   local(path: string): string {
-    return this.#base === null ? path : resolve(this.#base, path);
+    const expanded = expandHome(path, this.#base, this.#home);
+    return this.#base === null ? expanded : resolve(this.#base, expanded);
   }
 
   localOrNull(path: string | undefined): string | null {

@@ -128,7 +128,7 @@ clusterduck.yaml:2:19: not valid YAML: flow map in block collection must be suff
 
 test("a secret is never shown, neither as a value nor in its line", () => {
   const texts = [
-    "clusters: {a: {type: redis, health_checks: [{type: basic, password: 271828}]}}",
+    "clusters: {a: {type: redis, health_checks: [{type: basic, password: 271828, fall: 0}]}}",
     "clusters: {a: {type: redis, health_checks: [{type: basic, password: [[s3cr3t]]}]}}",
     "clusters: {a: {type: redis, health_checks: [{type: basic, pasword: s3cr3t}]}}\nx: 1",
     "clusters: {a: {type: http, health_checks: [{type: http, basic_auth: {username: u, password: {x: s3cr3t}}}]}}",

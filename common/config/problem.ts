@@ -1,6 +1,7 @@
 import { ClusterduckError } from "../errors.js";
 import { counted } from "../plural.js";
-import type { JsonValue } from "./model.js";
+import { CONFIG_LIMITS } from "./defaults.js";
+import type { FileConfig, JsonValue } from "./model.js";
 
 export type PathSegment = string | number;
 
@@ -32,9 +33,10 @@ export class ConfigError extends ClusterduckError {
   readonly problems: readonly ConfigProblem[];
 
   constructor(fileName: string, problems: readonly ConfigProblem[]) {
+    const atLeast = problems.length >= CONFIG_LIMITS.problems ? "at least " : "";
     super(
       "CONFIG_INVALID",
-      `Cannot use configuration "${printable(fileName)}": ${counted(problems.length, "problem")}\n\n${formatProblems(problems)}`,
+      `Cannot use configuration "${printable(fileName)}": ${atLeast}${counted(problems.length, "problem")}\n\n${formatProblems(problems)}`,
     );
     this.problems = problems;
   }
@@ -66,6 +68,16 @@ function formatProblem(problem: ConfigProblem): string {
   return lines.map(printable).join("\n");
 }
 
+/** One line per warning, in the format of a problem's first line. */
+export function formatWarnings({ warnings = [] }: Pick<FileConfig, "warnings">, fileName: string): string[] {
+  const shown = warnings
+    .slice(0, SHOWN_MAX)
+    .map(({ line, column, path, message }) =>
+      printable(`${fileName}:${line}:${column}: ${path}: ${message}`),
+    );
+  return warnings.length > SHOWN_MAX ? [...shown, `only the first ${SHOWN_MAX} warnings are shown`] : shown;
+}
+
 const EXCERPT_MAX = 100;
 
 function excerpt(problem: ConfigProblem, source: string): string[] {
@@ -85,7 +97,7 @@ export function formatPath(path: readonly PathSegment[]): string {
   return path
     .map((segment, position) => {
       if (typeof segment === "number") return `[${segment}]`;
-      const text = /^[A-Za-z0-9_-]+$/.test(segment) ? segment : JSON.stringify(shorten(segment));
+      const text = /^[A-Za-z0-9_-]{1,200}$/.test(segment) ? segment : JSON.stringify(shorten(segment));
       return position === 0 ? text : `.${text}`;
     })
     .join("");

@@ -1,12 +1,17 @@
 import { createHmac } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import { isMap, isScalar, isSeq, Lexer, parseDocument } from "yaml";
-import type { Scalar } from "yaml";
+import { isAlias, isMap, isScalar, isSeq } from "yaml";
+import type { Document, Scalar } from "yaml";
 
 import { ClusterduckError } from "../errors.js";
+import { isExtensionKey } from "./arrange.js";
+import { CONFIG_LIMITS } from "./defaults.js";
 import type { JsonValue } from "./model.js";
 import { isSecret } from "./problem.js";
 import type { PathSegment } from "./problem.js";
+import { forEachNode, parseYaml } from "./yaml-document.js";
+import { findExcess, tokensOf } from "./yaml-limits.js";
+import { isMerge, keyName, rangeOf } from "./yaml-nodes.js";
 
 /*
  * A configuration is shown to more people than may know its passwords. In its text each secret is replaced by a word
@@ -22,11 +27,10 @@ const IN_COMMENT =
 
 /** The text without its secrets. `key` is the tier's own; the same secret always gets the same word. */
 export function maskSecrets(text: string, key: string): string {
-  const masked = secretsOf(text).map(({ node, value }) => ({
-    start: node.range?.[0] ?? 0,
-    end: node.range?.[1] ?? 0,
-    word: maskOf(value, key),
-  }));
+  const masked = secretsIn(parseYaml(text)).map((secret) => {
+    const [start, end] = rangeOf(secret.node);
+    return { start, end, word: maskOf(secret, key) };
+  });
   return replace(text, [...masked, ...secretComments(text)]);
 }
 
@@ -35,26 +39,31 @@ export function maskSecrets(text: string, key: string): string {
  * @throws ClusterduckError CONFIG_INVALID for a word that stands for none.
  */
 export function unmaskSecrets(text: string, texts: readonly string[], key: string): string {
-  if (text.search(MASK) < 0) return text;
+  // Validation refuses a text that exceeds a limit.
+  if (text.search(MASK) < 0 || findExcess(text) !== null) return text;
   const rest = [...texts];
-  const known = new Map<string, string | number | boolean>();
-  const secretOf = (word: string): string | number | boolean | undefined => {
+  const known = new Map<string, Secret>();
+  const secretOf = (word: string): Secret | undefined => {
     // Most texts are never needed, and reading one takes a while.
     while (!known.has(word) && rest.length > 0)
-      for (const { value } of secretsOf(rest.shift() ?? "")) known.set(maskOf(value, key), value);
+      for (const secret of secretsIn(parseYaml(rest.shift() ?? ""))) known.set(maskOf(secret, key), secret);
     return known.get(word);
   };
-  const found = scalarsOf(text).flatMap(({ node }) => {
-    if (typeof node.value !== "string" || node.value.search(MASK) < 0 || node.range == null) return [];
-    const value = secretOf(node.value);
-    if (value === undefined) {
+  const found: Replacement[] = [];
+  forEachNode(parseYaml(text).contents, null, (node) => {
+    if (!isScalar(node) || typeof node.value !== "string") return;
+    const [word] = node.value.match(MASK) ?? [];
+    if (word === undefined) return;
+    const secret = secretOf(node.value);
+    if (secret === undefined) {
       throw new ClusterduckError(
         "CONFIG_INVALID",
-        `Cannot use the configuration: ${node.value} does not match a secret in any stored revision`,
+        `Cannot use the configuration: ${word} does not match a secret in any stored revision`,
         { hint: "replace it with the real secret, or start again from the output of: duckctl config show" },
       );
     }
-    return [{ start: node.range[0], end: node.range[1], word: JSON.stringify(value) }];
+    const [start, end] = rangeOf(node);
+    found.push({ start, end, word: secret.type === "string" ? JSON.stringify(secret.text) : secret.text });
   });
   return replace(text, found);
 }
@@ -81,9 +90,9 @@ export function hasSecrets(value: JsonValue): boolean {
 }
 
 /** All that environments and headers hold counts: who can say which of it is harmless? */
-const HOLDERS = ["env", "headers", "metadata"];
+export const HOLDERS = ["env", "headers", "metadata"];
 /** In an address, a body, or a command that a shell reads; `$VAR` there tells nothing. */
-const SECRET_INSIDE =
+export const SECRET_INSIDE =
   /:\/\/[^/\s:@]*:[^/\s@$]+@|authorization["']?\s*:\s*(?!(?:\w+\s+)?\$)[^\s"']|(?:passw(?:or)?d|secret|token|api[_-]?key)(?:=["']?|"\s*:\s*")[^\s"'$&]/i;
 
 /** By the last names alone: a cluster may be called "tokens". */
@@ -97,32 +106,40 @@ function isSecretPlace(path: readonly PathSegment[]): boolean {
   );
 }
 
-type Found = { readonly node: Scalar; readonly path: readonly PathSegment[] };
+/** `text` is the scalar as it is written, so that `0123` and `123` are different secrets. */
+type Secret = { readonly node: Scalar; readonly type: string; readonly text: string };
 
-function secretsOf(text: string): readonly (Found & { readonly value: string | number | boolean })[] {
-  return scalarsOf(text).flatMap(({ node, path }) => {
-    const { value } = node;
-    if (typeof value !== "string" && typeof value !== "number" && typeof value !== "boolean") return [];
-    // A key for TLS is mostly named by its file.
-    const isPath = path.at(-2) === "tls" && path.at(-1) === "key" && !String(value).includes("-----BEGIN");
-    const isAtPlace = isSecretPlace(path) && !isPath && value !== "" && !HARMLESS.test(String(value));
-    const isHidden = isAtPlace || SECRET_INSIDE.test(String(value));
-    return isHidden && node.range != null ? [{ node, path, value }] : [];
-  });
-}
-
-/** Each once, where it is written: an alias holds nothing of its own. */
-function scalarsOf(text: string): readonly Found[] {
-  const found: Found[] = [];
-  const walk = (node: unknown, path: readonly PathSegment[]): void => {
-    if (isScalar(node)) found.push({ node, path });
-    else if (isSeq(node)) node.items.forEach((item, index) => walk(item, [...path, index]));
+/** The scalars that hold a secret where they are written, or where an alias uses them. */
+export function secretsIn(document: Document): readonly Secret[] {
+  const found = new Map<Scalar, Secret>();
+  let aliasedValues = 0;
+  const walk = (node: unknown, path: readonly PathSegment[], aliasDepth: number): void => {
+    // Only a document that is being refused exceeds these limits.
+    if (aliasDepth > CONFIG_LIMITS.depth || path.length > CONFIG_LIMITS.depth) return;
+    if (aliasDepth > 0 && ++aliasedValues > CONFIG_LIMITS.aliasedValues) return;
+    if (isAlias(node)) walk(node.resolve(document), path, aliasDepth + 1);
+    else if (isSeq(node)) node.items.forEach((item, index) => walk(item, [...path, index], aliasDepth));
     else if (isMap(node)) {
-      for (const { key, value } of node.items) walk(value, [...path, isScalar(key) ? String(key.value) : ""]);
+      for (const pair of node.items)
+        walk(pair.value, isMerge(pair) ? path : [...path, keyName(pair) ?? ""], aliasDepth);
+    } else if (isScalar(node) && ["string", "number", "boolean"].includes(typeof node.value)) {
+      const text = node.source ?? String(node.value);
+      // The text alone was already checked where it is written.
+      if (isAtSecretPlace(text, path) || (aliasDepth === 0 && SECRET_INSIDE.test(text)))
+        found.set(node, { node, type: typeof node.value, text });
     }
   };
-  walk(parseDocument(text, { merge: true, uniqueKeys: false, logLevel: "silent" }).contents, []);
-  return found;
+  walk(document.contents, [], 0);
+  return [...found.values()];
+}
+
+function isAtSecretPlace(text: string, path: readonly PathSegment[]): boolean {
+  // A receiver under an anchor that nothing uses yet.
+  const isReceiver = isExtensionKey(String(path[0])) && path.at(-1) === "url" && text.startsWith("http");
+  if (!isReceiver && !isSecretPlace(path)) return false;
+  // A key for TLS is mostly named by its file.
+  const isPath = path.at(-2) === "tls" && path.at(-1) === "key" && !text.includes("-----BEGIN");
+  return !isPath && text !== "" && !HARMLESS.test(text);
 }
 
 type Replacement = { readonly start: number; readonly end: number; readonly word: string };
@@ -130,37 +147,32 @@ type Replacement = { readonly start: number; readonly end: number; readonly word
 /** What was commented out is no less secret. */
 function secretComments(text: string): readonly Replacement[] {
   const found: Replacement[] = [];
-  let at = 0;
-  let isScalarNext = false;
-  for (const token of new Lexer().lex(text)) {
-    // Marks of the lexer stand in no text: a document, an error in a flow, a scalar.
-    if (["\u0002", "\u0018", "\u001f"].includes(token)) {
-      isScalarNext = token === "\u001f";
-      continue;
-    }
-    if (token.startsWith("#") && !isScalarNext && IN_COMMENT.test(token)) {
-      found.push({ start: at, end: at + token.length, word: token.replace(IN_COMMENT, "$1(secret)") });
-    }
-    isScalarNext = false;
-    at += token.length;
+  for (const { type, offset, source } of tokensOf(text)) {
+    if (type === "comment" && IN_COMMENT.test(source))
+      found.push({
+        start: offset,
+        end: offset + source.length,
+        word: source.replace(IN_COMMENT, "$1(secret)"),
+      });
   }
   return found;
 }
 
 function replace(text: string, replacements: readonly Replacement[]): string {
-  let result = text;
-  for (const { start, end, word } of [...replacements].sort((a, b) => b.start - a.start)) {
+  let result = "";
+  let done = 0;
+  for (const { start, end, word } of [...replacements].sort((a, b) => a.start - b.start)) {
+    // A comment in the header of a block scalar is replaced with the scalar.
+    if (start < done) continue;
     // A block of lines ends with the line break before what follows.
-    const ending = result.slice(start, end).endsWith("\n") ? "\n" : "";
-    result = `${result.slice(0, start)}${word}${ending}${result.slice(end)}`;
+    result += `${text.slice(done, start)}${word}${text[end - 1] === "\n" ? "\n" : ""}`;
+    done = end;
   }
-  return result;
+  return result + text.slice(done);
 }
 
 /** Keyed: who sees the word cannot try passwords until one fits. */
-function maskOf(value: string | number | boolean, key: string): string {
-  const digest = createHmac("sha256", key)
-    .update(`masked ${typeof value} ${value}`)
-    .digest("hex");
+function maskOf({ type, text }: Secret, key: string): string {
+  const digest = createHmac("sha256", key).update(`masked ${type} ${text}`).digest("hex");
   return `masked-secret-${digest.slice(0, 16)}`;
 }

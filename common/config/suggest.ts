@@ -1,9 +1,12 @@
+/** Bounds the time for a file with many mistakes and many names. */
+const CANDIDATES_MAX = 1_000;
+
 /**
  * The candidate that a person most likely meant, or null when none is near: at most a third of the letters
  * wrong, or its end left out. Case and the difference between `-`, `_` and none do not count.
  */
 export function nearest(word: string, candidates: readonly string[]): string | null {
-  if (word.length > 60) return null;
+  if (word.length > 60 || candidates.length > CANDIDATES_MAX) return null;
   const wanted = plain(word);
   let best: string | null = null;
   let bestDistance = Math.max(1, Math.floor(Math.max(wanted.length, 3) / 3)) + 1;
@@ -13,6 +16,15 @@ export function nearest(word: string, candidates: readonly string[]): string | n
     if (distance < bestDistance) [best, bestDistance] = [candidate, distance];
   }
   return best;
+}
+
+/** As `nearest`, but stricter, for places where any word is valid: at most one letter may be wrong. */
+export function slipOf(word: string, candidates: readonly string[]): string | null {
+  const wanted = plain(word);
+  const isWithin = (distance: number) => (candidate: string) =>
+    Math.abs(plain(candidate).length - wanted.length) <= distance &&
+    editDistance(wanted, plain(candidate)) <= distance;
+  return candidates.find(isWithin(0)) ?? candidates.find(isWithin(1)) ?? null;
 }
 
 function plain(word: string): string {

@@ -1,4 +1,6 @@
-import { isAlias, isMap, isScalar, isSeq, parseDocument } from "yaml";
+import { isAlias, isMap, isScalar, isSeq } from "yaml";
+import { parseYaml } from "./yaml-document.js";
+import { findPair } from "./yaml-nodes.js";
 
 /**
  * The text of a configuration without the passphrase that it may hold, for what all coordinators share and
@@ -6,14 +8,14 @@ import { isAlias, isMap, isScalar, isSeq, parseDocument } from "yaml";
  */
 export function withoutPassphrase(text: string): string {
   if (!text.includes("passphrase")) return text;
-  const document = parseDocument(text);
-  const transports = document.get("transports");
+  const document = parseYaml(text);
+  const resolved = (node: unknown): unknown => (isAlias(node) ? node.resolve(document) : node);
+  const valueAt = (map: unknown, key: string): unknown =>
+    isMap(map) ? resolved(findPair(map, key, document)?.value) : undefined;
+  const transports = valueAt(document.contents, "transports");
   const secrets = (isSeq(transports) ? transports.items : []).flatMap((item) => {
-    const entry = isAlias(item) ? item.resolve(document) : item;
-    if (!isMap(entry)) return [];
-    const written = entry.get("passphrase", true);
-    const value = isAlias(written) ? written.resolve(document) : written;
-    return isScalar(value) && typeof value.value === "string" && value.range != null ? [value] : [];
+    const value = valueAt(resolved(item), "passphrase");
+    return isScalar(value) && value.value !== null && value.range != null ? [value] : [];
   });
   return secrets
     .map(({ value, range }) => ({ value: String(value), start: range?.[0] ?? 0, end: range?.[1] ?? 0 }))

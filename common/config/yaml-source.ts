@@ -1,257 +1,175 @@
-import { LineCounter, isAlias, isMap, isScalar, isSeq, parseDocument } from "yaml";
-import type { Document, Node, YAMLMap } from "yaml";
+import { isAlias, isMap, isScalar, isSeq } from "yaml";
+import type { Document, Node, Scalar, YAMLMap } from "yaml";
 import { messageOf } from "../errors.js";
+import { isExtensionKey, isObject } from "./arrange.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import { belongsToShell, expandVariables } from "./expand.js";
 import type { Environment } from "./expand.js";
 import type { JsonValue } from "./model.js";
-import { describeWithoutSecrets } from "./secrets.js";
-import { formatPath, isSecret, showValue } from "./problem.js";
-import type { ConfigProblem, PathSegment } from "./problem.js";
-import {
-  bracketDepth,
-  findPair,
-  isMerge,
-  keyName,
-  lowerFirst,
-  plainValue,
-  UNUSABLE_KEY,
-  rangeOf,
-  yamlHint,
-} from "./yaml-nodes.js";
+import type { PathSegment } from "./problem.js";
+import { isHiddenValue, looksSecret } from "./redact.js";
+import { readUnquoted, spell } from "./spelled.js";
+import { parseYaml } from "./yaml-document.js";
+import { findExcess, TOO_DEEP } from "./yaml-limits.js";
+import { anchorKeysOf, isMerge, keyName, rangeOf, UNUSABLE_KEY } from "./yaml-nodes.js";
+import type { YamlProblems } from "./yaml-problems.js";
 
-export type ProblemDetails = {
-  readonly value?: JsonValue | undefined;
-  readonly allowed?: readonly string[];
-  readonly suggestion?: string | null;
-  /** Mark the key rather than its value. */
-  readonly isAboutKey?: boolean;
-};
+export type { ProblemDetails } from "./yaml-problems.js";
 
-const SYNTAX_ERRORS_MAX = 20;
-/** The parser's time grows with the square of the depth. Brackets in texts count too, so this is generous. */
-const BRACKET_DEPTH_MAX = 2_000;
+type Path = readonly PathSegment[];
 
-/** A YAML text as plain data that remembers where everything stands. */
+/** Reads a YAML text into plain data, with aliases, merge keys and variables expanded. Scalars can be `Spelled`. */
 export class YamlSource {
-  /** Variables expanded; undefined when the text is not YAML. */
+  /** Undefined if the text is not YAML or exceeds a limit. A value that has a problem is null. */
   readonly data: JsonValue | undefined;
-  readonly problems: ConfigProblem[] = [];
-  readonly #text: string;
-  readonly #fileName: string;
+  /** The top-level `x-` keys that define anchors. */
+  readonly anchorKeys: ReadonlySet<string> = new Set();
   readonly #env: Environment;
-  readonly #lines = new LineCounter();
-  readonly #document: Document.Parsed | undefined;
-  /** Values reached through aliases so far. */
+  readonly #problems: YamlProblems;
+  /** Variables under an `x-` key matter only if the key is a cluster: an alias expands them where it is used. */
+  readonly #deferred: { readonly node: Scalar; readonly path: Path; readonly message: string }[] = [];
   #aliasedValues = 0;
+  #expandedLength = 0;
   #isAborted = false;
 
-  constructor(text: string, fileName: string, env: Environment) {
-    this.#text = text;
-    this.#fileName = fileName;
+  /** @throws TooManyProblems */
+  constructor(text: string, env: Environment, problems: YamlProblems) {
     this.#env = env;
-    this.#document = this.#parse();
-    if (this.problems.length > 0 || this.#document === undefined) return;
-    const data = this.#document.contents === null ? null : this.#read(this.#document.contents, [], 0, []);
-    // Values that could not be read stand as null: judging them further would only repeat the problem.
+    this.#problems = problems;
+    const document = this.#parse(text);
+    if (document === undefined) return;
+    problems.document = document;
+    this.anchorKeys = anchorKeysOf(document);
+    const data = this.#read(document.contents, [], 0, []);
     this.data = this.#isAborted ? undefined : data;
   }
 
-  /** Adds a problem about what stands at `path`, or at its nearest parent that exists. Paths in `unread` are passed over. */
-  report(
-    path: readonly PathSegment[],
-    message: string,
-    details: ProblemDetails = {},
-    unread: ReadonlySet<string> = new Set(),
-  ): void {
-    if (unread.size > 0 && unread.has(formatPath(path))) return;
-    const [start, end] = this.#find(path, details.isAboutKey === true);
-    this.#add(start, end, path, message, details);
+  /** Reports the variable problems under the `x-` keys that have turned out to be clusters. */
+  reportDeferred(clusters: readonly string[]): void {
+    const names = new Set(clusters);
+    for (const { node, path, message } of this.#deferred)
+      if (names.has(String(path[0]))) this.#reject(node, path, message);
   }
 
-  #parse(): Document.Parsed | undefined {
+  #parse(text: string): Document | undefined {
+    const excess = findExcess(text);
+    if (excess !== null) return void this.#problems.addUnparsed(excess.offset, `the file ${excess.message}`);
     try {
-      if (bracketDepth(this.#text) > BRACKET_DEPTH_MAX) throw new RangeError("too deep");
-      const document = parseDocument(this.#text, {
-        version: "1.2",
-        schema: "core",
-        merge: true,
-        // Its own search for duplicates compares all pairs: too slow for ten thousand keys.
-        uniqueKeys: false,
-        prettyErrors: false,
-        lineCounter: this.#lines,
-        logLevel: "error",
-      });
+      const document = parseYaml(text, this.#problems.lines);
       const errors = [...document.errors, ...document.warnings];
-      if (errors.some((error) => error.message.includes("call stack"))) throw new RangeError("too deep");
-      // One slip leads to many errors after it: the first ones are the ones to read.
-      for (const error of errors.slice(0, SYNTAX_ERRORS_MAX)) {
-        const hint = yamlHint(error.code, this.#text.slice(error.pos[0], error.pos[1]));
-        this.#add(error.pos[0], error.pos[1], [], `not valid YAML: ${lowerFirst(error.message)}${hint}`, {});
-      }
-      return document;
+      if (errors.length === 0) return document;
+      this.#problems.addSyntaxErrors(errors);
     } catch (thrown) {
-      const why = thrown instanceof RangeError ? "it is nested too deeply" : messageOf(thrown);
-      this.#add(0, 1, [], `not valid YAML: ${why}`, {});
-      return undefined;
+      const why =
+        thrown instanceof RangeError ? `the file ${TOO_DEEP}` : `not valid YAML: ${messageOf(thrown)}`;
+      this.#problems.add([0, 1], [], why);
     }
+    return undefined;
   }
 
-  #read(node: unknown, path: readonly PathSegment[], depth: number, aliases: readonly Node[]): JsonValue {
+  #read(node: unknown, path: Path, depth: number, aliases: readonly Node[]): JsonValue {
     if (this.#isAborted) return null;
-    if (depth > CONFIG_LIMITS.depth)
-      return this.#abort(node, path, `is nested more than ${CONFIG_LIMITS.depth} levels deep`);
-    if (aliases.length > 0) {
-      this.#aliasedValues += 1;
-      if (this.#aliasedValues > CONFIG_LIMITS.aliasedValues) {
-        return this.#abort(
-          node,
-          path,
-          `aliases (*name) expand to more than ${CONFIG_LIMITS.aliasedValues} values`,
-        );
-      }
-    }
+    if (depth > CONFIG_LIMITS.depth) return this.#abort(node, path, TOO_DEEP);
+    if (aliases.length > 0 && ++this.#aliasedValues > CONFIG_LIMITS.aliasedValues)
+      return this.#abort(
+        node,
+        path,
+        `aliases (*name) expand to more than ${CONFIG_LIMITS.aliasedValues} values`,
+      );
     if (isAlias(node)) {
-      const target = node.resolve(this.#document as Document);
-      if (target === undefined)
-        return this.#reject(node, path, `anchor &${node.source} is not defined before this alias`);
+      const target = node.resolve(this.#problems.document as Document);
+      if (target === undefined) {
+        this.#problems.addUnknownAlias(node, path);
+        return null;
+      }
       if (aliases.includes(target)) return this.#abort(node, path, `alias *${node.source} contains itself`);
       return this.#read(target, path, depth + 1, [...aliases, target]);
     }
     if (isMap(node)) return this.#readMap(node, path, depth, aliases);
-    if (isSeq(node)) {
+    if (isSeq(node))
       return node.items.map((item, index) => this.#read(item, [...path, index], depth + 1, aliases));
-    }
-    if (isScalar(node)) return this.#readScalar(node, path);
-    return null;
+    return isScalar(node) ? this.#readScalar(node, path) : null;
   }
 
-  #readMap(map: YAMLMap, path: readonly PathSegment[], depth: number, aliases: readonly Node[]): JsonValue {
+  #readMap(map: YAMLMap, path: Path, depth: number, aliases: readonly Node[]): JsonValue {
     const result: Record<string, JsonValue> = {};
-    const merged: Record<string, JsonValue> = {};
+    let merged: Record<string, JsonValue> | undefined;
     const firstPlaces = new Map<string, unknown>();
     for (const pair of map.items) {
       const name = keyName(pair);
+      if (this.#isAborted || !this.#fits(name ?? "", pair.key, path)) return null;
       const keyPath = [...path, name ?? ""];
       if (name === null) {
-        this.#reject(pair.key, path, "a key must be plain text", true);
+        this.#problems.addUnusableKey(pair.key, path);
       } else if (name === UNUSABLE_KEY) {
-        this.#reject(pair.key, keyPath, `the key "${name}" is not allowed: use another name`, true);
-      } else if (name === "<<" && isMerge(pair)) {
+        this.#reject(pair.key, keyPath, `the key "${name}" is not allowed: use another name`);
+      } else if (isMerge(pair)) {
+        merged ??= {};
         for (const value of [this.#read(pair.value, path, depth + 1, aliases)].flat()) {
-          if (typeof value === "object" && value !== null) Object.assign(merged, { ...value, ...merged });
-          else this.#reject(pair.value, path, "<< needs a mapping, or a list of mappings");
+          // Of several merged mappings, the first one wins.
+          if (isObject(value))
+            for (const [key, item] of Object.entries(value)) {
+              if (!Object.hasOwn(merged, key)) merged[key] = item;
+            }
+          else if (!this.#isAborted)
+            this.#reject(pair.value, path, "<< needs a mapping, or a list of mappings");
         }
       } else if (firstPlaces.has(name)) {
-        const [start] = rangeOf(firstPlaces.get(name));
-        const first = this.#lines.linePos(start);
-        this.#reject(
-          pair.key,
-          keyPath,
-          `duplicate key "${name}": it is already set on line ${first.line}`,
-          true,
-        );
+        const line = this.#problems.lineOf(firstPlaces.get(name));
+        this.#reject(pair.key, keyPath, `duplicate key "${name}": it is already set on line ${line}`);
       } else {
         firstPlaces.set(name, pair.key);
-        result[name] = pair.value === null ? null : this.#read(pair.value, keyPath, depth + 1, aliases);
+        result[name] = this.#read(pair.value, keyPath, depth + 1, aliases);
       }
     }
-    return { ...merged, ...result };
+    return merged === undefined ? result : Object.assign(merged, result);
   }
 
-  #readScalar(
-    node: { value: unknown; type?: string; source?: string },
-    path: readonly PathSegment[],
-  ): JsonValue {
-    const { value } = node;
-    if (value === null || typeof value === "boolean") return value;
-    if (typeof value === "number") {
-      if (!Number.isFinite(value)) return this.#reject(node, path, "must be a finite number");
-      if (Number.isInteger(value) && !Number.isSafeInteger(value)) {
-        return this.#reject(
-          node,
-          path,
-          `is too large to store exactly as a number: put it in quotes if it is text`,
-        );
-      }
-      return value;
+  #readScalar(node: Scalar, path: Path): JsonValue {
+    const { value, source = "" } = node;
+    if (!this.#fits(source, node, path)) return null;
+    if (value === null || typeof value === "boolean" || typeof value === "number") {
+      // A tag such as !!int states the type.
+      return spell(value, node.tag === undefined ? source : String(value ?? ""));
     }
     if (typeof value !== "string")
       return this.#reject(node, path, "must be text, a number, true, false or null");
     if (!value.includes("$") || belongsToShell(path)) return value;
-    const { text, problems } = expandVariables(value, this.#env);
+    const { text, problems } = expandVariables(value, this.#env, (name, used) => {
+      if (used !== "" && looksSecret(`${name}:`)) this.#problems.secretValues.add(used);
+    });
     for (const problem of problems) {
-      const isHidden = isSecret(path) && problem.startsWith('"');
-      this.#reject(
-        node,
-        path,
-        isHidden ? "contains an invalid variable reference: write $$ for a literal dollar sign" : problem,
-      );
+      const isHidden = problem.startsWith('"') && isHiddenValue(path, value);
+      const message = isHidden
+        ? "contains an invalid variable reference: write $$ for a literal dollar sign"
+        : problem;
+      if (isExtensionKey(String(path[0]))) this.#deferred.push({ node, path, message });
+      else this.#reject(node, path, message);
     }
-    // What an unquoted variable brings in is read as if it had been written there.
-    return node.type === "PLAIN" && text !== value ? plainValue(text) : text;
+    if (!this.#fits(text.slice(value.length), node, path)) return null;
+    return node.type === "PLAIN" && text !== value ? readUnquoted(text) : text;
   }
 
-  #reject(node: unknown, path: readonly PathSegment[], message: string, isAboutKey = false): null {
-    const [start, end] = rangeOf(node);
-    this.#add(start, end, path, message, { isAboutKey });
+  /** Counts text towards the limit: a few aliases or variables can repeat one long value many times. */
+  #fits(text: string, node: unknown, path: Path): boolean {
+    this.#expandedLength += text.length;
+    if (this.#expandedLength <= CONFIG_LIMITS.expandedLength) return true;
+    this.#abort(
+      node,
+      path,
+      `aliases and variables expand to more than ${CONFIG_LIMITS.expandedLength} characters`,
+    );
+    return false;
+  }
+
+  #reject(node: unknown, path: Path, message: string): null {
+    this.#problems.add(rangeOf(node), path, message);
     return null;
   }
 
-  #abort(node: unknown, path: readonly PathSegment[], message: string): null {
+  #abort(node: unknown, path: Path, message: string): null {
     this.#isAborted = true;
-    return this.#reject(node, path.slice(0, 8), message);
-  }
-
-  #add(
-    start: number,
-    end: number,
-    path: readonly PathSegment[],
-    message: string,
-    details: ProblemDetails,
-  ): void {
-    if (this.problems.length >= CONFIG_LIMITS.problems) return;
-    // What is missing at the end is missed after the last word, not on the empty line below it.
-    if (start >= this.#text.trimEnd().length) start = end = this.#text.trimEnd().length;
-    const { line, col } =
-      this.#lines.lineStarts.length === 0 ? { line: 1, col: 1 } : this.#lines.linePos(start);
-    const lineStart = this.#lines.lineStarts[Math.max(line, 1) - 1] ?? 0;
-    const lineEnd = this.#text.slice(lineStart, lineStart + 10_000).search(/\r?\n|\r|$/) + lineStart;
-    const sourceLine = this.#text.slice(lineStart, lineEnd);
-    const shown = details.value === undefined ? null : showValue(describeWithoutSecrets(details.value, path));
-    const url = /https?:\/\//.exec(shown ?? "")?.[0] ?? "";
-    const isHidden = isSecret([...path, url, sourceLine, details.suggestion ?? ""]);
-    this.problems.push({
-      file: this.#fileName,
-      line: Math.max(line, 1),
-      column: Math.max(col, 1),
-      path: formatPath(path),
-      message,
-      value: isHidden ? null : shown,
-      allowed: details.allowed ?? [],
-      suggestion: details.suggestion ?? null,
-      sourceLine: isHidden || sourceLine.trim() === "" ? null : sourceLine,
-      length: Math.max(1, Math.min(end, lineEnd) - start),
-    });
-  }
-
-  /** Where `path` stands in the text: its key, or its value. */
-  #find(path: readonly PathSegment[], isAboutKey: boolean): readonly [number, number] {
-    let node: unknown = this.#document?.contents;
-    let place: unknown = node;
-    for (const [position, segment] of path.entries()) {
-      if (isAlias(node)) node = node.resolve(this.#document as Document);
-      const isLast = position === path.length - 1;
-      const pair = isMap(node) ? findPair(node, String(segment), this.#document as Document) : undefined;
-      const next = pair !== undefined ? pair.value : isSeq(node) ? node.items[Number(segment)] : undefined;
-      if (next === undefined) break;
-      // An empty value has no place of its own; neither has a block: its key says it better.
-      const isBlock = (isMap(next) || isSeq(next)) && next.flow !== true;
-      const [start, end] = rangeOf(next);
-      const prefersKey = pair !== undefined && ((isLast && isAboutKey) || isBlock || end <= start);
-      place = prefersKey ? pair.key : next;
-      node = next;
-    }
-    return rangeOf(place);
+    this.#problems.add(rangeOf(node), path.slice(0, 8), message, { isLineHidden: true });
+    return null;
   }
 }

@@ -1,10 +1,10 @@
 import type { z } from "zod";
 import { counted } from "../plural.js";
 import type { JsonValue } from "./model.js";
-import { isSecret } from "./problem.js";
 import type { PathSegment } from "./problem.js";
+import { isHiddenValue } from "./redact.js";
 import { nearest } from "./suggest.js";
-import type { ProblemDetails } from "./yaml-source.js";
+import type { ProblemDetails } from "./yaml-problems.js";
 
 /*
  * Zod's issues in our words. Zod leaves out of an issue what the schema would have allowed, so the error
@@ -16,8 +16,10 @@ type Report = (path: readonly PathSegment[], message: string, details?: ProblemD
 
 const MARK = "\u0000";
 
-/** Give this to `safeParse` as `error`. */
-export function noteAllowed(issue: z.core.$ZodRawIssue): string {
+/** For `safeParse`. Zod would compile a parser per object schema, which takes longer than it saves on one file. */
+export const PARSE_OPTIONS = { error: noteAllowed, jitless: true } as const;
+
+function noteAllowed(issue: z.core.$ZodRawIssue): string {
   return MARK + JSON.stringify(allowedBy(issue));
 }
 
@@ -155,12 +157,8 @@ function describe(issue: Issue, value: JsonValue | undefined): string {
   switch (issue.code) {
     case "invalid_type": {
       if (value === undefined) return `is missing: expected ${typeName(issue.expected)}`;
-      const quotes =
-        issue.expected === "string" && typeof value !== "object"
-          ? value === HIDDEN
-            ? "; write it in quotes"
-            : `; write it in quotes: "${String(value)}"`
-          : "";
+      const isQuotable = issue.expected === "string" && typeof value !== "object";
+      const quotes = isQuotable ? "; write it in quotes if it is text" : "";
       return `expected ${typeName(issue.expected)}, found ${kindOf(value)}${quotes}`;
     }
     case "too_small":
@@ -177,6 +175,7 @@ function describe(issue: Issue, value: JsonValue | undefined): string {
 }
 
 function measured(origin: string, value: JsonValue | undefined): string {
+  if (value === HIDDEN) return origin === "string" ? "its length" : "its value";
   if (origin === "string" && typeof value === "string") return `has ${counted(value.length, "character")},`;
   if (Array.isArray(value)) return `has ${counted(value.length, "entry", "entries")},`;
   return `is ${show(value)},`;
@@ -209,6 +208,8 @@ function nearestTo(value: JsonValue, candidates: readonly string[]): string | nu
 }
 
 function show(value: JsonValue | undefined): string {
+  // A list or mapping can have a secret inside.
+  if (typeof value === "object" && value !== null) return kindOf(value);
   const text = JSON.stringify(value ?? null);
   return text.length > 60 ? `${text.slice(0, 59)}…` : text;
 }
@@ -222,7 +223,7 @@ const HIDDEN = "(hidden)";
 /** The value for messages; of a secret, only whether it is there. */
 function shownAt(data: JsonValue, path: readonly PathSegment[]): JsonValue | undefined {
   const value = valueAt(data, path);
-  return isSecret(path) && typeof value !== "object" && value !== undefined ? HIDDEN : value;
+  return typeof value !== "object" && value !== undefined && isHiddenValue(path, value) ? HIDDEN : value;
 }
 
 /** What stands at a path; undefined when nothing does. */

@@ -6,7 +6,8 @@ import { systemClock } from "../clock.js";
 import { DEFAULT_CONFIG_PATH } from "../config/defaults.js";
 import { readFileConfig, readOwnSections } from "../config/load.js";
 import type { FileConfig } from "../config/model.js";
-import { formatDuration, parseDuration } from "../duration.js";
+import { formatWarnings } from "../config/problem.js";
+import { bareNumberAdvice, formatDuration, parseDuration } from "../duration.js";
 import { ClusterduckError } from "../errors.js";
 import { EXIT, exitCodeOf } from "../exit-code.js";
 import { createLogger } from "../logger.js";
@@ -147,7 +148,8 @@ export function daemonCommands(
     .version(VERSION)
     .exitOverride()
     .showHelpAfterError("(use --help for usage)")
-    .configureOutput({ writeOut: io.out, writeErr: io.err });
+    .configureOutput({ writeOut: io.out, writeErr: io.err })
+    .hook("preAction", (_program, command) => warn(io, durationWarnings(command)));
   const places = (flags: CommonFlags): { pidFile: string; logDir: string } =>
     placesOf(daemon, flags, readFileConfig(flags.config));
 
@@ -211,9 +213,10 @@ export function daemonCommands(
   withFile(program.command("validate"))
     .description("check the configuration file and report all errors")
     .action((flags: CommonFlags) => {
-      const { line, warnings } = daemon.summary(readFileConfig(flags.config));
+      const config = readFileConfig(flags.config);
+      const { line, warnings } = daemon.summary(config);
       io.out(`${flags.config} is valid: ${line}\n`);
-      for (const warning of warnings) io.err(`warning: ${warning}\n`);
+      warn(io, [...formatWarnings(config, flags.config), ...warnings]);
     });
 
   withFile(program.command("log"))
@@ -268,6 +271,8 @@ async function runOrLaunch(
     io.err(`Ignoring -d: ${daemon.name} is already supervised (${supervisor})\n`);
   if (flags.daemon !== true || supervisor !== null) {
     const logger = createLogger({ program: daemon.name });
+    for (const message of formatWarnings(config ?? {}, flags.config))
+      logger.warn("config.warning", { message });
     const pidFile = flags.pidFile ?? (config === null ? null : daemon.places(config).pidFile);
     await daemon.run({ file: flags.config, config, pidFile, logger, options });
     return;
@@ -278,6 +283,7 @@ async function runOrLaunch(
       "Cannot run in the background without a configuration file: add -c FILE",
     );
   }
+  warn(io, formatWarnings(config, flags.config));
   const launched = await launchDaemon({
     program: daemon.name,
     args: withoutDaemonFlag(args),
@@ -311,6 +317,20 @@ async function reload(daemon: DaemonProgram, flags: ReloadFlags, io: DaemonIo): 
   });
   io.err(`${name} (pid ${running.pid}) reloaded its configuration\n`);
   for (const remark of remarks) io.err(`${remark}\n`);
+  warn(io, formatWarnings(config, flags.config));
+}
+
+function durationWarnings(command: Command): readonly string[] {
+  return command.options.flatMap((option) => {
+    const text: unknown = command.getOptionValue(option.attributeName());
+    const isDuration = /<(time|duration)>/.test(option.flags) && typeof text === "string";
+    const advice = isDuration ? bareNumberAdvice(text, 1_000) : null;
+    return advice === null ? [] : [`${option.long} ${String(text)}: ${advice}`];
+  });
+}
+
+function warn(io: DaemonIo, warnings: readonly string[]): void {
+  for (const warning of warnings) io.err(`warning: ${warning}\n`);
 }
 
 /** A configuration, or of one that is wrong what its host's own sections still say of places. */

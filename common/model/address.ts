@@ -88,8 +88,35 @@ export function nodeAddress(text: string): string {
 }
 
 function invalid(text: string): ClusterduckError {
+  // A password can contain any character, so everything up to the last @ is dropped. A query can hold one too.
+  const scheme = /^[a-z][a-z0-9+.-]{0,20}:\/\//i.exec(text)?.[0] ?? "";
+  const hasCredentials = text.includes("@");
+  const rest = text.slice(Math.max(scheme.length, text.lastIndexOf("@") + 1)).replace(/([?,;])[^]*/, "$1…");
+  const shown = `${scheme}${hasCredentials ? "***@" : ""}${rest.slice(0, 300)}`;
+  const credentials = hasCredentials
+    ? ", and set username and password (basic_auth for HTTP) in the health check"
+    : "";
+  const address = scheme === "" && !hasCredentials ? null : addressInUrl(scheme, rest);
+  const advice =
+    address === null
+      ? "expected host:port, [v6]:port or unix:/path, with a port from 1 to 65535"
+      : `expected host:port, not a URL: write ${address}`;
   return new ClusterduckError(
     "INVALID_ARGUMENT",
-    `Invalid address ${JSON.stringify(text)}: expected host:port, [v6]:port or unix:/path, with a port from 1 to 65535`,
+    `Invalid address ${JSON.stringify(shown)}: ${advice}${credentials}`,
   );
+}
+
+const DEFAULT_PORTS: Readonly<Record<string, number>> = {
+  "redis://": 6379,
+  "rediss://": 6379,
+  "http://": 80,
+  "https://": 443,
+};
+
+/** The host and port of a URL; null if it has none. */
+function addressInUrl(scheme: string, rest: string): string | null {
+  const [, host, digits] = /^(\[[0-9A-Fa-f:.]+\]|[\w.-]{1,253})(?::(\d{1,5}))?(?:$|[/?])/.exec(rest) ?? [];
+  const port = digits === undefined ? (DEFAULT_PORTS[scheme.toLowerCase()] ?? 0) : Number(digits);
+  return host === undefined || port < 1 || port > 65_535 ? null : `${host}:${port}`;
 }

@@ -3,7 +3,7 @@ import { maskSecrets, unmaskSecrets } from "../../common/config/secrets.js";
 import { lossesOf } from "../state/apply-config.js";
 import { refuseConflicts } from "../../common/config/balancer-conflicts.js";
 import { diffConfig } from "../../common/config/diff.js";
-import { ConfigError } from "../../common/config/problem.js";
+import { ConfigError, formatWarnings } from "../../common/config/problem.js";
 import type { ReplicatedConfig } from "../../common/config/model.js";
 import { withoutPassphrase } from "../../common/config/without-passphrase.js";
 import { ClusterduckError } from "../../common/errors.js";
@@ -43,12 +43,14 @@ export function configMethods(context: ControlContext): ConfigMethods {
       return once(
         replica,
         { ...asker, type: "applyConfig" },
-        async () => {
+        async (): Promise<MessageInitShape<typeof ApplyConfigResponseSchema>> => {
           const wish = await wishOf(context, request);
-          const { replicated } = await context.parseConfig(wish.yaml).catch((thrown: unknown) => {
-            throw thrown instanceof ConfigError ? thrown.called(wish.fileName || "configuration") : thrown;
+          const fileName = wish.fileName || "configuration";
+          const parsed = await context.parseConfig(wish.yaml).catch((thrown: unknown) => {
+            throw thrown instanceof ConfigError ? thrown.called(fileName) : thrown;
           });
-          return apply(context, asker, wish, replicated);
+          const plan = await apply(context, asker, wish, parsed.replicated);
+          return { ...plan, warnings: formatWarnings(parsed, fileName) };
         },
         ({ index }) => ({ changes: [], revision: BigInt(index), index: BigInt(index), isRepeated: true }),
       );

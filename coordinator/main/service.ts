@@ -1,8 +1,8 @@
 import { resolve } from "node:path";
 
 import { systemClock } from "../../common/clock.js";
-import { readConfigText } from "../../common/config/load.js";
 import { parseConfigAside } from "../../common/config/parse-aside.js";
+import { readConfigText } from "../../common/config/read-file.js";
 import type { ReloadWish } from "../../common/daemon/reload.js";
 import { enterService } from "../../common/daemon/service.js";
 import { ClusterduckError } from "../../common/errors.js";

@@ -1,8 +1,9 @@
 import { isIP } from "node:net";
 import { dirname, join, resolve } from "node:path";
-import { Document, parseDocument } from "yaml";
+import { Document } from "yaml";
 import { CONFIG_DEFAULTS, DEFAULT_CONFIG_PATH } from "../../common/config/defaults.js";
 import type { ListenConfig, TlsConfig } from "../../common/config/model.js";
+import { editableYaml } from "../../common/config/yaml-document.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { formatAddress } from "../../common/model/address.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
@@ -82,7 +83,7 @@ export function tlsFiles({ tlsDir, id }: HostPlan, role: "member" | "client"): T
 /** @param agentText The file that `duck-agent join` wrote on this host, which is extended; null: there is none. */
 export function configText(plan: HostPlan, agentText: string | null): string {
   const { id, listen } = plan;
-  const document: Document = agentText === null ? new Document({}) : parseDocument(agentText);
+  const document: Document = agentText === null ? new Document({}) : editableYaml(agentText);
   const coordinator = {
     id,
     data_dir: plan.dataDir,

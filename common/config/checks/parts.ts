@@ -2,6 +2,7 @@ import * as z from "zod";
 import { LONGEST_DURATION_MS, parseDuration } from "../../duration.js";
 import { messageOf } from "../../errors.js";
 import { Pattern } from "../../pattern.js";
+import { hints } from "../schema/hints.js";
 
 /*
  * Pieces that several check types share. Whatever they produce is plain JSON and passes the same schema
@@ -11,14 +12,17 @@ import { Pattern } from "../../pattern.js";
 const LIMITS = { minMs: 1, maxMs: LONGEST_DURATION_MS };
 
 /** `500ms`, `10s`, `1m30s`; a bare number is milliseconds. Produces milliseconds. */
-export const durationMs = z.union([z.string(), z.number()]).transform((value, context) => {
-  try {
-    return parseDuration(value, LIMITS);
-  } catch (thrown) {
-    context.addIssue({ code: "custom", message: messageOf(thrown) });
-    return z.NEVER;
-  }
-});
+export const durationMs = z
+  .union([z.string(), z.number()])
+  .register(hints, { hint: "duration" })
+  .transform((value, context) => {
+    try {
+      return parseDuration(value, LIMITS);
+    } catch (thrown) {
+      context.addIssue({ code: "custom", message: messageOf(thrown) });
+      return z.NEVER;
+    }
+  });
 
 /** A regular expression as text, in RE2's syntax and without slashes. */
 export const regexText = z.string().superRefine((source, context) => {

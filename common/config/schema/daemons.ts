@@ -247,7 +247,7 @@ export const agent = z.strictObject({
   dns_trusted_clients: clientNetworks
     .prefault([])
     .describe("Networks besides loopback that may use the recursors and get UDP responses of any size"),
-  agent_check: listen
+  agent_check: listenOrOff
     .optional()
     .describe("Listen address for HAProxy agent checks of local nodes: a port, or host:port. Default: off"),
   sentinel: sentinel.optional().describe(SENTINEL_MEANS),

@@ -4,6 +4,8 @@ import { line, listen, path } from "./values.js";
 
 /** Where clients of Redis Sentinel are answered, by a coordinator as by an agent. */
 export const sentinel = z.union([
+  z.literal("off"),
+  z.literal(false).transform(() => "off" as const),
   listen.transform((at) => ({
     ...{ listen: at, username: undefined, password_file: undefined, tls: undefined },
   })),

@@ -4,6 +4,7 @@ import type { DurationLimits } from "../../duration.js";
 import { messageOf } from "../../errors.js";
 import { canonicalAddress, nodeAddress } from "../../model/address.js";
 import type { ListenConfig, PortRange } from "../model.js";
+import { hints } from "./hints.js";
 
 /* Single values that several parts of the configuration share. */
 
@@ -14,6 +15,7 @@ export function duration(limits: Partial<DurationLimits> = {}) {
   const bounds: DurationLimits = { minMs: limits.minMs ?? 0, maxMs: limits.maxMs ?? 3_650 * DAY_MS };
   return z
     .union([z.string(), z.number()], { error: "expected a duration such as 500ms, 10s or 1m30s" })
+    .register(hints, { hint: "duration" })
     .transform((value, context) => attempt(context, () => parseDuration(value, bounds)));
 }
 
@@ -50,7 +52,7 @@ export const webUrl = line.refine(
 );
 
 /** A path of the file system. A relative one counts from the configuration file's directory. */
-export const path = line.min(1);
+export const path = line.min(1).register(hints, { hint: "path" });
 
 /** A word that people choose: names of checks, triggers, balancers, commands. */
 export const name = z

@@ -3686,6 +3686,13 @@ export declare type ApplyConfigResponse = Message<"clusterduck.v1.ApplyConfigRes
    * @generated from field: repeated clusterduck.v1.BalancerChange balancers = 6;
    */
   balancers: BalancerChange[];
+
+  /**
+   * Valid settings that are probably mistakes, each as FILE:LINE:COLUMN: PATH: MESSAGE.
+   *
+   * @generated from field: repeated string warnings = 7;
+   */
+  warnings: string[];
 };
 
 /**

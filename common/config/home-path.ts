@@ -1,0 +1,21 @@
+import { readdirSync, statSync } from "node:fs";
+import { join, resolve } from "node:path";
+
+/**
+ * Replaces a leading `~/` with the home directory. Earlier versions created a directory named `~` next to the
+ * configuration file instead, so a file or a non-empty directory there takes precedence.
+ * @param base The configuration file's directory; null if there is none.
+ */
+export function expandHome(path: string, base: string | null, home: () => string): string {
+  if (path !== "~" && !path.startsWith("~/")) return path;
+  return base !== null && hasData(resolve(base, path)) ? path : join(home(), path.slice(1));
+}
+
+function hasData(path: string): boolean {
+  try {
+    return !statSync(path).isDirectory() || readdirSync(path).length > 0;
+  } catch (thrown) {
+    // A directory that this user cannot read may still hold the daemon's data.
+    return (thrown as NodeJS.ErrnoException).code === "EACCES";
+  }
+}

@@ -1,0 +1,71 @@
+import type { JsonValue } from "./model.js";
+import { isSecret } from "./problem.js";
+import type { PathSegment } from "./problem.js";
+import { describeWithoutSecrets, HOLDERS, SECRET_INSIDE } from "./secrets.js";
+
+/*
+ * Keeps secrets out of error messages. The rules are broader than those for `config show`, because an invalid file can
+ * have a secret anywhere, and hiding too much costs little: the message still has the line and column.
+ */
+
+/** Credentials in an address, a Redis or HAProxy `auth`, a private key, or the URL of a chat's webhook. */
+const CREDENTIALS =
+  /(:(?!\/\/)|\/\/)[^\s*]\S{0,200}@|\b(auth|requirepass|masterauth|bearer|--pass\w{0,6})["', ]{1,4}[^\s"',]|PRIVATE KEY|hooks?[./]\S/i;
+/** Keys whose values can be secrets, with common misspellings of "password". */
+const SECRET_KEY =
+  /\b(env|environment|headers?|metadata|cookie|auth|pw|pwd|pas{1,3}(w\w{0,4})?|url|key)\b["']?\s{0,20}[:=]|pas{1,3}w|secret|token|credential|passphrase/i;
+
+/** Whether a text contains a secret, wherever it is written. */
+export function containsSecret(text: string): boolean {
+  return CREDENTIALS.test(text) || SECRET_INSIDE.test(text);
+}
+
+/** Whether a message must not show the value at `path`. */
+export function isHiddenValue(path: readonly PathSegment[], value: JsonValue | undefined): boolean {
+  if (isSecret(path) || path.slice(2).some((segment) => HOLDERS.includes(String(segment)))) return true;
+  return typeof value === "string" && containsSecret(value);
+}
+
+/** A value for a message, with the secrets in a list or mapping replaced. */
+export function withoutSecrets(value: JsonValue, path: readonly PathSegment[]): JsonValue {
+  const described = describeWithoutSecrets(value, path);
+  return typeof value === "object" && looksSecret(JSON.stringify(described)) ? "(hidden)" : described;
+}
+
+/** Whether a line of the file can hold a secret, judged without its context. */
+export function looksSecret(line: string): boolean {
+  const rest = line.replaceAll(/\burl["']?: {1,20}["']?\//g, "");
+  return SECRET_KEY.test(rest) || containsSecret(rest) || isSecret([rest]);
+}
+
+/** How far back the parents of a line are searched, in characters. */
+const CONTEXT_LENGTH = 64 * 1024;
+
+/**
+ * For a text that does not parse: whether the line from `start` to `end` can belong to a secret. The line may be
+ * indented wrongly or continue a value, so the previous line and its parents count as well as its own.
+ */
+export function isInSecretContext(text: string, start: number, end: number): boolean {
+  const indentOf = (line: string): number => line.search(/[^ -]|$/);
+  const before = text.slice(Math.max(0, start - CONTEXT_LENGTH), start).split("\n");
+  const lines = [text.slice(start, end), ...before.filter((line) => !/^\s*(#|$)/.test(line)).reverse()];
+  let indent = Infinity;
+  for (const [index, line] of lines.entries()) {
+    if (index > 1 && indentOf(line) >= indent) continue;
+    // An anchor can be used for a secret elsewhere, and a command can have one as an argument.
+    if (looksSecret(line) || /(^|\s)&\S|^x-|\b(commands?|body|send|options):/.test(line)) return true;
+    if (index > 0) indent = indentOf(line);
+  }
+  // Without a top-level key in reach, the parents are unknown.
+  return start > CONTEXT_LENGTH && indent > 0;
+}
+
+/** Replaces the quoted parts of a message that contain a secret or one of the `known` values. */
+export function redactMessage(message: string, known: ReadonlySet<string>): string {
+  return message.replaceAll(/"(?:[^"\\]|\\.){0,5000}(?:"|$)/g, (quoted) => {
+    const isKnown = [...known].some((value) =>
+      quoted.includes(JSON.stringify(value).slice(1, -1).slice(0, 40)),
+    );
+    return isKnown || containsSecret(quoted) ? "(hidden)" : quoted;
+  });
+}
