@@ -43,6 +43,18 @@ const TYPES = {
   "envoy/extensions/upstreams/http/v3/http_protocol_options": ["HttpProtocolOptions"],
 };
 
+/**
+ * Fields that are newer than the package's copy of the API: the message to extend, the field, and the file of its type.
+ * @type {Record<string, [string, string, string]>}
+ */
+const NEWER_FIELDS = {
+  "envoy/config/core/v3/protocol.proto": [
+    "Http1ProtocolOptions",
+    "repeated type.matcher.v3.StringMatcher ignore_http_11_upgrade = 11;",
+    "envoy/type/matcher/v3/string.proto",
+  ],
+};
+
 /** Rules and remarks for other programs: a proxy checks for itself what it is given. */
 const REMARKS = /^(validate|udpa\/annotations|xds\/annotations|envoy\/annotations)\//;
 
@@ -82,10 +94,20 @@ function copyWithImports(file, module) {
   mkdirSync(dirname(target), { recursive: true });
   copyFileSync(source, target);
   // The validation rules that come with the package are older than this word.
-  const text = readFileSync(target, "utf8").replaceAll(/,?\s*ignore_empty: true/g, "");
+  const text = withNewerField(file, readFileSync(target, "utf8").replaceAll(/,?\s*ignore_empty: true/g, ""));
   writeFileSync(target, text);
   for (const [, imported = ""] of text.matchAll(/^import (?:public )?"([^"]+)";/gm))
     copyWithImports(imported, module);
+}
+
+/** @param {string} file @param {string} text */
+function withNewerField(file, text) {
+  const newer = NEWER_FIELDS[file];
+  if (newer === undefined) return text;
+  const [message, field, imported] = newer;
+  return text
+    .replace(/^import /m, `import "${imported}";\n$&`)
+    .replace(`message ${message} {`, `$&\n  ${field}`);
 }
 
 /** Descriptors keep only what tells how bytes are written and read. @param {import("@bufbuild/protobuf/wkt").FileDescriptorProto} file */
