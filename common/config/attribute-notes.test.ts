@@ -27,3 +27,19 @@ balancers: {edge: {type: ${type}, clusters: web}}`,
     /^load balancer edge: attribute "send-proxy" of h:1: ignored, because Envoy does not support it/,
   );
 });
+
+test("ssl is reported as ignored only where nginx cannot apply it", () => {
+  const notes = (keys: string) =>
+    attributeNotes(
+      parseConfigText(
+        `clusters: {web: {type: http, nodes: [{addr: "h:1", ssl: true}]}}
+balancers: {edge: {type: nginx, clusters: web, ${keys}}}`,
+        "a.yaml",
+        {},
+      ).replicated,
+    ).join();
+
+  assert.equal(notes("mode: file, bind: 80"), "");
+  assert.match(notes("mode: file, bind: 80, protocol: tcp"), /"ssl" of h:1: ignored/);
+  assert.match(notes("mode: include"), /"ssl" of h:1: ignored/);
+});

@@ -1,5 +1,6 @@
 import type { NodeAttributes } from "../model/node.js";
-import type { BalancerConfig, ReplicatedConfig } from "./model.js";
+import type { BalancerConfig, ClusterConfig, ReplicatedConfig } from "./model.js";
+import { protocolOf } from "./protocol.js";
 import { PROXY_RULES } from "./proxy-kinds.js";
 
 /** An attribute of a node's, in either spelling: `send-proxy` and `send_proxy`. */
@@ -14,17 +15,17 @@ export function attributeOf(attributes: NodeAttributes, name: string): string | 
 export function attributeNotes({ clusters, balancers }: ReplicatedConfig): readonly string[] {
   return Object.values(balancers).flatMap((balancer) =>
     balancer.clusters.flatMap((name) => {
-      const nodes = Object.hasOwn(clusters, name) ? (clusters[name]?.nodes ?? []) : [];
-      return notesOf(balancer, nodes);
+      const cluster = Object.hasOwn(clusters, name) ? clusters[name] : undefined;
+      return cluster === undefined ? [] : notesOf(balancer, cluster);
     }),
   );
 }
 
-function notesOf(
-  { name, type }: BalancerConfig,
-  nodes: readonly { readonly addr: string; readonly attributes: NodeAttributes }[],
-): readonly string[] {
+function notesOf(balancer: BalancerConfig, { type: clusterType, nodes }: ClusterConfig): readonly string[] {
+  const { name, type, mode } = balancer;
+  const supportsTls = mode === "file" && protocolOf(balancer, clusterType) !== "tcp";
   return Object.entries(PROXY_RULES[type].attributes).flatMap(([attribute, { over, words }]) => {
+    if (attribute === "ssl" && supportsTls) return [];
     const asking = nodes.filter(({ attributes }) => {
       const value = attributeOf(attributes, attribute) ?? false;
       return over === undefined ? value !== false : Number(value) > over;

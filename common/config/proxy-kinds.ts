@@ -64,7 +64,7 @@ export const PROXY_RULES: Readonly<Record<ProxyKind, ProxyRules>> = {
       service: { words: "ignored, because it requires nginx 1.27.3 and a resolver" },
       resolve: { words: "ignored, because it requires nginx 1.27.3 and a resolver" },
       ssl: {
-        words: `ignored, because nginx has no such server parameter: use "proxy_pass https://…" in your own nginx configuration`,
+        words: `ignored, because nginx supports it only for HTTP and gRPC frontends with mode: file; use "proxy_pass https://…" or "proxy_ssl on;" in your own nginx directives`,
       },
     },
     lineProblem: (line) => {

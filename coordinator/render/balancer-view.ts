@@ -6,6 +6,8 @@ import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { isJudged } from "../state/state.js";
 import { byRole } from "./by-role.js";
+import { checkedTlsOf } from "./node-tls.js";
+import type { CheckedTls } from "./node-tls.js";
 
 /** What a renderer reads of the state, and nothing else: what is not here cannot change a generation. */
 export type BalancerView = {
@@ -30,6 +32,8 @@ export type ClusterSlice = {
   readonly visibleRole: NodeRole | null;
   /** Set for a frontend with `role: primary` whose servers accept a plain TCP connection, without TLS. */
   readonly isPlainPrimary?: true;
+  /** Absent: the health checks do not use TLS. */
+  readonly checkedTls?: CheckedTls;
   /** Sorted by address. */
   readonly nodes: readonly NodeSlice[];
 };
@@ -78,7 +82,8 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     }
     nodes.sort((a, b) => (a.addr < b.addr ? -1 : 1));
     const slice = { name: cluster, type: config.type, visibleRole: visibleRoleOf(config), nodes };
-    found.push(...sidesOf(slice, balancer, config, state));
+    const checkedTls = checkedTlsOf(config.checks);
+    found.push(...sidesOf({ ...slice, ...(checkedTls && { checkedTls }) }, balancer, config, state));
   }
   return {
     balancer,

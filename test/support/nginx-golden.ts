@@ -23,6 +23,13 @@ const cache = clusterSlice(
 
 /** What the golden files show. Key: file name. */
 export const nginxGoldenViews: Readonly<Record<string, BalancerView>> = {
+  "tls-nodes": viewOf(nginxConfig({ frontends: { web: { bind: ["127.0.0.1:18080"], options: [] } } }), [
+    clusterSlice([
+      nodeSlice("a.example:443", { ip: "10.0.0.1", attributes: { ssl: true } }),
+      nodeSlice("b.example:443", { ip: "2001:db8::2", attributes: { ssl: true } }),
+      nodeSlice("localhost:443", { attributes: { ssl: true } }),
+    ]),
+  ]),
   ...algorithmViews(nginxConfig),
   "http-places": viewOf(
     nginxConfig({

@@ -30,11 +30,13 @@ export function snapshotOf(generation: string, text: string, before: Snapshot | 
     new Map(
       rendered[kind].map((json) => {
         const name = [json["name"], json["cluster_name"]].find((each) => typeof each === "string") ?? "";
-        const version = createHash("sha256").update(JSON.stringify(json)).digest("hex").slice(0, 16);
+        const jsonText = JSON.stringify(json);
+        const version = createHash("sha256").update(jsonText).digest("hex").slice(0, 16);
         const known = before?.resources[kind].get(name);
         if (known?.version === version) return [name, known];
-        // Listeners are called CLUSTER@PLACE, and all else by the cluster's name.
-        const follower = name.split("@")[0] ?? name;
+        // A listener names its routes, and a cluster's endpoints have the cluster's name.
+        const route = kind === "listeners" ? /"route_config_name":"([^"]*)"/.exec(jsonText)?.[1] : undefined;
+        const follower = route ?? name.split("@")[0] ?? name;
         const knownEndpoints = known?.knownEndpoints ?? new Map();
         return [
           name,

@@ -1,7 +1,7 @@
 import { parseAlgorithm } from "../../../common/config/algorithm.js";
 import type { BalancerConfig, EnvoyConfig, JsonObject } from "../../../common/config/model.js";
 import type { Protocol } from "../../../common/config/protocol.js";
-import type { ClusterSlice } from "../balancer-view.js";
+import type { BalancerView, ClusterSlice } from "../balancer-view.js";
 import { balanceOf, seconds } from "./balance.js";
 import type { Balance } from "./balance.js";
 import type { Endpoints } from "./endpoints.js";
@@ -14,16 +14,18 @@ export type ClusterPlan = {
   /** Envoy speaks Redis itself and sends each command to the node that has its key. */
   readonly isSharded: boolean;
   readonly balance: Balance;
+  readonly hasLegacySettings: boolean;
 };
 
-export function planOf(balancer: BalancerConfig, cluster: ClusterSlice, protocol: Protocol): ClusterPlan {
+export function planOf(view: BalancerView, cluster: ClusterSlice, protocol: Protocol): ClusterPlan {
+  const { balancer, hasLegacySettings = false } = view;
   const lbPolicy = balancer.envoy?.lbPolicy ?? null;
   const isSharded = lbPolicy !== null && cluster.type === "redis";
   const algorithm = parseAlgorithm(balancer.algorithm) ?? { kind: "roundrobin" };
   const balance: Balance = isSharded
     ? { cluster: { lb_policy: lbPolicy }, httpHash: [], tcpHash: [] }
     : balanceOf(algorithm, balancer.slowStartMs);
-  return { cluster, protocol, isSharded, balance };
+  return { cluster, protocol, isSharded, balance, hasLegacySettings };
 }
 
 /** Envoy's own limits of 1,024 connections and requests are for meshes; here the nodes say what they take. */

@@ -10,6 +10,7 @@ import type { ClusterSlice, NodeSlice } from "../balancer-view.js";
 import { partsOf } from "../node-parts.js";
 import type { Found } from "../node-parts.js";
 import { tagOf, upstreamSocket } from "./tls.js";
+import type { UpstreamTlsContext } from "./tls.js";
 
 /** The nodes of a cluster as Envoy takes them, and what they ask of their cluster. */
 export type Endpoints = {
@@ -52,13 +53,13 @@ type Part = {
  */
 export function endpointsOf(
   cluster: ClusterSlice,
-  { balancer, isHttp2 }: { readonly balancer: BalancerConfig; readonly isHttp2: boolean },
+  { balancer, ...context }: UpstreamTlsContext & { readonly balancer: BalancerConfig },
   certificates: Set<string>,
   found: Found,
 ): Endpoints {
   const parts = partsOf(
     cluster,
-    { balancer, variant: String(isHttp2), make: (...node) => partOf(isHttp2, ...node) },
+    { balancer, variant: JSON.stringify(context), make: (...node) => partOf(context, ...node) },
     found,
   );
   const warn = (problem: string): void => void found.warnings.push(`cluster "${cluster.name}": ${problem}`);
@@ -90,7 +91,7 @@ export function endpointsOf(
       endpoints: groups.map((endpoints, priority) => ({
         ...(priority === 0 ? {} : { priority }),
         // gRPC's own clients leave out what is nowhere, or weighs nothing.
-        ...(isHttp2 ? { locality: {}, load_balancing_weight: 1 } : {}),
+        ...(context.isHttp2 ? { locality: {}, load_balancing_weight: 1 } : {}),
         lb_endpoints: endpoints,
       })),
       // By itself Envoy asks backups for help as soon as some of the others are gone.
@@ -102,7 +103,7 @@ export function endpointsOf(
   };
 }
 
-function partOf(isHttp2: boolean, node: NodeSlice, address: Address, warn: Warn): Part | null {
+function partOf(context: UpstreamTlsContext, node: NodeSlice, address: Address, warn: Warn): Part | null {
   const { addr, attributes } = node;
   const reach = reachOf(node, address);
   const hasName = isName(reach);
@@ -113,7 +114,7 @@ function partOf(isHttp2: boolean, node: NodeSlice, address: Address, warn: Warn)
   // Nobody has found it yet, and a name that Envoy has to look up makes another cluster of it.
   if (hasName && node.place === "out") return null;
   const certificates = new Set<string>();
-  const socket = upstreamSocket(attributes, address, isHttp2, certificates);
+  const socket = upstreamSocket(attributes, address, context, certificates);
   return {
     addr,
     hasName,

@@ -4,6 +4,7 @@ import type { EnvoyConfig, JsonObject } from "../../../common/config/model.js";
 import { seconds } from "./balance.js";
 import type { ClusterPlan } from "./clusters.js";
 import { anyOf } from "../../../common/model/envoy-resources.js";
+import { proxiedRouteName } from "./routes.js";
 import { downstreamSocket } from "./tls.js";
 
 const FILTERS = "envoy.extensions.filters";
@@ -47,7 +48,7 @@ function listenerOf(plan: ClusterPlan, bind: Bind, place: ListeningPlace, envoy:
       : {}),
     filter_chains: [
       {
-        filters: [filterOf(plan, envoy)],
+        filters: [filterOf(plan, bind, envoy)],
         ...(bind.tls === null ? {} : { transport_socket: downstreamSocket(bind.tls.certificate, protocols) }),
       },
     ],
@@ -69,9 +70,11 @@ function placeOf(place: ListeningPlace): JsonObject {
   };
 }
 
-function filterOf(plan: ClusterPlan, envoy: EnvoyConfig): JsonObject {
+function filterOf(plan: ClusterPlan, bind: Bind, envoy: EnvoyConfig): JsonObject {
   if (plan.isSharded) return redisProxy(plan, envoy);
-  return plan.protocol === "tcp" ? tcpProxy(plan) : httpManager(plan, FORWARDING);
+  if (plan.protocol === "tcp") return tcpProxy(plan);
+  if (!bind.isBehindProxy || plan.hasLegacySettings) return httpManager(plan, FORWARDING);
+  return httpManager(plan, { ...FORWARDING, skip_xff_append: false }, proxiedRouteName(plan));
 }
 
 /**
@@ -128,12 +131,32 @@ function redisProxy({ cluster }: ClusterPlan, envoy: EnvoyConfig): JsonObject {
  */
 const FORWARDING = { use_remote_address: true, skip_xff_append: true, xff_num_trusted_hops: 1 };
 
-function httpManager({ cluster, protocol }: ClusterPlan, forwarding: JsonObject): JsonObject {
+/**
+ * Envoy answers 403 to an `Upgrade` that it has no configuration for, although a server may ignore the offer (RFC 9110,
+ * section 7.8). RE2 cannot negate a word, so this matches tokens that differ from "websocket" in length or letters.
+ */
+const NOT_WEBSOCKET = { safe_regex: { regex: "(?i)\\C{0,8}|\\C{10,}|\\C*[^websockt]\\C*" } };
+
+function http1Options({ cluster, protocol, hasLegacySettings }: ClusterPlan): JsonObject {
+  if (hasLegacySettings || protocol === "grpc") return { accept_http_10: true };
+  return {
+    accept_http_10: true,
+    default_host_for_http_10: cluster.name,
+    ignore_http_11_upgrade: [NOT_WEBSOCKET],
+  };
+}
+
+function httpManager(
+  plan: ClusterPlan,
+  forwarding: JsonObject,
+  route: string = plan.cluster.name,
+): JsonObject {
+  const { cluster, protocol } = plan;
   return {
     name: "http",
     typed_config: anyOf(`${FILTERS}.network.http_connection_manager.v3.HttpConnectionManager`, {
       stat_prefix: cluster.name,
-      rds: { route_config_name: cluster.name, config_source: { ads: {}, resource_api_version: "V3" } },
+      rds: { route_config_name: route, config_source: { ads: {}, resource_api_version: "V3" } },
       http_filters: [
         {
           name: "router",
@@ -143,7 +166,7 @@ function httpManager({ cluster, protocol }: ClusterPlan, forwarding: JsonObject)
       ...forwarding,
       generate_request_id: false,
       server_header_transformation: "PASS_THROUGH",
-      http_protocol_options: { accept_http_10: true },
+      http_protocol_options: http1Options(plan),
       request_headers_timeout: "10s",
       // A WebSocket may be silent for as long.
       stream_idle_timeout: "3600s",

@@ -8,7 +8,7 @@ import { clusterOf, planOf } from "./clusters.js";
 import { addressOf, endpointsOf } from "./endpoints.js";
 import { clientListenerOf, listenersOf } from "./listeners.js";
 import { formatForPeople } from "../../../common/model/envoy-resources.js";
-import { routeOf } from "./routes.js";
+import { routesOf } from "./routes.js";
 import { secretOf } from "./tls.js";
 
 /** Renders what a balancer's Envoys are given: sorted, so that equal state gives equal bytes. */
@@ -25,8 +25,13 @@ export function renderEnvoy(view: BalancerView): Rendering {
   const parts = [...clusters]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .map((cluster) => {
-      const plan = planOf(balancer, cluster, protocolOf(balancer, cluster.type));
-      const how = { balancer, isHttp2: plan.protocol === "grpc" };
+      const plan = planOf(view, cluster, protocolOf(balancer, cluster.type));
+      const how = {
+        balancer,
+        isHttp2: plan.protocol === "grpc",
+        checkedTls: cluster.checkedTls,
+        hasLegacySettings: plan.hasLegacySettings,
+      };
       const endpoints = endpointsOf(cluster, how, certificates, { routable, warnings });
       const hasClients = plan.protocol === "grpc" && balancer.deliver === "ads" && !endpoints.hasNames;
       const binds = frontendOf(balancer, cluster.name)?.bind ?? [];
@@ -41,7 +46,7 @@ export function renderEnvoy(view: BalancerView): Rendering {
           ...listenersOf(plan, binds, envoy, certificates),
           ...(hasClients ? [clientListenerOf(plan)] : []),
         ],
-        routes: (binds.length === 0 && !hasClients) || plan.protocol === "tcp" ? [] : [routeOf(plan)],
+        routes: (binds.length === 0 && !hasClients) || plan.protocol === "tcp" ? [] : routesOf(plan, binds),
       };
     });
   const text = formatForPeople({

@@ -1,3 +1,4 @@
+import { parseBind } from "../../../common/config/bind.js";
 import type { JsonObject } from "../../../common/config/model.js";
 import type { ClusterPlan } from "./clusters.js";
 
@@ -6,8 +7,23 @@ const UNSENT = "connect-failure,refused-stream,reset-before-request";
 /** Further tries, each with another node. */
 const RETRIES = 3;
 
-/** Everything goes to one cluster. Only what changes nothing is sent twice once it has been sent. */
-export function routeOf({ cluster, balance }: ClusterPlan): JsonObject {
+/** A cluster's route configuration, and a second one if some of its listeners accept the PROXY protocol. */
+export function routesOf(plan: ClusterPlan, binds: readonly string[]): readonly JsonObject[] {
+  const direct = routeOf(plan);
+  const isBehindProxy = binds.map(parseBind).some((each) => each.kind === "read" && each.bind.isBehindProxy);
+  if (!isBehindProxy || plan.hasLegacySettings) return [direct];
+  // The direct peer is the proxy in front. These listeners append the client's address themselves.
+  const { request_headers_to_add: _, ...rest } = direct;
+  return [direct, { ...rest, name: proxiedRouteName(plan) }];
+}
+
+/** Cluster names cannot contain "@". */
+export function proxiedRouteName({ cluster }: ClusterPlan): string {
+  return `${cluster.name}@accept-proxy`;
+}
+
+/** Routes every request to one cluster. A request that was already sent is retried only for GET and HEAD. */
+function routeOf({ cluster, balance }: ClusterPlan): JsonObject {
   const { name } = cluster;
   const route = (match: JsonObject, retryOn: string): JsonObject => ({
     match: { prefix: "/", ...match },

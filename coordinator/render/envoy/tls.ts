@@ -1,46 +1,41 @@
 import { createHash } from "node:crypto";
 
 import type { JsonObject } from "../../../common/config/model.js";
-import { publicHost } from "../../../common/model/address.js";
 import type { Address } from "../../../common/model/address.js";
 import type { NodeAttributes } from "../../../common/model/node.js";
-import { booleanOf } from "../attribute-values.js";
+import { nodeTlsOf, textOf } from "../node-tls.js";
+import type { CheckedTls, NodeTls } from "../node-tls.js";
 import { anyOf } from "../../../common/model/envoy-resources.js";
 
 const TLS = "envoy.extensions.transport_sockets.tls.v3";
-/** Where Debian and its kin keep the authorities that a host trusts. Elsewhere nodes name theirs as `ca-file`. */
-const SYSTEM_AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt";
+
+export type UpstreamTlsContext = {
+  readonly isHttp2: boolean;
+  readonly checkedTls: CheckedTls | undefined;
+  readonly hasLegacySettings: boolean;
+};
 
 /**
- * TLS towards a node, by HAProxy's attributes `ssl`, `verify`, `ca-file`, `verifyhost`, `sni`, `alpn` and `crt`; null: none.
+ * The transport socket for a node with `ssl`. Null: plain text.
  * @param certificates Gets the file that `secretOf` has to make a secret of.
  */
 export function upstreamSocket(
-  given: NodeAttributes,
+  attributes: NodeAttributes,
   address: Address,
-  isHttp2: boolean,
+  { isHttp2, checkedTls, hasLegacySettings }: UpstreamTlsContext,
   certificates: Set<string>,
 ): JsonObject | null {
-  const text = (name: string): string | null => {
-    const value = given[name] ?? given[name.replaceAll("-", "_")];
-    return typeof value === "string" && value !== "" ? value : null;
-  };
-  if (booleanOf(given["ssl"] ?? false) !== true) return null;
-  const host =
-    address.kind === "tcp" && /[a-z]/i.test(address.host) && !address.host.includes(":")
-      ? publicHost(address.host)
-      : null;
-  // HAProxy's expression for a fixed name.
-  const name = text("sni")?.replace(/^str\((.*)\)$/, "$1") ?? host;
-  const expected = text("verifyhost") ?? name;
-  const authorities = text("ca-file")?.replace(/^@system-ca$/, SYSTEM_AUTHORITIES) ?? SYSTEM_AUTHORITIES;
-  const own = text("crt");
+  const tls = nodeTlsOf(attributes, address, checkedTls);
+  if (tls === null) return null;
+  const legacyName = textOf(attributes, "sni")?.replace(/^str\((.*)\)$/, "$1") ?? tls.host;
+  const name = hasLegacySettings ? legacyName : tls.name;
+  const accepted = acceptedNames(hasLegacySettings ? { ...tls, sni: legacyName } : tls);
+  const own = tls.certificate;
   if (own !== null) certificates.add(own);
+  const matchers = accepted.map((exact) => ({ san_type: "DNS", matcher: { exact } }));
   const validation = {
-    trusted_ca: { filename: authorities },
-    ...(expected === null
-      ? {}
-      : { match_typed_subject_alt_names: [{ san_type: "DNS", matcher: { exact: expected } }] }),
+    trusted_ca: { filename: tls.caFile },
+    ...(matchers.length === 0 ? {} : { match_typed_subject_alt_names: matchers }),
   };
   return {
     name: "tls",
@@ -51,10 +46,20 @@ export function upstreamSocket(
         tls_params: { tls_maximum_protocol_version: "TLSv1_3" },
         ...(isHttp2 ? { alpn_protocols: ["h2"] } : {}),
         ...(own === null ? {} : { tls_certificate_sds_secret_configs: [secretNamed(own)] }),
-        ...(text("verify") === "none" ? {} : { validation_context: validation }),
+        ...(tls.isVerified ? { validation_context: validation } : {}),
       },
     }),
   };
+}
+
+/**
+ * The certificate must have one of these names; empty: any name. The checks' `server_name` is never required, because
+ * the checks also accept it as the common name, which Envoy does not read.
+ */
+function acceptedNames({ verifyHost, sni, host, name }: NodeTls): readonly string[] {
+  const required = verifyHost ?? sni;
+  if (required !== null) return [required];
+  return host === null ? [] : [...new Set([host, name ?? host])];
 }
 
 /** TLS towards clients, with a certificate that `secretOf` has to make a secret of. */

@@ -16,6 +16,7 @@ import {
   fillMarker,
   frontendSection,
   globalSection,
+  withHeaderRules,
 } from "./sections.js";
 import { addressProblem, serverLine } from "./server-line.js";
 
@@ -34,22 +35,24 @@ export function renderHaproxy(view: BalancerView): Rendering {
   const blocks = clusters.map((cluster) => ({
     cluster,
     isTcp: protocolOf(balancer, cluster.type) === "tcp",
-    lines: serverLines(balancer, cluster, { routable, warnings }),
+    lines: serverLines(view, cluster, { routable, warnings }),
   }));
-  const [file, generation] = assemble(balancer, blocks);
+  const [file, generation] = assemble(view, blocks);
   return { kind: "rendered", balancer: balancer.name, generation, files: [file], routable, warnings };
 }
 
 type Block = { readonly cluster: ClusterSlice; readonly isTcp: boolean; readonly lines: readonly string[] };
 
-function serverLines(balancer: BalancerConfig, cluster: ClusterSlice, found: Found): readonly string[] {
+function serverLines(view: BalancerView, cluster: ClusterSlice, found: Found): readonly string[] {
+  const { balancer, hasLegacySettings = false } = view;
+  const { name, checkedTls } = cluster;
   const protocol = protocolOf(balancer, cluster.type);
-  const context = { cluster: cluster.name, balancer, protocol };
+  const context = { cluster: name, balancer, protocol, checkedTls, hasLegacySettings };
   return partsOf(
     cluster,
     {
       balancer,
-      variant: protocol,
+      variant: JSON.stringify([protocol, checkedTls, hasLegacySettings]),
       make: (node, address, warn) => {
         const problem = addressProblem(address, balancer);
         if (problem === null) return serverLine(node, address, context, warn);
@@ -61,7 +64,8 @@ function serverLines(balancer: BalancerConfig, cluster: ClusterSlice, found: Fou
   );
 }
 
-function assemble(balancer: BalancerConfig, blocks: readonly Block[]): readonly [RenderedFile, string] {
+function assemble(view: BalancerView, blocks: readonly Block[]): readonly [RenderedFile, string] {
+  const { balancer } = view;
   switch (balancer.mode) {
     case "marker": {
       const text = blocks.map(markerBlock).join("");
@@ -80,7 +84,7 @@ function assemble(balancer: BalancerConfig, blocks: readonly Block[]): readonly 
         "# Edits are overwritten: change clusterduck's configuration instead.",
         ...globalSection(balancer),
         ...defaultsSection(balancer),
-        ...blocks.flatMap((block) => frontend(balancer, block)),
+        ...blocks.flatMap((block) => frontend(view, block)),
         ...blocks.flatMap((block) => backend(balancer, block)),
       ]);
     default:
@@ -94,9 +98,14 @@ function withMarker(lines: readonly string[]): readonly [RenderedFile, string] {
   return [{ role: "config", text: fillMarker(text, generation) }, generation];
 }
 
-function frontend(balancer: BalancerConfig, { cluster, isTcp }: Block): readonly string[] {
+function frontend(
+  { balancer, hasLegacySettings }: BalancerView,
+  { cluster, isTcp }: Block,
+): readonly string[] {
   const config = frontendOf(balancer, cluster.name);
-  return config === undefined ? [] : frontendSection(cluster.name, isTcp, config);
+  if (config === undefined) return [];
+  const options = isTcp || hasLegacySettings ? config.options : withHeaderRules(config, balancer);
+  return frontendSection(cluster.name, isTcp, { bind: config.bind, options });
 }
 
 function backend(balancer: BalancerConfig, { cluster, isTcp, lines }: Block): readonly string[] {

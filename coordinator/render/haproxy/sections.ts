@@ -49,11 +49,9 @@ export function defaultsSection(balancer: BalancerConfig): readonly string[] {
 /** An idle Redis connection is in use: its pool's owner expects it to be there. */
 const TCP_IDLE = "1h";
 
-export function frontendSection(
-  cluster: string,
-  isTcp: boolean,
-  frontend: { readonly bind: readonly string[]; readonly options: readonly string[] },
-): readonly string[] {
+type Frontend = { readonly bind: readonly string[]; readonly options: readonly string[] };
+
+export function frontendSection(cluster: string, isTcp: boolean, frontend: Frontend): readonly string[] {
   return [
     `frontend ${cluster}-in`,
     ...(isTcp
@@ -65,6 +63,26 @@ export function frontendSection(
     `  default_backend ${cluster}`,
     "",
   ];
+}
+
+/** An HTTP frontend's options, plus our rules for the headers that the user's lines do not deal with. */
+export function withHeaderRules({ bind, options }: Frontend, balancer: BalancerConfig): readonly string[] {
+  const { globalOptions, defaultsOptions, backendOptions } = balancer;
+  const userText = [...globalOptions, ...defaultsOptions, ...backendOptions, ...options].join("\n");
+  // An HAProxy that is built without TLS does not know `ssl_fc`.
+  const hasTls = [...bind, ...options].some((line) => /\sssl(\s|$)/.test(line));
+  const scheme = hasTls ? "%[ssl_fc,iif(https,http)]" : "http";
+  const rules: string[] = [];
+  if (!/x-forwarded-proto/i.test(userText))
+    rules.push(
+      `http-request set-header X-Forwarded-Proto ${scheme} unless { req.hdr(X-Forwarded-Proto) -m found }`,
+    );
+  // Older releases tunnel an h2c upgrade, and the requests in that tunnel bypass every rule.
+  if (!/\bh2c\b/i.test(userText))
+    rules.push("http-request del-header Upgrade if { req.hdr(Upgrade) -i h2c }");
+  // HAProxy warns about rules that are not written in the order in which it evaluates them.
+  const later = options.findIndex((line) => /^\s*(http-request|redirect|use_backend)\s/.test(line));
+  return options.toSpliced(later < 0 ? options.length : later, 0, ...rules);
 }
 
 /**

@@ -9,7 +9,9 @@ import type { NodeSlice } from "../balancer-view.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { integerOf } from "../attribute-values.js";
 import { SERVER_PARAMETERS, writeParameter } from "./attributes.js";
+import type { CheckedTls } from "../node-tls.js";
 import { hasControlCharacter, isName } from "../text.js";
+import { addTlsParameters } from "./tls.js";
 
 /** HAProxy's largest weight; 0 means: finish what you have, take nothing new. */
 const WEIGHT_MAX = 256;
@@ -23,6 +25,8 @@ export type ServerLineContext = {
   readonly cluster: string;
   readonly balancer: BalancerConfig;
   readonly protocol: Protocol;
+  readonly checkedTls: CheckedTls | undefined;
+  readonly hasLegacySettings: boolean;
 };
 
 /**
@@ -38,7 +42,7 @@ export function serverLine(
 ): string {
   const { attributes, place } = node;
   const reach = placeOf(node, address);
-  const parameters = parametersOf(node, reach, context, warn);
+  const parameters = parametersOf(node, { address, reach }, context, warn);
   if (parameters.length > PARAMETERS_MAX)
     throw new Error(
       `its attributes produce ${parameters.length} server parameters, but HAProxy accepts at most ${PARAMETERS_MAX}`,
@@ -92,7 +96,7 @@ function weightOf(node: NodeSlice, warn: (problem: string) => void): number | nu
 
 function parametersOf(
   node: NodeSlice,
-  address: Address,
+  { address, reach }: { readonly address: Address; readonly reach: Address },
   context: ServerLineContext,
   warn: (problem: string) => void,
 ): readonly string[] {
@@ -102,9 +106,11 @@ function parametersOf(
     const name = key.includes("_") ? key.replaceAll("_", "-") : key;
     if (value !== undefined && SERVER_PARAMETERS.has(name)) values.set(name, value);
   }
-  addDefaults(values, address, context);
+  if (context.balancer.isCheckedByProxy) propose(values, "check", true);
+  if (!context.hasLegacySettings && values.has("ssl")) addTlsParameters(values, address, context);
+  addDefaults(values, reach, context);
   // HAProxy knows no zones, but which interface to use.
-  const zone = address.kind === "tcp" ? address.host.split("%")[1] : undefined;
+  const zone = reach.kind === "tcp" ? reach.host.split("%")[1] : undefined;
   const written = zone === undefined || values.has("source") ? [] : [`source 0.0.0.0 interface ${zone}`];
   if (values.size === 0) return written;
 
@@ -145,7 +151,6 @@ function addDefaults(
   address: Address,
   { balancer, protocol }: ServerLineContext,
 ): void {
-  if (balancer.isCheckedByProxy) propose(values, "check", true);
   if (balancer.agentCheckPort !== undefined && values.get("agent-check") !== false) {
     propose(values, "agent-check", true);
     propose(values, "agent-port", balancer.agentCheckPort);

@@ -4,6 +4,16 @@ export function beside(theirs: readonly string[], ours: readonly string[]): read
   return ours.filter((line) => !taken.has(directiveOf(line)));
 }
 
+/**
+ * Whether the user's lines may contain a directive, anywhere in a line or in a file that they include. Repeating it
+ * would make nginx reject the file, or override the user's value.
+ */
+export function mayContain(userLines: readonly string[], directive: RegExp): boolean {
+  return userLines.some(
+    (line) => !/^\s*#/.test(line) && (directive.test(line) || /\binclude\s(?![^;]*mime\.types)/.test(line)),
+  );
+}
+
 /** A header that is set, or a variable that is mapped, is one of many. */
 function directiveOf(line: string): string {
   const [directive = "", name = ""] = line.trim().split(/[\s;]+/, 2);

@@ -8,7 +8,7 @@ import { problemsOf } from "../problems.js";
 import type { Rendering } from "../rendering.js";
 import { withLegacyComments } from "./comments.js";
 import { beside, indented, isHeader } from "./lines.js";
-import { frontendsOf, serverBlocks } from "./server-blocks.js";
+import { frontendsOf, mapsOf, serverBlocks } from "./server-blocks.js";
 import type { Frontend } from "./server-blocks.js";
 import { upstreamBlock, upstreamOf } from "./upstream.js";
 import type { Upstream } from "./upstream.js";
@@ -21,7 +21,7 @@ export function renderNginx(view: BalancerView): Rendering {
   const { balancer, clusters } = view;
   const found = { routable: new Set<string>(), warnings: [] as string[] };
   const upstreams = clusters.map((cluster) => upstreamOf(balancer, cluster, found));
-  const { frontends, problems } = frontendsOf(balancer, upstreams);
+  const { frontends, problems } = frontendsOf(view, upstreams, found.warnings);
   const all = [...problemsOf(view), ...problems, ...problemsOfNames(balancer, upstreams)];
   if (all.length > 0) return { kind: "refused", balancer: balancer.name, problems: all };
 
@@ -142,18 +142,17 @@ function block(
   const mine = upstreams.filter(isHere);
   if (mine.length === 0) return [];
   const theirs = kind === "http" ? balancer.defaultsOptions : [];
-  const headers = theirs.filter(isHeader);
   return [
     "",
     `${kind} {`,
     ...indented([
       ...beside(theirs, kind === "http" ? HTTP : STREAM),
-      ...(kind === "http" ? HTTP_MAPS : []),
+      ...(kind === "http" ? [...HTTP_MAPS, ...mapsOf(frontends)] : []),
       ...theirs.filter((line) => !isHeader(line)),
       ...mine.flatMap((upstream) => ["", ...upstreamBlock(upstream, balancer)]),
       ...frontends
         .filter(({ upstream }) => isHere(upstream))
-        .flatMap((frontend) => ["", ...serverBlocks(frontend, frontends, headers)]),
+        .flatMap((frontend) => ["", ...serverBlocks(frontend, frontends, theirs)]),
     ]),
     "}",
   ];

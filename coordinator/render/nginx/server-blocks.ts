@@ -1,31 +1,31 @@
 import { parseBind } from "../../../common/config/bind.js";
 import type { Bind, ListeningPlace } from "../../../common/config/bind.js";
-import type { BalancerConfig } from "../../../common/config/model.js";
-import { ONCE_COMMENT, TUNNEL_COMMENT } from "./comments.js";
-import { beside, indented, isHeader } from "./lines.js";
+import { beside, indented } from "./lines.js";
+import { FORWARDING_MAPS, passing } from "./passing.js";
+import type { Passing } from "./passing.js";
+import { upstreamTlsOf } from "./tls.js";
 import type { Upstream } from "./upstream.js";
 import { frontendOf } from "../balancer-view.js";
+import type { BalancerView } from "../balancer-view.js";
 
 /*
  * The `server` blocks of a whole file: where nginx listens for a cluster, and how it passes on what comes. HAProxy's
  * behaviour is the measure, so that a configuration means the same with either.
  */
 
-export type Frontend = {
-  readonly upstream: Upstream;
-  readonly binds: readonly Bind[];
-  /** The user's lines. */
-  readonly options: readonly string[];
-};
+export type Frontend = Passing & { readonly binds: readonly Bind[] };
 
 /** What a frontend's `bind` says; those that nginx cannot have are problems, in words. */
 export function frontendsOf(
-  balancer: BalancerConfig,
+  view: BalancerView,
   upstreams: readonly Upstream[],
+  warnings: string[],
 ): { readonly frontends: readonly Frontend[]; readonly problems: readonly string[] } {
+  const { balancer, hasLegacySettings = false } = view;
   const found: Frontend[] = [];
   const problems: string[] = [];
   for (const upstream of upstreams) {
+    const tls = upstreamTlsOf(view, upstream, warnings);
     const config = frontendOf(balancer, upstream.name);
     if (config === undefined) continue;
     const binds: Bind[] = [];
@@ -34,16 +34,24 @@ export function frontendsOf(
       if (reading.kind === "read") binds.push(reading.bind);
       else problems.push(`bind ${JSON.stringify(text)} of frontend "${upstream.name}" ${reading.problem}`);
     }
-    found.push({ upstream, binds, options: config.options });
+    found.push({ upstream, binds, options: config.options, tls, hasLegacySettings });
   }
   return { frontends: found, problems };
+}
+
+/** The variables that the `server` blocks use, for the `http` block. */
+export function mapsOf(frontends: readonly Frontend[]): readonly string[] {
+  const current = frontends.filter(
+    ({ upstream, hasLegacySettings }) => upstream.protocol !== "tcp" && !hasLegacySettings,
+  );
+  return current.length === 0 ? [] : [...FORWARDING_MAPS, ...current.flatMap(({ tls }) => tls?.map ?? [])];
 }
 
 /** The blocks of one frontend: nginx has one certificate per block, and what needs none joins the first. */
 export function serverBlocks(
   frontend: Frontend,
   all: readonly Frontend[],
-  headers: readonly string[],
+  defaults: readonly string[],
 ): readonly string[] {
   const certificates = [...new Set(frontend.binds.flatMap((bind) => bind.tls?.certificate ?? []))];
   const [first] = certificates;
@@ -60,7 +68,7 @@ export function serverBlocks(
       ...indented([
         ...listen,
         ...beside(options, [...tls, ...clientAddress(binds, upstream)]),
-        ...passing(upstream, [...headers, ...options]),
+        ...passing(frontend, defaults),
       ]),
       "}",
     ];
@@ -96,42 +104,4 @@ function clientAddress(binds: readonly Bind[], { protocol }: Upstream): readonly
   if (!binds.some((bind) => bind.isBehindProxy)) return [];
   const trusted = ["set_real_ip_from 0.0.0.0/0;", "set_real_ip_from ::/0;", "set_real_ip_from unix:;"];
   return protocol === "tcp" ? trusted : [...trusted, "real_ip_header proxy_protocol;"];
-}
-
-/** How requests go on. nginx drops outer headers where an inner block sets any, so all stand in one place. */
-function passing({ name, protocol }: Upstream, theirs: readonly string[]): readonly string[] {
-  switch (protocol) {
-    case "tcp":
-      return [...theirs.filter((line) => !isHeader(line)), `proxy_pass ${name};`];
-    case "grpc":
-      return [
-        ...beside(theirs, [
-          "grpc_set_header Host $http_host;",
-          "grpc_set_header X-Forwarded-For $proxy_add_x_forwarded_for;",
-        ]),
-        ...theirs,
-        `location / { grpc_pass grpc://${name}; }`,
-      ];
-    case "http":
-      return [
-        ...beside(theirs, [
-          "proxy_set_header Host $http_host;",
-          "proxy_set_header Upgrade $duck_upgrade;",
-          "proxy_set_header Connection $duck_connection;",
-          "proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;",
-        ]),
-        ...theirs,
-        "error_page 418 = @tunnel;",
-        "error_page 419 = @once;",
-        "location / {",
-        "  if ($duck_upgrade) { return 418; }",
-        "  if ($duck_once) { return 419; }",
-        `  proxy_pass http://${name};`,
-        "}",
-        TUNNEL_COMMENT,
-        `location @tunnel { proxy_read_timeout 1h; proxy_send_timeout 1h; proxy_pass http://${name}; }`,
-        ONCE_COMMENT,
-        `location @once { proxy_next_upstream off; proxy_pass http://${name}; }`,
-      ];
-  }
 }

@@ -39,7 +39,8 @@ export function serverLine(
       'attribute "backup" is ignored: nginx does not support it with this algorithm, or when all nodes are backups',
     );
   for (const name in attributes) {
-    const lacked = Object.hasOwn(LACKED, name) ? LACKED[name] : undefined;
+    // Whether `ssl` applies depends on the frontend, which reports it.
+    const lacked = name !== "ssl" && Object.hasOwn(LACKED, name) ? LACKED[name] : undefined;
     if (lacked !== undefined && attributes[name] !== false) warn(`attribute "${name}" ${lacked.words}`);
   }
 

@@ -1,0 +1,139 @@
+/** TLS from nginx to the nodes. nginx configures it per `proxy_pass`, so one set of settings applies to a whole cluster. */
+import { PROXY_RULES } from "../../../common/config/proxy-kinds.js";
+import { formatAddress, parseAddress } from "../../../common/model/address.js";
+import type { Address } from "../../../common/model/address.js";
+import { counted } from "../../../common/plural.js";
+import { frontendOf, reachOf } from "../balancer-view.js";
+import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";
+import { nodeTlsOf } from "../node-tls.js";
+import type { NodeTls } from "../node-tls.js";
+import { mayContain } from "./lines.js";
+import type { Upstream } from "./upstream.js";
+
+export type UpstreamTls = {
+  /** For the `server` block. */
+  readonly directives: readonly string[];
+  /** For the `http` block. */
+  readonly map: readonly string[];
+};
+
+type TlsNode = { readonly addr: string; readonly reach: Address; readonly tls: NodeTls | null };
+
+/** Characters that need no quoting in a directive. */
+const PLAIN_WORD = /^[\w.@+/:*-]+$/;
+
+/** Null: nginx connects in plain text, or as the user's own lines say. */
+export function upstreamTlsOf(
+  view: BalancerView,
+  { name, protocol }: Upstream,
+  warnings: string[],
+): UpstreamTls | null {
+  const index = view.clusters.findIndex((cluster) => cluster.name === name);
+  const cluster = view.clusters[index];
+  if (cluster?.nodes.some(({ attributes }) => (attributes["ssl"] ?? false) !== false) !== true) return null;
+  const warn = (problem: string): void => void warnings.push(`cluster "${name}": ${problem}`);
+  const options = frontendOf(view.balancer, name)?.options;
+  // In TCP mode, clients may speak TLS with the nodes themselves, and a second layer would break that.
+  if (options === undefined || protocol === "tcp" || view.hasLegacySettings) {
+    warn(`attribute "ssl" is ${PROXY_RULES.nginx.attributes["ssl"]?.words}`);
+    return null;
+  }
+  if (mayContain(options, /_pass\s+(https|grpcs):/)) {
+    warn('attribute "ssl" is ignored, because the frontend has an "include" or its own TLS location');
+    return null;
+  }
+  const prefix = protocol === "grpc" ? "grpc" : "proxy";
+  return majorityTlsOf(cluster, { prefix, variable: `$duck_sni_${index}` }, warn);
+}
+
+/** Uses the settings that most nodes have, and warns about the other nodes. In a tie, plain text wins. */
+function majorityTlsOf(
+  cluster: ClusterSlice,
+  { prefix, variable }: { readonly prefix: "proxy" | "grpc"; readonly variable: string },
+  warn: (problem: string) => void,
+): UpstreamTls | null {
+  const groups = new Map<string, TlsNode[]>([[keyOf(null), []]]);
+  for (const node of cluster.nodes.flatMap((each) => tlsNodeOf(each, cluster, warn))) {
+    const group = groups.get(keyOf(node.tls)) ?? [];
+    groups.set(keyOf(node.tls), group);
+    group.push(node);
+  }
+  const [nodes = [], ...others] = [...groups.values()].sort((a, b) => b.length - a.length);
+  const warnAbout = (affected: readonly TlsNode[], problem: string): void => {
+    if (affected.length > 0)
+      warn(`${problem} (${counted(affected.length, "node")}, such as ${affected[0]?.addr})`);
+  };
+  warnAbout(
+    others.flat(),
+    'nginx needs the same "ssl", "verify", "ca_file" and "crt" for all nodes, so values that differ from the majority are ignored',
+  );
+  const tls = nodes[0]?.tls ?? null;
+  if (tls === null) return null;
+  if (tls.isVerified)
+    warnAbout(
+      nodes.filter((node) => nameOf(node) === null),
+      'nginx cannot verify a certificate without a host name, so requests fail: set "verifyhost", or "verify: none"',
+    );
+
+  const map = nameMapOf(nodes, variable);
+  const name = map.length > 0 ? variable : nodes.map(nameOf).find((each) => each !== null);
+  const settings = [
+    // Before 1.23.4, nginx does not offer TLS 1.3.
+    "protocols TLSv1.2 TLSv1.3",
+    ...(name === undefined ? [] : ["server_name on", `name ${name}`]),
+    // nginx's default depth allows only one intermediate CA.
+    ...(tls.isVerified ? ["verify on", "verify_depth 10", `trusted_certificate ${tls.caFile}`] : []),
+    ...(tls.certificate === null
+      ? []
+      : [`certificate ${tls.certificate}`, `certificate_key ${tls.certificate}`]),
+  ];
+  return { directives: settings.map((setting) => `${prefix}_ssl_${setting};`), map };
+}
+
+function tlsNodeOf(
+  node: NodeSlice,
+  cluster: ClusterSlice,
+  warn: (problem: string) => void,
+): readonly TlsNode[] {
+  let address: Address;
+  try {
+    address = parseAddress(node.addr);
+  } catch {
+    // The upstream omits this node and reports it.
+    return [];
+  }
+  const tls = nodeTlsOf(node.attributes, address, cluster.checkedTls);
+  const words = [tls?.caFile, tls?.certificate];
+  if (words.every((word) => word == null || PLAIN_WORD.test(word)))
+    return [{ addr: node.addr, reach: reachOf(node, address), tls }];
+  warn(
+    `TLS attributes of ${node.addr} are ignored: "ca_file" and "crt" may contain only letters, digits and _ . @ + / : * -`,
+  );
+  return [];
+}
+
+function keyOf(tls: NodeTls | null): string {
+  return tls === null ? "" : JSON.stringify([tls.isVerified && tls.caFile, tls.certificate]);
+}
+
+/** nginx uses one name for both SNI and verification. */
+function nameOf({ tls }: TlsNode): string | null {
+  return tls?.name ?? null;
+}
+
+/**
+ * Selects the name by the server that nginx is connecting to, which is the last entry of `$upstream_addr`. `volatile`
+ * makes a retry evaluate it again. Empty if all nodes have the same name.
+ */
+function nameMapOf(nodes: readonly TlsNode[], variable: string): readonly string[] {
+  const named = nodes.filter((node) => nameOf(node) !== null);
+  if (new Set(named.map(nameOf)).size < 2) return [];
+  const entries = named.flatMap((node) => {
+    const server = formatAddress(node.reach).replaceAll(/[^\w:/-]/g, "\\$&");
+    return `  "~(^| )${server}$" ${nameOf(node)};`;
+  });
+  // nginx looks up a name that the checks have not resolved, so its address matches no entry.
+  const unresolved = named.find(({ reach, tls }) => reach.kind === "tcp" && reach.host === tls?.host);
+  const fallback = unresolved === undefined ? [] : [`  default ${nameOf(unresolved)};`];
+  return [`map $upstream_addr ${variable} {`, "  volatile;", ...entries, ...fallback, "}"];
+}
