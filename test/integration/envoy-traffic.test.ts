@@ -12,6 +12,7 @@ import { Client, credentials } from "@grpc/grpc-js";
 import { WebSocket, WebSocketServer } from "ws";
 
 import { atEnd } from "../support/at-end.js";
+import { sendRaw } from "../support/conformance/client.js";
 import { succeed } from "../support/duckctl.js";
 import { startEnvoy } from "../support/envoy.js";
 import { freePort } from "../support/free-port.js";
@@ -86,10 +87,27 @@ test("gRPC: calls of one client are spread over the nodes, and none fails while 
   await calling;
 });
 
+test("the settings for Upgrade offers and the PROXY protocol reach Envoy over xDS", async (t) => {
+  const node = createHttpServer((request, response) => response.end(request.headers["x-forwarded-for"]));
+  const port = await freePort();
+  await startWithEnvoy(t, { type: "http", nodes: [await listen(t, node)], port, bind: "accept-proxy" });
+
+  const { status, body } = await sendRaw(
+    port,
+    "PROXY TCP4 192.0.2.7 192.0.2.8 1000 80",
+    "GET / HTTP/1.1",
+    "Host: shop",
+    "Connection: Upgrade, close",
+    "Upgrade: TLS/1.2",
+  );
+
+  assert.deepEqual([status, body], [200, "192.0.2.7"]);
+});
+
 /** One cluster "web" behind an Envoy that asks its coordinator. */
 async function startWithEnvoy(
   t: TestContext,
-  { type, nodes, port }: { type: string; nodes: readonly number[]; port: number },
+  { type, nodes, port, bind = "" }: { type: string; nodes: readonly number[]; port: number; bind?: string },
 ): Promise<(...args: readonly string[]) => Promise<string>> {
   const tier = await startTestTier({
     yaml: `
@@ -98,7 +116,7 @@ clusters:
     type: ${type}
     nodes: ${JSON.stringify(nodes.map((node) => `127.0.0.1:${node}`))}
     pass_without_checks: true
-    balancers: [{type: envoy, name: edge, bind: "127.0.0.1:${port}"}]
+    balancers: [{type: envoy, name: edge, bind: "${`127.0.0.1:${port} ${bind}`.trim()}"}]
 `,
   });
   atEnd(t, () => tier.stop());

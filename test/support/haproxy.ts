@@ -18,10 +18,14 @@ export type HaproxyServer = {
 
 const START_TIMEOUT_MS = 10_000;
 
-/** Whether the HAProxy of this machine is older than 2.N: the first one in PATH, which is how to try another. */
 export function isOlderThanTwo(minor: number): boolean {
+  return isOlderThan(2, minor);
+}
+
+/** Compares the version of the first HAProxy in PATH. Change PATH to test another one. */
+export function isOlderThan(major: number, minor: number): boolean {
   const version = /version (\d+)\.(\d+)/.exec(execFileSync("haproxy", ["-v"], { encoding: "utf8" }));
-  return Number(version?.[1]) === 2 && Number(version?.[2]) < minor;
+  return (Number(version?.[1]) - major || Number(version?.[2]) - minor) < 0;
 }
 
 /** Starts HAProxy in master-worker mode with a master socket, and waits until a worker serves. */

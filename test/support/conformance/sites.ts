@@ -1,0 +1,152 @@
+/** The nodes behind the load balancers of the conformance test. */
+import { writeFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
+import { createSecureServer } from "node:http2";
+import { createServer as createHttpsServer } from "node:https";
+import { createServer as createTcpServer } from "node:net";
+import type { Server } from "node:net";
+import { join } from "node:path";
+import type { TestContext } from "node:test";
+import { createSecureContext, createServer as createTlsServer } from "node:tls";
+import type { TLSSocket, TlsOptions } from "node:tls";
+import { WebSocketServer } from "ws";
+
+import type { JsonObject } from "../../../common/config/model.js";
+import type { NodeAttributes } from "../../../common/model/node.js";
+import type { NodeSlice } from "../../../coordinator/render/balancer-view.js";
+import { checkedTlsOf } from "../../../coordinator/render/node-tls.js";
+import { atEnd, temporaryFolder } from "../at-end.js";
+import { createAuthority } from "../certificates.js";
+import { clusterOf } from "../cluster-config.js";
+import { freePort } from "../free-port.js";
+import { nodeSlice } from "../haproxy-views.js";
+import { listening } from "../listening.js";
+import type { Site } from "./balancers.js";
+
+/** What a node received. It is the body of the node's default response. */
+export type Received = {
+  readonly url: string;
+  readonly headers: IncomingHttpHeaders;
+  readonly rawHeaders: readonly string[];
+  readonly bodyBytes: number;
+  readonly sni: string | false | undefined;
+};
+
+type Handler = (request: IncomingMessage, response: ServerResponse) => void;
+
+export async function startSites(t: TestContext) {
+  /** Responses other than the default, by URL. */
+  const handlers = new Map<string, Handler>();
+  const handle: Handler = (request, response) => (handlers.get(request.url ?? "") ?? echo)(request, response);
+  const portOf = async (server: Server): Promise<number> => {
+    const { address } = await listening(t, server);
+    return address.kind === "tcp" ? address.port : 0;
+  };
+  const nodeOf = async (server: Server) => nodeSlice(`127.0.0.1:${await portOf(server)}`);
+  const webNode = () => {
+    const server = createServer({ maxHeaderSize: 1_000_000 }, handle);
+    server.on("checkContinue", (request, response) => {
+      if (!handlers.has(request.url ?? "")) response.writeContinue();
+      handle(request, response);
+    });
+    return nodeOf(server);
+  };
+  const [first, second] = [await webNode(), await webNode()];
+
+  const upgrading = createServer(handle);
+  const webSockets = new WebSocketServer({ noServer: true });
+  upgrading.on("upgrade", (request, socket, head) => {
+    if (request.headers.upgrade === "websocket")
+      webSockets.handleUpgrade(request, socket, head, (each) =>
+        each.on("message", (data) => each.send(data)),
+      );
+    else
+      socket.end(
+        `HTTP/1.1 101 Switching\r\nConnection: upgrade\r\nUpgrade: ${request.headers.upgrade}\r\n\r\n`,
+      );
+  });
+
+  const authority = createAuthority();
+  atEnd(t, () => authority.remove());
+  const [a, b] = [authority.issue(["DNS:a.test"]), authority.issue(["DNS:b.test"])];
+  const pem = join(await temporaryFolder(t), "a.pem");
+  await writeFile(pem, a.cert + a.key);
+  /** The handshake fails unless the client sends this name. */
+  const requiring = (name: string, { cert, key } = a): TlsOptions => ({
+    minVersion: "TLSv1.3",
+    SNICallback: (sent, done) =>
+      done(null, sent === name ? createSecureContext({ cert, key, ca: authority.ca }) : undefined),
+  });
+  const httpsPort = (options: TlsOptions) => portOf(createHttpsServer(options, handle));
+  const [portA, portB] = [await httpsPort(requiring("a.test")), await httpsPort(requiring("b.test", b))];
+  const anyNamePort = await httpsPort({ cert: a.cert, key: a.key });
+  const mutualPort = await httpsPort({ ...requiring("a.test"), ca: authority.ca, requestCert: true });
+  const tlsTcpPort = await portOf(
+    createTlsServer(requiring("a.test"), (socket) =>
+      socket.on("error", () => {}).end(`SNI ${sniOf(socket)}`),
+    ),
+  );
+  const grpcPort = await portOf(
+    createSecureServer(requiring("a.test"), (request, response) => {
+      response.writeHead(200, { "content-type": "application/grpc", "x-large": "x".repeat(12_000) });
+      response.end(
+        `SNI ${sniOf(request.socket as TLSSocket)}, ${String(request.headers["x-forwarded-proto"])}`,
+      );
+    }),
+  );
+  const secure = (host: string, port: number, attributes: NodeAttributes = {}): NodeSlice =>
+    nodeSlice(`${host}:${port}`, {
+      ip: "127.0.0.1",
+      attributes: { ssl: true, ca_file: authority.caFile, ...attributes },
+    });
+  const afterEnd = createTcpServer({ allowHalfOpen: true }, (socket) =>
+    socket.resume().on("end", () => socket.end("response")),
+  );
+  const refusing = nodeSlice(`127.0.0.1:${await freePort()}`);
+
+  const sites = {
+    web: { nodes: [first, second] },
+    https: { nodes: [first], bind: `ssl crt ${pem}` },
+    proxied: { nodes: [first], bind: "accept-proxy" },
+    upgrading: { nodes: [await nodeOf(upgrading)] },
+    refusing: { nodes: [first, refusing] },
+    names: { nodes: [secure("a.test", portA), secure("b.test", portB), secure("c.test", await freePort())] },
+    serverName: { nodes: [secure("127.0.0.1", portA)], ...checked({ tls: { server_name: "a.test" } }) },
+    otherName: { nodes: [secure("b.test", portA)], ...checked({ url: "https://a.test/health" }) },
+    sniAttribute: { nodes: [secure("b.test", portA, { sni: "a.test" })] },
+    verifyHost: { nodes: [secure("b.test", portA, { verifyhost: "a.test" })] },
+    clientCertificate: { nodes: [secure("a.test", mutualPort, { crt: pem })] },
+    wrongName: { nodes: [secure("b.test", anyNamePort)], ...checked({ tls: true }) },
+    unverified: { nodes: [secure("b.test", anyNamePort, { verify: "none" })] },
+    unverifiedChecks: { nodes: [secure("b.test", anyNamePort)], ...checked({ tls: { skip_verify: true } }) },
+    nameless: { nodes: [secure("127.0.0.1", anyNamePort)] },
+    mixed: { nodes: [first, secure("a.test", portA)] },
+    grpc: { type: "grpc", nodes: [secure("a.test", grpcPort)], bind: "proto h2" },
+    tcp: { type: "tcp", nodes: [await nodeOf(afterEnd)] },
+    tlsTcp: { type: "tcp", nodes: [secure("a.test", tlsTcpPort)] },
+  } satisfies Record<string, Site>;
+  return { sites, handlers };
+}
+
+export type Sites = Awaited<ReturnType<typeof startSites>>;
+
+function echo(request: IncomingMessage, response: ServerResponse): void {
+  const { url = "", headers, rawHeaders } = request;
+  let bodyBytes = 0;
+  request.on("data", (chunk: Buffer) => (bodyBytes += chunk.length));
+  request.on("end", () => {
+    const sni = sniOf(request.socket as TLSSocket);
+    response.end(JSON.stringify({ url, headers, rawHeaders, bodyBytes, sni } satisfies Received));
+  });
+}
+
+function sniOf(socket: TLSSocket): Received["sni"] {
+  return (socket as { servername?: string | false }).servername;
+}
+
+/** What the renderers learn from a health check with these options. */
+function checked(options: JsonObject): Pick<Site, "checkedTls"> {
+  const checkedTls = checkedTlsOf(clusterOf({ name: "" }).checks.map((check) => ({ ...check, options })));
+  return checkedTls === undefined ? {} : { checkedTls };
+}
