@@ -37,6 +37,7 @@ export class AlertResender {
   readonly #sending = new Map<string, Promise<void>>();
   readonly #failures = new Map<string, ResendFailure>();
   #cancelTimer: (() => void) | null = null;
+  #wasLeader = false;
 
   constructor(options: AlertResenderOptions) {
     this.#options = options;
@@ -50,15 +51,18 @@ export class AlertResender {
 
   /** Resends now and restarts the interval. Call it when leadership changes. Never rejects. */
   async resend(): Promise<void> {
-    const { replica, clock, logger } = this.#options;
+    const { replica, clock, logger, isLeader } = this.#options;
     if (this.#closing.signal.aborted) return;
     this.#cancelTimer?.();
     this.#cancelTimer = clock.after(RESEND_EVERY_MS, () => void this.resend());
+    const isElected = isLeader() && !this.#wasLeader;
+    this.#wasLeader = isLeader();
+    const hasAlerts = this.#batches().size > 0;
     try {
-      // A new or deposed leader with old state would fire alerts that are resolved.
-      if (this.#batches().size > 0) await replica.readBarrier();
+      // With old state, a new leader would miss alerts, and a deposed one would fire alerts that are resolved.
+      if (isElected || hasAlerts) await replica.readBarrier();
     } catch (thrown) {
-      logger.warn("trigger.resend_skipped", { error: messageOf(thrown) });
+      if (hasAlerts) logger.warn("trigger.resend_skipped", { error: messageOf(thrown) });
       return;
     }
     const batches = this.#batches();

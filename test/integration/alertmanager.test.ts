@@ -162,6 +162,22 @@ test("an incident that is resolved during a resend is sent again as resolved", a
   assert.match(received.at(-1)?.body ?? "", /resolved after/);
 });
 
+test("a new leader resends without waiting, also an incident that it had not yet applied", async (t) => {
+  const { url, received } = await startReceiver(t, [answer(200)]);
+  const replica = {
+    state: failing([]).machine.view,
+    readBarrier: async (): Promise<void> => {
+      replica.state = failing([triggerTo("alerts", url)]).machine.view;
+    },
+  };
+
+  const clock = { ...systemClock, after: () => () => undefined };
+  const resender = new AlertResender({ replica, isLeader: () => true, clock, logger: silentLogger });
+  atEnd(t, () => resender.close());
+
+  await until(() => received.some(({ body }) => body.includes("ClusterduckIncident")), "the alert arrives");
+});
+
 test("an escalation is resent only after it was due, and an event only while its alert fires", () => {
   const late = { ...triggerTo("late", "http://late"), escalateAfterMs: 10 * MINUTE_MS };
   const tier = failing([late, { ...triggerTo("each", "http://each"), on: ["state"] }]);
