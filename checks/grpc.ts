@@ -4,15 +4,23 @@ import { systemClock, type Clock } from "../common/clock.js";
 import { grpcOptions, type GrpcOptions } from "../common/config/checks/grpc.js";
 import { formatAddress, publicHost, type Address } from "../common/model/address.js";
 import type { Observation } from "../common/model/observation.js";
+import { CertificateCheck } from "./certificate.js";
 import type { Check, CheckContext } from "./check.js";
 import { judgeFailure, judgeStatus } from "./grpc/grpc-status.js";
 import { decodeResponse, encodeRequest, type ServingStatus } from "./grpc/health-messages.js";
+import { peekCertificate } from "./grpc/peek-certificate.js";
 import { parseOptions } from "./parse-options.js";
 import { observationOfError } from "./socket-errors.js";
-import { loadTls } from "../common/tls/client-options.js";
+import { certificateEnd, loadTls } from "../common/tls/client-options.js";
 
 const METHOD = "/grpc.health.v1.Health/Check";
 const MAX_MESSAGE_BYTES = 64 * 1024;
+
+type Answer = {
+  readonly found: ServingStatus;
+  /** Null without TLS, and for a certificate that failed verification: grpc-js does not expose it. */
+  readonly certificateEndMs: number | null;
+};
 
 /**
  * Check `grpc`: the standard health service over a channel that stays open while it works. A channel that
@@ -27,23 +35,31 @@ class GrpcCheck implements Check {
   readonly #context: CheckContext;
   readonly #clock: Clock;
   readonly #options: GrpcOptions;
+  readonly #certificate: CertificateCheck;
   readonly #clients = new Set<Client>();
   /** Works, and no run uses it. */
   #idle: Client | null = null;
   /** Those whose state somebody waits for already. */
   readonly #watched = new WeakSet<Client>();
+  /** With `skip_verify`: the expiry that was read when the newest channel opened. Unix milliseconds. */
+  #peekedEndMs: number | null = null;
   #isClosed = false;
 
   constructor(context: CheckContext, clock: Clock) {
     this.#context = context;
     this.#clock = clock;
     this.#options = parseOptions(grpcOptions, context.config);
+    this.#certificate = new CertificateCheck(this.#options.certificate_expiry_days, clock);
   }
 
   async run(signal: AbortSignal): Promise<Observation> {
     const startedAtMs = this.#clock.monotonicMs();
-    const kept = this.#idle;
+    let kept = this.#idle;
     this.#idle = null;
+    if (kept !== null && this.#certificate.takeReconnect()) {
+      this.#end(kept);
+      kept = null;
+    }
     let client: Client;
     try {
       client = kept ?? (await this.#open());
@@ -52,9 +68,14 @@ class GrpcCheck implements Check {
     }
     const { service } = this.#options;
     try {
-      const found = await this.#ask(client, signal);
+      const { found, certificateEndMs } = await this.#ask(client, signal);
       this.#keepOrEnd(client);
-      return { ...judgeStatus(found, service), latencyMs: this.#clock.monotonicMs() - startedAtMs };
+      if (kept === null && certificateEndMs === null) void this.#peek();
+      const latencyMs = this.#clock.monotonicMs() - startedAtMs;
+      return this.#certificate.apply(
+        { ...judgeStatus(found, service), latencyMs },
+        certificateEndMs ?? this.#peekedEndMs,
+      );
     } catch (thrown) {
       this.#end(client);
       return { ...judgeFailure(thrown, service), latencyMs: this.#clock.monotonicMs() - startedAtMs };
@@ -82,6 +103,15 @@ class GrpcCheck implements Check {
     return client;
   }
 
+  /** Runs in the background, so it cannot delay or fail a check. Never rejects. */
+  async #peek(): Promise<void> {
+    const { address, reach, config } = this.#context;
+    const tls = await loadTls(this.#options.tls, address).catch(() => undefined);
+    if (tls === undefined || this.#isClosed) return;
+    const endMs = await peekCertificate(reach, tls, AbortSignal.timeout(config.timeoutMs));
+    this.#peekedEndMs = endMs ?? this.#peekedEndMs;
+  }
+
   #channelOptions(servername: string | undefined): ChannelOptions {
     return {
       "grpc.default_authority": this.#options.authority ?? authorityOf(this.#context.address),
@@ -95,7 +125,7 @@ class GrpcCheck implements Check {
     };
   }
 
-  #ask(client: Client, signal: AbortSignal): Promise<ServingStatus> {
+  #ask(client: Client, signal: AbortSignal): Promise<Answer> {
     const metadata = new Metadata();
     for (const [key, value] of Object.entries(this.#options.metadata)) metadata.set(key, value);
     return new Promise((resolve, reject) => {
@@ -110,7 +140,8 @@ class GrpcCheck implements Check {
           signal.removeEventListener("abort", onAbort);
           if (error !== null) reject(error);
           else if (found === undefined) reject(new Error("the health service sent no response"));
-          else resolve(found);
+          else
+            resolve({ found, certificateEndMs: certificateEnd(call.getAuthContext()?.sslPeerCertificate) });
         },
       );
       const onAbort = (): void => call.cancel();

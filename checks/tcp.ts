@@ -4,14 +4,15 @@ import { systemClock, type Clock } from "../common/clock.js";
 import { tcpOptions, type TcpOptions } from "../common/config/checks/tcp.js";
 import type { Address } from "../common/model/address.js";
 import type { Observation, Reason } from "../common/model/observation.js";
+import { CertificateCheck } from "./certificate.js";
 import type { Check, CheckContext } from "./check.js";
 import { parseOptions } from "./parse-options.js";
 import { reasonOfError } from "./socket-errors.js";
 import { converse, stepsOf, type ConversationEnd, type TcpStep } from "./tcp-conversation.js";
-import { certificateWarning, loadTls, type TlsMaterial } from "../common/tls/client-options.js";
+import { certificateEnd, loadTls, type TlsMaterial } from "../common/tls/client-options.js";
 
 type Result =
-  | { readonly kind: "passed"; readonly warnings: readonly string[] }
+  | { readonly kind: "passed"; readonly certificateEndMs: number | null }
   | { readonly kind: "failed"; readonly reason: Reason; readonly detail: string; readonly isLoss: boolean }
   | { readonly kind: "ours"; readonly reason: Reason; readonly detail: string };
 
@@ -29,6 +30,7 @@ class TcpCheck implements Check {
   readonly #clock: Clock;
   readonly #options: TcpOptions;
   readonly #steps: readonly TcpStep[];
+  readonly #certificate: CertificateCheck;
   readonly #sockets = new Set<Socket>();
   /** Kept between runs when the check is persistent, and nobody's while a run uses it. */
   #idle: Socket | null = null;
@@ -39,17 +41,20 @@ class TcpCheck implements Check {
     this.#clock = clock;
     this.#options = parseOptions(tcpOptions, context.config);
     this.#steps = stepsOf(this.#options);
+    this.#certificate = new CertificateCheck(this.#options.certificate_expiry_days, clock);
   }
 
   async run(signal: AbortSignal): Promise<Observation> {
     const startedAtMs = this.#clock.monotonicMs();
+    if (this.#certificate.takeReconnect()) this.#takeIdle()?.destroy();
     const kept = this.#takeIdle();
     let result = await this.#look(kept, signal);
     // A kept connection may have been closed behind our back: a new one tells.
     if (kept !== null && result.kind === "failed" && result.isLoss && !signal.aborted) {
       result = await this.#look(null, signal);
     }
-    return toObservation(result, this.#clock.monotonicMs() - startedAtMs);
+    const observation = toObservation(result, this.#clock.monotonicMs() - startedAtMs);
+    return this.#certificate.apply(observation, result.kind === "passed" ? result.certificateEndMs : null);
   }
 
   close(): void {
@@ -88,9 +93,10 @@ class TcpCheck implements Check {
   #judge(end: ConversationEnd, socket: Socket): Result {
     switch (end.kind) {
       case "done": {
-        const warning = this.#warningOf(socket);
+        const certificateEndMs =
+          socket instanceof TLSSocket ? certificateEnd(socket.getPeerCertificate()) : null;
         this.#keepOrEnd(socket);
-        return { kind: "passed", warnings: warning === undefined ? [] : [warning] };
+        return { kind: "passed", certificateEndMs };
       }
       case "error":
         return ofError(end.error);
@@ -99,11 +105,6 @@ class TcpCheck implements Check {
         socket.destroy();
         return { kind: "failed", reason: end.kind, detail: end.detail, isLoss: end.kind === "closed" };
     }
-  }
-
-  #warningOf(socket: Socket): string | undefined {
-    if (!(socket instanceof TLSSocket)) return undefined;
-    return certificateWarning(socket, this.#options.certificate_expiry_days, this.#clock.wallMs());
   }
 
   #overdue(end: ConversationEnd): string {
@@ -172,11 +173,7 @@ function timedOut(detail: string): Result {
 function toObservation(result: Result, latencyMs: number): Observation {
   switch (result.kind) {
     case "passed":
-      return {
-        outcome: "passed",
-        latencyMs,
-        ...(result.warnings.length === 0 ? {} : { warnings: result.warnings }),
-      };
+      return { outcome: "passed", latencyMs };
     case "failed":
       return { outcome: "failed", reason: result.reason, detail: result.detail, latencyMs };
     case "ours":

@@ -1,11 +1,10 @@
 import { connect as connectPlain } from "node:net";
 import type { Socket } from "node:net";
 import { checkServerIdentity, connect as connectTls } from "node:tls";
-import type { TLSSocket } from "node:tls";
 import type { TlsOption } from "../../common/config/checks/parts.js";
 import type { Address } from "../../common/model/address.js";
 import { sharedReads } from "../../common/net/shared-reads.js";
-import { loadTls } from "../../common/tls/client-options.js";
+import { certificateEnd, loadTls } from "../../common/tls/client-options.js";
 import { sniOf } from "./target.js";
 import type { Target } from "./target.js";
 
@@ -58,13 +57,7 @@ export async function dial(
   socket.setNoDelay(true);
   if (onBytes !== null) socket.on("data", onBytes);
   await established(socket, "secureConnect", signal);
-  return { socket, certificateEndMs: certificateEnd(socket) };
-}
-
-function certificateEnd(socket: TLSSocket): number | null {
-  const text = socket.getPeerCertificate().valid_to as string | undefined;
-  const endMs = text === undefined ? Number.NaN : Date.parse(text);
-  return Number.isNaN(endMs) ? null : endMs;
+  return { socket, certificateEndMs: certificateEnd(socket.getPeerCertificate()) };
 }
 
 function established(socket: Socket, event: "connect" | "secureConnect", signal: AbortSignal): Promise<void> {

@@ -6,10 +6,10 @@ import { nodeKey } from "../../common/model/node.js";
 import type { Facts, Observation } from "../../common/model/observation.js";
 import { counted } from "../../common/plural.js";
 import type { Check, CheckContext } from "../check.js";
+import { CertificateCheck } from "../certificate.js";
 import { parseOptions } from "../parse-options.js";
 import { createAuthorization } from "./authorization.js";
 import type { Authorization } from "./authorization.js";
-import { judgeExpiry } from "./certificate.js";
 import type { HttpConnection, HttpRequest } from "./connection.js";
 import { Connections } from "./connections.js";
 import { dial } from "./dial.js";
@@ -44,6 +44,7 @@ class HttpCheck implements Check {
   readonly #connections: Connections;
   #freshLook: FreshLook;
   #room = UNTRIED_ROOM;
+  readonly #certificate: CertificateCheck;
   #factsStatus = 0;
   #facts: Facts = {};
 
@@ -72,6 +73,7 @@ class HttpCheck implements Check {
       },
       onConnectionLost,
     );
+    this.#certificate = new CertificateCheck(options.certificate_expiry_days, clock);
     this.#freshLook = initialFreshLook(options.fresh_every, nodeKey(node));
   }
 
@@ -81,6 +83,7 @@ class HttpCheck implements Check {
     if (every === 1 || hasNoRoom(this.#room)) return this.#lookAlone(signal);
     const { look, isDue } = countRun(this.#freshLook, every);
     this.#freshLook = look;
+    if (this.#certificate.takeReconnect()) this.#connections.dropIdle();
     const connection = this.#connections.take();
     const socketsBefore = connection.sockets;
     // Beside an old connection only: a new one is a fresh look itself.
@@ -202,28 +205,16 @@ class HttpCheck implements Check {
       return { outcome: "failed", reason: "timedOut", detail, latencyMs };
     }
     if (result.kind === "broken") return observationOfHttpError(result.error, latencyMs);
-    const expiry = judgeExpiry(
-      connection.certificateEndMs,
-      this.#options.certificate_expiry_days,
-      this.#clock.wallMs(),
-    );
     const judgement = judgeAnswer(result, this.#expectation, this.#target.path);
     const isOutvoted = judgement.outcome !== "failed" && fresh.kind === "failed";
-    return observationOf(isOutvoted ? { ...fresh, outcome: "failed" } : judgement, {
+    const observation = observationOf(isOutvoted ? { ...fresh, outcome: "failed" } : judgement, {
       latencyMs,
       slowMs: this.#options.slow,
-      warnings: [
-        ...(expiry?.kind === "warn" ? [expiry.text] : []),
-        ...(fresh.kind === "warn" ? [fresh.text] : []),
-      ],
-      degradation:
-        expiry?.kind === "degrade"
-          ? { reason: "certificateExpiry", detail: expiry.text }
-          : fresh.kind === "degraded"
-            ? { reason: fresh.reason, detail: fresh.detail }
-            : null,
+      warnings: fresh.kind === "warn" ? [fresh.text] : [],
+      degradation: fresh.kind === "degraded" ? { reason: fresh.reason, detail: fresh.detail } : null,
       facts: this.#factsOf(result.head.status),
     });
+    return this.#certificate.apply(observation, connection.certificateEndMs);
   }
 }
 

@@ -45,6 +45,9 @@ export class FreshProbe {
   /** What new connections are told though they are taken; null: nothing. */
   warning: string | null = null;
 
+  /** When the certificate on the newest connection expires, in Unix milliseconds. Older connections miss a renewal. */
+  certificateEndMs: number | null = null;
+
   /** What is wrong with new connections; null: nothing known to be. */
   get complaint(): Complaint | null {
     return this.#complaint;
@@ -60,7 +63,8 @@ export class FreshProbe {
   }
 
   /** A run opened a connection itself, so the next probe can wait. */
-  onOpened(): void {
+  onOpened(connection: RedisConnection): void {
+    this.certificateEndMs = connection.certificateEndMs;
     this.#runs = 0;
     this.#settle(null);
   }
@@ -83,6 +87,7 @@ export class FreshProbe {
       // The handshake asks for a reply.
       await connection.open();
       this.warning = connection.warning;
+      this.certificateEndMs = connection.certificateEndMs;
       if (this.warning === null) this.#onWell();
       this.#settle(null);
     } catch (thrown) {

@@ -1,5 +1,6 @@
 import type { Clock } from "../../common/clock.js";
 import type { Observation } from "../../common/model/observation.js";
+import { CertificateCheck } from "../certificate.js";
 import type { CheckContext } from "../check.js";
 import { abortHandlerOf } from "../abort-handler.js";
 import { endpointOf, type RedisOptions } from "../../redis/endpoint.js";
@@ -19,19 +20,25 @@ export class RedisSession {
   readonly #clock: Clock;
   readonly #pool: ConnectionPool;
   readonly #fresh: FreshProbe;
+  readonly #certificate: CertificateCheck;
   readonly #process: LocalProcess;
   readonly #readServerInfo: () => Promise<InfoFields>;
   /** The service hung up on a new connection, and not on one that asked less. */
   #isBrief = false;
   #isClosed = false;
 
-  constructor(context: CheckContext, options: RedisOptions, clock: Clock) {
+  constructor(
+    context: CheckContext,
+    options: RedisOptions & { readonly certificate_expiry_days?: number | undefined },
+    clock: Clock,
+  ) {
     const load = async (): Promise<RedisEndpoint> => ({
       ...(await endpointOf(context, options)),
       isBrief: this.#isBrief,
     });
     const onLost = context.onConnectionLost;
     this.#clock = clock;
+    this.#certificate = new CertificateCheck(options.certificate_expiry_days, clock);
     this.#pool = new ConnectionPool(() => new RedisConnection(load, onLost));
     this.#process = new LocalProcess(context.reach);
     // On a short-lived, unnamed connection, because Redis proxies close the connection that sends INFO.
@@ -70,7 +77,8 @@ export class RedisSession {
       const settle = (finding: Finding): void => {
         if (abort.handle === onAbort) abort.handle = null;
         const latencyMs = this.#clock.monotonicMs() - startedAtMs;
-        resolve(this.#observation(this.#process.explain(finding), lease, latencyMs));
+        const observation = this.#observation(this.#process.explain(finding), lease, latencyMs);
+        resolve(this.#certificate.apply(observation, this.#fresh.certificateEndMs));
       };
       const onAbort = (): void => {
         lease.abandon();
@@ -143,7 +151,7 @@ export class RedisSession {
   async #openAndAsk(connection: RedisConnection, ask: Ask): Promise<Finding> {
     if (!connection.isOpen) {
       await connection.open();
-      this.#fresh.onOpened();
+      this.#fresh.onOpened(connection);
     }
     const finding = await ask(connection);
     if (connection.warning === null || finding.outcome !== "passed") return finding;

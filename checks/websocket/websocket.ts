@@ -5,9 +5,9 @@ import type { WebsocketOptions } from "../../common/config/checks/websocket.js";
 import { messageOf } from "../../common/errors.js";
 import type { Observation } from "../../common/model/observation.js";
 import type { Check, CheckContext } from "../check.js";
+import { CertificateCheck } from "../certificate.js";
 import { createAuthorization } from "../http/authorization.js";
 import type { Authorization } from "../http/authorization.js";
-import { judgeExpiry } from "../http/certificate.js";
 import { codeOf, isClosedByPeer, observationOfHttpError } from "../http/http-errors.js";
 import { observationOf } from "../http/judge.js";
 import { reachOf, targetOf } from "../http/target.js";
@@ -32,6 +32,7 @@ export function createWebsocketCheck(context: CheckContext, clock: Clock = syste
 class WebsocketCheck implements Check {
   readonly #options: WebsocketOptions;
   readonly #clock: Clock;
+  readonly #certificate: CertificateCheck;
   readonly #flow: Flow;
   readonly #authorization: Authorization;
   readonly #session: Omit<SessionOptions, "headers">;
@@ -43,6 +44,7 @@ class WebsocketCheck implements Check {
   constructor(context: CheckContext, options: WebsocketOptions, clock: Clock) {
     this.#options = options;
     this.#clock = clock;
+    this.#certificate = new CertificateCheck(options.certificate_expiry_days, clock);
     this.#flow = compileFlow(options);
     this.#authorization = createAuthorization(options, clock);
     const target = targetOf(options.url, options.tls, context.address);
@@ -94,6 +96,7 @@ class WebsocketCheck implements Check {
   async #converse(
     signal: AbortSignal,
   ): Promise<{ readonly result: FlowResult; readonly certificateEndMs: number | null }> {
+    if (this.#certificate.takeReconnect()) for (const session of this.#idle.splice(0)) session.close();
     const kept = this.#idle.pop();
     if (kept !== undefined) {
       try {
@@ -133,13 +136,8 @@ class WebsocketCheck implements Check {
   }
 
   #observe(result: FlowResult, certificateEndMs: number | null, latencyMs: number): Observation {
-    const expiry = judgeExpiry(certificateEndMs, this.#options.certificate_expiry_days, this.#clock.wallMs());
-    return observationOf(result, {
-      latencyMs,
-      slowMs: this.#options.slow,
-      warnings: expiry?.kind === "warn" ? [expiry.text] : [],
-      degradation: expiry?.kind === "degrade" ? { reason: "certificateExpiry", detail: expiry.text } : null,
-    });
+    const circumstances = { latencyMs, slowMs: this.#options.slow, warnings: [], degradation: null };
+    return this.#certificate.apply(observationOf(result, circumstances), certificateEndMs);
   }
 }
 

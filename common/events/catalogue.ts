@@ -164,6 +164,22 @@ export const EVENTS = {
     when: "An expiring certificate was replaced",
     data: { certificate: "its owner", endsAt: "the old certificate's expiry time" },
   },
+  "node_certificate.expiring": {
+    when: "The TLS certificate of one or more nodes expires within a health check's `certificate_expiry_days`",
+    data: {
+      addrs: "the first 10 affected nodes",
+      nodes: "the number of affected nodes",
+      endsAt: "the earliest expiry time",
+    },
+  },
+  "node_certificate.resolved": {
+    when: "The expiring certificates were replaced, or are no longer checked",
+    data: {
+      addrs: "the first 10 affected nodes",
+      nodes: "the number of affected nodes",
+      endsAt: "the old expiry time",
+    },
+  },
   "access.created": {
     when: "An access token was created",
     data: { token: "its ID", role: "`viewer`, `operator` or `admin`", by: "who made the change" },

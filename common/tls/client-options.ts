@@ -1,13 +1,10 @@
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
-import type { ConnectionOptions, TLSSocket } from "node:tls";
+import type { ConnectionOptions, PeerCertificate } from "node:tls";
 import type { TlsOption } from "../config/checks/parts.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { publicHost } from "../model/address.js";
 import type { Address } from "../model/address.js";
-import { counted } from "../plural.js";
-
-const DAY_MS = 24 * 60 * 60 * 1000;
 
 /** The part of Node's TLS options that a check sets; undici's `tls` takes the same. */
 export type TlsMaterial = Pick<
@@ -58,16 +55,10 @@ export async function readSecret(path: string | undefined, option: string): Prom
   }
 }
 
-/** A warning when the peer's certificate ends within `days`; undefined when it does not, or without TLS. */
-export function certificateWarning(socket: TLSSocket, days: number, wallMs: number): string | undefined {
-  const validTo = socket.getPeerCertificate().valid_to as string | undefined;
-  if (validTo === undefined || days === 0) return undefined;
-  const leftMs = Date.parse(validTo) - wallMs;
-  if (Number.isNaN(leftMs) || leftMs > days * DAY_MS) return undefined;
-  const end = new Date(validTo).toISOString();
-  return leftMs <= 0
-    ? `certificate expired at ${end}`
-    : `certificate expires in ${leftMs < DAY_MS ? "less than a day" : counted(Math.floor(leftMs / DAY_MS), "day")}, at ${end}`;
+/** When a peer's certificate expires, in Unix milliseconds. Null: the peer has shown none. */
+export function certificateEnd(certificate: Partial<PeerCertificate> | undefined): number | null {
+  const endMs = Date.parse(certificate?.valid_to ?? "");
+  return Number.isNaN(endMs) ? null : endMs;
 }
 
 /** SNI must not be an IP address (RFC 6066); Node then verifies the address against the certificate itself. */

@@ -34,6 +34,13 @@ export async function actionsKnownToAll(
     );
   if (receivers.some(hasRequestOptions))
     await knownToAll(context, "receiverHeaders", "headers, headers_file or tls in a receiver");
+  const checks = Object.values(clusters).flatMap((cluster) => cluster.checks);
+  if (
+    checks.some(
+      ({ type, options }) => ["basic", "info", "grpc"].includes(type) && "certificate_expiry_days" in options,
+    )
+  )
+    await knownToAll(context, "nodeCertificates", "certificate_expiry_days in a Redis or gRPC check");
   const types = new Set<string>(triggers.flatMap(({ actions }) => actions.map(({ type }) => type)));
   if (triggers.some(({ runOn }) => runOn !== undefined)) types.add("run_on");
   types.delete("shell");

@@ -5,6 +5,7 @@ import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { COMMIT, VERSION } from "../../common/version.js";
+import { NodeCertificateWatch } from "../decide/certificate-watch.js";
 import { ensureInitialised, raiseFeatureLevel } from "../log/replica/replica-over-log.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
@@ -109,7 +110,10 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
     noteTier({ dir: config.dataDir, membership, replica, logger });
   }
   const agents = () => supervision.fleet.sessions();
-  closers.add(watchConditions({ ...opened, id: config.id, agents, logger: logger.child("tier") }));
+  const nodeCertificates = new NodeCertificateWatch((node) => supervision.decisions.certificatesOf(node));
+  closers.add(
+    watchConditions({ ...opened, id: config.id, agents, nodeCertificates, logger: logger.child("tier") }),
+  );
   // The state of a member is empty before anybody leads; one that stood alone learns its tier's name from it.
   const clusterId = replica.state.clusterId || (membership?.file.clusterId ?? "");
   logger.info("coordinator.started", {

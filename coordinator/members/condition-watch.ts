@@ -29,6 +29,11 @@ export type ConditionWatchOptions = {
   readonly watch: Pick<TierWatch, "members">;
   readonly agents: () => readonly KnownAgent[];
   readonly tls: Pick<TlsSource, "material"> | null;
+  /** Finds the expiring and renewed certificates of nodes. */
+  readonly nodeCertificates: {
+    changes(state: StateView, wallMs: number): readonly Command[];
+    reset(): void;
+  };
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -54,11 +59,12 @@ export type Sight = {
  * tells of its own certificate; the leader of the rest, also of its agents. Returns what ends it.
  */
 export function watchConditions(options: ConditionWatchOptions): () => void {
-  const { id, log, replica, watch, agents, tls, clock, logger } = options;
+  const { id, log, replica, watch, agents, tls, nodeCertificates, clock, logger } = options;
   let isClosed = false;
   let cancel: () => void = () => undefined;
   const look = async (): Promise<void> => {
     const { leaderId, isLeader } = log.leadership();
+    if (!isLeader) nodeCertificates.reset();
     if (leaderId === null || !allows(replica.state, "conditions")) return;
     const command = conditionNews(replica.state, {
       id,
@@ -70,6 +76,9 @@ export function watchConditions(options: ConditionWatchOptions): () => void {
       wallMs: clock.wallMs(),
     });
     if (command !== null) await replica.propose(command, `coordinator:${id}`);
+    if (!isLeader || !allows(replica.state, "nodeCertificates")) return;
+    for (const change of nodeCertificates.changes(replica.state, clock.wallMs()))
+      await replica.propose(change, `coordinator:${id}`);
   };
   const schedule = (): void => {
     if (isClosed) return;
@@ -157,6 +166,7 @@ function newest(authorities: readonly Certificate[]): readonly Certificate[] {
 /** Of what is not seen any more: whether this coordinator is the one to say so. */
 function isOver(condition: ConditionRecord, { id, isLeader, members, agents }: Sight): boolean {
   const { kind, coordinator } = condition;
+  if (kind === "nodeCertificate") return false;
   if (kind === "ending" && condition.agent !== undefined)
     return isLeader && shown({ agents: agents.filter((each) => each.id === condition.agent) }).length > 0;
   if (kind === "ending") return coordinator === "" ? isLeader : coordinator === id;

@@ -1,9 +1,13 @@
+import { certificateText } from "../../common/certificate-text.js";
+import { expiryDay } from "../../common/model/node-certificate.js";
+import type { CertificateReport } from "../../common/model/node-certificate.js";
 import { spanWords, timeWords } from "../../common/time-words.js";
 import type { Command } from "./commands.js";
 import { ACCEPTED } from "./context.js";
 import type { Context } from "./context.js";
-import type { CommandResult, ConditionRecord } from "./model.js";
+import type { CommandResult, ConditionRecord, NodeCertificateCondition } from "./model.js";
 import type { State } from "./state.js";
+import { createCertificateRuns } from "./triggers.js";
 
 /** Told once when it begins, and once when it is over, whoever sees it and however often. */
 export function noteCondition(
@@ -22,6 +26,8 @@ export function noteCondition(
 
 /** One thing is in one condition at a time. */
 export function conditionKey(condition: ConditionRecord): string {
+  if (condition.kind === "nodeCertificate")
+    return `node certificate ${condition.cluster} ${expiryDay(condition.endsAtMs)}`;
   return condition.kind === "missing"
     ? `coordinator ${condition.coordinator}`
     : `certificate ${condition.certificate}`;
@@ -46,6 +52,7 @@ export function forgetCertificateOf({ conditions }: State, agent: string): void 
 }
 
 function announce(context: Context, condition: ConditionRecord, isOver: boolean): void {
+  if (condition.kind === "nodeCertificate") return announceNodeCertificate(context, condition, isOver);
   const { atMs } = context;
   if (condition.kind === "missing") {
     const { coordinator, sinceMs, cause } = condition;
@@ -74,4 +81,21 @@ function announce(context: Context, condition: ConditionRecord, isOver: boolean)
       ? { type: "certificate.renewed", message: `The certificate of ${certificate} was renewed`, data }
       : { type: "certificate.ending", message: `The certificate of ${certificate} ${when}`, data },
   );
+}
+
+function announceNodeCertificate(
+  context: Context,
+  condition: NodeCertificateCondition,
+  isOver: boolean,
+): void {
+  const { cluster, endsAtMs, sinceMs, addrs, nodes } = condition;
+  const phase = isOver ? "resolved" : "expiring";
+  const report: CertificateReport = { phase, cluster, endsAtMs, sinceMs, addrs, nodes };
+  context.emit({
+    type: isOver ? "node_certificate.resolved" : "node_certificate.expiring",
+    cluster,
+    message: certificateText(report).text.slice(0, -1),
+    data: { addrs: [...addrs], nodes, endsAt: new Date(endsAtMs).toISOString() },
+  });
+  createCertificateRuns(context, report);
 }

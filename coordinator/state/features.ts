@@ -105,6 +105,8 @@ export const SINCE = {
   resentAlerts: 17,
   /** `url` and `alertmanager` receivers may have headers and TLS settings. Older coordinators would ignore them. */
   receiverHeaders: 17,
+  /** Expiring certificates of nodes are conditions and notify. Redis and gRPC checks have `certificate_expiry_days`. */
+  nodeCertificates: 17,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -15,6 +15,7 @@ import type {
   Rotation,
 } from "../../common/model/node.js";
 import type { PoolOrder } from "../../common/model/pool.js";
+import type { CertificateExpiry, CertificateReport } from "../../common/model/node-certificate.js";
 import type { RecipientResult } from "../../common/model/recipient.js";
 
 /** Everything the tier has agreed on. The state machine alone changes it; others read. */
@@ -96,7 +97,14 @@ export type ConditionRecord =
       readonly coordinator: string;
       readonly agent?: string;
       readonly endsAtMs: number;
-    };
+    }
+  | NodeCertificateCondition;
+
+/** Certificates that health checks see on nodes expire soon. */
+export type NodeCertificateCondition = CertificateExpiry & {
+  readonly kind: "nodeCertificate";
+  readonly coordinator: "";
+};
 
 /** A coordinator that leads, or led, as it told itself once it had done so for a while. */
 export type LeaderRecord = {
@@ -289,7 +297,7 @@ export type RunRecord = {
 
 /** What a trigger's action is told: the seed's environment and JSON come from it. */
 export type TriggerEventData = {
-  readonly type: "nodes" | "active" | "state" | "primary" | "incident" | "failover";
+  readonly type: "nodes" | "active" | "state" | "primary" | "incident" | "failover" | "certificate";
   readonly cluster: string;
   readonly index: number;
   readonly atMs: number;
@@ -303,6 +311,7 @@ export type TriggerEventData = {
   readonly incident?: IncidentNews;
   /** For `failover` and `primary`. Absent in older records. */
   readonly failover?: FailoverReport;
+  readonly certificate?: CertificateReport;
 };
 
 /** The convergence ledger's committed line: failures and convergence, so that a new leader knows. */

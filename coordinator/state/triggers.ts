@@ -1,6 +1,7 @@
 import type { TriggerConfig } from "../../common/config/model.js";
 import type { FailoverReport } from "../../common/model/failover.js";
 import type { IncidentNews } from "../../common/model/incident.js";
+import type { CertificateReport } from "../../common/model/node-certificate.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { MAX_WAITING_RUNS } from "./bounds.js";
@@ -160,7 +161,7 @@ export function createIncidentRuns(
     const isNotice = actions.every(({ type }) => type === "notify");
     for (const action of isNotice ? actions.keys() : [undefined]) {
       const line = pendingRuns(state, { cluster, trigger, action }).filter(
-        (run) => run.event.type !== "failover",
+        (run) => run.event.type !== "failover" && run.event.type !== "certificate",
       );
       const last = line.at(-1);
       const isOvertaken = isNotice && last?.event.incident?.id === news.id;
@@ -184,19 +185,54 @@ export function createFailoverRuns(context: Context, failover: FailoverReport): 
   const { cluster } = failover;
   const addrs = addrsLedBy(state, { cluster, addr: primaryRecord(state, cluster)?.to ?? failover.to });
   const event: TriggerEventData = { type: "failover", cluster, index, atMs, ...addrs, node: null, failover };
+  createReportRuns(
+    context,
+    event,
+    (waiting) =>
+      waiting.find((run) => run.event.failover?.id === failover.id) ??
+      (waiting.length >= MAX_WAITING_RUNS ? waiting.at(-1) : undefined),
+  );
+}
+
+/** Reports expiring node certificates to the same receivers as failovers. They are no incident: the nodes are healthy. */
+export function createCertificateRuns(context: Context, certificate: CertificateReport): void {
+  const { state, atMs, index } = context;
+  const { cluster, sinceMs, endsAtMs } = certificate;
+  const addrs = addrsOf(state, cluster);
+  const event: TriggerEventData = {
+    type: "certificate",
+    cluster,
+    index,
+    atMs,
+    ...addrs,
+    node: null,
+    certificate,
+  };
+  createReportRuns(context, event, (waiting) =>
+    waiting.find(
+      ({ event: { certificate: other } }) => other?.sinceMs === sinceMs && other.endsAtMs === endsAtMs,
+    ),
+  );
+}
+
+/** @param outdatedOf Picks the waiting run, if any, that takes this event in place of its own. */
+function createReportRuns(
+  context: Context,
+  event: TriggerEventData,
+  outdatedOf: (waiting: readonly RunRecord[]) => RunRecord | undefined,
+): void {
+  const { state, atMs, index } = context;
+  const { cluster } = event;
   const newId = runIds(context);
   for (const { id: trigger, on, escalateAfterMs, actions } of clusterConfig(state, cluster)?.triggers ?? []) {
     if (!on.includes("incident") || escalateAfterMs !== undefined) continue;
     for (const [action, { type }] of actions.entries()) {
       if (type !== "notify") continue;
-      // Only failover reports are replaced: a replaced end of an incident would leave its alert open.
-      const line = pendingRuns(state, { cluster, trigger, action }).filter(
-        (run) => run.event.type === "failover",
+      // Only reports of the same type are replaced: a replaced end of an incident would leave its alert open.
+      const waiting = pendingRuns(state, { cluster, trigger, action }).filter(
+        (run) => run.event.type === event.type,
       );
-      const outdated =
-        line.find((run) => run.event.failover?.id === failover.id) ??
-        (line.length >= MAX_WAITING_RUNS ? line.at(-1) : undefined);
-      const run = outdated ?? { ...newRun({ id: newId(), trigger }, event, atMs), action };
+      const run = outdatedOf(waiting) ?? { ...newRun({ id: newId(), trigger }, event, atMs), action };
       state.runs.set(run.id, { ...run, event, eventIndex: index });
     }
   }

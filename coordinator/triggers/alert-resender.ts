@@ -101,6 +101,7 @@ export class AlertResender {
   async #send(key: string, batch: Batch): Promise<void> {
     const { replica, clock, logger } = this.#options;
     const open = [...replica.state.incidents.values()].filter(({ closedAtMs }) => closedAtMs === null);
+    const conditions = [...replica.state.conditions.keys()];
     const error = await this.#post(batch);
     if (this.#closing.signal.aborted) return;
     const { cluster, trigger } = batch[0];
@@ -110,7 +111,9 @@ export class AlertResender {
       this.#failures.set(key, { cluster, trigger, error, sinceMs: before?.sinceMs ?? clock.wallMs() });
     } else if (this.#failures.delete(key)) logger.info("trigger.resend_recovered", { cluster, trigger });
     // Our firing alert may have arrived after the resolution that a run sent in the meantime.
-    const isOutdated = open.some(({ id }) => replica.state.incidents.get(id)?.closedAtMs !== null);
+    const isOutdated =
+      open.some(({ id }) => replica.state.incidents.get(id)?.closedAtMs !== null) ||
+      conditions.some((each) => !replica.state.conditions.has(each));
     const current = isOutdated ? this.#batches().get(key) : undefined;
     if (current !== undefined) await this.#send(key, current);
   }

@@ -1,6 +1,6 @@
 /** Derives from the replicated state what each Alertmanager should know, so that a new leader can continue. Pure. */
 import type { AlertmanagerAction, ActionConfig } from "../../common/config/model.js";
-import { ALERT_VALID_MS, alertOf, incidentAlert } from "../../triggers/notices/alerts.js";
+import { ALERT_VALID_MS, alertOf, certificateAlert, incidentAlert } from "../../triggers/notices/alerts.js";
 import type { Alert } from "../../triggers/notices/alerts.js";
 import { noticeOf } from "../../triggers/notices/notice.js";
 import { allows } from "../state/features.js";
@@ -23,7 +23,7 @@ export type DueAlert = {
 };
 
 export function dueAlerts(state: StateView, nowMs: number): readonly DueAlert[] {
-  return [...incidentAlerts(state, nowMs), ...eventAlerts(state, nowMs)];
+  return [...incidentAlerts(state, nowMs), ...certificateAlerts(state, nowMs), ...eventAlerts(state, nowMs)];
 }
 
 function* incidentAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
@@ -45,6 +45,32 @@ function* incidentAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
   }
 }
 
+/** An expiring certificate is a condition. Only the runs remember that one was resolved. */
+function* certificateAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
+  for (const condition of state.conditions.values()) {
+    if (condition.kind !== "nodeCertificate") continue;
+    const { cluster } = condition;
+    for (const { id: trigger, escalateAfterMs, actions } of incidentTriggers(state, cluster)) {
+      if (escalateAfterMs !== undefined) continue;
+      for (const action of actions.filter(isAlertmanager)) {
+        const alert = certificateAlert({ ...condition, phase: "expiring" }, nowMs, action.labels);
+        yield { cluster, trigger, action, alert };
+      }
+    }
+  }
+  for (const run of state.runs.values()) {
+    const { cluster, trigger, event } = run;
+    if (event.certificate?.phase !== "resolved" || event.atMs + RESOLVED_RESEND_MS <= nowMs) continue;
+    for (const action of actionsOf(run, triggerOf({ state }, run)).filter(isAlertmanager))
+      yield {
+        cluster,
+        trigger,
+        action,
+        alert: certificateAlert(event.certificate, event.atMs, action.labels),
+      };
+  }
+}
+
 /** Failovers and other events have no end. Their alerts fire for a fixed time after they were delivered. */
 function* eventAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
   // An older coordinator may have sent the event with other labels.
@@ -53,6 +79,7 @@ function* eventAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
     const { cluster, trigger, event, outcome, finishedAtMs } = run;
     const expiresInMs = (finishedAtMs ?? -Infinity) + ALERT_VALID_MS - nowMs;
     if (outcome !== "succeeded" || expiresInMs <= 0 || event.incident !== undefined) continue;
+    if (event.certificate !== undefined) continue;
     for (const action of actionsOf(run, triggerOf({ state }, run)).filter(isAlertmanager)) {
       // A finished run does not keep its addresses.
       const notice = noticeOf(eventJson({ ...run, event: { ...event, ...addrsOf(state, cluster) } }));

@@ -1,9 +1,10 @@
 import { connect, type Socket } from "node:net";
-import { connect as connectTls } from "node:tls";
+import { connect as connectTls, TLSSocket } from "node:tls";
 import { systemClock } from "../../common/clock.js";
 import type { Address } from "../../common/model/address.js";
 import { sharedReads } from "../../common/net/shared-reads.js";
 import type { TlsMaterial } from "../../common/tls/client-options.js";
+import { certificateEnd } from "../../common/tls/client-options.js";
 import { ConnectionError, toConnectionError } from "./connection-error.js";
 import { encodeCommand } from "./encode-command.js";
 import { ReplyError, ReplyReader, type Reply } from "./reply-reader.js";
@@ -52,6 +53,8 @@ export class RedisConnection {
   #isEnded = false;
   /** What the service said in the handshake that does not keep it from serving. */
   warning: string | null = null;
+  /** When the server's certificate expires, in Unix milliseconds. Null without TLS. */
+  certificateEndMs: number | null = null;
   /** Which of the passwords it took; undefined: it needs none. */
   password: string | undefined;
   #isBrief = false;
@@ -166,6 +169,7 @@ export class RedisConnection {
       socket.once(tls === undefined ? "connect" : "secureConnect", () => {
         cancelDeadline();
         this.#isConnected = true;
+        if (socket instanceof TLSSocket) this.certificateEndMs = certificateEnd(socket.getPeerCertificate());
         resolve();
       });
       socket.once("close", () => {

@@ -1,6 +1,9 @@
 /** Notices as alerts of Alertmanager's API v2. Pure. */
+import { certificateText } from "../../common/certificate-text.js";
 import { callerWords, toldWords } from "../../common/incident-words.js";
 import type { IncidentNews } from "../../common/model/incident.js";
+import { expiryDay } from "../../common/model/node-certificate.js";
+import type { CertificateReport } from "../../common/model/node-certificate.js";
 import type { Notice } from "./notice.js";
 
 /** How long Alertmanager keeps an alert firing after it was last sent. Milliseconds. */
@@ -24,6 +27,7 @@ export type Alert = {
 export function alertOf(notice: Notice, configured: Labels, nowMs: number): Alert {
   const { title, text, cluster, incident, failover, event, isTest } = notice;
   if (incident !== null) return incidentAlert(incident, { cluster, atMs: notice.atMs }, configured);
+  if (notice.certificate !== undefined) return certificateAlert(notice.certificate, notice.atMs, configured);
   // A test carries the time of the last log entry, which may be days old.
   const sinceMs = isTest ? nowMs : notice.atMs;
   const identity = isTest
@@ -66,6 +70,26 @@ export function incidentAlert(
     },
     sinceMs,
     end: phase === "over" ? { resolvedAtMs: atMs } : { expiresInMs: ALERT_VALID_MS },
+  };
+}
+
+/** It has its own name, so that a route can treat it as less urgent than an incident. */
+export function certificateAlert(report: CertificateReport, atMs: number, configured: Labels): Alert {
+  const { cluster, addrs, nodes, endsAtMs, sinceMs, phase } = report;
+  const { title, text } = certificateText(report);
+  return {
+    labels: labelsOf(
+      configured,
+      { alertname: "ClusterduckNodeCertificateExpiring", cluster },
+      {
+        expires: expiryDay(endsAtMs),
+        ...(nodes === 1 ? { node: addrs.join() } : {}),
+        reported: iso(sinceMs),
+      },
+    ),
+    annotations: { summary: title, description: text },
+    sinceMs,
+    end: phase === "resolved" ? { resolvedAtMs: atMs } : { expiresInMs: ALERT_VALID_MS },
   };
 }
 

@@ -72,9 +72,10 @@ const PAGERDUTY_ACTIONS: Readonly<Record<IncidentPhase, PagerdutyAction>> = {
   over: "resolve",
 };
 
-function pagerdutyActions({ incident, failover, isTest }: Notice): readonly PagerdutyAction[] {
+function pagerdutyActions({ incident, failover, certificate, isTest }: Notice): readonly PagerdutyAction[] {
   // Resolving an alert that was never triggered validates the routing key without paging.
   if (isTest) return ["resolve"];
+  if (certificate !== undefined) return [certificate.phase === "resolved" ? "resolve" : "trigger"];
   // PagerDuty alerts do not expire, and no later notice would resolve this one.
   if (failover !== undefined) return ["trigger", "resolve"];
   return [PAGERDUTY_ACTIONS[incident?.phase ?? "opened"]];
@@ -102,7 +103,8 @@ function pagerdutyBody(routingKey: string, action: PagerdutyAction, notice: Noti
   };
 }
 
-function severityOf({ incident, failover }: Notice): string {
+function severityOf({ incident, failover, certificate }: Notice): string {
+  if (certificate !== undefined) return "warning";
   if (failover !== undefined) return (failover.lostBytes ?? 0) > 0 ? "error" : "warning";
   return incident?.clusters.some(({ nodes, lost }) => lost === nodes) === true ? "critical" : "error";
 }

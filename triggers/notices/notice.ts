@@ -1,7 +1,9 @@
+import { certificateText } from "../../common/certificate-text.js";
 import { failoverText, failoverTitle } from "../../common/failover-text.js";
 import { named, spokenCause, toldWords } from "../../common/incident-words.js";
 import type { FailoverReport } from "../../common/model/failover.js";
 import type { IncidentNews } from "../../common/model/incident.js";
+import type { CertificateReport } from "../../common/model/node-certificate.js";
 import { counted } from "../../common/plural.js";
 
 /** What people are told of an event, whichever way it reaches them. */
@@ -17,6 +19,8 @@ export type Notice = {
   readonly incident: IncidentNews | null;
   /** Set when the notice reports a change of the primary. That change is already over. */
   readonly failover?: FailoverReport;
+  /** Set when the notice reports that certificates of nodes expire, or were renewed. */
+  readonly certificate?: CertificateReport;
   /** Nothing has happened: somebody tries whether it arrives. */
   readonly isTest: boolean;
   /** The same for all that is told of one incident, and in no other tier. */
@@ -39,6 +43,7 @@ type ToldEvent = {
   readonly node: { readonly addr: string; readonly to: string; readonly cause: string } | null;
   readonly incident?: IncidentNews;
   readonly failover?: FailoverReport;
+  readonly certificate?: CertificateReport;
   /** The words for a test. */
   readonly test?: string;
 };
@@ -51,12 +56,12 @@ export function noticeOf(input: string): Notice {
   return {
     ...contentOf(event),
     event: { type, index, node: node?.addr ?? null },
-    addrs: new Set([...allAddrs, ...failed]),
+    addrs: new Set([...allAddrs, ...failed, ...(event.certificate?.addrs ?? [])]),
   };
 }
 
 function contentOf(event: ToldEvent): Omit<Notice, "event" | "addrs"> {
-  const { atMs, incident, failover } = event;
+  const { atMs, incident, failover, certificate } = event;
   // What receivers know an incident by stays as it is until it is over.
   const cluster = incident?.began ?? event.cluster;
   if (failover !== undefined && event.test === undefined) {
@@ -64,6 +69,18 @@ function contentOf(event: ToldEvent): Omit<Notice, "event" | "addrs"> {
     const text = failoverText(failover, atMs);
     const thread = `clusterduck-${cluster}-failover-${failover.id}-${failover.atMs}`;
     return { title, text, cluster, atMs, incident: null, failover, isTest: false, thread };
+  }
+  if (certificate !== undefined) {
+    const thread = `clusterduck-${cluster}-certificate-${certificate.endsAtMs}-${certificate.sinceMs}`;
+    return {
+      ...certificateText(certificate),
+      cluster,
+      atMs,
+      incident: null,
+      certificate,
+      isTest: false,
+      thread,
+    };
   }
   if (incident === undefined || event.test !== undefined) {
     const thread = `clusterduck-${cluster}-${event.run}-${atMs}`;

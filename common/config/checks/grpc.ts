@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { tlsOption, wordText } from "./parts.js";
+import { expiryWarningDays, tlsOption, wordText } from "./parts.js";
 
 /** Options of the check `grpc`: the standard health service, grpc.health.v1.Health/Check. */
 export const grpcOptions = z.strictObject({
@@ -8,6 +8,7 @@ export const grpcOptions = z.strictObject({
   /** The :authority that the server sees; default: the node's address. */
   authority: wordText.min(1).optional(),
   tls: tlsOption.optional(),
+  certificate_expiry_days: expiryWarningDays.optional(),
   /** Sent with every request, for example an authorization header. */
   metadata: z
     .record(

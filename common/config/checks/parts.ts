@@ -62,6 +62,9 @@ export const tlsOption = z.union([
 ]);
 export type TlsOption = z.infer<typeof tlsOption>;
 
+/** Warn this many days before the node's certificate expires. 0: never. */
+export const expiryWarningDays = z.int().min(0).max(3650);
+
 /** How a Redis check connects. */
 export const redisConnectionShape = {
   /** ACL user; without it, AUTH names no user. */
@@ -78,5 +81,6 @@ export const redisConnectionShape = {
    */
   password_file: absolutePath.optional(),
   tls: tlsOption.optional(),
+  certificate_expiry_days: expiryWarningDays.optional(),
   database: z.int().min(0).max(65_535).optional(),
 } as const;

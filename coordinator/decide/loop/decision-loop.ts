@@ -16,6 +16,8 @@ import { chooseObservers } from "../../observe/observers.js";
 import { Decider, scheduledNode } from "../decider.js";
 import type { NodeJudgement, ProbeWish } from "../decider.js";
 import type { Evidence } from "../evidence.js";
+import { certificatesOf } from "../certificates.js";
+import type { NodeCertificates } from "../certificates.js";
 import { ballotEvidence, explain, factsOf, warningsOf } from "../explain.js";
 import type { Explanation } from "../explain.js";
 import { agentChores, nodeChores } from "../housekeeping.js";
@@ -61,6 +63,7 @@ export interface DecisionLoop {
   evidenceOf(node: NodeRef): readonly BallotEvidence[];
   factsOf(node: NodeRef): Facts;
   warningsOf(node: NodeRef): readonly string[];
+  certificatesOf(node: NodeRef): NodeCertificates;
   /** Has whoever stands beside these nodes, or this coordinator, look at them at once. */
   look(nodes: readonly NodeRef[]): void;
   close(): void;
@@ -188,6 +191,10 @@ class RunningLoop implements DecisionLoop {
 
   warningsOf(node: NodeRef): readonly string[] {
     return warningsOf(this.#evidence(node));
+  }
+
+  certificatesOf(node: NodeRef): NodeCertificates {
+    return certificatesOf(this.#evidence(node));
   }
 
   look(nodes: readonly NodeRef[]): void {

@@ -62,7 +62,7 @@ export function clustersYaml(level: number, algorithm: string): string {
     type: tcp
     health_checks:
       - { type: tcp, send: ping, expect: { regex: "^pong" }, interval_after_fail: 200ms }
-      - { type: grpc }
+      - { type: grpc${since(17, ", certificate_expiry_days: 7")} }
       - { type: websocket, flow: [{ send: ping }, { expect: { contains: pong } }] }
       - { type: exec, command: probe }
 ${since(14, `    pool: { start: server${since(17, ", start_timeout: 2m")} }\n${LEVEL_14_CLUSTER}`)}${since(17, LEVEL_17_MAIL)}${since(17, LEVEL_17_HEADERS)}balancers:

@@ -1,0 +1,28 @@
+import { once } from "node:events";
+import { connect } from "node:tls";
+import type { TLSSocket } from "node:tls";
+import type { Address } from "../../common/model/address.js";
+import { certificateEnd } from "../../common/tls/client-options.js";
+import type { TlsMaterial } from "../../common/tls/client-options.js";
+
+/**
+ * Reads a certificate's expiry in a handshake of its own. grpc-js hides a certificate that only `skip_verify` accepts.
+ * Resolves to Unix milliseconds, or to null if the handshake fails.
+ */
+export async function peekCertificate(
+  address: Address,
+  tls: TlsMaterial,
+  signal: AbortSignal,
+): Promise<number | null> {
+  const where = address.kind === "tcp" ? { host: address.host, port: address.port } : { path: address.path };
+  let socket: TLSSocket | undefined;
+  try {
+    socket = connect({ ...where, ...tls, ALPNProtocols: ["h2"] }).on("error", () => undefined);
+    await once(socket, "secureConnect", { signal });
+    return certificateEnd(socket.getPeerCertificate());
+  } catch {
+    return null;
+  } finally {
+    socket?.destroy();
+  }
+}

@@ -1,0 +1,37 @@
+/** The TLS certificates that health checks see on nodes. */
+
+/** The fact in which a check reports when the node's certificate expires, in ISO 8601. */
+export const EXPIRY_FACT = "certificate_expires";
+
+export const EXPIRY_WARNING_DAYS = 14;
+
+/** A check's `certificate_expiry_days`. A number only warns. 0: never. */
+export type ExpiryDays = number | { readonly warn: number; readonly degrade: number };
+
+export const DAY_MS = 86_400_000;
+
+/** Whether a certificate is within the warning or degradation period. Times are Unix milliseconds. */
+export function isExpiring(endMs: number, days: ExpiryDays, wallMs: number): boolean {
+  const limit = typeof days === "number" ? days : Math.max(days.warn, days.degrade);
+  return limit > 0 && endMs - wallMs <= limit * DAY_MS;
+}
+
+/** The certificates of one cluster that expire on the same UTC day. They are reported together. */
+export type CertificateExpiry = {
+  readonly cluster: string;
+  /** The earliest expiry. Unix milliseconds. */
+  readonly endsAtMs: number;
+  /** When it was reported. Unix milliseconds. */
+  readonly sinceMs: number;
+  /** The first of the affected nodes, sorted. */
+  readonly addrs: readonly string[];
+  /** The number of affected nodes. */
+  readonly nodes: number;
+};
+
+export type CertificateReport = CertificateExpiry & { readonly phase: "expiring" | "resolved" };
+
+/** Such as `2026-03-01`. With the cluster, it identifies a report. */
+export function expiryDay(endsAtMs: number): string {
+  return new Date(endsAtMs).toISOString().slice(0, 10);
+}

@@ -1,0 +1,95 @@
+import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
+import { DAY_MS, isExpiring } from "../../common/model/node-certificate.js";
+import { nodeKey } from "../../common/model/node.js";
+import type { NodeRef } from "../../common/model/node.js";
+import { usesTls } from "./certificates.js";
+import type { NodeCertificates } from "./certificates.js";
+import type { Command } from "../state/commands.js";
+import { conditionKey } from "../state/conditions.js";
+import type { NodeCertificateCondition, StateView } from "../state/model.js";
+import { clusterConfig, clusterNodes } from "../state/state.js";
+
+/** Bounds the size of a log entry and of a message. */
+const LISTED_NODES_MAX = 10;
+
+type State = Pick<StateView, "config" | "nodes" | "conditions">;
+type Change = Extract<Command, { type: "noteCondition" }> & { readonly condition: NodeCertificateCondition };
+
+/**
+ * Compares the certificates that health checks see with those that the log has reported. A difference counts after it
+ * has lasted for the cluster's `incidents.wait` or `incidents.settle`. Nodes with the same certificate thus share one
+ * report, and an address that alternates between an old and a new certificate does not resolve it.
+ */
+export class NodeCertificateWatch {
+  readonly #certificatesOf: (node: NodeRef) => NodeCertificates;
+  /** Since when each difference has lasted, in Unix milliseconds. */
+  #differences = new Map<string, number>();
+
+  constructor(certificatesOf: (node: NodeRef) => NodeCertificates) {
+    this.#certificatesOf = certificatesOf;
+  }
+
+  /** The commands to propose now. Only the leader calls it. */
+  changes(state: State, wallMs: number): readonly Command[] {
+    const expiring = new Map(this.#expiring(state, wallMs).map((each) => [conditionKey(each), each]));
+    const changes: Change[] = [];
+    for (const [key, condition] of expiring)
+      if (!state.conditions.has(key)) changes.push({ type: "noteCondition", condition, isOver: false });
+    for (const [key, condition] of state.conditions)
+      if (condition.kind === "nodeCertificate" && !expiring.has(key) && this.#isVerified(state, condition))
+        changes.push({ type: "noteCondition", condition, isOver: true });
+
+    const before = this.#differences;
+    this.#differences = new Map();
+    return changes.filter(({ condition, isOver }) => {
+      const key = `${conditionKey(condition)} ${isOver}`;
+      const sinceMs = before.get(key) ?? wallMs;
+      this.#differences.set(key, sinceMs);
+      const times = clusterConfig(state, condition.cluster)?.incidents ?? CONFIG_DEFAULTS.incidents;
+      return wallMs - sinceMs >= (isOver ? times.settleMs : times.waitMs);
+    });
+  }
+
+  /** Call it while this coordinator is not the leader. */
+  reset(): void {
+    this.#differences.clear();
+  }
+
+  /** A day is reported with all its nodes as soon as the first of them is within its warning period. */
+  #expiring(state: State, wallMs: number): readonly NodeCertificateCondition[] {
+    const found: NodeCertificateCondition[] = [];
+    for (const { name: cluster, checks } of Object.values(state.config.value.clusters)) {
+      if (!checks.some(usesTls)) continue;
+      const seen = clusterNodes(state, cluster).flatMap((node) =>
+        this.#certificatesOf(node).seen.map((each) => ({ ...each, addr: node.addr })),
+      );
+      const due = seen.filter(({ endsAtMs, days }) => isExpiring(endsAtMs, days, wallMs));
+      for (const day of new Set(due.map(dayOf))) {
+        const ofDay = seen.filter((each) => dayOf(each) === day);
+        const addrs = [...new Set(ofDay.map(({ addr }) => addr))].sort();
+        found.push({
+          kind: "nodeCertificate",
+          coordinator: "",
+          cluster,
+          endsAtMs: ofDay.reduce((first, { endsAtMs }) => Math.min(first, endsAtMs), Infinity),
+          sinceMs: wallMs,
+          addrs: addrs.slice(0, LISTED_NODES_MAX),
+          nodes: addrs.length,
+        });
+      }
+    }
+    return found;
+  }
+
+  /** A node that does not respond proves no renewal: its certificate may have expired. */
+  #isVerified(state: State, { cluster, addrs }: NodeCertificateCondition): boolean {
+    if (clusterConfig(state, cluster)?.checks.some(usesTls) !== true) return true;
+    return addrs
+      .map((addr) => ({ cluster, addr }))
+      .every((node) => !state.nodes.has(nodeKey(node)) || this.#certificatesOf(node).isComplete);
+  }
+}
+
+function dayOf({ endsAtMs }: { readonly endsAtMs: number }): number {
+  return Math.floor(endsAtMs / DAY_MS);
+}

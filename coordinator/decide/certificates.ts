@@ -1,0 +1,31 @@
+import { EXPIRY_FACT, EXPIRY_WARNING_DAYS } from "../../common/model/node-certificate.js";
+import type { ExpiryDays } from "../../common/model/node-certificate.js";
+import { isCounted } from "./evidence.js";
+import type { Evidence } from "./evidence.js";
+
+/** What the health checks currently see of one node's TLS certificates. */
+export type NodeCertificates = {
+  /** One for each check and observer, except checks with `certificate_expiry_days: 0`. Unix milliseconds. */
+  readonly seen: readonly { readonly endsAtMs: number; readonly days: ExpiryDays }[];
+  /** False while a check cannot see the certificate, for example because the node is down. */
+  readonly isComplete: boolean;
+};
+
+export function certificatesOf(evidence: readonly Evidence[]): NodeCertificates {
+  const seen: NodeCertificates["seen"][number][] = [];
+  const answered = new Set<string>();
+  for (const { check, memory } of evidence.filter(isCounted)) {
+    const { outcome, facts } = memory.report.observation;
+    const endsAtMs = Date.parse(facts?.[EXPIRY_FACT] ?? "");
+    const days = (check.options["certificate_expiry_days"] ?? EXPIRY_WARNING_DAYS) as ExpiryDays;
+    const isEnabled = typeof days === "number" ? days > 0 : days.warn + days.degrade > 0;
+    if (outcome === "passed" || !Number.isNaN(endsAtMs)) answered.add(check.id);
+    if (isEnabled && !Number.isNaN(endsAtMs)) seen.push({ endsAtMs, days });
+  }
+  const withTls = evidence.filter(({ check }) => usesTls(check));
+  return { seen, isComplete: withTls.length > 0 && withTls.every(({ check }) => answered.has(check.id)) };
+}
+
+export function usesTls({ options: { tls, url } }: Evidence["check"]): boolean {
+  return (tls !== undefined && tls !== false) || (typeof url === "string" && /^(https|wss):/i.test(url));
+}

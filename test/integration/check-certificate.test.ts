@@ -1,0 +1,112 @@
+/** Every check type with TLS reports when the node's certificate expires, and sees a renewal on a kept connection. */
+import assert from "node:assert/strict";
+import { createServer as createHttpServer } from "node:http";
+import { connect } from "node:net";
+import { after, test } from "node:test";
+import type { TestContext } from "node:test";
+import { createServer as createTlsServer } from "node:tls";
+import { Server, ServerCredentials } from "@grpc/grpc-js";
+import { HealthImplementation } from "grpc-health-check";
+import { WebSocketServer } from "ws";
+import type { Check, CheckContext } from "../../checks/check.js";
+import { createGrpcCheck } from "../../checks/grpc.js";
+import { createHttpCheck } from "../../checks/http/http.js";
+import { createBasicCheck } from "../../checks/redis/basic.js";
+import { createInfoCheck } from "../../checks/redis/info.js";
+import { createTcpCheck } from "../../checks/tcp.js";
+import { createWebsocketCheck } from "../../checks/websocket/websocket.js";
+import { systemClock } from "../../common/clock.js";
+import type { Clock } from "../../common/clock.js";
+import type { CheckType, JsonObject } from "../../common/config/model.js";
+import { DAY_MS, EXPIRY_FACT } from "../../common/model/node-certificate.js";
+import type { Observation } from "../../common/model/observation.js";
+import { atEnd } from "../support/at-end.js";
+import { createAuthority } from "../support/certificates.js";
+import { makeCheck, runOnce } from "../support/check-context.js";
+import { listening } from "../support/listening.js";
+import { startRedis } from "../support/redis-server.js";
+import { until } from "../support/until.js";
+
+const authority = createAuthority();
+after(() => authority.remove());
+const expiring = authority.issue(["IP:127.0.0.1"], { days: 5 });
+const renewed = authority.issue(["IP:127.0.0.1"], { days: 90 });
+const verified = { ca_file: authority.caFile };
+
+type Case = readonly [
+  type: CheckType,
+  create: (context: CheckContext, clock: Clock) => Check,
+  startBackend: (t: TestContext) => Promise<number>,
+  options: JsonObject,
+];
+
+const CASES: readonly Case[] = [
+  ["http", createHttpCheck, startWeb, { tls: verified, fresh_every: 0, http_version: "1.1" }],
+  ["websocket", createWebsocketCheck, startWeb, { tls: verified, persistent: true }],
+  [
+    "tcp",
+    createTcpCheck,
+    startWeb,
+    { tls: verified, persistent: true, send: "GET / HTTP/1.1\r\nHost: a\r\n\r\n", expect: "done" },
+  ],
+  ["grpc", createGrpcCheck, startGrpc, { tls: verified }],
+  ["grpc", createGrpcCheck, startGrpc, { tls: { skip_verify: true } }],
+  ["basic", createBasicCheck, startRedisPort, { tls: verified }],
+  ["info", createInfoCheck, startRedisPort, { tls: verified }],
+];
+
+for (const [type, create, startBackend, options] of CASES) {
+  const variant = options["tls"] === verified ? "" : " with skip_verify";
+  test(`${type}${variant} passes with a warning until the certificate is renewed`, async (t) => {
+    const port = await startBackend(t);
+    const front = createTlsServer({ ...expiring, ALPNProtocols: ["h2", "http/1.1"] }, (socket) => {
+      const backend = connect(port, "127.0.0.1").on("error", () => socket.destroy());
+      socket.on("error", () => undefined).on("close", () => backend.destroy());
+      socket.pipe(backend).pipe(socket);
+    });
+    const { address } = await listening(t, front);
+    let skippedMs = 0;
+    const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs };
+    const check = makeCheck(t, (context) => create(context, clock), { type, address, options });
+    const runUntil = (isWanted: (daysLeft: number) => boolean): Promise<Observation> =>
+      until(async () => {
+        // Redis checks try a new connection after a number of runs.
+        for (let runs = 0; runs < 10; runs++) await runOnce(check);
+        const seen = await runOnce(check);
+        return isWanted((Date.parse(seen.facts?.[EXPIRY_FACT] ?? "") - Date.now()) / DAY_MS) && seen;
+      }, "the check reports the certificate");
+
+    const before = await runUntil((daysLeft) => daysLeft <= 5);
+    front.setSecureContext(renewed);
+    skippedMs = 60_000;
+    const afterRenewal = await runUntil((daysLeft) => daysLeft > 80);
+
+    assert.ok(before.outcome === "passed" && afterRenewal.outcome === "passed");
+    assert.match(before.warnings?.join() ?? "", /^certificate expires in [45] days, at /);
+    assert.equal(afterRenewal.warnings, undefined);
+  });
+}
+
+async function startWeb(t: TestContext): Promise<number> {
+  const server = createHttpServer((_, response) => response.end("done"));
+  new WebSocketServer({ server });
+  const { address } = await listening(t, server);
+  return address.kind === "tcp" ? address.port : 0;
+}
+
+function startGrpc(t: TestContext): Promise<number> {
+  const server = new Server();
+  new HealthImplementation({ "": "SERVING" }).addToServer(server);
+  atEnd(t, () => server.forceShutdown());
+  return new Promise((resolve, reject) =>
+    server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (error, port) =>
+      error === null ? resolve(port) : reject(error),
+    ),
+  );
+}
+
+async function startRedisPort(t: TestContext): Promise<number> {
+  const redis = await startRedis();
+  atEnd(t, () => redis.stop());
+  return redis.port;
+}
