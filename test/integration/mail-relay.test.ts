@@ -100,6 +100,15 @@ test("local users, display names and non-ASCII text arrive intact, and text adds
   await assert.rejects(send({ to: "a@example.com\r\nBcc: b@example.com" }), /line break/);
 });
 
+test("a test mail has the current time in its Date and Message-ID", async (t) => {
+  const exim = await startExim(t);
+
+  await send({ server: `smtp://127.0.0.1:${exim.port}` }, { test: "This is a test" });
+
+  const [{ headers } = assert.fail("no mail")] = exim.mails();
+  assert.doesNotMatch(headers, new RegExp(`${AT_MS}|01 Jan 2026 03:07`));
+});
+
 test("a relay that refuses the EHLO name gets the one in helo", async (t) => {
   const acl = "deny !condition = ${if eq{$sender_helo_name}{duck.example.com}}\nmessage = bad HELO name";
   const server = `smtp://127.0.0.1:${(await startExim(t, { acl })).port}`;

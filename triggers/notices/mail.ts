@@ -29,7 +29,9 @@ export async function sendMail(
   notice: Notice,
   { key, clock, signal, recipients = [] }: Pick<ActionContext, "key" | "clock" | "signal" | "recipients">,
 ): Promise<ActionOutcome> {
-  const id = `${key}.${notice.atMs}`;
+  // A test carries the time of the last log entry. Mailboxes would sort it as old, and drop a second test as a copy.
+  const atMs = notice.isTest ? clock.wallMs() : notice.atMs;
+  const id = `${key}.${atMs}`;
   const earlier = recipients.filter(({ mail }) => mail === id);
   const stop = new AbortController();
   const onShutdown = (): void => stop.abort(new Error("clusterduck is shutting down"));
@@ -38,7 +40,7 @@ export async function sendMail(
   try {
     const session = await openSession(action, stop.signal);
     await session.logIn(password);
-    const message = await composeMail(action, notice, { id, localDomain: session.localDomain });
+    const message = await composeMail(action, { ...notice, atMs }, { id, localDomain: session.localDomain });
     const to = message.to.filter((address) => !earlier.some((each) => each.address === address));
     const sent = to.length === 0 ? null : await session.send({ ...message, to });
     await Promise.race([session.quit(), clock.sleep(QUIT_MAX_MS, stop.signal)]);
