@@ -102,6 +102,18 @@ test("a receiver's headers are refused while a coordinator would send without th
   for (const config of configs) await actionsKnownToAll({ clock, replica }, config);
 });
 
+test("certificate_expiry_days waits for the upgrade only in the check types that did not have it", async () => {
+  const { clock, replica, tell } = await tier();
+  const check = (type: string): Promise<void> => {
+    const text = `clusters: {db: {type: redis, health_checks: [{type: ${type}, certificate_expiry_days: 7}]}}`;
+    return actionsKnownToAll({ clock, replica }, parseConfigText(text, "a.yaml", {}).replicated);
+  };
+  await tell(16);
+
+  await check("tcp");
+  await assert.rejects(check("basic"), { code: "VERSION_UNSUPPORTED", message: /certificate_expiry_days/ });
+});
+
 async function tier() {
   const clock = new VirtualClock();
   const replica = machineReplica(clock);

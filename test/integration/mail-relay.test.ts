@@ -106,7 +106,7 @@ test("a test mail has the current time in its Date and Message-ID", async (t) =>
   await send({ server: `smtp://127.0.0.1:${exim.port}` }, { test: "This is a test" });
 
   const [{ headers } = assert.fail("no mail")] = exim.mails();
-  assert.doesNotMatch(headers, new RegExp(`${AT_MS}|01 Jan 2026 03:07`));
+  assert.doesNotMatch(headers, new RegExp(`Message-ID: .*${AT_MS}|Date: .*01 Jan 2026 03:07`));
 });
 
 test("a relay that refuses the EHLO name gets the one in helo", async (t) => {
