@@ -74,16 +74,25 @@ test("a coordinator chooses neither another command nor its variables", async (t
   );
 });
 
+test("a command that times out is reported with its key in the agent's file", async (t) => {
+  const { runs, ends } = await (await hostOf(t, "sleep 600", 100)).agent();
+
+  runs.take(order(1));
+
+  const { outcome } = await until(() => ends[0] ?? null, "the run has ended");
+  assert.match(outcome.error, /exceeded agent\.commands\.note\.timeout of 100ms/);
+});
+
 function order(index: number): RunOrder {
   const start = { trigger: "web/t", atMs: 1_000, index };
   return { start, commands: ["note"], env: { EVENT_INDEX: String(index) }, input: "{}\n" };
 }
 
 /** A host on which one agent follows the other. */
-async function hostOf(t: TestContext, script = 'echo "$EVENT_INDEX" >> out') {
+async function hostOf(t: TestContext, script = 'echo "$EVENT_INDEX" >> out', timeoutMs = 10_000) {
   const folder = await temporaryFolder(t);
   const command = ["sh", "-c", script];
-  const note = { command, cwd: folder, env: { MINE: "own" }, user: null, timeoutMs: 10_000, ports: null };
+  const note = { command, cwd: folder, env: { MINE: "own" }, user: null, timeoutMs, ports: null };
   return {
     lines: (): readonly string[] => {
       try {

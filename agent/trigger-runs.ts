@@ -153,7 +153,12 @@ export class TriggerRuns {
       const command = commands[name];
       return command === undefined
         ? []
-        : [{ action: shellActionOf(command), env: { ...passed, ...command.env } }];
+        : [
+            {
+              action: { ...shellActionOf(command), timeoutSetting: `agent.commands.${name}.timeout` },
+              env: { ...passed, ...command.env },
+            },
+          ];
     });
     const attempt = attemptOf(start);
     const key = `run_${attempt.id}_${start.index}`;

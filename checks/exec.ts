@@ -17,6 +17,7 @@ const OUTPUT_BYTES = 4 * 1024;
 const KILL_AFTER_MS = 1_000;
 /** The caller's signal ends a run. Should it not come, this many time limits do. */
 const LONGEST_RUN_IN_TIMEOUTS = 10;
+const TIMED_OUT = "the command timed out (the limit is the check's timeout)";
 
 /**
  * Check `exec`: one of this host's own commands. Exit 0 passes, 1 is degraded, anything else fails, as
@@ -102,7 +103,7 @@ function toObservation(found: CommandOutcome | "aborted" | Error, latencyMs: num
     return {
       outcome: "failed",
       reason: "timedOut",
-      detail: "the command timed out",
+      detail: TIMED_OUT,
       latencyMs,
     };
   }
@@ -129,7 +130,7 @@ function toObservation(found: CommandOutcome | "aborted" | Error, latencyMs: num
       return {
         outcome: "failed",
         reason: "timedOut",
-        detail: withOutput("the command timed out"),
+        detail: withOutput(TIMED_OUT),
         latencyMs,
       };
     case "notStarted":

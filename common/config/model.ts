@@ -246,6 +246,8 @@ export type WebhookAction = {
 export type ShellAction = ActionProcess & {
   readonly type: "shell";
   readonly commands: readonly string[];
+  /** For a command from an agent's file: the key that sets `timeoutMs`. Never stored. */
+  readonly timeoutSetting?: string;
 };
 
 /** Its file has to lie on every coordinator. */

@@ -1,6 +1,6 @@
 /** Supervised servers behind wrapper scripts and npm, and servers that daemonize: real npm, Redis and nginx. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -132,17 +132,8 @@ test("another program that has taken the port is not signalled", LINUX, async (t
 test("duck-agent run reports a server that it had to kill, and names the flag", LINUX, async (t) => {
   const folder = await serverFolder(t);
   rmSync(join(folder, "finish"));
-  const file = join(folder, "agent.yaml");
-  writeFileSync(file, `agent: {id: a1, coordinators: ["127.0.0.1:1"], state_dir: ${folder}/agent}\n`);
-  const flags = `--cluster web --ports ${await freePort()} --drain 0s --stop-timeout 200ms`.split(" ");
   const keeper = runProgram("duck-agent", [
-    "run",
-    "-c",
-    file,
-    ...flags,
-    "--",
-    "sh",
-    "-c",
+    ...(await runArguments(folder, "200ms")),
     `cd ${folder}; ${SERVER}; true`,
   ]);
   atEnd(t, () => keeper.kill());
@@ -157,6 +148,30 @@ test("duck-agent run reports a server that it had to kill, and names the flag", 
   assert.match(String(last["processes"]), new RegExp(`pid ${pidIn(folder)}\\)`));
   assert.equal(identify(pidIn(folder)), null);
 });
+
+test("as PID 1, duck-agent run warns about zombies and does not wait for them", async (t) => {
+  const unshare = ["--map-root-user", "--pid", "--fork", "--mount-proc", "--kill-child"];
+  if (spawnSync("unshare", [...unshare, "true"]).status !== 0) return t.skip("it needs PID namespaces");
+  const folder = await serverFolder(t);
+  const args = [...(await runArguments(folder, "1m")), `cd ${folder}; (sleep 600 &); ${SERVER}; true`];
+  const keeper = runProgram("duck-agent", args, process.env, ["unshare", ...unshare]);
+  atEnd(t, () => keeper.kill());
+  await keeper.event(({ event }) => event === "daemon.no_init");
+  await keeper.event(({ event }) => event === "server.serving");
+
+  process.kill(listProcesses().find(({ parent }) => parent === keeper.pid)?.pid ?? assert.fail("no PID 1"));
+
+  await keeper.event(({ event }) => event === "server.stopped");
+  assert.equal(logOf(folder), SAVED);
+});
+
+/** The arguments of `duck-agent run`, up to the script for `sh -c`. */
+async function runArguments(folder: string, stopTimeout: string): Promise<readonly string[]> {
+  const file = join(folder, "agent.yaml");
+  writeFileSync(file, `agent: {id: a1, coordinators: ["127.0.0.1:1"], state_dir: ${folder}/agent}\n`);
+  const flags = `--cluster web --ports ${await freePort()} --drain 0s --stop-timeout ${stopTimeout}`;
+  return ["run", "-c", file, ...flags.split(" "), "--", "sh", "-c"];
+}
 
 async function serverFolder(t: TestContext): Promise<string> {
   const folder = await temporaryFolder(t);

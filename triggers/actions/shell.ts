@@ -75,7 +75,7 @@ function errorOf(outcome: CommandOutcome, shown: string, action: ShellAction): s
     case "killed":
       return `Command ${shown} was killed by ${outcome.signal}`;
     case "timedOut":
-      return `Command ${shown} was stopped: it exceeded the action's timeout of ${formatDuration(action.timeoutMs)}`;
+      return `Command ${shown} was stopped: it exceeded ${action.timeoutSetting ?? "the action's timeout"} of ${formatDuration(action.timeoutMs)}`;
     case "aborted":
       return `Command ${shown} was stopped: clusterduck is shutting down (coordinator.trigger_stop_timeout sets how long a coordinator waits)`;
     case "notStarted": {
