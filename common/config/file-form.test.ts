@@ -27,7 +27,7 @@ clusters:
     notifications: [pager, chat]
     min_active_nodes: 1
     min_spare_nodes: 2
-    pool: {start: server, max_per_agent: 4}
+    pool: {start: server, max_per_agent: 4, start_timeout: 5m}
     purge_unavailable: 1h
     failover: auto
     failover_policy:
@@ -90,11 +90,13 @@ balancers:
     clusters: [web, cache]
     mode: file
     path: /h.cfg
-    reload: {master: /master.sock}
+    reload: {master: /master.sock, timeout: 20s}
     program: /haproxy
     extra_files: /more.cfg
     stats_socket: /stats.sock
     health: "true"
+    health_timeout: 7s
+    validate_timeout: 2m
     quiet: 1s
     quiet_max: 3s
     reload_every: 4s
@@ -110,7 +112,7 @@ balancers:
     slow_start: 5s
     canary: 1m
   remote: {type: nginx, clusters: web, deliver: agents, agents: {rack: r1}}
-  signal: {type: nginx, clusters: web, path: /n.conf, reload: {pid_file: /n.pid}}
+  signal: {type: nginx, clusters: web, path: /n.conf, reload: {pid_file: /n.pid, timeout: 8s}}
   mesh:
     {type: envoy, clusters: cache, bind: 80, admin: "[::1]:9901", connect_timeout: 2s, op_timeout: 3s, dns_type: LOGICAL_DNS, lb_policy: MAGLEV}
   files: {type: template, clusters: web, path: {a: /a}, template: {a: t}, check: "true", reload: {command: r, timeout: 1s}}

@@ -87,7 +87,7 @@ function clusterForm(cluster: ClusterConfig, receivers: readonly string[]): Mapp
     pool: pool && {
       start: pool.start,
       max_per_agent: pool.maxPerAgent,
-      start_timeout: pool.startTimeoutMs && duration(pool.startTimeoutMs),
+      start_timeout: duration(pool.startTimeoutMs),
     },
     purge_unavailable: duration(cluster.purgeUnavailableMs),
     failover: cluster.failover ?? "manual",
@@ -215,8 +215,8 @@ function targetForm(target: ProxyTargetConfig): Mapping {
     extra_files: unlessEmpty(target.extraFiles),
     stats_socket: unlessEmpty(target.statsSocket),
     health: unlessEmpty(target.health),
-    health_timeout: target.healthTimeoutMs && duration(target.healthTimeoutMs),
-    validate_timeout: target.validateTimeoutMs && duration(target.validateTimeoutMs),
+    health_timeout: duration(target.healthTimeoutMs),
+    validate_timeout: duration(target.validateTimeoutMs),
     quiet: duration(target.quietMs),
     quiet_max: duration(target.quietMaxMs),
     reload_every: duration(target.reloadEveryMs),
@@ -226,9 +226,9 @@ function targetForm(target: ProxyTargetConfig): Mapping {
 function reloadForm(reload: ReloadConfig): Mapping | "none" {
   switch (reload.kind) {
     case "master":
-      return { master: reload.socket, timeout: reload.timeoutMs && duration(reload.timeoutMs) };
+      return { master: reload.socket, timeout: duration(reload.timeoutMs) };
     case "pidFile":
-      return { pid_file: reload.path, timeout: reload.timeoutMs && duration(reload.timeoutMs) };
+      return { pid_file: reload.path, timeout: duration(reload.timeoutMs) };
     case "command":
       return { command: reload.command, timeout: duration(reload.timeoutMs) };
     case "none":
