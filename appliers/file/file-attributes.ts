@@ -14,9 +14,9 @@ const TIMEOUT_MS = 10_000;
  */
 const COPY_SCRIPT = `
 PATH="$PATH:/usr/bin:/bin"
-{ getfacl -cnp -- "$1" | setfacl --set-file=- /proc/self/fd/3; } 2> /dev/null
-acl=$?
-cp --attributes-only --preserve=all --no-preserve=ownership,timestamps,links -- "$1" /proc/self/fd/3 || exit $acl`;
+cp --attributes-only --preserve=all,xattr --no-preserve=ownership,timestamps,links -- "$1" /proc/self/fd/3
+copied=$?
+{ getfacl -cnp -- "$1" | setfacl --set-file=- /proc/self/fd/3; } 2> /dev/null || exit $copied`;
 
 /** Gives an open file the owner and group of the file at `path`. @returns A warning if that is not permitted. */
 export async function copyOwner(path: string, old: Stats, file: FileHandle): Promise<readonly string[]> {
@@ -49,6 +49,6 @@ export async function copyExtendedAttributes(path: string, file: FileHandle): Pr
     output = messageOf(thrown);
   }
   return [
-    `Cannot keep the ACL of "${path}", if it has one: ${output.split("\n")[0]}; install GNU coreutils, or getfacl and setfacl`,
+    `Cannot copy the ACL and extended attributes of "${path}": ${output.split("\n")[0]}; install GNU coreutils, or getfacl and setfacl`,
   ];
 }
