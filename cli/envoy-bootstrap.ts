@@ -1,6 +1,7 @@
 import { isIP } from "node:net";
 
 import { parseAddress } from "../common/model/address.js";
+import { COORDINATORS_CLUSTER } from "../common/model/envoy-resources.js";
 import { leafFiles } from "../common/tls/folder.js";
 
 export type BootstrapWish = {
@@ -37,7 +38,7 @@ export function envoyBootstrap({ balancer, proxy, coordinators, admin, tlsFolder
     "    set_node_on_first_message_only: true",
     "    grpc_services:",
     "      - envoy_grpc:",
-    "          cluster_name: clusterduck",
+    `          cluster_name: ${COORDINATORS_CLUSTER}`,
     "          retry_policy: {retry_back_off: {base_interval: 0.05s, max_interval: 0.5s}}",
     "  cds_config: {ads: {}, resource_api_version: V3}",
     "  lds_config: {ads: {}, resource_api_version: V3}",
@@ -45,10 +46,10 @@ export function envoyBootstrap({ balancer, proxy, coordinators, admin, tlsFolder
     "  load_stats_config:",
     "    api_type: GRPC",
     "    transport_api_version: V3",
-    "    grpc_services: [{envoy_grpc: {cluster_name: clusterduck}}]",
+    `    grpc_services: [{envoy_grpc: {cluster_name: ${COORDINATORS_CLUSTER}}}]`,
     "static_resources:",
     "  clusters:",
-    "    - name: clusterduck",
+    `    - name: ${COORDINATORS_CLUSTER}`,
     `      type: ${hasNames ? "STRICT_DNS" : "STATIC"}`,
     "      connect_timeout: 0.5s",
     "      typed_extension_protocol_options:",
@@ -57,7 +58,7 @@ export function envoyBootstrap({ balancer, proxy, coordinators, admin, tlsFolder
     "          explicit_http_config:",
     "            http2_protocol_options: {connection_keepalive: {interval: 0.3s, timeout: 0.4s}}",
     "      load_assignment:",
-    "        cluster_name: clusterduck",
+    `        cluster_name: ${COORDINATORS_CLUSTER}`,
     "        endpoints:",
     "          - lb_endpoints:",
     ...places.map(({ text }) => `              - endpoint: {address: ${text}}`),

@@ -68,8 +68,13 @@ export function partsOf(
   ];
 }
 
+/** File names have at most 255 bytes, including ".json" and the additions of `stageFile`. */
+const FILE_LENGTH_MAX = 233;
+
 function fileOf(kind: "endpoints" | "routes" | "secrets", name: JsonValue | undefined): string {
-  return `${kind}-${encodeURIComponent(typeof name === "string" ? name : "")}`;
+  const file = `${kind}-${encodeURIComponent(typeof name === "string" ? name : "")}`;
+  if (file.length <= FILE_LENGTH_MAX) return file;
+  return `${kind}-@${createHash("sha256").update(file).digest("hex")}`;
 }
 
 /** Whether a file in the folder of the parts is of a resource, which may be gone. */

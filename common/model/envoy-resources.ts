@@ -62,3 +62,6 @@ function format(value: JsonValue, indent: string): string {
     return `${open}${parts.join(", ")}${close}`;
   return `${open}\n${parts.map((part) => inner + part).join(",\n")}\n${indent}${close}`;
 }
+
+/** The static cluster through which a bootstrap file reaches the coordinators. Envoy ignores xDS clusters of that name. */
+export const COORDINATORS_CLUSTER = "clusterduck";

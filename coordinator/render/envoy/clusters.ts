@@ -32,13 +32,15 @@ export function planOf(view: BalancerView, cluster: ClusterSlice, protocol: Prot
 const NO_LIMIT = 1_000_000;
 
 export function clusterOf(
-  { cluster, protocol, balance }: ClusterPlan,
+  { cluster, protocol, balance, hasLegacySettings }: ClusterPlan,
   endpoints: Endpoints,
   { balancer, envoy }: { readonly balancer: BalancerConfig; readonly envoy: EnvoyConfig },
 ): JsonObject {
+  // Envoy refuses a LOGICAL_DNS cluster with more than one endpoint.
+  const dnsType = endpoints.count > 1 && !hasLegacySettings ? "STRICT_DNS" : envoy.dnsType;
   return {
     name: cluster.name,
-    ...discoveryOf(endpoints, envoy),
+    ...discoveryOf(endpoints, dnsType),
     connect_timeout: seconds(envoy.connectTimeoutMs),
     ...balance.cluster,
     common_lb_config: {
@@ -56,7 +58,7 @@ export function clusterOf(
 }
 
 /** Endpoints come by themselves, so that a node's change leaves its cluster as it is; names do not go that way. */
-function discoveryOf({ assignment, hasNames }: Endpoints, { dnsType }: EnvoyConfig): JsonObject {
+function discoveryOf({ assignment, hasNames }: Endpoints, dnsType: EnvoyConfig["dnsType"]): JsonObject {
   if (!hasNames)
     return { type: "EDS", eds_cluster_config: { eds_config: { ads: {}, resource_api_version: "V3" } } };
   return { type: dnsType, dns_lookup_family: "V4_PREFERRED", load_assignment: assignment };

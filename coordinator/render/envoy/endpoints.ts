@@ -18,6 +18,8 @@ export type Endpoints = {
   readonly assignment: JsonObject;
   /** Some have names for addresses, which Envoy looks up itself. */
   readonly hasNames: boolean;
+  /** Number of endpoints in the assignment. */
+  readonly count: number;
   /** How nodes are spoken to, by their tags; null: in the clear. */
   readonly sockets: ReadonlyMap<string, JsonObject | null>;
   /** Connections that each of them takes; null: any number. */
@@ -98,6 +100,7 @@ export function endpointsOf(
       ...(groups.length > 1 ? { policy: { overprovisioning_factor: ONE_IS_ENOUGH } } : {}),
     },
     hasNames: parts.some(({ hasName }) => hasName),
+    count: parts.length,
     sockets,
     maxConnections: maxConnectionsOf(parts, warn),
   };

@@ -7,6 +7,7 @@ import type { Rendering } from "../rendering.js";
 import { clusterOf, planOf } from "./clusters.js";
 import { addressOf, endpointsOf } from "./endpoints.js";
 import { clientListenerOf, listenersOf } from "./listeners.js";
+import { envoyNamesOf } from "./names.js";
 import { formatForPeople } from "../../../common/model/envoy-resources.js";
 import { routesOf } from "./routes.js";
 import { secretOf } from "./tls.js";
@@ -22,9 +23,11 @@ export function renderEnvoy(view: BalancerView): Rendering {
   const routable = new Set<string>();
   const certificates = new Set<string>();
   const warnings: string[] = [];
+  const names = envoyNamesOf(view);
   const parts = [...clusters]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
-    .map((cluster) => {
+    .map((slice) => {
+      const cluster = { ...slice, name: names.get(slice.name) ?? slice.name };
       const plan = planOf(view, cluster, protocolOf(balancer, cluster.type));
       const how = {
         balancer,
@@ -34,17 +37,17 @@ export function renderEnvoy(view: BalancerView): Rendering {
       };
       const endpoints = endpointsOf(cluster, how, certificates, { routable, warnings });
       const hasClients = plan.protocol === "grpc" && balancer.deliver === "ads" && !endpoints.hasNames;
-      const binds = frontendOf(balancer, cluster.name)?.bind ?? [];
+      const binds = frontendOf(balancer, slice.name)?.bind ?? [];
       if (binds.length === 0 && !hasClients)
         warnings.push(
-          `cluster "${cluster.name}" has no bind, so only listeners in your own Envoy configuration can route to it`,
+          `cluster "${slice.name}" has no bind, so only listeners in your own Envoy configuration can route to it`,
         );
       return {
         cluster: clusterOf(plan, endpoints, { balancer, envoy }),
         endpoints: endpoints.hasNames ? [] : [endpoints.assignment],
         listeners: [
           ...listenersOf(plan, binds, envoy, certificates),
-          ...(hasClients ? [clientListenerOf(plan)] : []),
+          ...(hasClients ? [{ ...clientListenerOf(plan), name: slice.name }] : []),
         ],
         routes: (binds.length === 0 && !hasClients) || plan.protocol === "tcp" ? [] : routesOf(plan, binds),
       };

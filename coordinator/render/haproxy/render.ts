@@ -9,6 +9,7 @@ import { partsOf } from "../node-parts.js";
 import type { Found } from "../node-parts.js";
 import type { Rendering } from "../rendering.js";
 import { problemsOf } from "../problems.js";
+import { frontendNamesOf } from "./frontend-names.js";
 import {
   MARKER_SECTION,
   backendHead,
@@ -32,8 +33,10 @@ export function renderHaproxy(view: BalancerView): Rendering {
 
   const routable = new Set<string>();
   const warnings: string[] = [];
+  const frontendNames = frontendNamesOf(view);
   const blocks = clusters.map((cluster) => ({
     cluster,
+    frontendName: frontendNames.get(cluster.name) ?? "",
     isTcp: protocolOf(balancer, cluster.type) === "tcp",
     lines: serverLines(view, cluster, { routable, warnings }),
   }));
@@ -41,7 +44,12 @@ export function renderHaproxy(view: BalancerView): Rendering {
   return { kind: "rendered", balancer: balancer.name, generation, files: [file], routable, warnings };
 }
 
-type Block = { readonly cluster: ClusterSlice; readonly isTcp: boolean; readonly lines: readonly string[] };
+type Block = {
+  readonly cluster: ClusterSlice;
+  readonly frontendName: string;
+  readonly isTcp: boolean;
+  readonly lines: readonly string[];
+};
 
 function serverLines(view: BalancerView, cluster: ClusterSlice, found: Found): readonly string[] {
   const { balancer, hasLegacySettings = false } = view;
@@ -100,12 +108,15 @@ function withMarker(lines: readonly string[]): readonly [RenderedFile, string] {
 
 function frontend(
   { balancer, hasLegacySettings }: BalancerView,
-  { cluster, isTcp }: Block,
+  { cluster, frontendName, isTcp }: Block,
 ): readonly string[] {
   const config = frontendOf(balancer, cluster.name);
   if (config === undefined) return [];
   const options = isTcp || hasLegacySettings ? config.options : withHeaderRules(config, balancer);
-  return frontendSection(cluster.name, isTcp, { bind: config.bind, options });
+  return frontendSection({ name: frontendName, cluster: cluster.name }, isTcp, {
+    bind: config.bind,
+    options,
+  });
 }
 
 function backend(balancer: BalancerConfig, { cluster, isTcp, lines }: Block): readonly string[] {

@@ -51,9 +51,13 @@ const TCP_IDLE = "1h";
 
 type Frontend = { readonly bind: readonly string[]; readonly options: readonly string[] };
 
-export function frontendSection(cluster: string, isTcp: boolean, frontend: Frontend): readonly string[] {
+export function frontendSection(
+  { name, cluster }: { readonly name: string; readonly cluster: string },
+  isTcp: boolean,
+  frontend: Frontend,
+): readonly string[] {
   return [
-    `frontend ${cluster}-in`,
+    `frontend ${name}`,
     ...(isTcp
       ? ["  mode tcp", `  timeout client ${TCP_IDLE}`]
       : // Without it a reload closes keep-alive connections on which a request may be on its way.

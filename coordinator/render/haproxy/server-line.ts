@@ -17,6 +17,8 @@ import { addTlsParameters } from "./tls.js";
 const WEIGHT_MAX = 256;
 /** HAProxy refuses its whole file for a line of more than 64 words: name, address, weight and state, and two each for these. */
 const PARAMETERS_MAX = 29;
+/** HAProxy counts a comment as one more word. */
+const WORDS_MAX = 64;
 
 /** How often HAProxy asks a node's agent, unless the node's `agent_inter` says otherwise. */
 const AGENT_INTERVAL = "1s";
@@ -55,7 +57,8 @@ export function serverLine(
   const comment = attributes["comment"];
   if (typeof comment === "string" && comment !== "") {
     if (hasControlCharacter(comment)) warn(`attribute "comment" is ignored: it contains a control character`);
-    else parts.push(`# ${comment}`);
+    else if (context.hasLegacySettings || parts.join(" ").split(" ").length < WORDS_MAX)
+      parts.push(`# ${comment}`);
   }
   return parts.join(" ");
 }

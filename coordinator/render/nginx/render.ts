@@ -6,12 +6,14 @@ import { frontendOf } from "../balancer-view.js";
 import type { BalancerView } from "../balancer-view.js";
 import { problemsOf } from "../problems.js";
 import type { Rendering } from "../rendering.js";
+import { arrangeBlocks, serverNameSettings, withoutUserNames, withSocketOptionsOnce } from "./collisions.js";
 import { withLegacyComments } from "./comments.js";
 import { beside, indented, isHeader } from "./lines.js";
 import { frontendsOf, mapsOf, serverBlocks } from "./server-blocks.js";
 import type { Frontend } from "./server-blocks.js";
 import { upstreamBlock, upstreamOf } from "./upstream.js";
 import type { Upstream } from "./upstream.js";
+import { withZones } from "./zone.js";
 
 /**
  * Renders a balancer's nginx configuration: sorted, so that equal state gives equal bytes. Every node is listed, also
@@ -20,12 +22,12 @@ import type { Upstream } from "./upstream.js";
 export function renderNginx(view: BalancerView): Rendering {
   const { balancer, clusters } = view;
   const found = { routable: new Set<string>(), warnings: [] as string[] };
-  const upstreams = clusters.map((cluster) => upstreamOf(balancer, cluster, found));
+  const upstreams = clusters.map((cluster) => upstreamOf(view, cluster, found));
   const { frontends, problems } = frontendsOf(view, upstreams, found.warnings);
   const all = [...problemsOf(view), ...problems, ...problemsOfNames(balancer, upstreams)];
   if (all.length > 0) return { kind: "refused", balancer: balancer.name, problems: all };
 
-  const current = assemble(balancer, upstreams, frontends);
+  const current = assemble(view, upstreams, frontends);
   const file = view.hasLegacyComments ? { ...current, text: withLegacyComments(current.text) } : current;
   const generation = generationOf(file.text);
   return { kind: "rendered", balancer: balancer.name, generation, files: [file], ...found };
@@ -48,10 +50,11 @@ function problemsOfNames({ mode }: BalancerConfig, upstreams: readonly Upstream[
 }
 
 function assemble(
-  balancer: BalancerConfig,
+  view: BalancerView,
   upstreams: readonly Upstream[],
   frontends: readonly Frontend[],
 ): RenderedFile {
+  const { balancer } = view;
   switch (balancer.mode) {
     case "marker":
       return { role: "servers", text: upstreams.map(markerBlock).join("") };
@@ -60,7 +63,7 @@ function assemble(
       return config([
         `# Upstreams of clusterduck's balancer "${balancer.name}", for an "include" within ${place} { … }.`,
         EDITS,
-        ...upstreams.flatMap((upstream) => ["", ...upstreamBlock(upstream, balancer)]),
+        ...withZones(view, upstreams).flatMap((upstream) => ["", ...upstreamBlock(upstream, balancer)]),
       ]);
     }
     case "file":
@@ -68,12 +71,25 @@ function assemble(
         `# nginx configuration of clusterduck's balancer "${balancer.name}".`,
         EDITS,
         ...mainLines(balancer, upstreams),
-        ...block("http", balancer, upstreams, frontends),
-        ...block("stream", balancer, upstreams, frontends),
+        ...proxyBlocks(view, upstreams, frontends),
       ]);
     default:
       return assertNever(balancer.mode);
   }
+}
+
+function proxyBlocks(
+  view: BalancerView,
+  upstreams: readonly Upstream[],
+  frontends: readonly Frontend[],
+): readonly string[] {
+  const { balancer, hasLegacySettings } = view;
+  const arranged = hasLegacySettings
+    ? { upstreams, frontends }
+    : arrangeBlocks(balancer, { upstreams, frontends });
+  const zoned = withZones(view, arranged.upstreams);
+  const lines = (["http", "stream"] as const).flatMap((kind) => block(kind, view, zoned, arranged.frontends));
+  return hasLegacySettings ? lines : withSocketOptionsOnce(withoutUserNames(lines, balancer));
 }
 
 const EDITS = "# Edits are overwritten: change clusterduck's configuration instead.";
@@ -134,7 +150,7 @@ const STREAM: readonly string[] = ["proxy_connect_timeout 5s;", "proxy_timeout 1
 
 function block(
   kind: "http" | "stream",
-  balancer: BalancerConfig,
+  { balancer, hasLegacySettings }: BalancerView,
   upstreams: readonly Upstream[],
   frontends: readonly Frontend[],
 ): readonly string[] {
@@ -142,13 +158,16 @@ function block(
   const mine = upstreams.filter(isHere);
   if (mine.length === 0) return [];
   const theirs = kind === "http" ? balancer.defaultsOptions : [];
+  const maps = kind === "http" ? [...HTTP_MAPS, ...mapsOf(frontends)] : [];
+  const userLines = theirs.filter((line) => !isHeader(line));
   return [
     "",
     `${kind} {`,
     ...indented([
       ...beside(theirs, kind === "http" ? HTTP : STREAM),
-      ...(kind === "http" ? [...HTTP_MAPS, ...mapsOf(frontends)] : []),
-      ...theirs.filter((line) => !isHeader(line)),
+      ...(kind === "http" && !hasLegacySettings ? serverNameSettings(frontends, theirs) : []),
+      // nginx refuses map_hash_bucket_size and map_hash_max_size after the first map.
+      ...(hasLegacySettings ? [...maps, ...userLines] : [...userLines, ...maps]),
       ...mine.flatMap((upstream) => ["", ...upstreamBlock(upstream, balancer)]),
       ...frontends
         .filter(({ upstream }) => isHere(upstream))

@@ -3,8 +3,9 @@ import type { HashKey } from "../../../common/config/algorithm.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
 import { protocolOf } from "../../../common/config/protocol.js";
 import type { Protocol } from "../../../common/config/protocol.js";
+import { integerOf } from "../attribute-values.js";
 import { reachOf } from "../balancer-view.js";
-import type { ClusterSlice } from "../balancer-view.js";
+import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";
 import { partsOf } from "../node-parts.js";
 import type { Found } from "../node-parts.js";
 import { isBackup, serverLine } from "./server-line.js";
@@ -17,12 +18,15 @@ export type Upstream = {
   /** Directive of the algorithm; null: in turns. */
   readonly method: string | null;
   readonly servers: readonly string[];
+  /** Directive that `withZones` adds once all names are final. */
+  readonly zone?: string;
 };
 
 /** nginx refuses an upstream without servers, and the whole file with it; nobody listens here, and nobody is asked. */
 const NOBODY = "server 127.0.0.1:1 down; # no nodes";
 
-export function upstreamOf(balancer: BalancerConfig, cluster: ClusterSlice, found: Found): Upstream {
+export function upstreamOf(view: BalancerView, cluster: ClusterSlice, found: Found): Upstream {
+  const { balancer, hasLegacySettings = false } = view;
   const protocol = protocolOf(balancer, cluster.type);
   const method = methodOf(balancer.algorithm, protocol);
   if (method === undefined)
@@ -33,14 +37,19 @@ export function upstreamOf(balancer: BalancerConfig, cluster: ClusterSlice, foun
   const mayBackUp = !/^(hash|random)/.test(method ?? "") && !cluster.nodes.every(isBackup);
   const next = cluster.nodes.find((node) => isBackup(node) && node.place === "in")?.addr ?? null;
   const backups = { mayBe: mayBackUp, next };
+  const isRing = [method ?? "", ...balancer.backendOptions].some((line) => /\sconsistent\s*;/.test(line));
+  const divisor = isRing && !hasLegacySettings ? weightDivisorOf(cluster.nodes) : 1;
   const servers = partsOf(
     cluster,
     {
       balancer,
-      variant: `${mayBackUp} ${next}`,
+      variant: `${mayBackUp} ${next} ${divisor} ${hasLegacySettings}`,
       make: (node, address, warn) => {
         const reach = reachOf(node, address);
-        if (reach.kind === "unix" || !reach.host.includes("%")) return serverLine(node, reach, backups, warn);
+        if (reach.kind === "unix" || !reach.host.includes("%")) {
+          const line = serverLine(withWeightDivided(node, divisor), reach, backups, warn);
+          return hasLegacySettings ? line : withShortComment(line);
+        }
         warn("nginx does not support IPv6 zones, so the node is omitted; use an address without %");
         return null;
       },
@@ -53,6 +62,35 @@ export function upstreamOf(balancer: BalancerConfig, cluster: ClusterSlice, foun
     method: method ?? null,
     servers: servers.length === 0 ? [NOBODY] : servers,
   };
+}
+
+/** A consistent hash has 160 points per unit of weight. At this total, they take 80 MiB. */
+const RING_WEIGHT_MAX = 32_768;
+const WEIGHT_MAX = 65_535;
+
+/** A power of two, so that one more node seldom changes the other nodes' weights. */
+function weightDivisorOf(nodes: readonly NodeSlice[]): number {
+  const total = nodes.reduce((sum, node) => sum + weightOf(node), 0);
+  return 2 ** Math.ceil(Math.log2(Math.max(1, total / RING_WEIGHT_MAX)));
+}
+
+function withWeightDivided(node: NodeSlice, divisor: number): NodeSlice {
+  const weight = weightOf(node);
+  if (divisor === 1 || weight <= 1) return node;
+  return { ...node, attributes: { ...node.attributes, weight: Math.ceil(weight / divisor) } };
+}
+
+/** 1 for a value that `serverLine` ignores. */
+function weightOf({ attributes }: NodeSlice): number {
+  const weight = integerOf(attributes["weight"] ?? 1) ?? 1;
+  return weight >= 0 && weight <= WEIGHT_MAX ? weight : 1;
+}
+
+/** nginx refuses a comment that does not fit its read buffer of 4,096 bytes. */
+const LINE_BYTES_MAX = 4_000;
+
+function withShortComment(line: string): string {
+  return Buffer.from(line).toString("utf8", 0, LINE_BYTES_MAX);
 }
 
 /** Undefined where the algorithm looks into requests and there are none. */
@@ -84,22 +122,15 @@ function variableOf(key: HashKey): string {
   }
 }
 
-/** All workers share what they know of a server: only then `max_conns` means what it says. */
-function zoneOf({ name, servers }: Upstream): string {
-  // A server takes half a kilobyte. Powers of two, so that a node more seldom changes the line.
-  const kilobytes = 2 ** Math.ceil(Math.log2(Math.max(64, servers.length)));
-  return `zone ${name} ${kilobytes}k;`;
-}
-
 export function upstreamBlock(upstream: Upstream, { backendOptions }: BalancerConfig): readonly string[] {
-  const { name, protocol, method, servers } = upstream;
+  const { name, protocol, method, zone, servers } = upstream;
   // Shorter than the five seconds after which many servers close an idle connection, with a request under way to it.
   const kept = protocol === "tcp" ? [] : ["keepalive 32;", "keepalive_timeout 4s;"];
   // nginx wants a method before the servers, and what keeps connections after it.
   return [
     `upstream ${name} {`,
     ...indented([
-      ...beside(backendOptions, [zoneOf(upstream), ...(method === null ? [] : [method])]),
+      ...beside(backendOptions, [zone ?? [], method ?? []].flat()),
       ...backendOptions,
       ...servers,
       ...beside(backendOptions, kept),

@@ -1,0 +1,11 @@
+import type { BalancerConfig } from "../../common/config/model.js";
+
+/** All directives that the user added to a load balancer. */
+export function userLinesOf(balancer: BalancerConfig): readonly string[] {
+  return [
+    ...balancer.globalOptions,
+    ...balancer.defaultsOptions,
+    ...balancer.backendOptions,
+    ...Object.values(balancer.frontends).flatMap(({ options }) => options),
+  ];
+}
