@@ -455,6 +455,8 @@ export type EtcdConfig = {
   /** Null: etcd does not ask who comes. */
   readonly user: { readonly name: string; readonly passwordFile: string } | null;
   readonly prefix: string;
+  /** False: etcd or its administrator compacts the history. Absent: true. */
+  readonly compacts?: boolean;
 };
 
 /** How coordinators of one tier reach each other, in the seed's form. */

@@ -278,6 +278,7 @@ function toEtcd(etcd: StoreEntry["etcd"], paths: Paths): EtcdConfig {
         ? null
         : { name: user, passwordFile: paths.local(passwordFile) },
     prefix,
+    ...(etcd.compact === undefined ? {} : { compacts: etcd.compact }),
   };
 }
 

@@ -31,6 +31,10 @@ test("files of an etcd's certificates and password count from the configuration'
   assert.deepEqual(found.user, { name: "u", passwordFile: "/etc/duck/p" });
 });
 
+test("compaction can be left to etcd", () => {
+  assert.equal(storeOf("{endpoints: 'e:1', compact: false}")?.compacts, false);
+});
+
 test("what belongs together in an etcd's section is missed when a part is", () => {
   assert.throws(() => storeOf("{endpoints: []}"), /is empty: list the etcd endpoints/);
   assert.throws(() => storeOf("{endpoints: 'e1'}"), /is not a valid endpoint: use host:port/);

@@ -123,7 +123,12 @@ function memberProblems({ log, tier }: ControlContext): Problem[] {
     const severity = isStopped || id === leaderId ? "error" : "warning";
     return [{ severity, subject, message, hint, ...sinceOf(sinceMs) }, ...told];
   });
-  return [...strangers, ...members];
+  const store = (log.status().storeWarnings ?? []).map((warning): Problem => ({
+    severity: "warning",
+    subject: "etcd",
+    ...warning,
+  }));
+  return [...strangers, ...members, ...store];
 }
 
 /** A loopback address in the configuration means each coordinator's own host: with several, nobody's. */

@@ -68,6 +68,8 @@ export type LogStatus = {
    * out: the members keep the log themselves.
    */
   readonly storeSilentMs?: number;
+  /** Conditions of a shared store that will stop commits unless an operator acts. */
+  readonly storeWarnings?: readonly MemberProblem[];
 };
 
 /**

@@ -3,9 +3,12 @@
  * clients write and read. What the clients saw must be linearizable. SEED=7 draws other faults, SECONDS=600 goes on for
  * longer.
  */
+import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { atEnd } from "../support/at-end.js";
+import { openClient, openLog, startEtcd } from "../support/etcd-fixture.js";
 import { EtcdTier } from "../support/etcd-tier.js";
 import { assertLinearizable, MemberProcess } from "../support/member-processes.js";
 import type { Victim } from "../support/member-processes.js";
@@ -30,6 +33,21 @@ test(
     await strikeAll(context, { network, hosts });
   },
 );
+
+test("etcd's keep-alive enforcement does not close the watches of an idle coordinator", async (context) => {
+  const { config } = await startEtcd(context);
+  // A long lease, so that a busy machine cannot make a keep-alive time out.
+  await openLog(context, config, "c1", { lifeMs: 20_000 });
+
+  // etcd closes a connection at the fourth ping that follows another within 5 s.
+  await delay(10_000);
+
+  const metrics = await openClient(context, config).metrics();
+  assert.match(
+    metrics,
+    /^grpc_server_started_total\{grpc_method="Watch",grpc_service="etcdserverpb.Watch".* 2$/m,
+  );
+});
 
 /** With a network, hosts are cut off; without one, processes are killed and stopped. */
 async function strikeAll(

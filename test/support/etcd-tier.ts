@@ -25,6 +25,8 @@ export type EtcdOptions = {
   readonly network?: Pick<Network, "addressOf" | "on">;
   /** It also answers at `secureEndpoint`, with TLS, those who have a certificate of this authority. */
   readonly authority?: TestAuthority;
+  /** More command-line flags for every member. */
+  readonly flags?: readonly string[];
 };
 
 class EtcdMember {
@@ -102,6 +104,11 @@ export class EtcdTier {
     return this.members.map(({ endpoint }) => endpoint);
   }
 
+  /** Of the first member. */
+  get dataDirectory(): string {
+    return join(this.#directory, "e0");
+  }
+
   static async start(options: EtcdOptions = {}): Promise<EtcdTier> {
     const { size = 3, heartbeatMs = 100, electionMs = 1_000 } = options;
     const directory = await mkdtemp(join(options.parent ?? DATA_PARENT, "duck-etcd-"));
@@ -134,6 +141,7 @@ export class EtcdTier {
           ...["--listen-client-urls", listenUrls(at), "--advertise-client-urls", clientUrl(at)],
           ...["--initial-cluster", cluster, "--initial-cluster-state", "new", "--pre-vote"],
           ...secure,
+          ...(options.flags ?? []),
           ...["--heartbeat-interval", String(heartbeatMs), "--election-timeout", String(electionMs)],
         ]),
     );

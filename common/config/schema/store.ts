@@ -39,6 +39,10 @@ const etcd = z
       })
       .default(CONFIG_DEFAULTS.etcd.prefix)
       .describe("Key prefix. Each clusterduck installation needs its own"),
+    compact: z
+      .boolean()
+      .optional()
+      .describe("Compact etcd's history. Set it to false if etcd compacts automatically. Default: true"),
   })
   .refine((given) => (given.user === undefined) === (given.password_file === undefined), {
     message: "has only one of user and password_file: set both or neither",

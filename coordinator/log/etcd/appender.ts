@@ -1,12 +1,14 @@
 import { randomBytes } from "node:crypto";
 import type { Clock } from "../../../common/clock.js";
-import type { ClusterduckError } from "../../../common/errors.js";
+import { ClusterduckError } from "../../../common/errors.js";
 import { formatBytes } from "../../../common/failover-text.js";
 import { Wakeup } from "../../../common/wakeup.js";
 import type { StoredEntry } from "../../../proto/gen/clusterduck/v1/store_pb.js";
 import { noLeader, outcomeUnknown, overloaded } from "../log-errors.js";
 import type { LogPosition } from "../replicated-log.js";
 import type { EtcdClient } from "./client.js";
+import type { RequestLimits } from "./connection.js";
+import { describeFailure, isEtcdError, isRejected } from "./errors.js";
 import type { Keys } from "./keys.js";
 import { encodeEntry } from "./known-entries.js";
 import type { KnownEntries } from "./known-entries.js";
@@ -25,13 +27,19 @@ type AppenderOptions = {
   readonly look: () => Promise<void>;
   /** An attempt has failed; the next one follows when this resolves. */
   readonly onFailed: (thrown: unknown) => Promise<void>;
+  /** Why this coordinator cannot renew or get a lease; null if it can. */
+  readonly sessionFailure: () => unknown;
   readonly clock: Clock;
   /** How long a proposal may take, milliseconds. */
   readonly timeoutMs: number;
 };
 
 type Proposal = {
-  readonly sequence: bigint;
+  /**
+   * Its sequence numbers, by the request size limit under which it was written. The number names the place of a large
+   * payload, and parts of different sizes must not share a place.
+   */
+  readonly sequences: Map<number, bigint>;
   readonly payload: Uint8Array;
   readonly cancelDeadline: () => void;
   /** It may stand in the log: nobody has said that it does not. */
@@ -42,12 +50,11 @@ type Proposal = {
 
 const ACTION = "Cannot commit the change";
 const MAX_PENDING_BYTES = 64 * 1024 * 1024;
-/** etcd takes 128 operations at once, and 1.5 MiB, unless it was told otherwise. */
-const BATCH_ENTRIES = 100;
-const BATCH_BYTES = 1024 * 1024;
-/** Larger payloads stand beside the log. Bytes. */
-const INLINE_BYTES = 256 * 1024;
+/** A payload above this share of the request size limit is stored in parts, beside the log. */
+const INLINE_SHARE = 1 / 4;
 const RETRY_MS = 50;
+/** The pause after "too many requests", so that etcd can catch up. */
+const OVERLOAD_RETRY_MS = 500;
 
 /**
  * Appends what is proposed here, by transactions that hold only under the leader that is known, and only right after
@@ -62,6 +69,8 @@ export class Appender {
   #queue: Proposal[] = [];
   #sequence = 0n;
   #pendingBytes = 0;
+  /** Why the last attempt failed; null if it did not. */
+  #failure: unknown = null;
 
   constructor(options: AppenderOptions) {
     this.#options = options;
@@ -74,9 +83,16 @@ export class Appender {
     this.#pendingBytes += bytes;
     return new Promise((resolve, reject) => {
       const { clock, timeoutMs } = this.#options;
-      const sequence = ++this.#sequence;
-      const cancelDeadline = clock.deadline(timeoutMs, () => this.#expire(sequence));
-      this.#queue.push({ sequence, payload, cancelDeadline, isSent: false, resolve, reject });
+      const cancelDeadline = clock.deadline(timeoutMs, () => this.#expire(proposal));
+      const proposal: Proposal = {
+        sequences: new Map(),
+        payload,
+        cancelDeadline,
+        isSent: false,
+        resolve,
+        reject,
+      };
+      this.#queue.push(proposal);
       this.wake();
     });
   }
@@ -84,7 +100,7 @@ export class Appender {
   /** An entry is in the log. */
   onTaken(position: LogPosition, { writer, sequence }: StoredEntry): void {
     if (this.#queue.length === 0 || Buffer.compare(writer, this.#writer) !== 0) return;
-    this.#remove((proposal) => proposal.sequence === sequence)[0]?.resolve(position);
+    this.#remove(({ sequences }) => [...sequences.values()].includes(sequence))[0]?.resolve(position);
   }
 
   /** A snapshot has taken the place of entries that were not seen. */
@@ -98,10 +114,21 @@ export class Appender {
     this.#wakeup.wake();
   }
 
-  #expire(sequence: bigint): void {
-    const { timeoutMs } = this.#options;
-    for (const { isSent, reject } of this.#remove((proposal) => proposal.sequence === sequence))
-      reject(isSent ? outcomeUnknown(ACTION, "etcd did not confirm it") : noLeader(ACTION, timeoutMs));
+  #expire(expired: Proposal): void {
+    for (const { isSent, reject } of this.#remove((proposal) => proposal === expired))
+      reject(this.#expiryError(isSent));
+  }
+
+  #expiryError(isSent: boolean): ClusterduckError {
+    const { sessionFailure, timeoutMs } = this.#options;
+    const cause = sessionFailure() ?? this.#failure;
+    if (cause === null)
+      return isSent ? outcomeUnknown(ACTION, "etcd did not confirm it") : noLeader(ACTION, timeoutMs);
+    const { message, hint } = describeFailure(cause);
+    // NOT_LEADER is how `propose` reports that nothing was written.
+    if (!isSent) return new ClusterduckError("NOT_LEADER", `${ACTION}: etcd ${message}`, { cause, hint });
+    const unknown = outcomeUnknown(ACTION, `etcd ${message}`);
+    return new ClusterduckError(unknown.code, unknown.message, { cause, hint: `${hint}. ${unknown.hint}` });
   }
 
   rejectAll(ofUnsent: ClusterduckError, ofSent: ClusterduckError): void {
@@ -117,36 +144,45 @@ export class Appender {
       await this.#wakeup.wait(signal);
       while (this.#queue.length > 0 && !signal.aborted && this.#options.leader() !== null) {
         try {
-          await this.#append();
+          await this.#options.client.withinLimits((limits) => this.#append(limits));
+          this.#failure = null;
         } catch (thrown) {
-          // Whoever proposed is told when it lasts; what is wrong with etcd, the session tells.
+          this.#failure = thrown;
           await this.#options.onFailed(thrown);
-          await this.#options.clock.sleep(RETRY_MS, signal);
+          const pauseMs = isEtcdError(thrown, "overloaded") ? OVERLOAD_RETRY_MS : RETRY_MS;
+          await this.#options.clock.sleep(pauseMs, signal);
         }
       }
+      if (this.#queue.length === 0) this.#failure = null;
     }
   }
 
-  async #append(): Promise<void> {
+  async #append(limits: RequestLimits): Promise<void> {
     const { client, keys, memberId, entries, leader, look } = this.#options;
     const led = leader();
     const { last, revision } = entries;
-    const batch = this.#batch();
+    const batch = this.#batch(limits);
     if (led === null || revision === 0n) return look();
     const stored = [];
     for (const [at, proposal] of batch.entries())
-      stored.push(await this.#store(proposal, last.index + 1 + at, led.term));
+      stored.push(await this.#store(proposal, { index: last.index + 1 + at, term: led.term }, limits));
     const puts = stored.map((value, at) => ({ key: keys.entry(last.index + 1 + at), value }));
-    for (const proposal of batch) proposal.isSent = true;
-    const { succeeded, header } = await client.transact({
-      compare: [
-        isUnchanged(keys.leader, led.revision),
-        isUnchanged(keys.entry(last.index), revision),
-        isAbsent(keys.entry(last.index + 1)),
-        isThere(keys.member(memberId)),
-      ],
-      success: puts.map(({ key, value }) => put(key, value)),
-    });
+    const unsent = batch.filter(({ isSent }) => !isSent);
+    for (const proposal of unsent) proposal.isSent = true;
+    const { succeeded, header } = await client
+      .transact({
+        compare: [
+          isUnchanged(keys.leader, led.revision),
+          isUnchanged(keys.entry(last.index), revision),
+          isAbsent(keys.entry(last.index + 1)),
+          isThere(keys.member(memberId)),
+        ],
+        success: puts.map(({ key, value }) => put(key, value)),
+      })
+      .catch((thrown: unknown) => {
+        if (isRejected(thrown)) for (const proposal of unsent) proposal.isSent = false;
+        throw thrown;
+      });
     if (succeeded) {
       const modRevision = header?.revision ?? 0n;
       entries.take(puts.map((each) => ({ ...each, modRevision })));
@@ -157,21 +193,30 @@ export class Appender {
     for (const proposal of batch) proposal.isSent = false;
   }
 
-  /** A large one comes alone. */
-  #batch(): readonly Proposal[] {
+  /** The oldest proposals that fit into one transaction. A large one is only ever the first. */
+  #batch(limits: RequestLimits): readonly Proposal[] {
     let bytes = 0;
     const end = this.#queue.findIndex(({ payload }, at) => {
       bytes += payload.length;
-      return at > 0 && (at >= BATCH_ENTRIES || bytes > BATCH_BYTES || payload.length > INLINE_BYTES);
+      return at > 0 && (at >= limits.operations || bytes > limits.bytes || !isInline(payload, limits));
     });
     return this.#queue.slice(0, end === -1 ? this.#queue.length : end);
   }
 
-  async #store({ payload, sequence }: Proposal, index: number, term: number): Promise<Uint8Array> {
+  async #store(
+    { payload, sequences }: Proposal,
+    { index, term }: LogPosition,
+    limits: RequestLimits,
+  ): Promise<Uint8Array> {
     const { client, keys } = this.#options;
+    const sequence = sequences.get(limits.bytes) ?? ++this.#sequence;
+    sequences.set(limits.bytes, sequence);
     const entry = { term: BigInt(term), writer: this.#writer, sequence, payload, parts: 0 };
-    if (payload.length <= INLINE_BYTES) return encodeEntry(entry);
-    const parts = await writeParts(client, keys, largeEntry(index, entry), payload);
+    if (isInline(payload, limits)) return encodeEntry(entry);
+    const parts = await writeParts(client, keys, largeEntry(index, entry), {
+      value: payload,
+      partBytes: limits.bytes,
+    });
     return encodeEntry({ ...entry, payload: new Uint8Array(), parts });
   }
 
@@ -185,6 +230,10 @@ export class Appender {
     }
     return removed;
   }
+}
+
+function isInline(payload: Uint8Array, limits: RequestLimits): boolean {
+  return payload.length <= limits.bytes * INLINE_SHARE;
 }
 
 /** Where the payload of a large entry lies: coordinators may write theirs for the same index at the same time. */

@@ -4,20 +4,19 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { TestContext } from "node:test";
-import { systemClock } from "../../../common/clock.js";
-import { silentLogger } from "../../../common/logger.js";
 import { atEnd } from "../../../test/support/at-end.js";
 import { createAuthority } from "../../../test/support/certificates.js";
 import { temporaryFolder } from "../../../test/support/coordinator-program.js";
 import { longTest } from "../../../test/support/effort.js";
+import { openClient, openLog, read } from "../../../test/support/etcd-fixture.js";
 import { EtcdTier } from "../../../test/support/etcd-tier.js";
 import { whole } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
 import type { LogEntry, ReplicatedLog } from "../replicated-log.js";
 import { EtcdClient } from "./client.js";
 import { Keys } from "./keys.js";
-import { removeAll } from "./operations.js";
-import { openEtcdLog } from "./open-etcd-log.js";
+import { standIn } from "./known-entries.js";
+import { put, removeAll } from "./operations.js";
 import type { EtcdLogOptions } from "./open-etcd-log.js";
 import { restoreIntoEtcd } from "./restore-into-etcd.js";
 
@@ -32,28 +31,9 @@ let tiers = 0;
 /** Coordinators of a tier of their own. */
 function newTier(t: TestContext) {
   const config = { endpoints: etcd.endpoints, tls: null, user: null, prefix: `/test-${++tiers}` };
-  const open = async (memberId: string, wish: Partial<EtcdLogOptions> = {}): Promise<ReplicatedLog> => {
-    const { log } = await openEtcdLog({
-      ...{ etcd: config, memberId, address: `${memberId}:9910`, diskId: `disk-${memberId}`, host: "here" },
-      ...{ lifeMs: 6_000, clock: systemClock, logger: silentLogger, signal: new AbortController().signal },
-      onWaiting: () => undefined,
-      ...wish,
-    });
-    atEnd(t, () => log.close());
-    return log;
-  };
+  const open = (memberId: string, wish: Partial<EtcdLogOptions> = {}): Promise<ReplicatedLog> =>
+    openLog(t, config, memberId, wish);
   return { config, open };
-}
-
-async function read(log: ReplicatedLog, afterIndex: number): Promise<readonly LogEntry[]> {
-  const found: LogEntry[] = [];
-  const upTo = await log.readBarrier();
-  if (upTo === afterIndex) return found;
-  for await (const entry of log.entries(afterIndex, new AbortController().signal)) {
-    found.push({ ...entry, payload: Buffer.from(entry.payload) });
-    if (entry.index === upTo) break;
-  }
-  return found;
 }
 
 function textsOf(entries: readonly LogEntry[]): readonly string[] {
@@ -216,6 +196,18 @@ test("a coordinator whose etcd has gone back in time ends, and does not go on wi
   await assert.rejects(log.readBarrier(), /etcd has lost log entry 1/);
   const entries = log.entries(index, new AbortController().signal)[Symbol.asyncIterator]();
   await assert.rejects(entries.next(), { code: "LOG_CORRUPT" });
+});
+
+test("a coordinator stops when its last entry is replaced by another one", async (t) => {
+  const { config, open } = newTier(t);
+  const log = await open("c1", { timeoutMs: 300 });
+  const { index, term } = await log.propose(Buffer.from("after the backup"));
+
+  await openClient(t, config).transact({
+    success: [put(new Keys(config.prefix).entry(index), standIn(term))],
+  });
+
+  await assert.rejects(log.readBarrier(), /etcd has lost log entry 1/);
 });
 
 longTest("while etcd is full nobody leads and all say why; with room they go on", async (t) => {

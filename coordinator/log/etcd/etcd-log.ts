@@ -20,11 +20,11 @@ import type {
 } from "../replicated-log.js";
 import type { MembershipChange } from "../raft/membership.js";
 import { Appender, largeEntry } from "./appender.js";
-import { isRefusal } from "./client.js";
 import type { EtcdClient, Found } from "./client.js";
-import { forgetHistory } from "./history.js";
+import { describeFailure, isRefusal } from "./errors.js";
 import type { Keys } from "./keys.js";
 import { KnownEntries } from "./known-entries.js";
+import { Maintenance } from "./maintenance.js";
 import { changeMembership, transferLeadership } from "./members.js";
 import { isAbsent, isThere, isUnchanged, put, remove, removeAll } from "./operations.js";
 import { readParts, writeSnapshot } from "./parts.js";
@@ -42,6 +42,8 @@ export type EtcdLogParts = {
   readonly presence: string;
   /** Silence after which a coordinator counts as gone, and another one leads, milliseconds. */
   readonly lifeMs: number;
+  /** Whether the leader compacts etcd's history. */
+  readonly compacts: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
   /** How long a proposal or a read may wait, milliseconds. */
@@ -55,6 +57,7 @@ const RETRY_MS = 200;
 const FAREWELL_MS = 500;
 /** Silence of etcd that people are told of, milliseconds. */
 const TROUBLE_AFTER_MS = 3_000;
+const ACCESS_CHECK_MS = 5_000;
 
 /** The port over an etcd, which all coordinators of the tier share. `openEtcdLog` makes it. */
 export class LogInEtcd implements ReplicatedLog {
@@ -63,6 +66,7 @@ export class LogInEtcd implements ReplicatedLog {
   readonly #committed: CommittedEntries;
   readonly #appender: Appender;
   readonly #session: Session;
+  readonly #maintenance: Maintenance;
   readonly #listeners: LeadershipListeners;
   readonly #changed: ConditionVariable;
   readonly #stopping = new AbortController();
@@ -79,6 +83,7 @@ export class LogInEtcd implements ReplicatedLog {
   /** It stays when the leader's key has gone. */
   #announcedTerm = 0;
   #trouble: { readonly error: unknown; readonly sinceMs: number } | null = null;
+  #sessionFailure: unknown = null;
   #looking: Promise<void> = Promise.resolve();
   #nextLook: Promise<void> | null = null;
 
@@ -106,6 +111,7 @@ export class LogInEtcd implements ReplicatedLog {
       leader: () => this.#leaderKnown(),
       look: () => this.#look(),
       onFailed: (thrown) => this.#stepBackIfRefused(thrown),
+      sessionFailure: () => this.#sessionFailure,
       clock,
       timeoutMs,
     });
@@ -113,6 +119,7 @@ export class LogInEtcd implements ReplicatedLog {
       ...{ client, keys, memberId, presence, lifeMs, clock },
       onBeat: (problem) => this.#onBeat(problem),
     });
+    this.#maintenance = new Maintenance({ ...parts, isLeader: () => this.leadership().isLeader });
   }
 
   /** Resolves when it knows what is committed. */
@@ -124,7 +131,8 @@ export class LogInEtcd implements ReplicatedLog {
       this.#appender.run(signal),
       this.#follow(signal),
       this.#followTier(signal),
-      forgetHistory({ ...this.#parts, isLeader: () => this.leadership().isLeader, signal }),
+      this.#checkAccess(signal),
+      this.#maintenance.run(signal),
     ];
     await this.#changed.until(() => this.leadership().leaderId !== null, this.#parts.lifeMs);
   }
@@ -169,6 +177,7 @@ export class LogInEtcd implements ReplicatedLog {
     } catch (cause) {
       throw new ClusterduckError("UNREACHABLE", `Cannot read the latest state: ${messageOf(cause)}`, {
         cause,
+        hint: describeFailure(cause).hint,
       });
     }
     return this.#entries.last.index;
@@ -241,6 +250,7 @@ export class LogInEtcd implements ReplicatedLog {
       firstIndex: (record.snapshot?.index ?? 0) + 1,
       bytes: this.#entries.bytes,
       storeSilentMs: this.#session.silentMs,
+      storeWarnings: this.#maintenance.warnings,
       members: record.members().map(({ id, address }) => this.#memberStatus(id, address)),
       ...(trouble === null ? {} : { trouble }),
     };
@@ -353,15 +363,30 @@ export class LogInEtcd implements ReplicatedLog {
     this.#onChange();
   }
 
-  /** From the last one that is known here. Nobody removes the newest: where there is none, etcd has lost some. */
-  async #newestEntries(): Promise<Found> {
-    const { client, keys } = this.#parts;
-    const { index } = this.#entries.last;
-    const found = await client.range(keys.entriesFrom(index));
-    if (found.kvs.length > 0) return found;
+  /**
+   * The entries from the last known one on. The newest entry is never deleted or rewritten, and etcd's revision never
+   * falls, so either means that etcd has lost data.
+   */
+  async #newestEntries(isSecondRead = false): Promise<Found> {
+    const { client, keys, record } = this.#parts;
+    const { last, revision } = this.#entries;
+    const { newestRevision } = record;
+    const found = await client.range(keys.entriesFrom(last.index));
+    const [first] = found.kvs;
+    const isRewritten =
+      first !== undefined &&
+      revision !== 0n &&
+      keys.indexOf(first.key) === last.index &&
+      first.modRevision !== revision;
+    const hasEntry = first !== undefined && !isRewritten;
+    if (hasEntry && found.revision >= newestRevision) return found;
+    // One stale response, as from a member that was paused, must not stop the coordinator.
+    if (!isSecondRead) return this.#newestEntries(true);
     const lost = new ClusterduckError(
       "LOG_CORRUPT",
-      `etcd has lost log entry ${index}: clusterduck's keys were deleted, or etcd was restored from a backup`,
+      hasEntry
+        ? `etcd's revision fell from ${newestRevision} to ${found.revision}: etcd was restored from a backup`
+        : `etcd has lost log entry ${last.index}: clusterduck's keys were deleted, or etcd was restored from a backup`,
       { hint: "Stop all coordinators, then restore a snapshot: duck-coordinator snapshot restore FILE" },
     );
     this.#committed.close(lost);
@@ -410,6 +435,24 @@ export class LogInEtcd implements ReplicatedLog {
     });
   }
 
+  /**
+   * etcd checks permissions only when a watch starts, and older versions never check them for a lease keep-alive. Without
+   * this read, an idle coordinator would learn of a changed password or permission only when it has to commit.
+   */
+  async #checkAccess(signal: AbortSignal): Promise<void> {
+    const { client, keys, record, clock } = this.#parts;
+    for (;;) {
+      await clock.sleep(ACCESS_CHECK_MS, signal);
+      if (signal.aborted) return;
+      try {
+        record.reset(await client.range(keys.tier));
+        this.#onChange();
+      } catch (thrown) {
+        await this.#stepBackIfRefused(thrown);
+      }
+    }
+  }
+
   async #keepOn(signal: AbortSignal, watch: () => Promise<void>): Promise<void> {
     const { clock, logger } = this.#parts;
     while (!signal.aborted) {
@@ -436,6 +479,7 @@ export class LogInEtcd implements ReplicatedLog {
 
   #onBeat(problem: unknown): void {
     const { clock, logger } = this.#parts;
+    this.#sessionFailure = problem;
     if (problem === null) {
       if (this.#trouble !== null) logger.info("etcd.answers");
       this.#trouble = null;
@@ -443,7 +487,7 @@ export class LogInEtcd implements ReplicatedLog {
       this.#trouble = { ...this.#trouble, error: problem };
     } else if (this.#session.silentMs >= TROUBLE_AFTER_MS) {
       this.#trouble = { error: problem, sinceMs: clock.wallMs() - this.#session.silentMs };
-      logger.error("etcd.away", { message: messageOf(problem) });
+      logger.error("etcd.away", { message: messageOf(problem), hint: describeFailure(problem).hint });
     }
     this.#appender.wake();
     this.#onChange();
@@ -531,12 +575,11 @@ export class LogInEtcd implements ReplicatedLog {
   #troubleNow(): MemberTrouble | null {
     if (this.#trouble === null) return null;
     const { error, sinceMs } = this.#trouble;
+    const { message, hint } = describeFailure(error);
     return {
       kind: "etcd-away",
-      message: `etcd, which stores the coordinators' state, ${isRefusal(error) ? "rejects changes" : "is unreachable"}: ${messageOf(error)}`,
-      hint:
-        (error instanceof ClusterduckError ? error.hint : undefined) ??
-        "Check etcd: etcdctl endpoint status --cluster",
+      message: `etcd, which stores the coordinators' state, ${message}`,
+      hint,
       sinceMs,
     };
   }

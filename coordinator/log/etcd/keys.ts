@@ -15,6 +15,10 @@ export class Keys {
   readonly identity: Buffer;
   readonly leader: Buffer;
   readonly snapshot: Buffer;
+  /** The presence keys of all running coordinators. */
+  readonly presences: KeyRange;
+  /** The keys that sort between `identity` and `snapshot`: leader, members, presences and removed IDs. */
+  readonly membership: KeyRange;
 
   constructor(prefix: string) {
     this.#prefix = prefix;
@@ -22,6 +26,8 @@ export class Keys {
     this.identity = this.#key("tier/identity");
     this.leader = this.#key("tier/leader");
     this.snapshot = this.#key("tier/snapshot");
+    this.presences = this.#under("tier/present/");
+    this.membership = { from: this.leader, to: this.snapshot };
   }
 
   member(id: string): Buffer {
@@ -62,9 +68,13 @@ export class Keys {
     return this.#key(`data/${kind}/${digits(index)}/${name}/${String(number).padStart(6, "0")}`);
   }
 
+  allParts(kind: DataKind): KeyRange {
+    return this.#under(`data/${kind}/`);
+  }
+
   /** All parts of that kind but those of one value. */
   partsBeside(kind: DataKind, index: number, name: string): readonly KeyRange[] {
-    const [all, own] = [this.#under(`data/${kind}/`), this.parts(kind, index, name)];
+    const [all, own] = [this.allParts(kind), this.parts(kind, index, name)];
     return [
       { from: all.from, to: own.from },
       { from: own.to, to: all.to },
@@ -72,7 +82,7 @@ export class Keys {
   }
 
   partsBefore(kind: DataKind, index: number): KeyRange {
-    return { from: this.#under(`data/${kind}/`).from, to: this.#key(`data/${kind}/${digits(index)}`) };
+    return { from: this.allParts(kind).from, to: this.#key(`data/${kind}/${digits(index)}`) };
   }
 
   /** What stands behind the last slash. */

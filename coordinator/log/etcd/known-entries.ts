@@ -72,7 +72,7 @@ export class KnownEntries {
     for (const { key, value, modRevision } of found) {
       const index = this.#keys.indexOf(key);
       if (index > this.#last.index + 1) return false;
-      if (index === this.#last.index) this.#revision = modRevision;
+      if (index === this.#last.index && this.#revision === 0n) this.#revision = modRevision;
       if (index <= this.#last.index) continue;
       const stored = fromBinary(StoredEntrySchema, value);
       const entry = { index, term: Number(stored.term), payload: stored.payload };

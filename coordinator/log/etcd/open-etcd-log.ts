@@ -6,10 +6,12 @@ import type { ErrorCode } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logger.js";
 import type { ReplicatedLog } from "../replicated-log.js";
 import { EtcdClient } from "./client.js";
+import { describeFailure } from "./errors.js";
 import { LogInEtcd } from "./etcd-log.js";
 import { Keys } from "./keys.js";
 import { standIn } from "./known-entries.js";
 import { isAbsent, isUnchanged, put } from "./operations.js";
+import { finishRestore } from "./restore-into-etcd.js";
 import { ETCD_FORMAT, TierRecord } from "./tier-record.js";
 import type { TierIdentity } from "./tier-record.js";
 
@@ -50,6 +52,7 @@ const FINAL: ReadonlySet<ErrorCode> = new Set([
   "CONFIG_INVALID",
   "CONFIG_UNREADABLE",
   "CONFLICT",
+  "LOG_CORRUPT",
   "PERMISSION_DENIED",
   "STOPPING",
   "UNAUTHENTICATED",
@@ -67,7 +70,7 @@ export async function openEtcdLog(options: EtcdLogOptions): Promise<OpenedEtcdLo
   const record = new TierRecord(keys);
   try {
     await patiently(options, async () => {
-      record.reset(await client.range(keys.tier));
+      await finishRestore(client, keys, record);
       if (record.identity === null) {
         options.assertFits?.(null);
         await found(client, keys);
@@ -81,6 +84,7 @@ export async function openEtcdLog(options: EtcdLogOptions): Promise<OpenedEtcdLo
       ...{ client, keys, record, memberId, addedAt, clock, logger },
       presence: presenceOf(options, diskId),
       lifeMs: options.lifeMs,
+      compacts: etcd.compacts ?? true,
       onClosed: options.onClosed ?? (async () => undefined),
       timeoutMs: options.timeoutMs ?? TIMEOUT_MS,
     });
@@ -191,7 +195,7 @@ async function patiently<Answer>(
       if (signal.aborted || (thrown instanceof ClusterduckError && FINAL.has(thrown.code))) throw thrown;
       if (told === "") onWaiting();
       const message = messageOf(thrown);
-      if (message !== told) logger.warn("etcd.waiting", { message });
+      if (message !== told) logger.warn("etcd.waiting", { message, hint: describeFailure(thrown).hint });
       told = message;
       await clock.sleep(RETRY_MS, signal);
     }

@@ -23,6 +23,10 @@ export function isAbsent(key: Uint8Array): Condition {
   return isUnchanged(key, 0n);
 }
 
+export function isEmpty({ from, to }: KeyRange): Condition {
+  return { ...isAbsent(from), rangeEnd: to };
+}
+
 export function isThere(key: Uint8Array): Condition {
   const targetUnion = { case: "modRevision", value: 0n } as const;
   return { result: Compare_CompareResult.GREATER, target: Compare_CompareTarget.MOD, key, targetUnion };

@@ -7,28 +7,43 @@ import type { LogSnapshot } from "../replicated-log.js";
 import type { EtcdClient } from "./client.js";
 import type { Keys } from "./keys.js";
 import { put } from "./operations.js";
-import type { SnapshotPlace } from "./tier-record.js";
+import type { SnapshotPlace, StoredValue } from "./tier-record.js";
 
-/** etcd takes requests of 1.5 MiB, unless it was told otherwise. Bytes. */
-const PART_BYTES = 1024 * 1024;
 const PARTS_AT_ONCE = 16;
 
 /** Where the parts of one large value lie. */
 export type Place = Parameters<Keys["parts"]>;
 
-/** Writes a value in parts. Nobody looks at them before something smaller names their place. @returns how many. */
+/**
+ * Writes a value in parts, which count only once another key refers to them. Every attempt at one place must use the
+ * same `partBytes`, because a write that timed out can still be applied later.
+ * @returns The number of parts.
+ */
 export async function writeParts(
   client: EtcdClient,
   keys: Keys,
   place: Place,
-  value: Uint8Array,
+  { value, partBytes }: { readonly value: Uint8Array; readonly partBytes: number },
 ): Promise<number> {
-  const count = Math.ceil(value.length / PART_BYTES);
+  const count = Math.ceil(value.length / partBytes);
   for (let number = 0; number < count; number++) {
-    const part = value.subarray(number * PART_BYTES, (number + 1) * PART_BYTES);
+    const part = value.subarray(number * partBytes, (number + 1) * partBytes);
     await client.transact({ success: [put(keys.part(...place, number), part)] });
   }
   return count;
+}
+
+/** Writes a value under a new name, beside the snapshots of `index`. */
+export function writeValue(
+  client: EtcdClient,
+  keys: Keys,
+  index: number,
+  value: Uint8Array,
+): Promise<StoredValue> {
+  return client.withinLimits(async ({ bytes: partBytes }) => {
+    const name = randomBytes(8).toString("hex");
+    return { name, parts: await writeParts(client, keys, ["snapshots", index, name], { value, partBytes }) };
+  });
 }
 
 /** Writes a snapshot beside others. It counts from when `keys.snapshot` has what this resolves to. */
@@ -37,9 +52,8 @@ export async function writeSnapshot(
   keys: Keys,
   { last, data }: LogSnapshot,
 ): Promise<SnapshotPlace> {
-  const name = randomBytes(8).toString("hex");
   const packed = await pipeline(Readable.from(data, { objectMode: false }), createGzip({ level: 1 }), buffer);
-  return { ...last, name, parts: await writeParts(client, keys, ["snapshots", last.index, name], packed) };
+  return { ...last, ...(await writeValue(client, keys, last.index, packed)) };
 }
 
 /** Null: a part is missing, as a newer snapshot has taken the place of all that. */

@@ -3,11 +3,12 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { LogSnapshot } from "../replicated-log.js";
 import { termBeyond } from "../storage/restore-snapshot.js";
 import { EtcdClient } from "./client.js";
+import { describeFailure } from "./errors.js";
 import { Keys } from "./keys.js";
 import { standIn } from "./known-entries.js";
-import { isUnchanged, put, remove, removeAll } from "./operations.js";
-import { writeSnapshot } from "./parts.js";
-import { ETCD_FORMAT, TierRecord } from "./tier-record.js";
+import { isEmpty, isUnchanged, put, removeAll } from "./operations.js";
+import { readParts, writeSnapshot, writeValue } from "./parts.js";
+import { ETCD_FORMAT, RESTORING_FORMAT, TierRecord } from "./tier-record.js";
 import type { Registration, TierIdentity } from "./tier-record.js";
 
 type RestoreOptions = {
@@ -22,8 +23,17 @@ type RestoreOptions = {
   readonly confirm: (clusterId: string) => Promise<void>;
 };
 
+type MemberList = {
+  readonly members: readonly (readonly [string, Registration])[];
+  readonly removed: readonly string[];
+};
+
+/** An estimate for the key and value of one member. Bytes. */
+const MEMBER_BYTES = 256;
+
 /**
- * Makes the tier in an etcd begin with a snapshot, all at once or not at all.
+ * Replaces the state in etcd with a snapshot, atomically. One transaction of a fixed size commits the restore. The member
+ * list can exceed etcd's limits for a transaction, so `finishRestore` writes it afterwards, before any coordinator starts.
  * @throws ClusterduckError CONFLICT while coordinators run; as `confirm` and `EtcdClient`.
  */
 export async function restoreIntoEtcd(options: RestoreOptions): Promise<void> {
@@ -47,31 +57,90 @@ export async function restoreIntoEtcd(options: RestoreOptions): Promise<void> {
     const place = await writeSnapshot(client, keys, snapshot);
     // Proxies and agents refuse orders of a term before the one they have seen last.
     const termBase = termBeyond(last.term, (before?.termBase ?? 0) + Number(found.revision));
-    const identity: TierIdentity = { format: ETCD_FORMAT, clusterId, termBase };
-    const written = [
-      { key: keys.identity, value: JSON.stringify(identity) },
-      { key: keys.snapshot, value: JSON.stringify(place) },
-      ...[...members].map(([id, member]) => ({ key: keys.member(id), value: JSON.stringify(member) })),
-      ...removed.map((id) => ({ key: keys.removed(id), value: "" })),
-    ];
-    const old = found.kvs.filter(({ key }) => !written.some((each) => each.key.equals(key)));
+    const list: MemberList = { members: [...members], removed };
+    const pendingMembers = await writeValue(client, keys, last.index, Buffer.from(JSON.stringify(list)));
+    const identity: TierIdentity = { format: RESTORING_FORMAT, clusterId, termBase, pendingMembers };
     const { succeeded } = await client.transact({
-      compare: [isUnchanged(keys.identity, record.revisionOf(keys.identity))],
+      compare: [isUnchanged(keys.identity, record.revisionOf(keys.identity)), isEmpty(keys.presences)],
       success: [
-        ...old.map(({ key }) => remove(key)),
-        ...written.map(({ key, value }) => put(key, value)),
+        put(keys.identity, JSON.stringify(identity)),
+        put(keys.snapshot, JSON.stringify(place)),
+        removeAll(keys.membership),
         removeAll(keys.entriesBefore(last.index)),
         put(keys.entry(last.index), standIn(last.term)),
         removeAll(keys.entriesFrom(last.index + 1)),
       ],
+      failure: [place, pendingMembers].map(({ name }) =>
+        removeAll(keys.parts("snapshots", last.index, name)),
+      ),
     });
     if (!succeeded)
       throw new ClusterduckError(
         "CONFLICT",
-        "Cannot replace the state in etcd: another process replaced it at the same time",
+        "Cannot replace the state in etcd: a coordinator started, or another process replaced the state at the same time",
+        { hint: "Nothing was changed. Stop all coordinators, then try again" },
       );
-    await client.transact({ success: keys.partsBeside("snapshots", last.index, place.name).map(removeAll) });
+    await finishRestore(client, keys, record).catch((cause: unknown) => {
+      const { message, hint } = describeFailure(cause);
+      throw new ClusterduckError(
+        "UNREACHABLE",
+        `The snapshot is restored, but the cleanup failed: etcd ${message}`,
+        {
+          cause,
+          hint: `${hint}. The first coordinator that starts finishes the restore`,
+        },
+      );
+    });
   } finally {
     client.close();
   }
+}
+
+/**
+ * Writes the member list of a committed restore, if that is still pending, and leaves `record` up to date. It is safe to
+ * repeat and to run concurrently, because every transaction requires that the restore is still unfinished.
+ */
+export async function finishRestore(client: EtcdClient, keys: Keys, record: TierRecord): Promise<void> {
+  record.reset(await client.range(keys.tier));
+  const { identity, snapshot } = record;
+  if (identity?.format !== RESTORING_FORMAT || identity.pendingMembers === undefined || snapshot === null)
+    return;
+  const { pendingMembers, ...finished } = identity;
+  const revision = record.revisionOf(keys.identity);
+  const compare = [isUnchanged(keys.identity, revision)];
+  const stored = await readParts(
+    client,
+    keys,
+    ["snapshots", snapshot.index, pendingMembers.name],
+    pendingMembers.parts,
+  );
+  if (stored !== null) {
+    const { members, removed } = JSON.parse(Buffer.from(stored).toString()) as MemberList;
+    const puts = [
+      ...members.map(([id, member]) => put(keys.member(id), JSON.stringify(member))),
+      ...removed.map((id) => put(keys.removed(id), "")),
+    ];
+    while (puts.length > 0) {
+      await client.withinLimits(async ({ operations, bytes }) => {
+        const success = puts.slice(0, Math.min(operations, bytes / MEMBER_BYTES));
+        await client.transact({ compare, success });
+        puts.splice(0, success.length);
+      });
+    }
+    await client.transact({
+      compare,
+      success: [
+        put(keys.identity, JSON.stringify({ ...finished, format: ETCD_FORMAT })),
+        ...keys.partsBeside("snapshots", snapshot.index, snapshot.name).map(removeAll),
+        removeAll(keys.allParts("entries")),
+      ],
+    });
+  }
+  record.reset(await client.range(keys.tier));
+  if (record.revisionOf(keys.identity) === revision)
+    throw new ClusterduckError("LOG_CORRUPT", "The member list of an unfinished restore is missing in etcd", {
+      hint: "Restore the snapshot again: duck-coordinator snapshot restore FILE",
+    });
+  // Another restore may have replaced this one.
+  return finishRestore(client, keys, record);
 }

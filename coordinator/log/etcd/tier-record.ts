@@ -6,6 +6,8 @@ import type { Keys } from "./keys.js";
 
 /** Of all that stands in etcd. */
 export const ETCD_FORMAT = 1;
+/** The format while a restore is unfinished, so that versions that cannot finish it refuse to start. */
+export const RESTORING_FORMAT = 2;
 
 /** What is said of the tier as a whole, once. */
 export type TierIdentity = {
@@ -13,12 +15,17 @@ export type TierIdentity = {
   readonly clusterId: string;
   /** Added to the revisions of leaderships, so that terms go on after those of the log that a snapshot was taken of. */
   readonly termBase: number;
+  /** Where the member list of an unfinished restore is stored. */
+  readonly pendingMembers?: StoredValue;
 };
 
 /** A coordinator that counts, whether it runs or not. */
 export type Registration = { readonly address: string; readonly diskId: string };
 
-export type SnapshotPlace = LogPosition & { readonly name: string; readonly parts: number };
+/** A value that is stored in parts, beside the snapshots of its index. */
+export type StoredValue = { readonly name: string; readonly parts: number };
+
+export type SnapshotPlace = LogPosition & StoredValue;
 
 export type Leader = { readonly id: string; readonly revision: bigint; readonly lease: bigint };
 
@@ -27,6 +34,7 @@ export class TierRecord {
   readonly #keys: Keys;
   readonly #values = new Map<string, KeyValue | null>();
   readonly #revisions = new Map<string, bigint>();
+  #newestRevision = 0n;
 
   constructor(keys: Keys) {
     this.#keys = keys;
@@ -46,6 +54,11 @@ export class TierRecord {
 
   get snapshot(): SnapshotPlace | null {
     return this.#read<SnapshotPlace>(this.#keys.snapshot);
+  }
+
+  /** The highest etcd revision that this record reflects. */
+  get newestRevision(): bigint {
+    return this.#newestRevision;
   }
 
   /** Of that key; 0: it is not there. */
@@ -88,6 +101,7 @@ export class TierRecord {
   #set(key: string, value: KeyValue | null, revision: bigint): void {
     if (revision < (this.#revisions.get(key) ?? 0n)) return;
     this.#revisions.set(key, revision);
+    if (revision > this.#newestRevision) this.#newestRevision = revision;
     this.#values.set(key, value);
   }
 

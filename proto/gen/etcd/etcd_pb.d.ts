@@ -89,6 +89,13 @@ export declare type RangeRequest = Message<"etcdserverpb.RangeRequest"> & {
    * @generated from field: int64 limit = 3;
    */
   limit: bigint;
+
+  /**
+   * 0: the latest.
+   *
+   * @generated from field: int64 revision = 4;
+   */
+  revision: bigint;
 };
 
 /**
@@ -303,6 +310,13 @@ export declare type Compare = Message<"etcdserverpb.Compare"> & {
     value: bigint;
     case: "modRevision";
   } | { case: undefined; value?: undefined };
+
+  /**
+   * If set, the condition must hold for every key from `key` up to this one.
+   *
+   * @generated from field: bytes range_end = 64;
+   */
+  rangeEnd: Uint8Array;
 };
 
 /**
@@ -746,6 +760,50 @@ export declare type AuthenticateResponse = Message<"etcdserverpb.AuthenticateRes
 export declare const AuthenticateResponseSchema: GenMessage<AuthenticateResponse>;
 
 /**
+ * @generated from message etcdserverpb.StatusRequest
+ */
+export declare type StatusRequest = Message<"etcdserverpb.StatusRequest"> & {
+};
+
+/**
+ * Describes the message etcdserverpb.StatusRequest.
+ * Use `create(StatusRequestSchema)` to create a new message.
+ */
+export declare const StatusRequestSchema: GenMessage<StatusRequest>;
+
+/**
+ * @generated from message etcdserverpb.StatusResponse
+ */
+export declare type StatusResponse = Message<"etcdserverpb.StatusResponse"> & {
+  /**
+   * Bytes of the database file, which is what the quota limits.
+   *
+   * @generated from field: int64 db_size = 3;
+   */
+  dbSize: bigint;
+
+  /**
+   * Includes the active alarms.
+   *
+   * @generated from field: repeated string errors = 8;
+   */
+  errors: string[];
+
+  /**
+   * Bytes. 0 before etcd 3.6; negative if there is no quota.
+   *
+   * @generated from field: int64 db_size_quota = 12;
+   */
+  dbSizeQuota: bigint;
+};
+
+/**
+ * Describes the message etcdserverpb.StatusResponse.
+ * Use `create(StatusResponseSchema)` to create a new message.
+ */
+export declare const StatusResponseSchema: GenMessage<StatusResponse>;
+
+/**
  * @generated from service etcdserverpb.KV
  */
 export declare const KV: GenService<{
@@ -830,6 +888,20 @@ export declare const Auth: GenService<{
     methodKind: "unary";
     input: typeof AuthenticateRequestSchema;
     output: typeof AuthenticateResponseSchema;
+  },
+}>;
+
+/**
+ * @generated from service etcdserverpb.Maintenance
+ */
+export declare const Maintenance: GenService<{
+  /**
+   * @generated from rpc etcdserverpb.Maintenance.Status
+   */
+  status: {
+    methodKind: "unary";
+    input: typeof StatusRequestSchema;
+    output: typeof StatusResponseSchema;
   },
 }>;
 

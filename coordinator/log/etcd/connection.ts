@@ -1,0 +1,141 @@
+import { readFileSync } from "node:fs";
+import { get } from "node:http";
+import type { IncomingMessage } from "node:http";
+import { connect as connectPlain, isIP } from "node:net";
+import { text } from "node:stream/consumers";
+import { connect } from "node:tls";
+import type { TLSSocket } from "node:tls";
+import { systemClock } from "../../../common/clock.js";
+import type { EtcdConfig } from "../../../common/config/model.js";
+import { withDeadline } from "../../../common/deadline.js";
+import { createGrpcClient } from "../../../common/grpc/client.js";
+import type { GrpcClient } from "../../../common/grpc/client.js";
+import { parseAddress } from "../../../common/model/address.js";
+import type { Address } from "../../../common/model/address.js";
+import { isInline } from "../../../common/tls/material.js";
+import { Auth, KV, Lease, Maintenance, Watch } from "../../../proto/gen/etcd/etcd_pb.js";
+import { isEtcdError } from "./errors.js";
+
+/** The time that an etcd member has to respond. Milliseconds. */
+export const CALL_MS = 3_000;
+/**
+ * etcd closes a connection that pings more often than every 5 s, or every 2 hours while no call is open. Pings are not
+ * needed: the lease keep-alives use the same connection, and detect a dead member sooner. Milliseconds.
+ */
+const PING_MS = 3 * 3_600_000;
+/** Many entries may come at once. Bytes. */
+const MESSAGE_BYTES_MAX = 256 * 1024 * 1024;
+
+/** What one transaction may hold. `bytes` counts values only. */
+export type RequestLimits = { readonly operations: number; readonly bytes: number };
+
+/** Below etcd's defaults of 128 operations and 1.5 MiB. */
+const LIMITS_MAX: RequestLimits = { operations: 100, bytes: 1024 * 1024 };
+const LIMITS_MIN: RequestLimits = { operations: 1, bytes: 4 * 1024 };
+
+/** All services as one, so that they share a connection. Each method still knows its own service. */
+const ETCD_API = {
+  ...KV,
+  methods: [KV, Lease, Watch, Auth, Maintenance].flatMap(({ methods }) => methods),
+  method: { ...KV.method, ...Lease.method, ...Watch.method, ...Auth.method, ...Maintenance.method },
+};
+
+export type EtcdApi = GrpcClient<typeof ETCD_API>["call"];
+
+/** The connection to one etcd member, until that member fails. */
+export class MemberConnection {
+  readonly #endpoint: string;
+  readonly #tls: EtcdConfig["tls"];
+  readonly #grpc: GrpcClient<typeof ETCD_API>;
+  readonly #retired = new AbortController();
+  #openCalls = 0;
+  #limits = LIMITS_MAX;
+
+  /** @param token Returns the current auth token, or an empty string. */
+  constructor(endpoint: string, tls: EtcdConfig["tls"], token: () => string) {
+    this.#endpoint = endpoint;
+    this.#tls = tls;
+    this.#grpc = createGrpcClient(ETCD_API, endpoint, {
+      messageBytesMax: MESSAGE_BYTES_MAX,
+      keepaliveMs: PING_MS,
+      connectMs: CALL_MS,
+      // With `hasleader`, a member that has lost its quorum rejects calls and cancels watches.
+      headers: () => ({ hasleader: "true", ...(token() === "" ? {} : { token: token() }) }),
+      ...(tls === null ? {} : { open: (address) => connectTls(address, tls, "h2") }),
+    });
+  }
+
+  get api(): EtcdApi {
+    return this.#grpc.call;
+  }
+
+  /** Aborts when the client has moved on to another connection. */
+  get retired(): AbortSignal {
+    return this.#retired.signal;
+  }
+
+  get limits(): RequestLimits {
+    return this.#limits;
+  }
+
+  /**
+   * etcd does not publish its request limits, so they are halved whenever it rejects a request as too large.
+   * @returns Whether a smaller request than one within `used` can be tried.
+   */
+  lowerLimits(thrown: unknown, used: RequestLimits): boolean {
+    if (!isEtcdError(thrown, "tooLarge", "tooManyOperations")) return false;
+    const key = thrown.kind === "tooLarge" ? "bytes" : "operations";
+    if (used[key] <= LIMITS_MIN[key]) return false;
+    this.#limits = { ...this.#limits, [key]: Math.min(this.#limits[key], Math.floor(used[key] / 2)) };
+    return true;
+  }
+
+  /** Keeps the connection open until `call` settles. */
+  async use<Response>(call: () => Promise<Response>): Promise<Response> {
+    this.#openCalls++;
+    try {
+      return await call();
+    } finally {
+      this.#openCalls--;
+      if (this.retired.aborted && this.#openCalls === 0) this.close();
+    }
+  }
+
+  /** Ends the watches. Calls in flight may finish, because the member may only be slow. */
+  retire(): void {
+    this.#retired.abort();
+    if (this.#openCalls === 0) this.close();
+  }
+
+  close(): void {
+    this.#grpc.close();
+  }
+
+  /** The member's Prometheus metrics, which etcd serves on its client port without an auth token. */
+  metrics(): Promise<string> {
+    const address = parseAddress(this.#endpoint);
+    const tls = this.#tls;
+    const createConnection = () =>
+      tls === null ? connectPlain(address) : connectTls(address, tls, "http/1.1");
+    return withDeadline(systemClock, CALL_MS, async (signal) => {
+      const response = await new Promise<IncomingMessage>((resolve, reject) => {
+        get(`http://${this.#endpoint}/metrics`, { createConnection, signal }, resolve).on("error", reject);
+      });
+      return text(response);
+    });
+  }
+}
+
+/** Reads the files for every connection, so that renewed certificates take effect. */
+function connectTls(address: Address, tls: NonNullable<EtcdConfig["tls"]>, protocol: string): TLSSocket {
+  const host = address.kind === "tcp" ? address.host : "localhost";
+  const read = (value: string): string => (isInline(value) ? value : readFileSync(value, "utf8"));
+  return connect({
+    ...address,
+    ...(tls.ca === null ? {} : { ca: read(tls.ca) }),
+    ...(tls.own === null ? {} : { cert: read(tls.own.cert), key: read(tls.own.key) }),
+    ALPNProtocols: [protocol],
+    // SNI cannot carry an IP address (RFC 6066). The certificate is still verified against `host`.
+    ...(isIP(host) === 0 ? { servername: host } : {}),
+  });
+}

@@ -1,0 +1,77 @@
+import { systemClock } from "../../../common/clock.js";
+import type { EtcdConfig } from "../../../common/config/model.js";
+import { readSecretFile } from "../../../common/secret-file.js";
+import { CALL_MS } from "./connection.js";
+import type { EtcdApi } from "./connection.js";
+import { classify, isEtcdError } from "./errors.js";
+
+/** Each attempt costs etcd a bcrypt comparison, so a rejected password is not sent again sooner. Milliseconds. */
+const REJECTED_RETRY_MS = 2_000;
+
+/** The auth token, which etcd invalidates when it expires, when a member restarts, and when users or roles change. */
+export class Credentials {
+  readonly #config: EtcdConfig;
+  /** Null: a login is due. Empty: etcd's authentication is disabled. */
+  #token: string | null = null;
+  #login: { readonly api: EtcdApi; readonly done: Promise<void> } | null = null;
+  #rejected: { readonly password: string; readonly atMs: number; readonly error: unknown } | null = null;
+
+  constructor(config: EtcdConfig) {
+    this.#config = config;
+  }
+
+  /** Empty if there is none. */
+  get token(): string {
+    return this.#token ?? "";
+  }
+
+  /** Logs in if that is due. Concurrent calls to one member share the login. */
+  async ensure(api: EtcdApi): Promise<void> {
+    const { user } = this.#config;
+    if (user === null || this.#token !== null) return;
+    if (this.#login?.api !== api) {
+      const done = this.#logIn(api, user).finally(() => {
+        if (this.#login?.api === api) this.#login = null;
+      });
+      this.#login = { api, done };
+    }
+    await this.#login.done;
+  }
+
+  forget(): void {
+    this.#token = null;
+  }
+
+  /**
+   * Forgets the token if etcd has rejected a request because of it.
+   * @param used The token at the start of that request.
+   * @returns Whether the request may succeed if it is repeated.
+   */
+  refresh(thrown: unknown, used: string): boolean {
+    // Without a token, etcd takes the client certificate's common name as the user, who may lack the permission.
+    const lackedToken =
+      this.#config.user !== null &&
+      (isEtcdError(thrown, "noUser") ||
+        (isEtcdError(thrown, "permissionDenied") && (used === "" || used !== this.token)));
+    // A request with only a certificate is also stale if a user or role changes while it is in flight.
+    if (!lackedToken && !isEtcdError(thrown, "staleToken")) return false;
+    if (used === this.#token) this.forget();
+    return true;
+  }
+
+  async #logIn(api: EtcdApi, { name, passwordFile }: NonNullable<EtcdConfig["user"]>): Promise<void> {
+    const password = await readSecretFile(passwordFile, "password_file");
+    const rejected = this.#rejected;
+    if (rejected?.password === password && systemClock.monotonicMs() - rejected.atMs < REJECTED_RETRY_MS)
+      throw rejected.error;
+    try {
+      this.#token = (await api.authenticate({ name, password }, { timeoutMs: CALL_MS })).token;
+    } catch (thrown) {
+      const error = classify(thrown, this.#config);
+      if (isEtcdError(error, "wrongPassword"))
+        this.#rejected = { password, atMs: systemClock.monotonicMs(), error };
+      if (!isEtcdError(error, "authDisabled")) throw error;
+      this.#token = "";
+    }
+  }
+}

@@ -1,0 +1,137 @@
+/**
+ * Classifies etcd's errors. Their gRPC codes are ambiguous and a canceled watch has none, so etcd's own client compares
+ * the text too. The texts on the wire are listed in etcd's api/v3rpc/rpctypes/error.go.
+ */
+import type { EtcdConfig } from "../../../common/config/model.js";
+import { ClusterduckError, messageOf } from "../../../common/errors.js";
+import type { ErrorCode } from "../../../common/errors.js";
+import { TransportError } from "../../../common/grpc/transport-error.js";
+import type { TransportReason } from "../../../common/grpc/transport-error.js";
+import { isUnsent } from "../../../common/grpc/unsent.js";
+import type { MemberProblem } from "../replicated-log.js";
+
+type Rule = {
+  readonly text: RegExp;
+  readonly code: ErrorCode;
+  readonly hint?: (config: EtcdConfig) => string;
+};
+
+export const FREE_SPACE_HINT =
+  "Free space in etcd: run etcdctl compact, etcdctl defrag, then etcdctl alarm disarm";
+const CHECK_ETCD_HINT = "Check etcd: etcdctl endpoint status --cluster";
+
+/** With each of these errors, etcd has rejected the request without applying it. */
+const RULES = {
+  staleToken: {
+    // Early releases of etcd 3.4 send their internal text, "revision in header is old".
+    text: /invalid auth token|revision of auth store is old|revision in header is old/,
+    code: "UNREACHABLE",
+    hint: () => "Check that all etcd members have the same --auth-token settings and synchronized clocks",
+  },
+  noUser: {
+    text: /user name is empty/,
+    code: "UNAUTHENTICATED",
+    hint: () =>
+      "etcd requires authentication: set coordinator.store.etcd.user and password_file, or use a client certificate whose common name is an etcd user",
+  },
+  authDisabled: { text: /authentication is not enabled/, code: "UNREACHABLE" },
+  wrongPassword: {
+    text: /authentication failed/,
+    code: "UNAUTHENTICATED",
+    hint: ({ user }) =>
+      `Check that etcd has the user "${user?.name}" and that "${user?.passwordFile}" contains its password`,
+  },
+  permissionDenied: {
+    text: /permission denied/,
+    code: "PERMISSION_DENIED",
+    hint: ({ user, prefix }) =>
+      `Give ${user === null ? "the etcd user named in the client certificate" : `the etcd user "${user.name}"`} read and write access to the prefix: etcdctl role grant-permission ROLE readwrite --prefix=true ${prefix}/`,
+  },
+  noSpace: { text: /database space exceeded/, code: "DISK_FULL", hint: () => FREE_SPACE_HINT },
+  corrupt: {
+    text: /corrupt cluster/,
+    code: "UNREACHABLE",
+    hint: () => "Replace the corrupt etcd member (etcdctl alarm list), then run etcdctl alarm disarm",
+  },
+  overloaded: {
+    text: /too many requests/,
+    code: "OVERLOADED",
+    hint: () => "etcd is overloaded. Check its disk latency and the load from its other clients",
+  },
+  tooManyOperations: {
+    text: /too many operations in txn request/,
+    code: "INVALID_ARGUMENT",
+    hint: () => "Raise etcd's --max-txn-ops to 8 or more",
+  },
+  tooLarge: {
+    // The second text comes from etcd's gRPC server, for a request that is far above the limit.
+    text: /request is too large|received message larger than max/,
+    code: "INVALID_ARGUMENT",
+    hint: () => "Raise etcd's --max-request-bytes to 16384 or more",
+  },
+  compacted: { text: /required revision has been compacted/, code: "CONFLICT" },
+  leaseNotFound: { text: /requested lease not found/, code: "NOT_FOUND" },
+} as const satisfies Record<string, Rule>;
+
+type EtcdErrorKind = keyof typeof RULES;
+
+/** A request that etcd has rejected without applying it. The message is etcd's. */
+export class EtcdError extends ClusterduckError {
+  readonly kind: EtcdErrorKind;
+
+  constructor(kind: EtcdErrorKind, message: string, options: { cause?: unknown; hint?: string } = {}) {
+    super(RULES[kind].code, message, options);
+    this.kind = kind;
+  }
+}
+
+export function isEtcdError(thrown: unknown, ...kinds: readonly EtcdErrorKind[]): thrown is EtcdError {
+  return thrown instanceof EtcdError && kinds.includes(thrown.kind);
+}
+
+/** Whether the request certainly had no effect. */
+export function isRejected(thrown: unknown): boolean {
+  return thrown instanceof EtcdError || isUnsent(thrown);
+}
+
+/** Whether etcd rejects all changes until an operator acts. */
+export function isRefusal(thrown: unknown): boolean {
+  return isEtcdError(thrown, "noUser", "wrongPassword", "permissionDenied", "noSpace", "corrupt");
+}
+
+const CA_HINT = "Set coordinator.store.etcd.tls.ca to the CA that issued etcd's certificates";
+const ENDPOINT_HINT =
+  "Check that coordinator.store.etcd.endpoints lists etcd's client URLs, usually port 2379";
+const TRANSPORT_HINTS: Partial<Record<TransportReason, string>> = {
+  closed: `${CHECK_ETCD_HINT}. If it requires TLS or a client certificate, set coordinator.store.etcd.tls`,
+  notGrpc: ENDPOINT_HINT,
+  unknownHost: ENDPOINT_HINT,
+  notTls: "etcd does not use TLS on this port: use http:// endpoints and remove coordinator.store.etcd.tls",
+  unknownIssuer: CA_HINT,
+  certificateExpired: "Renew etcd's server certificate",
+};
+
+/** Turns the failure of a gRPC call or of a watch into an error whose hint is about etcd. */
+export function classify(thrown: unknown, config: EtcdConfig): unknown {
+  if (thrown instanceof EtcdError) return thrown;
+  if (thrown instanceof TransportError && !thrown.isSent) {
+    // The gRPC client's explanations assume that the server is a coordinator.
+    const plain = thrown.cause instanceof TransportError ? thrown.cause : thrown;
+    return plain.explained(plain.message, TRANSPORT_HINTS[plain.reason] ?? CHECK_ETCD_HINT);
+  }
+  const [message] = /\b(?:etcdserver|auth|mvcc|grpc): .*/.exec(messageOf(thrown)) ?? [];
+  if (message === undefined) return thrown;
+  const rules = Object.entries(RULES) as readonly [EtcdErrorKind, Rule][];
+  const [kind, rule] = rules.find(([, { text }]) => text.test(message)) ?? [];
+  if (kind === undefined) return thrown;
+  return new EtcdError(kind, message, { cause: thrown, hint: rule?.hint?.(config) ?? CHECK_ETCD_HINT });
+}
+
+/** The message continues a sentence whose subject is etcd. */
+export function describeFailure(thrown: unknown): MemberProblem {
+  const { code, hint } = thrown instanceof ClusterduckError ? thrown : {};
+  const isLocal = code === "CONFIG_UNREADABLE" || code === "CONFIG_INVALID";
+  const state =
+    thrown instanceof EtcdError ? "rejects changes" : isLocal ? "cannot be used" : "is unreachable";
+  return { message: `${state}: ${messageOf(thrown)}`, hint: hint ?? CHECK_ETCD_HINT };
+}

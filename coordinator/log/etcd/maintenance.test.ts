@@ -1,0 +1,109 @@
+/** Compaction and the quota of a real etcd. */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { systemClock } from "../../../common/clock.js";
+import { silentLogger } from "../../../common/logger.js";
+import { atEnd } from "../../../test/support/at-end.js";
+import { openClient, openLog, startEtcd } from "../../../test/support/etcd-fixture.js";
+import { until } from "../../../test/support/until.js";
+import type { EtcdClient } from "./client.js";
+import { classify } from "./errors.js";
+import { Keys } from "./keys.js";
+import { Maintenance } from "./maintenance.js";
+import { put } from "./operations.js";
+
+const keys = new Keys("/clusterduck");
+
+/** Runs the tasks every 30 ms. @returns A function that returns the warnings as text. */
+function maintain(t: TestContext, client: EtcdClient, compacts = true): () => string {
+  const clock = { ...systemClock, sleep: (_: number, signal?: AbortSignal) => systemClock.sleep(30, signal) };
+  const maintenance = new Maintenance({
+    client,
+    keys,
+    compacts,
+    isLeader: () => true,
+    clock,
+    logger: silentLogger,
+  });
+  const stop = new AbortController();
+  const running = maintenance.run(stop.signal);
+  atEnd(t, () => {
+    stop.abort();
+    return running;
+  });
+  return () => maintenance.warnings.map(({ message, hint }) => `${message}; ${hint}`).join("\n");
+}
+
+/** @returns The revision of the write. */
+async function write(client: EtcdClient, value: Uint8Array | string = ""): Promise<bigint> {
+  return (await client.transact({ success: [put(keys.leader, value)] })).header?.revision ?? 0n;
+}
+
+test("the leader compacts etcd's history", async (t) => {
+  const client = openClient(t, (await startEtcd(t)).config);
+  const old = await write(client);
+  await write(client);
+
+  const warnings = maintain(t, client);
+
+  await until(() => client.isCompacted(keys.leader, old), "the compaction");
+  assert.equal(warnings(), "");
+});
+
+test("a denied compaction is a warning until etcd is compacted by other means", async (t) => {
+  const { admin, addUser } = await startEtcd(t);
+  const config = await addUser();
+  await admin("auth/enable");
+  const client = openClient(t, config);
+  const revision = await write(client);
+  // etcd denies it from 3.4.42, 3.5.28 and 3.6.9 on. For an older etcd, the test supplies the error.
+  const isAllowed = await client.compact(1n).then(
+    () => true,
+    () => false,
+  );
+  if (isAllowed)
+    t.mock.method(client, "compact", async () => {
+      throw classify(new Error("etcdserver: permission denied"), config);
+    });
+
+  const warnings = maintain(t, client);
+
+  await until(() => /only root.*--auto-compaction-retention/.test(warnings()), warnings);
+  await admin("kv/compaction", { revision: String(revision) });
+  await until(() => warnings() === "", warnings);
+});
+
+test("an ordinary user is warned before the quota is reached, and of the alarm; compact: false keeps the history", async (t) => {
+  const { admin, addUser } = await startEtcd(t, {
+    flags: ["--quota-backend-bytes", "4000000", "--backend-batch-limit", "1"],
+  });
+  const client = openClient(t, await addUser());
+  await admin("auth/enable");
+  const first = await write(client);
+  const warnings = maintain(t, client, false);
+
+  while ((await client.status()).dbSize < 3_250_000n) await write(client, randomBytes(20_000));
+
+  await until(
+    () => /uses 3\.\d MB of its quota of 4\.0 MB.*--quota-backend-bytes/.test(warnings()),
+    warnings,
+  );
+  await assert.rejects(write(client, randomBytes(1_000_000)), { code: "DISK_FULL" });
+  await until(() => /NOSPACE.*alarm disarm/.test(warnings()), warnings);
+  assert.equal(await client.isCompacted(keys.leader, first), false);
+});
+
+test("the log's status has the warnings", async (t) => {
+  const { config } = await startEtcd(t, {
+    flags: ["--quota-backend-bytes", "1000000", "--backend-batch-limit", "1"],
+  });
+  const client = openClient(t, config);
+  while ((await client.status()).dbSize < 810_000n) await write(client, randomBytes(5_000));
+
+  const log = await openLog(t, config, "c1");
+
+  const { message } = await until(() => log.status().storeWarnings?.[0] ?? null, "the warning");
+  assert.match(message, /of its quota of 1\.0 MB/);
+});

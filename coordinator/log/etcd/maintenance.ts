@@ -1,0 +1,128 @@
+/** Keeps etcd's database below its quota, at which etcd rejects all writes, and warns when that may fail. */
+import type { Clock } from "../../../common/clock.js";
+import { messageOf } from "../../../common/errors.js";
+import { formatBytes } from "../../../common/failover-text.js";
+import type { Logger } from "../../../common/logger.js";
+import type { MemberProblem } from "../replicated-log.js";
+import type { EtcdClient } from "./client.js";
+import { FREE_SPACE_HINT, isEtcdError } from "./errors.js";
+import type { Keys } from "./keys.js";
+
+type MaintenanceOptions = {
+  readonly client: EtcdClient;
+  readonly keys: Keys;
+  /** Whether the leader compacts etcd's history. */
+  readonly compacts: boolean;
+  readonly isLeader: () => boolean;
+  readonly clock: Clock;
+  readonly logger: Logger;
+};
+
+/** The history that a compaction keeps, as in Kubernetes. Milliseconds. */
+const HISTORY_MS = 5 * 60_000;
+const SPACE_CHECK_MS = 30_000;
+const QUOTA_WARNING_SHARE = 0.8;
+/** The revision of an empty etcd. Compacting it discards nothing, and shows whether this user may compact. */
+const FIRST_REVISION = 1n;
+
+const COMPACTION_DENIED: MemberProblem = {
+  message:
+    "etcd allows only root to compact its history. Unless etcd compacts automatically, its database grows until it rejects all changes",
+  hint: "Start etcd with --auto-compaction-retention=1h, then set coordinator.store.etcd.compact to false",
+};
+
+type Task = "compaction" | "space";
+
+export class Maintenance {
+  readonly #options: MaintenanceOptions;
+  readonly #warnings = new Map<Task, MemberProblem>();
+  /** etcd's revision at the last compaction that succeeded. */
+  #previousRevision = FIRST_REVISION;
+  /** etcd's revision when it began to deny compaction; null while it allows it. */
+  #deniedAtRevision: bigint | null = null;
+
+  constructor(options: MaintenanceOptions) {
+    this.#options = options;
+  }
+
+  get warnings(): readonly MemberProblem[] {
+    return [...this.#warnings.values()];
+  }
+
+  /** Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    await Promise.all([
+      this.#repeat("space", SPACE_CHECK_MS, () => this.#checkSpace(), signal),
+      this.#options.compacts ? this.#repeat("compaction", HISTORY_MS, () => this.#compact(), signal) : null,
+    ]);
+  }
+
+  async #repeat(
+    task: Task,
+    everyMs: number,
+    step: () => Promise<MemberProblem | null>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { clock, logger } = this.#options;
+    let hasFailed = false;
+    while (!signal.aborted) {
+      try {
+        const warning = await step();
+        hasFailed = false;
+        if (warning !== null && !this.#warnings.has(task)) logger.warn(`etcd.${task}_warning`, warning);
+        if (warning === null) this.#warnings.delete(task);
+        else this.#warnings.set(task, warning);
+      } catch (thrown) {
+        if (!hasFailed && !signal.aborted)
+          logger.warn("etcd.maintenance_failed", { task, message: messageOf(thrown) });
+        hasFailed = true;
+      }
+      await clock.sleep(everyMs, signal);
+    }
+  }
+
+  /** Followers only test the permission, so that the status of every coordinator has the warning. */
+  async #compact(): Promise<MemberProblem | null> {
+    const { client, keys, isLeader } = this.#options;
+    const { revision } = await client.range(keys.presences);
+    try {
+      await client.compact(isLeader() ? this.#previousRevision : FIRST_REVISION);
+      this.#previousRevision = revision;
+      this.#deniedAtRevision = null;
+      return null;
+    } catch (thrown) {
+      if (!isEtcdError(thrown, "permissionDenied")) throw thrown;
+    }
+    this.#deniedAtRevision ??= revision;
+    // A compaction keeps the revision that it names, so the one before shows whether etcd or its administrator compacts.
+    return (await client.isCompacted(keys.identity, this.#deniedAtRevision - 1n)) ? null : COMPACTION_DENIED;
+  }
+
+  async #checkSpace(): Promise<MemberProblem | null> {
+    const { client } = this.#options;
+    const status = await client.status().catch((thrown: unknown) => {
+      if (isEtcdError(thrown, "permissionDenied")) return null;
+      throw thrown;
+    });
+    if (status?.errors.some((error) => error.includes("NOSPACE")) === true)
+      return { message: "etcd has raised its NOSPACE alarm and rejects all changes", hint: FREE_SPACE_HINT };
+    let [usedBytes, quotaBytes] = [Number(status?.dbSize ?? 0), Number(status?.dbSizeQuota ?? 0)];
+    // Before etcd 3.6, only the metrics have the quota.
+    if (quotaBytes === 0) {
+      const metrics = await client.metrics();
+      usedBytes = gauge(metrics, "etcd_mvcc_db_total_size_in_bytes");
+      quotaBytes = gauge(metrics, "etcd_server_quota_backend_bytes");
+    }
+    if (quotaBytes <= 0 || usedBytes < quotaBytes * QUOTA_WARNING_SHARE) return null;
+    return {
+      message: `etcd's database uses ${formatBytes(usedBytes)} of its quota of ${formatBytes(quotaBytes)}. At the quota, etcd rejects all changes`,
+      hint: "Run etcdctl compact and etcdctl defrag, or raise etcd's --quota-backend-bytes",
+    };
+  }
+}
+
+function gauge(metrics: string, name: string): number {
+  const line = metrics.split("\n").find((each) => each.startsWith(`${name} `));
+  if (line === undefined) throw new Error(`etcd's /metrics has no ${name}`);
+  return Number(line.slice(name.length));
+}
