@@ -88,3 +88,14 @@ test("the time without a leader does not count against the next leader", async (
   await clock.advance(3_100);
   assert.equal(watch.trouble?.kind, "cannot-commit");
 });
+
+test("the report has the store's hint", async () => {
+  const { clock, store, watch } = watched();
+  const options = { cause: new Error("too many operations"), hint: "Raise etcd's --max-txn-ops" };
+  store.answer = () => Promise.reject(new ClusterduckError("NOT_LEADER", "etcd rejects changes", options));
+  await assert.rejects(watch.propose(PAYLOAD));
+
+  await clock.advance(4_000);
+
+  assert.equal(watch.trouble?.hint, options.hint);
+});

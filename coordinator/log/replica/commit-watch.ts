@@ -41,11 +41,15 @@ export class CommitWatch {
     if (!this.#isStalled || sinceMs === null || log.leadership().leaderId === null) return null;
     const error = this.#lastError;
     const cause = error === null ? "the store has not confirmed a pending change" : messageOf(error);
+    // An error with a cause comes from the store, and its hint is about the store.
+    const storeHint = error instanceof ClusterduckError && error.cause !== undefined ? error.hint : undefined;
     return {
       kind: "cannot-commit",
       sinceMs,
       message: `No change has been committed since ${timeWords(sinceMs, clock.wallMs())}: ${cause}`,
-      hint: "Read this coordinator's log, and check the store: the coordinators' disks and network, or etcd",
+      hint:
+        storeHint ??
+        "Read this coordinator's log, and check the store: the coordinators' disks and network, or etcd",
     };
   }
 
