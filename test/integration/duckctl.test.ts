@@ -70,7 +70,10 @@ test("nodes list prints an array of nodes with cluster, addr and state as JSON",
 });
 
 test("describe shows one agent or coordinator with all columns", async () => {
-  assert.match((await tier.duckctl("describe", "agent", "a1")).out, /^AGENT .* PROXIES\na1 +connected .*\n$/);
+  assert.match(
+    (await tier.duckctl("describe", "agent", "a1")).out,
+    /^AGENT .* PROXIES +ADDRESSES\na1 +connected .*\n$/,
+  );
   assert.match(
     (await tier.duckctl("describe", "coordinator", "c1")).out,
     /^COORDINATOR .* PROBLEM\nc1 +leader +healthy .*\n$/,
