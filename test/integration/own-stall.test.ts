@@ -143,9 +143,11 @@ test("a child command", async (t) => {
 
 test("a wait for the Raft log, and a proposal to etcd", async () => {
   const clock = new VirtualClock();
-  const appender = new Appender({ clock, timeoutMs: 1_000 } as unknown as ConstructorParameters<
-    typeof Appender
-  >[0]);
+  const appender = new Appender({
+    clock,
+    timeoutMs: 1_000,
+    sessionFailure: () => null,
+  } as unknown as ConstructorParameters<typeof Appender>[0]);
 
   assert.equal(
     await outcomeAfterStall(
