@@ -89,7 +89,7 @@ export function createHandOver(place: {
     if (before !== null && !isSilent) for (const part of lackingIn(before, parts)) owed.add(part);
     // Nothing is owed when somebody wants Envoy to read all of it anew.
     const isAll = owed.size === 0 && !isSilent;
-    for (const step of steps) await Promise.all(step.filter((part) => isAll || owed.has(part)).map(move));
+    for (const step of steps) await moveAll(step.filter((part) => isAll || owed.has(part)));
     await removeOthers(path, parts);
 
     if (before === null) return { kind: "reloaded", isProven: true };
@@ -145,8 +145,14 @@ async function changedOf(parts: readonly Part[]): Promise<readonly Part[]> {
 /** Envoy may run as anybody, and nothing in these files is secret: certificates are named only. */
 const MODE = 0o644;
 
-async function move({ path, text }: Part): Promise<void> {
-  await (await stageFile(path, text, MODE)).commit();
+/** Replacing a file starts processes that copy its attributes, and there is a file for each cluster. */
+const CONCURRENT_MOVES = 16;
+
+async function moveAll(parts: readonly Part[]): Promise<void> {
+  for (let at = 0; at < parts.length; at += CONCURRENT_MOVES) {
+    const batch = parts.slice(at, at + CONCURRENT_MOVES);
+    await Promise.all(batch.map(async ({ path, text }) => (await stageFile(path, text, MODE)).commit()));
+  }
 }
 
 /** Of clusters and certificates that are gone: Envoy reads only what it was told of. */
