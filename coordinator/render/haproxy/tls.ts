@@ -45,5 +45,5 @@ function maySendName(tls: NodeTls, { balancer, checkedTls }: TlsContext): boolea
   const isChecksName = checkedTls !== undefined && tls.name === (checkedTls.serverName ?? tls.host);
   if (balancer.mode !== "file" && !isChecksName) return false;
   if (!tls.isVerified) return true;
-  return tls.verifyHost === null ? checkedTls?.isNameVerified !== false : tls.name === tls.verifyHost;
+  return tls.verifyHost === null ? checkedTls?.isNameVerified === true : tls.name === tls.verifyHost;
 }

@@ -181,6 +181,7 @@ export const CASES: readonly (readonly [string, string | typeof DIFFERS, Run])[]
     DIFFERS,
     tlsOutcome("unverifiedChecks"),
   ],
+  ["`ssl`, a certificate for another name, and checks without TLS", DIFFERS, tlsOutcome("plainChecks")],
   ["`ssl` with verification, but no name to verify", DIFFERS, tlsOutcome("nameless")],
   [
     "`ssl` on only some nodes of a cluster",
