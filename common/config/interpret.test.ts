@@ -88,6 +88,10 @@ test("merged keys, JSON and keys that look like numbers keep their spelling", ()
     "x-l: &l {a: 01, b: 02}\nagent: {labels: {<<: [*l, {a: 03}], b: 2, 1.10: x, 007: y, null: z}}";
 
   assert.deepEqual(parse(merged).agent.labels, { a: "01", b: "2", "1.10": "x", "007": "y", null: "z" });
+  assert.deepEqual(parse("%YAML 1.1\n---\nagent: {labels: {a: no, b: 2026-01-31}}").agent.labels, {
+    a: "no",
+    b: "2026-01-31",
+  });
   assert.deepEqual(parse('{"agent":{"labels":{"a":1.10}}}').agent.labels, { a: "1.10" });
   assert.deepEqual(
     parse("clusters: {007: {type: tcp}}\nbalancers: {b: {type: haproxy, clusters: [007]}}").replicated
@@ -231,7 +235,7 @@ test("~ is the home directory, unless a directory named ~ already has the data",
 test("the host's own sections of an invalid file are read with their spelling", (context) => {
   const folder = mkdtempSync(join(tmpdir(), "duck-config-"));
   context.after(() => rmSync(folder, { recursive: true }));
-  writeFileSync(join(folder, "a.yaml"), "x-a: &a {state_dir: 007}\nagent: {<<: *a}\nclusters: ${UNSET}\n");
+  writeFileSync(join(folder, "a.yaml"), "x-a: &a {state_dir: 007}\nagent: {<<: *a}\nclusters: [${UNSET}\n");
 
   assert.equal(readOwnSections(join(folder, "a.yaml"), {}).agent.stateDir, join(folder, "007"));
 });

@@ -83,7 +83,7 @@ function fromTyped(shape: Shape, written: JsonValue, place: Place): JsonValue {
   if (value === null) {
     if (!isSpelled || !takesText) return null;
     if (written.isExpanded) return text === "" && place === "setting" ? null : text;
-    return place === "item" || (place === "entry" && !types.has("null")) ? text : null;
+    return place === "item" || (place === "entry" && shape.isText && !types.has("null")) ? text : null;
   }
   if (types.has(typeof value === "number" ? "number" : "boolean")) {
     // A custom attribute such as `ssl: True` is a flag for HAProxy and for templates.

@@ -26,6 +26,7 @@ export function configJsonSchema(): JsonObject {
       // See `isClusterAtTop`.
       notifications: { description, anyOf: [receivers, { $ref: "#/$defs/cluster" }] },
     },
+    patternProperties: { "^x-": { description: "Holds YAML anchors" } },
     // The seed's README shows a cluster at the top level of the file, so the file may look like that.
     additionalProperties: { $ref: "#/$defs/cluster" },
     $defs: { ...(file["$defs"] as JsonObject | undefined), cluster: withoutDialect(toJsonSchema(cluster)) },

@@ -52,11 +52,8 @@ export function readOwnSections(path: string, env: Environment = process.env): F
   try {
     const text = readConfigText(path);
     const problems = new YamlProblems(text, fileName);
-    const source = new YamlSource(text, env, problems);
-    const { coordinator = null, agent = null } = source.data as JsonObject;
-    const others = problems.problems.filter((problem) => !/^(coordinator|agent)\b/.test(problem.path));
-    if (others.length === problems.problems.length) problems.problems.length = 0;
-    const config = check(source, { coordinator, agent }, problems, fileName, env);
+    const source = new YamlSource(text, env, problems, ["coordinator", "agent"]);
+    const config = isObject(source.data) ? check(source, source.data, problems, fileName, env) : undefined;
     if (config !== undefined && problems.problems.length === 0) return config;
   } catch {
     // The defaults apply.

@@ -31,7 +31,8 @@ export async function parseConfigAside(
   fileName: string,
   env: Environment,
 ): Promise<FileConfig> {
-  if (text.length < ASIDE_FROM_LENGTH) {
+  // Aliases can make a short text as costly as a long one.
+  if (text.length < ASIDE_FROM_LENGTH && !/[\s[,]\*\S/.test(text)) {
     // Several may come at once.
     await nextTurn();
     return parseConfigText(text, fileName, env);

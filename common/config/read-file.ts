@@ -66,7 +66,9 @@ export function decodeConfig(bytes: Buffer, name: string): string {
   const text = encoding === "utf-8" ? decodeUtf8(bytes, name) : decodeWide(bytes, encoding, name);
   // Configurations are sent and stored as UTF-8.
   assertConfigSize(name, Buffer.byteLength(text));
-  return text.replace(/^\ufeff/, "");
+  const unmarked = text.replace(/^\ufeff/, "");
+  // YAML allows a carriage return alone as a line break, but the parser does not.
+  return unmarked.includes("\n") ? unmarked : unmarked.replaceAll("\r", "\n");
 }
 
 type Encoding = "utf-8" | "utf-16le" | "utf-16be" | "utf-32le" | "utf-32be";

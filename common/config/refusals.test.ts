@@ -101,6 +101,7 @@ test("common mistakes get advice that works", () => {
     ["agent:\n\u00a0\u00a0zone: a\n", /no-break space/],
     ["agent:\n  zone:\u00a0a\n", /no-break space/],
     ["agent:\n  \u200bzone: a\n", /zero-width space/],
+    ["```yaml\nagent: {}\n```\n", /Markdown code fence/],
   ];
   for (const [text, advice] of cases) assert.match(errorOf(text).message, advice);
 });
@@ -177,4 +178,14 @@ test("Latin-1 is accepted in comments, and refused in values with its line", () 
     message: /not UTF-8 text \(line 2\)/,
     hint: /iconv -f WINDOWS-1252 -t UTF-8/,
   });
+});
+
+test("a carriage return alone is a line break", () => {
+  assert.equal(decodeConfig(Buffer.from("a: b\rc: d\r"), "a.yaml"), "a: b\nc: d\n");
+});
+
+test("a long file that is not YAML gets the same errors as its beginning", () => {
+  const lines = (count: number): string => "a: b\n]\n".repeat(count);
+
+  assert.deepEqual(errorOf(lines(30_000)).problems, errorOf(lines(100)).problems);
 });

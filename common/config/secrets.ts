@@ -120,8 +120,12 @@ export function secretsIn(document: Document): readonly Secret[] {
     if (isAlias(node)) walk(node.resolve(document), path, aliasDepth + 1);
     else if (isSeq(node)) node.items.forEach((item, index) => walk(item, [...path, index], aliasDepth));
     else if (isMap(node)) {
-      for (const pair of node.items)
-        walk(pair.value, isMerge(pair) ? path : [...path, keyName(pair) ?? ""], aliasDepth);
+      for (const pair of node.items) {
+        if (!isMerge(pair)) walk(pair.value, [...path, keyName(pair) ?? ""], aliasDepth);
+        else
+          for (const merged of isSeq(pair.value) ? pair.value.items : [pair.value])
+            walk(merged, path, aliasDepth);
+      }
     } else if (isScalar(node) && ["string", "number", "boolean"].includes(typeof node.value)) {
       const text = node.source ?? String(node.value);
       // The text alone was already checked where it is written.

@@ -23,6 +23,8 @@ export class Shape {
   /** Any JSON value is accepted, and its type matters. */
   isJson = false;
   defaultValue: unknown;
+  /** The fixed keys of a mapping that also accepts keys of the user's choice, as a node does. Otherwise empty. */
+  readonly keysBesideCustom: string[] = [];
   readonly #objects: z.core.$ZodObjectDef[] = [];
   readonly #items: Schema[] = [];
   readonly #entries: Schema[] = [];
@@ -34,11 +36,6 @@ export class Shape {
   constructor(schemas: readonly Schema[]) {
     this.schemas = schemas;
     for (const schema of schemas) this.#add(schema);
-  }
-
-  /** The fixed keys of a mapping that also accepts keys of the user's choice, as a node does. Otherwise empty. */
-  get keysBesideCustom(): readonly string[] {
-    return this.#objects.flatMap((object) => (customOf(object).length > 0 ? Object.keys(object.shape) : []));
   }
 
   hasKey(key: PathSegment): boolean {
@@ -95,6 +92,7 @@ export class Shape {
       case "object":
         this.#objects.push(definition);
         this.#objectSchemas.push(schema);
+        if (customOf(definition).length > 0) this.keysBesideCustom.push(...Object.keys(definition.shape));
         return;
       case "array":
         this.#items.push(definition.element);

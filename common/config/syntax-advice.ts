@@ -51,6 +51,7 @@ export const QUOTE_SECRET =
 /** @param isSecretLine The message must not quote the line. */
 export function describeSyntaxError(error: YAMLError, line: string, isSecretLine: boolean): string {
   if (error.code === "MULTIPLE_DOCS") return "only one YAML document is allowed: remove the --- line";
+  if (line.startsWith("```")) return "remove this Markdown code fence";
   if (error.code === "BAD_DQ_ESCAPE")
     return "invalid escape sequence in double quotes: use single quotes, or write \\\\ for a backslash";
   const message = error.message.charAt(0).toLowerCase() + error.message.slice(1);

@@ -30,7 +30,7 @@ export type ProblemDetails = {
 /** Ends validation early, when more problems were found than are reported. */
 export class TooManyProblems extends Error {}
 
-const SYNTAX_ERRORS_MAX = 20;
+export const SYNTAX_ERRORS_MAX = 20;
 const LINE_LENGTH_MAX = 10_000;
 const MESSAGE_LENGTH_MAX = 1_000;
 

@@ -6,17 +6,21 @@ import { CONFIG_LIMITS } from "./defaults.js";
 import { belongsToShell, expandVariables } from "./expand.js";
 import type { Environment } from "./expand.js";
 import type { JsonValue } from "./model.js";
+import { isSecret } from "./problem.js";
 import type { PathSegment } from "./problem.js";
-import { isHiddenValue, looksSecret } from "./redact.js";
+import { isHiddenValue } from "./redact.js";
 import { readUnquoted, spell } from "./spelled.js";
 import { parseYaml } from "./yaml-document.js";
 import { findExcess, TOO_DEEP } from "./yaml-limits.js";
 import { anchorKeysOf, isMerge, keyName, rangeOf, UNUSABLE_KEY } from "./yaml-nodes.js";
+import { SYNTAX_ERRORS_MAX } from "./yaml-problems.js";
 import type { YamlProblems } from "./yaml-problems.js";
 
 export type { ProblemDetails } from "./yaml-problems.js";
 
 type Path = readonly PathSegment[];
+
+const SAMPLE_LENGTH = 16 * 1024;
 
 /** Reads a YAML text into plain data, with aliases, merge keys and variables expanded. Scalars can be `Spelled`. */
 export class YamlSource {
@@ -32,12 +36,18 @@ export class YamlSource {
   #expandedLength = 0;
   #isAborted = false;
 
-  /** @throws TooManyProblems */
-  constructor(text: string, env: Environment, problems: YamlProblems) {
+  /**
+   * @param sections Read only these top-level keys, as far as syntax errors allow. Default: the whole text.
+   * @throws TooManyProblems
+   */
+  constructor(text: string, env: Environment, problems: YamlProblems, sections?: readonly string[]) {
     this.#env = env;
     this.#problems = problems;
-    const document = this.#parse(text);
+    const document = this.#parse(text, sections !== undefined);
     if (document === undefined) return;
+    const { contents } = document;
+    if (sections !== undefined && isMap(contents))
+      contents.items = contents.items.filter((pair) => sections.includes(keyName(pair) ?? ""));
     problems.document = document;
     this.anchorKeys = anchorKeysOf(document);
     const data = this.#read(document.contents, [], 0, []);
@@ -51,13 +61,16 @@ export class YamlSource {
       if (names.has(String(path[0]))) this.#reject(node, path, message);
   }
 
-  #parse(text: string): Document | undefined {
+  #parse(text: string, isLenient: boolean): Document | undefined {
     const excess = findExcess(text);
     if (excess !== null) return void this.#problems.addUnparsed(excess.offset, `the file ${excess.message}`);
     try {
-      const document = parseYaml(text, this.#problems.lines);
+      const document = parseYaml(
+        !isLenient && isGarbled(text) ? text.slice(0, SAMPLE_LENGTH) : text,
+        this.#problems.lines,
+      );
       const errors = [...document.errors, ...document.warnings];
-      if (errors.length === 0) return document;
+      if (errors.length === 0 || isLenient) return document;
       this.#problems.addSyntaxErrors(errors);
     } catch (thrown) {
       const why =
@@ -132,11 +145,13 @@ export class YamlSource {
       // A tag such as !!int states the type.
       return spell(value, node.tag === undefined ? source : String(value ?? ""));
     }
+    // After a %YAML 1.1 directive.
+    if (value instanceof Date && node.tag === undefined) return source;
     if (typeof value !== "string")
       return this.#reject(node, path, "must be text, a number, true, false or null");
     if (!value.includes("$") || belongsToShell(path)) return value;
     const { text, problems } = expandVariables(value, this.#env, (name, used) => {
-      if (used !== "" && looksSecret(`${name}:`)) this.#problems.secretValues.add(used);
+      if (used !== "" && isSecret([name])) this.#problems.secretValues.add(used);
     });
     for (const problem of problems) {
       const isHidden = problem.startsWith('"') && isHiddenValue(path, value);
@@ -172,4 +187,14 @@ export class YamlSource {
     this.#problems.add(rangeOf(node), path.slice(0, 8), message, { isLineHidden: true });
     return null;
   }
+}
+
+/** Whether the start of a long text has more syntax errors than are reported, so that parsing the rest is wasted. */
+function isGarbled(text: string): boolean {
+  if (text.length < 8 * SAMPLE_LENGTH) return false;
+  // Cutting the text causes errors near the cut.
+  const errors = parseYaml(text.slice(0, SAMPLE_LENGTH)).errors.filter(
+    ({ pos }) => pos[1] < SAMPLE_LENGTH / 2,
+  );
+  return errors.length >= SYNTAX_ERRORS_MAX;
 }

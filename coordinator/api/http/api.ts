@@ -24,6 +24,7 @@ import type { Doorkeeper } from "./doorkeeper.js";
 import type { FeedOptions } from "./event-feed.js";
 import { wantsStream } from "./event-stream.js";
 import { addEvents } from "./events.js";
+import { limitJsonStructure } from "./json-body.js";
 import { addLog } from "./log.js";
 import { countAnswer } from "./count-answer.js";
 import { isJson } from "./foreign.js";
@@ -53,6 +54,7 @@ const BODY_BYTES_MAX = 256 * 1024;
 export function addApi(server: FastifyInstance, options: ApiOptions): void {
   const { context, access, doorkeeper } = options;
   server.removeContentTypeParser("text/plain");
+  limitJsonStructure(server, BODY_BYTES_MAX);
   const turns = new Turns();
   server.addHook("onRequest", async ({ raw }) => turns.take(raw.socket));
   refuseUnmatched(server);

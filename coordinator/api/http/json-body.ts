@@ -1,0 +1,29 @@
+import type { FastifyInstance } from "fastify";
+
+import { ClusterduckError } from "../../../common/errors.js";
+
+/**
+ * Limits the part of a JSON body that is outside its strings. A configuration is one long string, which is cheap to
+ * parse. The same number of bytes in brackets takes seconds and a gigabyte.
+ */
+export function limitJsonStructure(server: FastifyInstance, lengthMax: number): void {
+  const parse = server.getDefaultJsonParser("error", "error");
+  server.addContentTypeParser<string>("application/json", { parseAs: "string" }, (request, body, done) => {
+    if (body.length <= lengthMax || structureLength(body) <= lengthMax)
+      return void parse(request, body, done);
+    const message = `The request body has more than ${lengthMax} characters outside of strings: send the configuration as text, in the field "yaml"`;
+    done(new ClusterduckError("INVALID_ARGUMENT", message));
+  });
+}
+
+function structureLength(json: string): number {
+  let length = 0;
+  let isInString = false;
+  for (let at = 0; at < json.length; at += 1) {
+    const character = json[at];
+    if (!isInString) length += 1;
+    if (character === '"') isInString = !isInString;
+    else if (isInString && character === "\\") at += 1;
+  }
+  return length;
+}
