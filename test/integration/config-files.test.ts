@@ -52,17 +52,12 @@ clusters: {web: {type: http, nodes: [{addr: ${addr}, rack: 007}], health_checks:
   assert.match(String((await program.event(({ event }) => event === "config.warning"))["message"]), /60s/);
 });
 
-test("an oversized configuration is refused by duckctl, gRPC and the HTTP API", async (context) => {
-  const { folder, grpc, http, control } = await startCoordinatorProgram(context, coordinatorYaml(""));
+test("an oversized configuration is refused by duckctl and through gRPC", async (context) => {
+  const { folder, grpc, control } = await startCoordinatorProgram(context, coordinatorYaml(""));
   const list = `[${"1,".repeat(200_000)}1]`;
   const file = join(folder, "huge.yaml");
   writeFileSync(file, "");
   truncateSync(file, 2 ** 32);
-  const post = async (body: string): Promise<string> => {
-    const headers = { "content-type": "application/json" };
-    const response = await fetch(`http://${http}/api/v1/config`, { method: "POST", headers, body });
-    return `${response.status} ${await response.text()}`;
-  };
 
   for (const command of ["validate", "diff", "apply"]) {
     const { code, err } = await runDuckctl(["config", command, file], { env: { DUCK_SERVER: grpc } });
@@ -70,9 +65,4 @@ test("an oversized configuration is refused by duckctl, gRPC and the HTTP API", 
     assert.match(err, /the limit is 16 MiB/);
   }
   await assert.rejects(control.applyConfig({ yaml: `clusters: ${list}` }), /more than 100000 entries/);
-  assert.match(
-    await post(JSON.stringify({ yaml: `a: "\\""\nclusters: ${list}` })),
-    /^4.*more than 100000 entries/,
-  );
-  assert.match(await post(`{"clusters": ${list}}`), /^400 .*outside of strings/);
 });

@@ -124,6 +124,17 @@ test("only a configuration may be as long as a file", async () => {
   assert.notEqual(applied.status, 413);
 });
 
+test("a configuration with a huge list is refused, as text and as JSON", async () => {
+  const list = Array<number>(200_000).fill(1);
+
+  const asText = await change("/config", { yaml: `a: "\\""\nclusters: ${JSON.stringify(list)}` });
+  const asJson = await change("/config", { clusters: list });
+
+  assert.match(await asText.text(), /more than 100000 entries/);
+  assert.equal(asJson.status, 400);
+  assert.match(await asJson.text(), /outside of strings/);
+});
+
 test("whoever resumes after an index misses nothing and hears nothing twice, also after a restart", async () => {
   const since = Number((await ask("/nodes")).headers.get("clusterduck-index"));
   const first = await follow(since);
