@@ -237,7 +237,10 @@ test("the host's own sections of an invalid file are read with their spelling", 
   context.after(() => rmSync(folder, { recursive: true }));
   writeFileSync(join(folder, "a.yaml"), "x-a: &a {state_dir: 007}\nagent: {<<: *a}\nclusters: [${UNSET}\n");
 
-  assert.equal(readOwnSections(join(folder, "a.yaml"), {}).agent.stateDir, join(folder, "007"));
+  writeFileSync(join(folder, "deep.yaml"), `agent: {state_dir: 007}\nclusters: ${"[".repeat(200)}`);
+
+  for (const name of ["a.yaml", "deep.yaml"])
+    assert.equal(readOwnSections(join(folder, name), {}).agent.stateDir, join(folder, "007"), name);
 });
 
 test("masking and unmasking secrets keeps their spelling, also behind anchors", () => {

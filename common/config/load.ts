@@ -16,6 +16,7 @@ import { CLUSTER_KEYS } from "./schema/cluster.js";
 import { Shape } from "./shape.js";
 import { yamlValue } from "./spelled.js";
 import { defaultStateDir } from "./state-dir.js";
+import { findExcess } from "./yaml-limits.js";
 import { TooManyProblems, YamlProblems } from "./yaml-problems.js";
 import type { ProblemDetails } from "./yaml-problems.js";
 import { YamlSource } from "./yaml-source.js";
@@ -28,6 +29,8 @@ export type ConfigSource =
   | { readonly text: string; readonly fileName: string; readonly env?: Environment };
 
 const FILE_SHAPE = new Shape([fileSchema]);
+/** Characters at the start of a long text that are checked before the whole is parsed. */
+const SAMPLE_LENGTH = 16 * 1024;
 
 /**
  * Reads and checks a configuration. Relative paths count from the file's directory.
@@ -50,9 +53,14 @@ export function readFileConfig(path: string, env: Environment = process.env): Fi
 export function readOwnSections(path: string, env: Environment = process.env): FileConfig {
   const fileName = resolve(path);
   try {
-    const text = readConfigText(path);
+    const whole = readConfigText(path);
+    const excess = findExcess(whole);
+    const text = excess === null ? whole : whole.slice(0, Math.min(excess.offset, SAMPLE_LENGTH));
     const problems = new YamlProblems(text, fileName);
-    const source = new YamlSource(text, env, problems, ["coordinator", "agent"]);
+    const source = new YamlSource(text, env, problems, {
+      sections: ["coordinator", "agent"],
+      errorsBefore: 0,
+    });
     const config = isObject(source.data) ? check(source, source.data, problems, fileName, env) : undefined;
     if (config !== undefined && problems.problems.length === 0) return config;
   } catch {
@@ -70,6 +78,12 @@ export function parseConfigText(text: string, fileName: string, env: Environment
   assertConfigSize(fileName, Buffer.byteLength(text));
   const yaml = text.startsWith("\ufeff") ? text.slice(1) : text;
   const found = new YamlProblems(yaml, fileName);
+  const excess = findExcess(yaml);
+  if (excess !== null) {
+    found.addUnparsed(excess.offset, `the file ${excess.message}`);
+    throw new ConfigError(fileName, found.problems);
+  }
+  if (yaml.length > 8 * SAMPLE_LENGTH) refuseByStart(yaml, fileName, env);
   try {
     const source = new YamlSource(yaml, env, found);
     const data = source.data === undefined ? undefined : (yamlValue(source.data) ?? {});
@@ -83,13 +97,31 @@ export function parseConfigText(text: string, fileName: string, env: Environment
   throw new ConfigError(fileName, found.problems.sort(byPosition));
 }
 
-function check(
+/**
+ * Parsing a megabyte takes seconds, which is wasted on a text whose beginning is already full of problems.
+ * @throws ConfigError with those problems.
+ */
+function refuseByStart(yaml: string, fileName: string, env: Environment): void {
+  const sample = yaml.slice(0, SAMPLE_LENGTH);
+  const found = new YamlProblems(sample, fileName);
+  try {
+    // The cut itself causes syntax errors.
+    const source = new YamlSource(sample, env, found, { errorsBefore: SAMPLE_LENGTH - 256 });
+    if (isObject(source.data)) prepare(source, source.data, found);
+  } catch (thrown) {
+    if (!(thrown instanceof TooManyProblems)) throw thrown;
+    throw new ConfigError(fileName, found.problems.sort(byPosition));
+  }
+}
+
+type Report = (path: readonly PathSegment[], message: string, details?: ProblemDetails) => void;
+
+/** Brings the data into the form and types of the schema. @throws TooManyProblems */
+function prepare(
   source: YamlSource,
   data: JsonObject,
   found: YamlProblems,
-  fileName: string,
-  env: Environment,
-): FileConfig | undefined {
+): { readonly typed: JsonObject; readonly report: Report } {
   const { data: arranged, pathInFile, clustersAtTop } = arrange(data, source.anchorKeys);
   source.reportDeferred(clustersAtTop);
   for (const name of clustersAtTop.filter(isExtensionKey)) found.warn([name], EXTENSION_AS_CLUSTER, true);
@@ -99,12 +131,24 @@ function check(
   }) as JsonObject;
   // These values could not be read. Validating their placeholders would only repeat the problem.
   const unread = new Set(found.problems.map((problem) => problem.path));
-  const report = (path: readonly PathSegment[], message: string, details?: ProblemDetails): void => {
+  const report: Report = (path, message, details) => {
     if (unread.size > 0 && unread.has(formatPath(pathInFile(path)))) return;
     found.report(pathInFile(path), isStrayClusterKey(path) ? STRAY_CLUSTER_KEY : message, details);
   };
   const manyIssues = findManyIssues(FILE_SHAPE, typed);
-  if (manyIssues !== null) return void reportIssues(manyIssues, typed, report);
+  if (manyIssues === null) return { typed, report };
+  reportIssues(manyIssues, typed, report);
+  throw new TooManyProblems();
+}
+
+function check(
+  source: YamlSource,
+  data: JsonObject,
+  found: YamlProblems,
+  fileName: string,
+  env: Environment,
+): FileConfig | undefined {
+  const { typed, report } = prepare(source, data, found);
   const parsed = fileSchema.safeParse(typed, PARSE_OPTIONS);
   if (!parsed.success) reportIssues(parsed.error.issues, typed, report);
   crossCheck(typed, report);

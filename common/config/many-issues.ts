@@ -7,7 +7,7 @@ import type { Shape } from "./shape.js";
 import { PARSE_OPTIONS } from "./zod-problems.js";
 
 /** Data with fewer values is cheap to validate whole, even if every value is wrong. */
-const LARGE_VALUES = 5_000;
+const LARGE_VALUES = 1_000;
 const PIECE_VALUES = 500;
 
 type Issue = z.core.$ZodIssue;
@@ -15,29 +15,52 @@ type Issue = z.core.$ZodIssue;
 /**
  * Zod collects every issue before it returns, at several kilobytes each. This validates large data in small pieces
  * and stops early.
- * @returns The first issues if there are more than can be reported; otherwise null.
+ * @returns The first issues if there are more than can be reported, or if a large list or mapping has the wrong type.
+ * Otherwise null. The result also holds for any text of which `data` is only the beginning.
  */
 export function findManyIssues(shape: Shape, data: JsonValue): readonly Issue[] | null {
   if (countValues(data, LARGE_VALUES) <= LARGE_VALUES) return null;
   const issues: Issue[] = [];
-  for (const found of issuesByPiece(shape, data, [])) {
+  for (const piece of piecesOf(shape, data, [])) {
+    const found = issuesOf(piece);
     issues.push(...found);
-    if (issues.length > CONFIG_LIMITS.problems) return issues;
+    if (issues.length > CONFIG_LIMITS.problems || (piece.kind === "wrongType" && found.length > 0))
+      return issues;
   }
   return null;
 }
 
-function* issuesByPiece(shape: Shape, value: JsonValue, path: readonly PathSegment[]): Iterable<Issue[]> {
+/** A small value to validate. For a wrong type or an unknown key, it is a stand-in with the same fault. */
+type Piece = {
+  readonly kind: "value" | "wrongType" | "unknownKey";
+  readonly shape: Shape;
+  readonly value: JsonValue;
+  readonly path: readonly PathSegment[];
+};
+
+function* piecesOf(shape: Shape, value: JsonValue, path: readonly PathSegment[]): Iterable<Piece> {
   if (shape.schemas.length === 0 || shape.isJson) return;
-  if (countValues(value, PIECE_VALUES) > PIECE_VALUES) {
+  const { types } = shape;
+  const isList = Array.isArray(value);
+  if (countValues(value, PIECE_VALUES) <= PIECE_VALUES) yield { kind: "value", shape, value, path };
+  else if (isList ? !types.has("array") : !types.has("object") && !types.has("record"))
+    yield { kind: "wrongType", shape, value: isList ? [] : {}, path };
+  else {
     const variant = shape.variantFor(value);
-    for (const [segment, item] of entriesOf(value))
-      yield* issuesByPiece(variant.child(segment), item, [...path, segment]);
-    return;
+    for (const [segment, item] of entriesOf(value)) {
+      const child = variant.child(segment);
+      if (child.schemas.length > 0) yield* piecesOf(child, item, [...path, segment]);
+      else yield { kind: "unknownKey", shape: variant, value: { [segment]: null }, path };
+    }
   }
+}
+
+function issuesOf({ kind, shape, value, path }: Piece): readonly Issue[] {
   const errors = shape.schemas.map((schema) => z.safeParse(schema, value, PARSE_OPTIONS).error);
-  if (errors.includes(undefined)) return;
-  yield (errors[0]?.issues ?? []).map((issue) => ({ ...issue, path: [...path, ...issue.path] }));
+  if (errors.includes(undefined)) return [];
+  return (errors[0]?.issues ?? [])
+    .filter(({ code }) => kind !== "unknownKey" || code === "unrecognized_keys")
+    .map((issue) => ({ ...issue, path: [...path, ...issue.path] }));
 }
 
 /** Stops counting above `limit`. */

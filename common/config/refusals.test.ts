@@ -189,3 +189,20 @@ test("a long file that is not YAML gets the same errors as its beginning", () =>
 
   assert.deepEqual(errorOf(lines(30_000)).problems, errorOf(lines(100)).problems);
 });
+
+test("a long file is refused by its beginning only for problems that the rest cannot change", () => {
+  const padding = `# ${"x".repeat(200_000)}\n`;
+  const nodes = Array.from({ length: 1_500 }, (_, index) => `      - h:${index + 1}\n`).join("");
+  const typeLast = `balancers: {b: {type: haproxy, clusters: z}}\nclusters:\n  a:\n    nodes:\n${nodes}    type: tcp\n  z: {type: tcp}\n`;
+  const unknownKeys = Array.from({ length: 3_000 }, (_, index) => `k${index}: 1\n`).join("");
+
+  assert.equal(
+    parseConfigText(typeLast + padding, "a.yaml", {}).replicated.clusters["a"]?.nodes.length,
+    1_500,
+  );
+  assert.match(errorOf(`${unknownKeys}${padding}]`).message, /250 problems\s+a.yaml:1:1: k0: unknown key/);
+  assert.match(
+    errorOf(`clusters: [${"1,".repeat(20_000)}]\n${padding}]`).message,
+    /expected a mapping, found a list/,
+  );
+});

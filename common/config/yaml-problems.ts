@@ -27,7 +27,7 @@ export type ProblemDetails = {
   readonly isAboutKey?: boolean;
 };
 
-/** Ends validation early, when more problems were found than are reported. */
+/** Ends validation early, when looking for more problems is not worth its cost. */
 export class TooManyProblems extends Error {}
 
 export const SYNTAX_ERRORS_MAX = 20;

@@ -11,18 +11,27 @@ import type { PathSegment } from "./problem.js";
 import { isHiddenValue } from "./redact.js";
 import { readUnquoted, spell } from "./spelled.js";
 import { parseYaml } from "./yaml-document.js";
-import { findExcess, TOO_DEEP } from "./yaml-limits.js";
+import { TOO_DEEP } from "./yaml-limits.js";
 import { anchorKeysOf, isMerge, keyName, rangeOf, UNUSABLE_KEY } from "./yaml-nodes.js";
-import { SYNTAX_ERRORS_MAX } from "./yaml-problems.js";
+import { SYNTAX_ERRORS_MAX, TooManyProblems } from "./yaml-problems.js";
 import type { YamlProblems } from "./yaml-problems.js";
 
 export type { ProblemDetails } from "./yaml-problems.js";
 
 type Path = readonly PathSegment[];
 
-const SAMPLE_LENGTH = 16 * 1024;
+/** For reading a part of a text that may be invalid elsewhere. */
+type Excerpt = {
+  /** Read only these top-level keys. */
+  readonly sections?: readonly string[];
+  /** Ignore syntax errors from this offset on. */
+  readonly errorsBefore?: number;
+};
 
-/** Reads a YAML text into plain data, with aliases, merge keys and variables expanded. Scalars can be `Spelled`. */
+/**
+ * Reads a YAML text that has passed `findExcess` into plain data, with aliases, merge keys and variables expanded.
+ * Scalars can be `Spelled`.
+ */
 export class YamlSource {
   /** Undefined if the text is not YAML or exceeds a limit. A value that has a problem is null. */
   readonly data: JsonValue | undefined;
@@ -36,14 +45,16 @@ export class YamlSource {
   #expandedLength = 0;
   #isAborted = false;
 
-  /**
-   * @param sections Read only these top-level keys, as far as syntax errors allow. Default: the whole text.
-   * @throws TooManyProblems
-   */
-  constructor(text: string, env: Environment, problems: YamlProblems, sections?: readonly string[]) {
+  /** @throws TooManyProblems */
+  constructor(
+    text: string,
+    env: Environment,
+    problems: YamlProblems,
+    { sections, errorsBefore = Infinity }: Excerpt = {},
+  ) {
     this.#env = env;
     this.#problems = problems;
-    const document = this.#parse(text, sections !== undefined);
+    const document = this.#parse(text, errorsBefore);
     if (document === undefined) return;
     const { contents } = document;
     if (sections !== undefined && isMap(contents))
@@ -61,18 +72,15 @@ export class YamlSource {
       if (names.has(String(path[0]))) this.#reject(node, path, message);
   }
 
-  #parse(text: string, isLenient: boolean): Document | undefined {
-    const excess = findExcess(text);
-    if (excess !== null) return void this.#problems.addUnparsed(excess.offset, `the file ${excess.message}`);
+  #parse(text: string, errorsBefore: number): Document | undefined {
     try {
-      const document = parseYaml(
-        !isLenient && isGarbled(text) ? text.slice(0, SAMPLE_LENGTH) : text,
-        this.#problems.lines,
-      );
-      const errors = [...document.errors, ...document.warnings];
-      if (errors.length === 0 || isLenient) return document;
+      const document = parseYaml(text, this.#problems.lines);
+      const errors = [...document.errors, ...document.warnings].filter(({ pos }) => pos[1] < errorsBefore);
+      if (errors.length === 0) return document;
       this.#problems.addSyntaxErrors(errors);
+      if (errors.length >= SYNTAX_ERRORS_MAX) throw new TooManyProblems();
     } catch (thrown) {
+      if (thrown instanceof TooManyProblems) throw thrown;
       const why =
         thrown instanceof RangeError ? `the file ${TOO_DEEP}` : `not valid YAML: ${messageOf(thrown)}`;
       this.#problems.add([0, 1], [], why);
@@ -187,14 +195,4 @@ export class YamlSource {
     this.#problems.add(rangeOf(node), path.slice(0, 8), message, { isLineHidden: true });
     return null;
   }
-}
-
-/** Whether the start of a long text has more syntax errors than are reported, so that parsing the rest is wasted. */
-function isGarbled(text: string): boolean {
-  if (text.length < 8 * SAMPLE_LENGTH) return false;
-  // Cutting the text causes errors near the cut.
-  const errors = parseYaml(text.slice(0, SAMPLE_LENGTH)).errors.filter(
-    ({ pos }) => pos[1] < SAMPLE_LENGTH / 2,
-  );
-  return errors.length >= SYNTAX_ERRORS_MAX;
 }

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
 
@@ -307,10 +308,13 @@ async function reload(daemon: DaemonProgram, flags: ReloadFlags, io: DaemonIo): 
     // Where a wrong file says nothing of the pid file, what is wrong with it matters more.
     throw error ?? thrown;
   }
+  const { stateDir } = daemon.places(config);
+  // The invalid file may have hidden the real state directory.
+  if (error instanceof Error && !existsSync(stateDir)) throw error;
   const remarks = await askReload({
     program: name,
     process: running,
-    stateDir: daemon.places(config).stateDir,
+    stateDir,
     isAgreed: flags.yes === true,
     signal: () => signal(name, running.pid, "SIGHUP"),
     timeoutMs: RELOAD_TIMEOUT_MS,
