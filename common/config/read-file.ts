@@ -91,11 +91,11 @@ function decodeUtf8(bytes: Buffer, name: string): string {
     const at = type === "comment" ? -1 : source.indexOf("\ufffd");
     line += countLineBreaks(at < 0 ? source : source.slice(0, at));
     if (at >= 0) {
-      const hint = `Save it as UTF-8, or convert it: iconv -f WINDOWS-1252 -t UTF-8 FILE > NEW_FILE`;
+      const hint = "Save it as UTF-8, or convert it: iconv -f WINDOWS-1252 -t UTF-8 FILE > NEW_FILE";
       throw unreadable(name, `it is not UTF-8 text (line ${line})`, hint);
     }
     // Validation refuses such a text anyway.
-    if (type !== "space" && ++count > CONFIG_LIMITS.tokens) throw unreadable(name, "it is not UTF-8 text");
+    if (++count > CONFIG_LIMITS.tokens) throw unreadable(name, "it is not UTF-8 text");
   }
   return text;
 }

@@ -23,7 +23,6 @@ export function findExcess(text: string): Excess | null {
   /** Column at which the current block key starts; null before the first token of a key. */
   let keyColumn: number | null = null;
   for (const { type, offset, source } of tokensOf(text)) {
-    if (type === "space") continue;
     const column = offset - lineStart;
     const isInFlow = levels.at(-1)?.column === null;
     if (type === "newline" || (type === "scalar" && source.endsWith("\n"))) {
@@ -62,16 +61,17 @@ function enterBlock(levels: Level[], column: number, isList: boolean): void {
 
 type Token = { readonly type: CST.TokenType | null; readonly offset: number; readonly source: string };
 
-/** The lexer's tokens with their offsets. Its markers, which are not part of the text, have an empty source. */
+/** The lexer's tokens with their offsets, without the spaces between them. */
 export function* tokensOf(text: string): Iterable<Token> {
   let offset = 0;
   let isScalarNext = false;
-  for (const source of new Lexer().lex(text)) {
-    const type: Token["type"] = isScalarNext ? "scalar" : CST.tokenType(source);
+  for (const lexeme of new Lexer().lex(text)) {
+    const type: Token["type"] = isScalarNext ? "scalar" : CST.tokenType(lexeme);
     isScalarNext = !isScalarNext && type === "scalar";
     if (isScalarNext || type === "doc-mode") continue;
-    const token = { type, offset, source: type === "flow-error-end" ? "" : source };
-    offset += token.source.length;
-    yield token;
+    // A marker, which is not part of the text.
+    const source = type === "flow-error-end" ? "" : lexeme;
+    if (type !== "space") yield { type, offset, source };
+    offset += source.length;
   }
 }
