@@ -1,8 +1,8 @@
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { chownSync, mkdirSync } from "node:fs";
-import { resolve as resolvePath } from "node:path";
 import type { Clock } from "../../common/clock.js";
 import type { AgentCommandConfig, PortRange } from "../../common/config/model.js";
 import type { PidFile } from "../../common/daemon/pid-file.js";
@@ -17,11 +17,13 @@ import { formatAddress, parseAddress } from "../../common/model/address.js";
 import type { PoolOrder } from "../../common/model/pool.js";
 import { lookUpUser } from "../../common/users.js";
 import { claimPort } from "./claim-port.js";
+import { openInheritedFiles } from "./inherited-files.js";
 import { canConnect, drainServer, portOf } from "./server-connections.js";
 import type { Timeout } from "./server-connections.js";
 import { serverCommand } from "./server-command.js";
 import type { ServerNote, ServerNotes } from "./server-notes.js";
 import { MARKER_VARIABLE, ServerProcesses } from "./server-processes.js";
+import { stopServer } from "./server-stop.js";
 
 export type KeptServerOptions = {
   /** Claimed by the caller. */
@@ -58,8 +60,6 @@ const LONGEST_PAUSE_MS = 30_000;
 /** One that ends so often in a row, each time sooner than this, is at fault itself: the pauses grow. Milliseconds. */
 const PATIENT_ENDS = 5;
 const WELL_AFTER_MS = 2_000;
-/** How long a daemon that we can only recognize by its port has to open it. Milliseconds. */
-const DAEMON_LISTENS_MS = 5_000;
 
 /** `killed`: the stop timeout expired. `abandoned`: the server is still shutting down. */
 export type StopResult = "stopped" | "killed" | "abandoned";
@@ -178,24 +178,26 @@ export class KeptServer {
     const isEnclosed = cwd === null && identity !== null;
     if (isEnclosed) chownSync(dir, identity.uid, identity.gid);
     const port = portOf(this.addr);
+    const marker = randomUUID();
     // Should we be killed before we know its pid, it is found by this note and its folder.
-    this.#write({ server: null });
+    this.#write({ server: null, marker });
     const [file = "", ...words] = serverCommand(command.command, { host, port, dir: isEnclosed ? "." : dir });
     // The environment of `duck-agent run` is meant for its server. The agent's is not, and may hold a join token.
     const inherited = pooled === undefined ? process.env : inheritedEnvironment();
-    const child = spawn(file, words, {
-      env: {
-        ...withoutServiceManager(inherited),
-        PORT: String(port),
-        ...env,
-        [MARKER_VARIABLE]: this.#marker(),
-      },
-      // A session of its own: Ctrl-C in our terminal is not meant for it, and it outlives us.
-      detached: true,
-      stdio: ["ignore", output, output],
-      cwd: dir,
-      ...identity,
-    });
+    const files = openInheritedFiles(notes.dir, marker, output);
+    let child: ChildProcess;
+    try {
+      child = spawn(file, words, {
+        env: { ...withoutServiceManager(inherited), PORT: String(port), ...env, [MARKER_VARIABLE]: marker },
+        // A session of its own: Ctrl-C in our terminal is not meant for it, and it outlives us.
+        detached: true,
+        stdio: files.stdio,
+        cwd: dir,
+        ...identity,
+      });
+    } finally {
+      files.close();
+    }
     const { pid = -1 } = child;
     // The child may be a zombie already. Its start time is still needed to recognize a daemon that it forked.
     const server = identify(pid) ?? { pid, start: readProcess(pid)?.start ?? "", boot: "" };
@@ -217,11 +219,7 @@ export class KeptServer {
   }
 
   #track(main: ProcessId, listener: ProcessId | undefined): ServerProcesses {
-    return new ServerProcesses({ main, listener, port: portOf(this.addr), marker: this.#marker() });
-  }
-
-  #marker(): string {
-    return resolvePath(this.#options.notes.dir, this.#options.name);
+    return new ServerProcesses({ main, listener, port: portOf(this.addr), marker: this.#note.marker });
   }
 
   /** Registers the server when it accepts connections, and waits for it to exit. @returns The cause; null if `signal` aborted. */
@@ -244,7 +242,7 @@ export class KeptServer {
   /** @returns False if the server has exited meanwhile. */
   async #register(processes: ServerProcesses): Promise<boolean> {
     const { logger, name, onServing } = this.#options;
-    const listener = await processes.findListener();
+    const [listener] = await processes.portOwners();
     if (!processes.isRunning()) return false;
     processes.listener = listener && idOf(listener);
     if (listener !== undefined && this.#child === null) {
@@ -271,18 +269,10 @@ export class KeptServer {
 
   /** The process to supervise after the main process has exited, if the server went into the background. */
   async #findDaemon(processes: ServerProcesses, isReady: boolean): Promise<ProcessId | undefined> {
-    const { clock } = this.#options;
-    if (isReady) {
-      if (processes.listener !== undefined && isRunning(processes.listener)) return processes.listener;
-      // nginx opens its port before it forks. Without an exit code, these could be the workers of a crashed master.
-      return this.#child === null ? undefined : processes.findListener();
-    }
-    // A stop does not shorten this wait, because it must find the daemon too.
-    for (let waitedMs = 0; ; waitedMs += LOOK_EVERY_MS) {
-      const daemon = (await processes.findListener()) ?? processes.members()[0];
-      if (daemon !== undefined || waitedMs >= DAEMON_LISTENS_MS) return daemon;
-      await clock.sleep(LOOK_EVERY_MS);
-    }
+    if (!isReady) return (await processes.portOwners())[0] ?? processes.members()[0];
+    if (processes.listener !== undefined && isRunning(processes.listener)) return processes.listener;
+    // nginx opens its port before it forks. Without an exit code, these could be the workers of a crashed master.
+    return this.#child === null ? undefined : (await processes.portOwners())[0];
   }
 
   #follow(processes: ServerProcesses, daemon: ProcessId): void {
@@ -295,7 +285,7 @@ export class KeptServer {
   async #terminate(processes: ServerProcesses): Promise<StopResult> {
     const { clock, logger, name, abandon, timeouts } = this.#options;
     const { ms, setting } = timeouts().stop;
-    const killed = await processes.stop({
+    const killed = await stopServer(processes, {
       clock,
       deadlineMs: clock.monotonicMs() + ms,
       abandon,

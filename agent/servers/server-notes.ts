@@ -20,6 +20,8 @@ export type ServerNote = {
   readonly server: ProcessId | null;
   /** The process that owned the port when the server became ready. It differs from `server` behind a wrapper. */
   readonly listener?: ProcessId | undefined;
+  /** Inherited by all processes of the server. Random, because containers on this host can have the same paths and names. */
+  readonly marker?: string;
   /** The processes that got SIGTERM in a stop that has not finished. */
   readonly signalled?: readonly ProcessId[] | undefined;
   /** It is a node of its cluster while it serves, and while it restarts: it has exited, and not answered since. */

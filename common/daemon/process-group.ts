@@ -19,8 +19,9 @@ export type ExitWait = {
  * Waits for the whole group, because a wrapper script usually exits long before the program that it started.
  * @returns The processes that were still running at the deadline and got SIGKILL.
  */
-export async function stopGroups(groups: readonly number[], wait: ExitWait): Promise<readonly ProcessInfo[]> {
+export async function stopGroups(all: readonly number[], wait: ExitWait): Promise<readonly ProcessInfo[]> {
   const { clock, abandon } = wait;
+  let groups = all;
   signalGroups(groups, "SIGTERM");
   // A suspended process handles no signal until it continues.
   signalGroups(groups, "SIGCONT");
@@ -28,12 +29,14 @@ export async function stopGroups(groups: readonly number[], wait: ExitWait): Pro
   let members: readonly ProcessInfo[] = [];
   do {
     await clock.sleep(POLL_MS, abandon);
-    if (!signalGroups(groups, 0)) return [];
+    // The number of a group that has exited can be reused while we wait for the others.
+    groups = groups.filter((group) => signalGroups([group], 0));
+    if (groups.length === 0) return [];
     if (members.some(isRunning)) continue;
-    const all = listProcesses();
-    members = all.filter(({ group }) => groups.includes(group));
+    const table = listProcesses();
+    members = table.filter(({ group }) => groups.includes(group));
     // Only zombies are left. Without /proc the list is empty, and signal 0 is the only test.
-    if (members.length === 0 && all.length > 0) break;
+    if (members.length === 0 && table.length > 0) break;
   } while (isWaiting(wait));
   if (abandon?.aborted === true) return [];
   const killed = listProcesses().filter(({ group }) => groups.includes(group));

@@ -21,6 +21,7 @@ export type ProcessInfo = ProcessId & {
   readonly session: number;
   readonly isZombie: boolean;
   readonly ignoresTerm: boolean;
+  readonly catchesTerm: boolean;
 };
 
 /** SIGTERM is signal 15. */
@@ -54,6 +55,7 @@ export function readProcess(pid: number): ProcessInfo | null {
     session: Number(session),
     isZombie: state === "Z" || state === "X",
     ignoresTerm: (Number(fields[30]) & SIGTERM_BIT) !== 0,
+    catchesTerm: (Number(fields[31]) & SIGTERM_BIT) !== 0,
   };
 }
 
@@ -80,8 +82,9 @@ export function programOf(pid: number): string {
   return basename(readLink(`/proc/${pid}/exe`));
 }
 
-export function cgroupOf(pid: number): string {
-  return readText(`/proc/${pid}/cgroup`);
+/** The path of an open file. Empty if the descriptor is closed, or we may not read it. */
+export function fileOf(pid: number, fd: number): string {
+  return readLink(`/proc/${pid}/fd/${fd}`);
 }
 
 /** Orphans become children of PID 1, and Node.js can only reap the children that it started. */

@@ -1,6 +1,6 @@
 /** Supervised servers behind wrapper scripts and npm, and servers that daemonize: real npm, Redis and nginx. */
 import assert from "node:assert/strict";
-import { spawn, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -9,7 +9,8 @@ import { KeptServer } from "../../agent/servers/kept-server.js";
 import { canConnect } from "../../agent/servers/server-connections.js";
 import { ServerNotes } from "../../agent/servers/server-notes.js";
 import { systemClock } from "../../common/clock.js";
-import { identify, listProcesses } from "../../common/daemon/processes.js";
+import { signalProcesses } from "../../common/daemon/process-group.js";
+import { identify, isRunning, listProcesses } from "../../common/daemon/processes.js";
 import { silentLogger } from "../../common/logger.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePort } from "../support/free-port.js";
@@ -19,6 +20,7 @@ import { until } from "../support/until.js";
 
 const LINUX = { skip: process.platform !== "linux" && "it needs /proc" };
 const SERVER = `${process.execPath} server.cjs`;
+const REDIS_DAEMON = "redis-server --bind 127.0.0.1 --port $PORT --daemonize yes --pidfile pid";
 const SAVED = "SIGTERM\nsaved\n";
 
 const WRAPPERS = [
@@ -27,6 +29,31 @@ const WRAPPERS = [
     "a script that forwards SIGTERM",
     `trap 'kill $!; wait; echo trap >> log; exit' TERM; ${SERVER} & wait`,
     `${SAVED}trap\n`,
+  ],
+  [
+    "a script that prepares the stop",
+    `trap 'sleep 0.1 && echo prepared >> log; kill $!; wait; exit' TERM; ${SERVER} & wait`,
+    `prepared\n${SAVED}`,
+  ],
+  [
+    "a script whose trap waits for a foreground command",
+    `trap 'echo trap >> log; kill $!; wait' TERM; ${SERVER} & sleep 600; true`,
+    `trap\n${SAVED}`,
+  ],
+  [
+    "a script whose trap waits for the server",
+    `exec bash -c "trap 'sleep 0.1 && echo trap >> log' TERM; ${SERVER}; true"`,
+    `${SAVED}trap\n`,
+  ],
+  [
+    "a script whose trap only exits",
+    `trap 'echo trap >> log; exit' TERM; ${SERVER} & wait`,
+    `trap\n${SAVED}`,
+  ],
+  [
+    "a Perl script that prepares the stop",
+    `exec perl -e '$pid = fork or exec "${SERVER}"; $SIG{TERM} = sub { system "echo prepared >> log"; kill TERM => $pid }; wait'`,
+    `prepared\n${SAVED}`,
   ],
   ["a restart loop", `while :; do ${SERVER}; done`, SAVED],
   ["a pipe to a log program", `${SERVER} | cat`, SAVED],
@@ -54,6 +81,48 @@ for (const [title, script, expected] of WRAPPERS) {
   });
 }
 
+for (const shell of ["sh", "bash"]) {
+  test(`a ${shell} script can translate SIGTERM into another signal`, LINUX, async (t) => {
+    const script = `trap "kill -QUIT \\$!; wait" TERM; STOP_SIGNAL=SIGQUIT ${SERVER} & wait`;
+    const { folder, serving, stop } = await supervise(t, `exec ${shell} -c '${script}'`);
+    await serving();
+
+    assert.equal(await stop(), "stopped");
+
+    assert.equal(logOf(folder), "SIGQUIT\nsaved\n");
+  });
+}
+
+test("a script can stop its daemon with redis-cli", LINUX, async (t) => {
+  const { folder, serving, stop } = await supervise(
+    t,
+    `trap 'redis-cli -p $PORT shutdown save' TERM; ${REDIS_DAEMON} --save ''; sleep 600 & wait`,
+  );
+  await serving();
+
+  assert.equal(await stop(), "stopped");
+
+  assert.ok(existsSync(join(folder, "dump.rdb")));
+});
+
+test("a server gets SIGTERM in time if its script neither stops it nor exits", LINUX, async (t) => {
+  const { folder, serving, stop } = await supervise(t, `trap : TERM; ${SERVER} & wait; wait`, 6_000);
+  await serving();
+
+  assert.equal(await stop(), "stopped");
+
+  assert.equal(logOf(folder), SAVED);
+});
+
+test("a daemon that has overwritten its environment is supervised before it listens", LINUX, async (t) => {
+  const { folder, note, stop } = await supervise(t, `touch wait; setsid -f env -i PORT=$PORT ${SERVER}`);
+  await until(() => note()?.server?.pid === pidIn(folder), "the daemon is followed");
+
+  assert.equal(await stop(), "stopped");
+
+  assert.equal(logOf(folder), SAVED);
+});
+
 test("a daemon that has not opened its port yet is supervised and stopped", LINUX, async (t) => {
   const { folder, note, stop } = await supervise(t, `touch wait; setsid ${SERVER} &`);
   await until(() => note()?.server?.pid === pidIn(folder), "the daemon is followed");
@@ -64,9 +133,7 @@ test("a daemon that has not opened its port yet is supervised and stopped", LINU
 });
 
 test("Redis with --daemonize yes is supervised, and saves when it is stopped", LINUX, async (t) => {
-  const redis =
-    "exec redis-server --bind 127.0.0.1 --port $PORT --daemonize yes --pidfile pid --save '3600 1'";
-  const { folder, note, serving, stop } = await supervise(t, redis);
+  const { folder, note, serving, stop } = await supervise(t, `exec ${REDIS_DAEMON} --save '3600 1'`);
   await serving();
   const pid = await until(() => pidIn(folder) || null, "Redis has written its pid file");
   assert.equal(note()?.server?.pid, pid);
@@ -111,23 +178,37 @@ test("a server whose wrapper is killed can save before it is restarted", LINUX, 
   assert.equal(logOf(folder), SAVED);
 });
 
-test("another program that has taken the port is not signalled", LINUX, async (t) => {
-  const { folder, port, serving, stop } = await supervise(t, "exec sleep 600");
-  const env = { PORT: String(port) };
-  const other = spawn(process.execPath, ["server.cjs"], {
-    cwd: folder,
-    env,
-    detached: true,
-    stdio: "ignore",
-  });
-  atEnd(t, () => other.kill("SIGKILL"));
+test("another daemon that has taken the port is not signalled", LINUX, async (t) => {
+  const { folder, port, note, serving, stop } = await supervise(t, "exec sleep 600");
+  await until(() => note()?.server != null, "the command is running");
+  const env = { ...process.env, PORT: String(port) };
+  spawnSync("setsid", ["-f", process.execPath, "server.cjs"], { cwd: folder, env, stdio: "ignore" });
+  const pid = await until(() => pidIn(folder) || null, "the other daemon is running");
+  const other = identify(pid) ?? assert.fail("the other daemon has exited");
+  atEnd(t, () => signalProcesses([other], "SIGKILL"));
   await serving();
 
   await stop();
 
   assert.equal(logOf(folder), "");
-  assert.notEqual(identify(other.pid ?? 0), null);
+  assert.ok(isRunning(other));
 });
+
+test(
+  "a server with the same name and state directory, as in a container, is not signalled",
+  LINUX,
+  async (t) => {
+    const first = await supervise(t, `exec ${SERVER}`);
+    await first.serving();
+    rmSync(join(first.folder, "servers"), { recursive: true });
+    const second = await supervise(t, `exec ${SERVER}`, undefined, first.folder);
+    await second.serving();
+
+    await second.stop();
+
+    assert.deepEqual([logOf(first.folder), logOf(second.folder)], ["", SAVED]);
+  },
+);
 
 test("duck-agent run reports a server that it had to kill, and names the flag", LINUX, async (t) => {
   const folder = await serverFolder(t);
@@ -193,9 +274,9 @@ function pidIn(folder: string): number {
   }
 }
 
-async function supervise(t: TestContext, script: string) {
+async function supervise(t: TestContext, script: string, stopMs = 60_000, stateDir?: string) {
   const [folder, port] = [await serverFolder(t), await freePort()];
-  const notes = new ServerNotes(folder);
+  const notes = new ServerNotes(stateDir ?? folder);
   notes.makeFolder();
   const server = await KeptServer.open({
     name: "web",
@@ -208,7 +289,7 @@ async function supervise(t: TestContext, script: string) {
       user: null,
     },
     ports: { first: port, last: port },
-    timeouts: () => ({ drain: { ms: 0, setting: "drain" }, stop: { ms: 60_000, setting: "stop_timeout" } }),
+    timeouts: () => ({ drain: { ms: 0, setting: "drain" }, stop: { ms: stopMs, setting: "stop_timeout" } }),
     notes,
     output: "ignore",
     isRegistered: async () => false,

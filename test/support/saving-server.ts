@@ -3,7 +3,8 @@ import { join } from "node:path";
 
 /**
  * Source of a server that listens on $PORT and records every SIGTERM in the file `log`. After SIGTERM it saves for 300 ms, or
- * until the file `finish` exists, whichever is later. While the file `wait` exists, it does not listen.
+ * until the file `finish` exists, whichever is later. While the file `wait` exists, it does not listen. $STOP_SIGNAL
+ * replaces SIGTERM.
  */
 export const SAVING_SERVER = `
 const { appendFileSync, existsSync, writeFileSync } = require("node:fs");
@@ -14,8 +15,8 @@ const save = () => {
     process.exit();
   });
 };
-process.on("SIGTERM", () => {
-  appendFileSync("log", "SIGTERM\\n");
+process.on(process.env.STOP_SIGNAL ?? "SIGTERM", (signal) => {
+  appendFileSync("log", signal + "\\n");
   setTimeout(when, 300, () => existsSync("finish"), save);
 });
 writeFileSync("pid", String(process.pid));

@@ -1,0 +1,57 @@
+/** Two open files that a server's command inherits. They show later, through /proc, how a process was started. */
+import { closeSync, constants, lstatSync, openSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { fileOf } from "../../common/daemon/processes.js";
+
+/** Shell scripts and Node.js reuse or close the low numbers. */
+const MARKER_FD = 41;
+
+export type InheritedFiles = {
+  /** For `spawn`. */
+  readonly stdio: ("ignore" | "inherit" | number)[];
+  readonly close: () => void;
+};
+
+export function openInheritedFiles(
+  dir: string,
+  marker: string,
+  output: "inherit" | "ignore",
+): InheritedFiles {
+  const input = openSync("/dev/null", "r+");
+  const marked = openMarker(join(dir, marker));
+  return {
+    stdio: [input, output, output, ...Array.from({ length: MARKER_FD - 3 }, () => "ignore" as const), marked],
+    close: () => {
+      closeSync(input);
+      if (marked !== "ignore") closeSync(marked);
+    },
+  };
+}
+
+/** Redis and nginx overwrite their environment when they daemonize, but keep their open files. */
+export function holdsMarker(pid: number, marker: string): boolean {
+  return fileOf(pid, MARKER_FD).includes(marker);
+}
+
+/**
+ * Whether a shell's child is its foreground command. That one inherits our writable /dev/null as its standard input,
+ * whereas a shell opens /dev/null read-only for `command &`. The mode of the link in /proc shows the difference.
+ */
+export function isInForeground(pid: number): boolean {
+  try {
+    return (lstatSync(`/proc/${pid}/fd/0`).mode & constants.S_IWUSR) !== 0;
+  } catch {
+    return false;
+  }
+}
+
+function openMarker(path: string): number | "ignore" {
+  try {
+    const fd = openSync(path, constants.O_RDONLY | constants.O_CREAT);
+    rmSync(path);
+    return fd;
+  } catch {
+    // A full disk must not keep the server from starting.
+    return "ignore";
+  }
+}
