@@ -15,6 +15,7 @@ import { isHeaderLine } from "../file/marker-block.js";
 import { reloadByProcess } from "../file/reload.js";
 import { withServerLines } from "../file/servers-only.js";
 import { checkAlone, checkInPlace } from "./check.js";
+import { HalfClose } from "./half-close.js";
 import { hostLines } from "./host-lines.js";
 import { unknownNamesIn, waitingIn, withNames, withoutNames } from "./host-names.js";
 import { askAlive, createProcessLink } from "./process-link.js";
@@ -43,14 +44,20 @@ export function createNginxApplier(options: ApplierOptions): Applier {
 function driverOf(options: ApplierOptions, unknown: () => ReadonlySet<string>): ProxyDriver {
   const { target } = options;
   const lines = hostLines(target);
+  const halfClose = new HalfClose();
   return {
     kind: "nginx",
     link: createProcessLink(options),
     read: readConfiguration,
-    forHost: (text) => lines.forHost(withoutNames(text, unknown())),
-    asRendered: (text) => lines.asRendered(withNames(text)),
+    forHost: (text) => lines.forHost(halfClose.forHost(withoutNames(text, unknown()))),
+    asRendered: (text) => lines.asRendered(halfClose.asRendered(withNames(text))),
+    mayGoFurther: () => halfClose.needsRetry,
     withServers: (good, wanted) => withServerLines(good, wanted, UPSTREAM),
-    validate: (temporaryPath, signal) => checkAlone(target, temporaryPath, signal),
+    validate: async (temporaryPath, signal) => {
+      const validation = await checkAlone(target, temporaryPath, signal);
+      halfClose.learnFrom(validation);
+      return validation;
+    },
     endpoints: endpointsOf,
     // It counts connections where somebody has told it to, and errors nowhere.
     traffic: () => askAlive(target),
