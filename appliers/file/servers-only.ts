@@ -20,7 +20,9 @@ export async function changeProxyOrServers(tools: ChangeTools, change: Change): 
 
   const [memory, onDisk] = await Promise.all([store.load(), files.read(change.memory.files)]);
   const isLoaded = onDisk !== null && memory.loaded?.checksum === checksumOf(onDisk);
-  const good = isLoaded ? onDisk : await store.loadLastGood();
+  // A proxy that started after we wrote its first file has no recorded reload, but that file passed validation.
+  const firstFile = memory.validated === "" ? null : onDisk;
+  const good = isLoaded ? onDisk : ((await store.loadLastGood()) ?? firstFile);
   if (good === null) return result;
   const unmarked = withServers(good, change.desired.text);
   const generation = generationOf(proxy.asRendered(unmarked));

@@ -134,6 +134,48 @@ test("a file that nginx refuses keeps no server in service that is out", async (
   assert.doesNotMatch(await readFile(path, "utf8"), /nonsense/);
 });
 
+test("servers are updated in the first file too, which nginx read at its start and never reloaded", async (t) => {
+  const { make, port, webs, start, answering } = await places(t);
+  const nodes = (out: number) =>
+    webs.map((web, at) => nodeSlice(web.addr, { place: at === out ? "out" : "in" }));
+  await make().apply(bundleOf(configOn(port), nodes(1)), signal);
+  await start();
+
+  const invalid = configOn(port, { backendOptions: ["nonsense word;"] });
+  const refused = await make().apply(bundleOf(invalid, nodes(0)), signal);
+
+  assert.match(refused.error, /only its servers are updated/);
+  assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
+});
+
+test("an nginx without proxy_half_close gets its TCP frontends without that directive", async (t) => {
+  const { make, path, port, webs, start, answering } = await places(t);
+  // Rejects the directive as nginx 1.21.3 does.
+  const program = `${path}.old`;
+  const script = `#!/bin/sh
+for file; do :; done
+grep -qs '^ *proxy_half_close' -- "$file" || exec nginx "$@"
+echo "nginx: [emerg] unknown directive \\"proxy_half_close\\" in $file:1" >&2; exit 1
+`;
+  await writeFile(program, script, { mode: 0o755 });
+  const nodes = webs.map((web) => nodeSlice(web.addr));
+  const bundle = bundleOf(configOn(port, { protocol: "tcp" }), nodes);
+
+  const first = await make({ program }).apply(bundle, signal);
+  assert.equal(first.appliedGeneration, bundle.generation, first.error);
+  await start();
+  const applier = make({ program });
+  const afterRestart = await applier.apply(bundle, signal);
+
+  assert.deepEqual([afterRestart.error, afterRestart.observedGeneration], ["", bundle.generation]);
+  assert.equal((await applier.observe()).observedGeneration, bundle.generation);
+  assert.equal((await answering()).size, 2);
+
+  const upgraded = await make().apply(bundle, signal);
+  assert.deepEqual([upgraded.error, upgraded.method], ["", "reload"]);
+  assert.match(await readFile(path, "utf8"), /^ *proxy_half_close on;$/m);
+});
+
 test("a validation that takes longer than validate_timeout is rejected, and the error names the key", async (t) => {
   const { apply, make, path } = await serving(t);
   const program = `${path}.slow`;
