@@ -71,6 +71,18 @@ for (const [title, changes, attributes, check, expected] of HAPROXY_CASES) {
   });
 }
 
+test("`ssl: yes` keeps the verification that HAProxy inherits from the user's lines", () => {
+  const nodes = [nodeRecord("web", "10.0.0.1:443", { attributes: { ssl: "yes" } })];
+  const lineOf = (changes: Partial<BalancerConfig>): string =>
+    /^ *server .*/m.exec(render(haproxyConfig(changes), nodes, {}).text)?.[0] ?? "no server";
+
+  assert.match(lineOf({}), / ssl verify required ca-file @system-ca$/);
+  assert.match(lineOf({ defaultsOptions: ["default-server verify none"] }), / ssl$/);
+  assert.match(lineOf({ backendOptions: ["default-server ca-file /ca.pem"] }), / ssl$/);
+  assert.match(lineOf({ globalOptions: ["ssl-server-verify none"] }), / ssl$/);
+  assert.match(lineOf({ mode: "marker" }), / ssl$/);
+});
+
 test("Envoy and nginx use the node's name when sni is an HAProxy expression", () => {
   const nodes = [nodeWith({ sni: "req.hdr(host)" })];
 

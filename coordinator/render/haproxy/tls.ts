@@ -4,6 +4,7 @@ import type { Address } from "../../../common/model/address.js";
 import { booleanOf } from "../attribute-values.js";
 import { nodeTlsOf } from "../node-tls.js";
 import type { CheckedTls, NodeTls } from "../node-tls.js";
+import { userLinesOf } from "../user-lines.js";
 
 type TlsContext = {
   readonly balancer: BalancerConfig;
@@ -26,7 +27,8 @@ export function addTlsParameters(
   const isUnset = (...names: readonly string[]): boolean =>
     names.every((name) => !values.has(name) && !inherited.includes(name));
 
-  values.set("ssl", true);
+  // Only the boolean gets our default verification. With `ssl: yes`, that must not override the user's own lines.
+  if (!maySetVerification(context.balancer)) values.set("ssl", true);
   if (context.protocol === "grpc" && isUnset("alpn", "proto")) values.set("alpn", "h2");
   if (booleanOf(values.get("sni") ?? true) === false) values.set("sni", false);
 
@@ -37,6 +39,10 @@ export function addTlsParameters(
   // HAProxy's own check ignores `sni`. With `port` or `addr` it connects to another listener.
   const isChecked = booleanOf(values.get("check") ?? false) === true;
   if (isChecked && isUnset("check-sni", "port", "addr")) values.set("check-sni", name);
+}
+
+function maySetVerification(balancer: BalancerConfig): boolean {
+  return balancer.mode !== "file" || userLinesOf(balancer).some((line) => /\b(verify|ca-file)\s/.test(line));
 }
 
 /** HAProxy verifies the certificate against the SNI, and accepts any name without one. Sending it must not break a node. */
