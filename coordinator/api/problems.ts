@@ -145,7 +145,7 @@ function placeProblems({ replica, fleet }: ControlContext): Problem[] {
 }
 
 /** What a host's file says is not what runs there, and nobody is told by the host itself. */
-function fileProblems({ fileTroubles, fleet, clock }: ControlContext): Problem[] {
+function fileProblems({ fileTroubles, fleet, clock, replica }: ControlContext): Problem[] {
   const ofAgents = fleet
     .sessions()
     .map(({ id, fileTrouble }) => [`agent ${id}`, fileTrouble ?? null] as const);
@@ -154,7 +154,10 @@ function fileProblems({ fileTroubles, fleet, clock }: ControlContext): Problem[]
     if (trouble === null) return [];
     const { message, hint, sinceMs } = trouble;
     const since = sinceOf(clock.wallMs() - (clock.monotonicMs() - sinceMs));
-    const consequence = "The previous configuration stays in effect";
+    const consequence =
+      replica.state.config.revision === 0
+        ? "No clusters or load balancers are configured until the file is fixed and reloaded"
+        : "The previous configuration stays in effect";
     return [
       {
         severity: "error",

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { refuseConflicts } from "../../common/config/balancer-conflicts.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import type { Clock } from "../../common/clock.js";
 import { messageOf } from "../../common/errors.js";
@@ -84,6 +85,8 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
   });
   closers.add(() => configKeeper.close());
   if (membership === null) {
+    // Without a stored configuration to fall back on, the coordinator would start and serve nothing.
+    if (replica.state.config.revision === 0) refuseConflicts(file.config.replicated);
     await ensureInitialised(replica);
     await raiseFeatureLevel(replica, VERSION, logger);
     await configKeeper.begin(file);

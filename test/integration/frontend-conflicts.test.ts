@@ -13,9 +13,17 @@ balancers:
 `;
 const REFUSAL = /load balancer "edge": frontend "shop" and frontend "blog" both listen on :8080/;
 
-test("a first file, `config validate` and `config apply` refuse two frontends on one address", async (t) => {
-  const tier = await startTestTier({ yaml: sites(8080) });
+test("a coordinator without a stored configuration does not start with two frontends on one address", async (t) => {
+  const starting = startTestTier({ yaml: sites(8080) });
+  atEnd(t, async () => (await starting.catch(() => null))?.stop());
+
+  await assert.rejects(starting, { code: "CONFIG_INVALID", message: REFUSAL });
+});
+
+test("an edited file, `config validate` and `config apply` refuse two frontends on one address", async (t) => {
+  const tier = await startTestTier({ yaml: "clusters: {}" });
   atEnd(t, () => tier.stop());
+  await tier.restart(sites(8080));
   const [bad, good] = [join(tier.folder, "bad.yaml"), join(tier.folder, "good.yaml")];
   await writeFile(bad, sites(8080));
   await writeFile(good, sites(8081));

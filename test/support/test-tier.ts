@@ -40,7 +40,10 @@ type TierOptions = {
 
 export async function startTestTier(options: TierOptions): Promise<TestTier> {
   const folder = mkdtempSync(join(DATA_PARENT, "clusterduck-tier-"));
-  let coordinator = await start(options, folder, options.yaml, "127.0.0.1:0");
+  let coordinator = await start(options, folder, options.yaml, "127.0.0.1:0").catch((thrown: unknown) => {
+    rmSync(folder, { recursive: true, force: true, maxRetries: 20 });
+    throw thrown;
+  });
   const duckctl = (...args: readonly string[]): Promise<CliResult> =>
     runDuckctl(args, { env: { DUCK_SERVER: coordinator.grpcAddress } });
   return {
