@@ -108,5 +108,7 @@ function withHelp(message: string): string {
     return `${message}; install the nginx stream module (Debian: libnginx-mod-stream)`;
   if (message.includes("(13: Permission denied)"))
     return `${message}; clusterduck's user lacks permission to validate this configuration, so set "program" to a script that runs nginx with sudo`;
+  if (message.startsWith("SSL_CTX_load_verify_locations("))
+    return `${message}; for nodes with "ssl", set "ca_file" to a CA file on nginx's host`;
   return message;
 }
