@@ -18,6 +18,11 @@ test("a recursor is an IP address with an optional port", () => {
     assert.throws(() => agentOf(`recursors: ['${bad}']`), /is not a valid DNS server/, bad);
 });
 
+test("recursors are a list of at most four", () => {
+  assert.throws(() => agentOf(`recursors: [${"10.0.0.2, ".repeat(5)}]`), /at most 4 DNS servers/);
+  assert.throws(() => agentOf("recursors: 10.0.0.2"), /1 problem\b.*expected a list/s);
+});
+
 test("the agent cannot be its own recursor", () => {
   for (const keys of ["recursors: ['127.0.0.1:8600']", "dns: '0.0.0.0:53', recursors: [127.0.0.53]"])
     assert.throws(() => agentOf(keys), /is the agent's own DNS address/, keys);

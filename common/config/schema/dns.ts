@@ -20,7 +20,12 @@ const recursor = z.string().transform((text, context): ListenConfig => {
   return z.NEVER;
 });
 
-export const recursors = z.array(recursor).max(RECURSORS_MAX);
+export const recursors = z
+  .array(recursor)
+  .refine(
+    (list) => list.length <= RECURSORS_MAX,
+    `has too many entries: list at most ${RECURSORS_MAX} DNS servers`,
+  );
 
 /** Produces CIDR notation. A single address is a network of one. */
 export const clientNetworks = z.array(
