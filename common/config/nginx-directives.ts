@@ -20,12 +20,19 @@ export function isCatchAll(options: readonly string[]): boolean {
 
 const TOKEN = /"[^"]*"|'[^']*'|#.*|[;{}]|[^\s;{}]+/g;
 
-/** Splits lines of nginx configuration into the words of each directive, without quotes, comments or nesting. */
-export function directivesOf(lines: readonly string[]): readonly (readonly string[])[] {
+/**
+ * Splits lines of nginx configuration into the words of each directive, without quotes, comments or nesting.
+ * @param depthMax Leaves out the directives in more deeply nested blocks.
+ */
+export function directivesOf(lines: readonly string[], depthMax = Infinity): readonly (readonly string[])[] {
   const directives: string[][] = [[]];
+  let depth = 0;
   for (const token of lines.flatMap((line) => line.match(TOKEN) ?? [])) {
+    if (token === "{") depth++;
+    if (token === "}") depth--;
     if (/^[;{}]$/.test(token)) directives.push([]);
-    else if (!token.startsWith("#")) directives.at(-1)?.push(token.replace(/^(["'])(.*)\1$/, "$2"));
+    else if (depth <= depthMax && !token.startsWith("#"))
+      directives.at(-1)?.push(token.replace(/^(["'])(.*)\1$/, "$2"));
   }
   return directives;
 }

@@ -90,6 +90,18 @@ test("Envoy and nginx use the node's name when sni is an HAProxy expression", ()
   assert.match(render(nginxConfig({ frontends }), nodes, {}).text, /proxy_ssl_name a\.example;/);
 });
 
+test("TLS directives in the user's own nginx blocks do not replace ours", () => {
+  const own = ["proxy_ssl_verify off;", "proxy_ssl_trusted_certificate /other.pem;"];
+  const textWith = (defaultsOptions: readonly string[]): string =>
+    render(nginxConfig({ frontends, defaultsOptions }), [nodeWith({})], {}).text;
+
+  for (const nested of [["server {", ...own, "}"], [`server { listen 82; ${own.join(" ")} }`]]) {
+    assert.match(textWith(nested), /proxy_ssl_verify on;/);
+    assert.match(textWith(nested), /proxy_ssl_trusted_certificate \/ca\.pem;/);
+  }
+  assert.doesNotMatch(textWith(["server {", "}", ...own]), /proxy_ssl_verify on|\/ca\.pem/);
+});
+
 test("nginx warns about the TLS attributes that it cannot apply", () => {
   const warningsOf = (changes: Partial<BalancerConfig>, ...nodes: readonly NodeRecord[]): string =>
     render(nginxConfig({ frontends, ...changes }), nodes, {}).warnings.join("\n");

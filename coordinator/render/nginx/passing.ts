@@ -1,4 +1,5 @@
 /** The directives of a `server` block that pass its traffic to the upstream. */
+import { directivesOf } from "../../../common/config/nginx-directives.js";
 import { ONCE_COMMENT, TUNNEL_COMMENT } from "./comments.js";
 import { beside, isHeader, mayContain } from "./lines.js";
 import type { UpstreamTls } from "./tls.js";
@@ -48,8 +49,9 @@ export function passing(frontend: Passing, defaults: readonly string[]): readonl
     ...(hasLegacySettings ? [] : TUNING[protocol]).flatMap(({ lines, unless }) =>
       mayContain(userLines, unless) ? [] : lines,
     ),
+    // A TLS directive inside the user's own `server` or `location` does not apply to our locations.
     ...beside(
-      userLines.flatMap((line) => line.split(";")),
+      directivesOf(userLines, 0).map((words) => words.join(" ")),
       tls?.directives ?? [],
     ),
   ];
