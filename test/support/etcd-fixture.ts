@@ -35,8 +35,8 @@ export async function startEtcd(t: TestContext, options: EtcdOptions = {}) {
     const body = await response.text();
     if (!response.ok) throw new Error(`etcd refused ${path}: ${body}`);
   };
-  const grant = () =>
-    admin("auth/role/grant", { name: "duck", perm: { permType: "READWRITE", ...PREFIX_RANGE } });
+  const grant = (permType = "READWRITE") =>
+    admin("auth/role/grant", { name: "duck", perm: { permType, ...PREFIX_RANGE } });
   return {
     etcd,
     config,

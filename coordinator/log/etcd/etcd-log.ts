@@ -30,6 +30,8 @@ import { isAbsent, isThere, isUnchanged, put, remove, removeAll } from "./operat
 import { readParts, writeSnapshot } from "./parts.js";
 import { Session } from "./session.js";
 import type { Leader, TierRecord } from "./tier-record.js";
+import { WriteCheck } from "./write-check.js";
+import type { EtcdFailure } from "./write-check.js";
 
 export type EtcdLogParts = {
   readonly client: EtcdClient;
@@ -57,7 +59,6 @@ const RETRY_MS = 200;
 const FAREWELL_MS = 500;
 /** Silence of etcd that people are told of, milliseconds. */
 const TROUBLE_AFTER_MS = 3_000;
-const ACCESS_CHECK_MS = 5_000;
 
 /** The port over an etcd, which all coordinators of the tier share. `openEtcdLog` makes it. */
 export class LogInEtcd implements ReplicatedLog {
@@ -67,6 +68,7 @@ export class LogInEtcd implements ReplicatedLog {
   readonly #appender: Appender;
   readonly #session: Session;
   readonly #maintenance: Maintenance;
+  readonly #writeCheck: WriteCheck;
   readonly #listeners: LeadershipListeners;
   readonly #changed: ConditionVariable;
   readonly #stopping = new AbortController();
@@ -82,7 +84,7 @@ export class LogInEtcd implements ReplicatedLog {
   #announced = "";
   /** It stays when the leader's key has gone. */
   #announcedTerm = 0;
-  #trouble: { readonly error: unknown; readonly sinceMs: number } | null = null;
+  #trouble: EtcdFailure | null = null;
   #sessionFailure: unknown = null;
   #looking: Promise<void> = Promise.resolve();
   #nextLook: Promise<void> | null = null;
@@ -120,6 +122,12 @@ export class LogInEtcd implements ReplicatedLog {
       onBeat: (problem) => this.#onBeat(problem),
     });
     this.#maintenance = new Maintenance({ ...parts, isLeader: () => this.leadership().isLeader });
+    this.#writeCheck = new WriteCheck({
+      client,
+      key: keys.presence(memberId),
+      clock,
+      onRefused: (thrown) => this.#stepBackIfRefused(thrown),
+    });
   }
 
   /** Resolves when it knows what is committed. */
@@ -131,7 +139,7 @@ export class LogInEtcd implements ReplicatedLog {
       this.#appender.run(signal),
       this.#follow(signal),
       this.#followTier(signal),
-      this.#checkAccess(signal),
+      this.#writeCheck.run(signal),
       this.#maintenance.run(signal),
     ];
     await this.#changed.until(() => this.leadership().leaderId !== null, this.#parts.lifeMs);
@@ -435,24 +443,6 @@ export class LogInEtcd implements ReplicatedLog {
     });
   }
 
-  /**
-   * etcd checks permissions only when a watch starts, and older versions never check them for a lease keep-alive. Without
-   * this read, an idle coordinator would learn of a changed password or permission only when it has to commit.
-   */
-  async #checkAccess(signal: AbortSignal): Promise<void> {
-    const { client, keys, record, clock } = this.#parts;
-    for (;;) {
-      await clock.sleep(ACCESS_CHECK_MS, signal);
-      if (signal.aborted) return;
-      try {
-        record.reset(await client.range(keys.tier));
-        this.#onChange();
-      } catch (thrown) {
-        await this.#stepBackIfRefused(thrown);
-      }
-    }
-  }
-
   async #keepOn(signal: AbortSignal, watch: () => Promise<void>): Promise<void> {
     const { clock, logger } = this.#parts;
     while (!signal.aborted) {
@@ -480,6 +470,8 @@ export class LogInEtcd implements ReplicatedLog {
   #onBeat(problem: unknown): void {
     const { clock, logger } = this.#parts;
     this.#sessionFailure = problem;
+    // The session reports this outage, and its end.
+    if (problem !== null) this.#writeCheck.reset();
     if (problem === null) {
       if (this.#trouble !== null) logger.info("etcd.answers");
       this.#trouble = null;
@@ -573,8 +565,9 @@ export class LogInEtcd implements ReplicatedLog {
   }
 
   #troubleNow(): MemberTrouble | null {
-    if (this.#trouble === null) return null;
-    const { error, sinceMs } = this.#trouble;
+    const failure = this.#trouble ?? this.#writeCheck.failure;
+    if (failure === null) return null;
+    const { error, sinceMs } = failure;
     const { message, hint } = describeFailure(error);
     return {
       kind: "etcd-away",

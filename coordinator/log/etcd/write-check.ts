@@ -1,0 +1,73 @@
+/**
+ * Tests whether etcd would accept a change. etcd keeps leases and watches alive while it is full, while its disk is
+ * stalled, and after it has revoked the write permission. Without this check, an idle coordinator would look healthy
+ * until it has to commit.
+ */
+import type { Clock } from "../../../common/clock.js";
+import type { EtcdClient } from "./client.js";
+import { isRefusal } from "./errors.js";
+import { isAbsent, isThere, put } from "./operations.js";
+
+type WriteCheckOptions = {
+  readonly client: EtcdClient;
+  /** Any key that the coordinator may write. It is never changed. */
+  readonly key: Uint8Array;
+  readonly clock: Clock;
+  /** Called when etcd rejects all changes until an operator acts. */
+  readonly onRefused: (thrown: unknown) => Promise<void>;
+};
+
+/** `sinceMs`: Unix milliseconds. */
+export type EtcdFailure = { readonly error: unknown; readonly sinceMs: number };
+
+const CHECK_INTERVAL_MS = 3_000;
+const RETRY_MS = 500;
+/** After one failure the client moves to the next member, which may be healthy. */
+const REPORTED_FAILURES = 2;
+
+export class WriteCheck {
+  readonly #options: WriteCheckOptions;
+  #failed: (EtcdFailure & { readonly count: number }) | null = null;
+
+  constructor(options: WriteCheckOptions) {
+    this.#options = options;
+  }
+
+  /** A lasting failure other than a refusal, such as a timeout. */
+  get failure(): EtcdFailure | null {
+    return this.#failed !== null && this.#failed.count >= REPORTED_FAILURES ? this.#failed : null;
+  }
+
+  /** Forgets the failures so far. */
+  reset(): void {
+    this.#failed = null;
+  }
+
+  /** Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    for (;;) {
+      await clock.sleep(this.#failed === null ? CHECK_INTERVAL_MS : RETRY_MS, signal);
+      if (signal.aborted) return;
+      await this.#check();
+    }
+  }
+
+  async #check(): Promise<void> {
+    const { client, key, clock, onRefused } = this.#options;
+    const startedAtMs = clock.wallMs();
+    try {
+      // The conditions contradict each other, so no key or revision changes. etcd still checks the permission and its
+      // alarms, and appends the request to its Raft log.
+      await client.transact({ compare: [isThere(key), isAbsent(key)], success: [put(key, "")] });
+      this.reset();
+    } catch (error) {
+      if (isRefusal(error)) {
+        this.reset();
+        return onRefused(error);
+      }
+      const { sinceMs = startedAtMs, count = 0 } = this.#failed ?? {};
+      this.#failed = { error, sinceMs, count: count + 1 };
+    }
+  }
+}
