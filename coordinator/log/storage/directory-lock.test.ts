@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -19,6 +19,16 @@ test("a held directory is refused, naming the pid, and free again after its rele
   await (await lockDirectory(directory)).release();
 
   assert.deepEqual(await readdir(directory), []);
+});
+
+test("a release on a failed disk does not throw", async (context) => {
+  const directory = await temporaryDirectory(context);
+  const lock = await lockDirectory(directory);
+  // A directory can be neither read nor unlinked, even by root.
+  await rm(join(directory, "LOCK"));
+  await mkdir(join(directory, "LOCK"));
+
+  await assert.doesNotReject(lock.release());
 });
 
 test("the lock of a process that was killed is taken over", async (context) => {

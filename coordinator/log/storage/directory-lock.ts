@@ -63,8 +63,12 @@ async function takeOver(directory: string, dead: Holder | "unreadable", text: st
 }
 
 async function release(path: string, self: Holder): Promise<void> {
-  const holder = await readHolder(path);
-  if (holder !== null && holder !== "unreadable" && holder.nonce === self.nonce) await removeIfThere(path);
+  try {
+    const holder = await readHolder(path);
+    if (holder !== null && holder !== "unreadable" && holder.nonce === self.nonce) await unlink(path);
+  } catch {
+    // The disk has failed or is read-only. The next process takes the lock over, and this error would hide the cause.
+  }
 }
 
 /** The file appears with all its content or not at all: half a lock would look like a dead holder's. */
