@@ -35,7 +35,7 @@ test("what somebody asks for is in the trail, done or refused, and survives a sn
   assert.match(trail[0]?.why ?? "", /web/);
 });
 
-test("the audit log records an acknowledgement from feature level 17, and tells a rollback from its undo", () => {
+test("from feature level 17, the audit log records an acknowledgement, and tells a rollback from its undo", () => {
   const recorded = (level: number) => {
     const { machine, apply } = tier(level);
     apply({ type: "acknowledgeIncident", id: "7", untilMs: 60_000 }, "api:anna");
@@ -47,7 +47,7 @@ test("the audit log records an acknowledgement from feature level 17, and tells 
     "acknowledge incident 7 until 1970-01-01T00:01:00.000Z",
     "undo the rollback of balancer edge",
   ]);
-  assert.deepEqual(recorded(16), ["undo the rollback of balancer edge"]);
+  assert.deepEqual(recorded(16), ["roll back balancer edge"]);
 });
 
 test("refusals push no change out of the trail", () => {

@@ -30,9 +30,10 @@ const COMMANDS = {
   removeAgent: ({ agentId }) => ({ what: `remove agent ${agentId}` }),
   drainAgent: ({ agentId, reason }) => ({ what: `drain the host of agent ${agentId}`, why: reason }),
   undrainAgent: ({ agentId }) => ({ what: `undrain the host of agent ${agentId}` }),
-  moveRollout: ({ balancer, step }) => ({
-    what: `${step.kind === "settled" ? "undo the rollback of" : "roll back"} balancer ${balancer}`,
-  }),
+  moveRollout: ({ balancer, step }, state) => {
+    const isUndo = step.kind === "settled" && allows(state, "auditedUndo");
+    return { what: `${isUndo ? "undo the rollback of" : "roll back"} balancer ${balancer}` };
+  },
   beginFailover: ({ cluster, to }) => ({ what: `promote node ${nodeKey({ cluster, addr: to })}` }),
   removeMember: ({ memberId }) => ({ what: `remove coordinator ${memberId}` }),
   addJoinToken: ({ token }) => ({

@@ -97,6 +97,8 @@ export const SINCE = {
   alignedProxies: 17,
   /** The audit log records who acknowledged an incident. */
   auditedAcknowledgements: 17,
+  /** The audit log distinguishes a rollback from its undo. */
+  auditedUndo: 17,
   /** Mail receivers have TLS and EHLO settings, and a run records which recipients need no retry. */
   mailRelays: 17,
   /** Pools and load balancers may set start, reload, validation and health timeouts, which older coordinators ignore. */
