@@ -27,8 +27,11 @@ export interface Operations {
     candidates: readonly Endpoint[],
     from: string,
   ): Promise<keyof typeof FAILOVER_REPLIES>;
-  /** Checks the nodes of these clusters immediately. */
-  lookAgain(clusters: readonly string[]): void;
+  /**
+   * Checks the nodes of these clusters immediately.
+   * @param from The client's address.
+   */
+  lookAgain(clusters: readonly string[], from: string): void;
 }
 
 export async function change(
@@ -38,7 +41,7 @@ export async function change(
 ): Promise<Answer> {
   if (name === "sentinel|reset") {
     const matching = view.clusters.all.flatMap((each) => (isMatch(target, each.name) ? [each.name] : []));
-    operations.lookAgain(matching);
+    operations.lookAgain(matching, from);
     return matching.length;
   }
   const cluster = view.clusters.all.find((each) => each.name === target);

@@ -168,7 +168,7 @@ export async function serve(parts: ServeParts, closers: Closers): Promise<Served
       agentAddress: identity.agentAddress,
     });
   }
-  identity.sentinelAddress = await answerSentinel(parts, guarded, closers);
+  identity.sentinelAddress = await answerSentinel(parts, { control: guarded, notes }, closers);
   return {
     grpcAddress: server.address,
     httpAddress: http?.address ?? null,
@@ -200,7 +200,7 @@ function headlines(context: ControlContext): Served["headline"] {
 /** Where it does; empty: nowhere. */
 async function answerSentinel(
   { options, opened, supervision, identity }: ServeParts,
-  control: BoundService,
+  { control, notes }: { readonly control: BoundService; readonly notes: AuditNotes },
   closers: Closers,
 ): Promise<string> {
   const { sentinel: config, advertise } = options.file.config.coordinator;
@@ -211,7 +211,9 @@ async function answerSentinel(
     ...{ config, clusters: supervision.redisClusters.known, clock: options.clock },
     tier: () => tierOf({ self: identity.self(), state: replica.state, log, watch }),
     operations: operationsOf({
-      ...{ state: replica.state, control },
+      state: replica.state,
+      control,
+      notes,
       look: (nodes) => supervision.decisions.look(nodes),
     }),
   });

@@ -7,32 +7,37 @@ import type { NodeRef } from "../../common/model/node.js";
 import { PromoteNodeRequestSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Operations } from "../../sentinel/changes.js";
+import type { AuditNotes } from "../api/access/audit-notes.js";
+import { byOf } from "../api/access/guard.js";
 import { failoverUnderWay } from "../state/failovers.js";
 import type { StateView } from "../state/model.js";
-import { clusterNodes, heldStateOf } from "../state/state.js";
+import { clusterNodes, heldStateOf, listed } from "../state/state.js";
 
 type Promote = Pick<ServiceHandlers<typeof ControlService>, "promoteNode">["promoteNode"];
+
+const CALLER = "client of Redis Sentinel";
 
 /** What Sentinel's operators ask for, done as `duckctl` has it done: by the leader, and noted in the audit trail. */
 export function operationsOf({
   state,
   control,
+  notes,
   look,
 }: {
   readonly state: StateView;
   /** As it is offered to callers. */
   readonly control: BoundService;
+  readonly notes: Pick<AuditNotes, "add">;
   readonly look: (nodes: readonly NodeRef[]) => void;
 }): Operations {
   const promote = control.handlers["promoteNode"] as Promote;
   return {
     failOver: async (cluster, candidates, from) => {
       if (failoverUnderWay(state, cluster) !== undefined) return "inProgress";
-      const name = "client of Redis Sentinel";
-      const who = { role: "operator", clusters: [cluster], name, from } as const;
+      const who = { role: "operator", clusters: [cluster], name: CALLER, from } as const;
       const call = {
         signal: new AbortController().signal,
-        caller: `${name} at ${from}`,
+        caller: `${CALLER} at ${from}`,
         identity: null,
         who,
       };
@@ -52,6 +57,11 @@ export function operationsOf({
       }
       return "noReplica";
     },
-    lookAgain: (clusters) => look(clusters.flatMap((cluster) => clusterNodes(state, cluster))),
+    lookAgain: (clusters, from) => {
+      if (clusters.length === 0) return;
+      const what = `check the nodes of ${listed(clusters)}`;
+      notes.add({ by: byOf({ name: CALLER, from }), what, why: "SENTINEL RESET", isRefused: false });
+      look(clusters.flatMap((cluster) => clusterNodes(state, cluster)));
+    },
   };
 }

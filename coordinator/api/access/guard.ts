@@ -96,12 +96,16 @@ export function byOf({ name, from }: Pick<Caller, "name" | "from">): string {
 
 /** What a request names, as short as the trail needs it. */
 export function subjectOf(request: Message): readonly string[] {
-  const { node, name, id, to } = request as {
+  const { node, cluster, trigger, name, id, to } = request as {
+    readonly cluster?: string;
+    readonly trigger?: string;
     readonly node?: { readonly cluster: string; readonly addr: string };
     readonly name?: string;
     readonly id?: string;
     readonly to?: string | bigint;
   };
-  const subject = node === undefined ? String(name ?? id ?? to ?? "") : `${node.cluster}/${node.addr}`;
+  const triggerKey = trigger ? `${cluster}/${trigger}` : undefined;
+  const subject =
+    node === undefined ? String(triggerKey ?? name ?? id ?? to ?? "") : `${node.cluster}/${node.addr}`;
   return subject === "" ? [] : [shortened(subject, SUBJECT_MAX)];
 }

@@ -66,3 +66,8 @@ test("a resync is recorded in the audit log, but its dry run is not", () => {
   assert.equal(isNoted("resyncNode", { isDryRun: false }), true);
   assert.equal(isNoted("resyncNode", { isDryRun: true }), false);
 });
+
+test("the guard records the test of a trigger, and leaves a real run to the state machine", () => {
+  assert.equal(isNoted("runTrigger", { isTest: true }), true);
+  assert.equal(isNoted("runTrigger", { isTest: false }), false);
+});

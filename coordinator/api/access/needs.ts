@@ -17,12 +17,14 @@ type Need<Request> = {
    * answer tells of nothing else.
    */
   readonly about: "tier" | "visible" | ((request: Request) => string);
-  /**
-   * How a call reaches the audit log. A command's name: the state machine records that command. `call`: the call has an
-   * effect but no such command, so the guard records it. `none`: the call changes nothing.
-   */
-  readonly audit: AuditedCommand | "call" | "none";
+  readonly audit: Audit | ((request: Request) => Audit);
 };
+
+/**
+ * How a call reaches the audit log. A command's name: the state machine records that command. `call`: the call has an
+ * effect but no such command, so the guard records it. `none`: the call changes nothing.
+ */
+type Audit = AuditedCommand | "call" | "none";
 
 const ofNode = ({ node }: { readonly node?: { readonly cluster: string } | undefined }): string =>
   node?.cluster ?? "";
@@ -55,10 +57,11 @@ const NEEDS: { readonly [Name in keyof Methods]: Need<MessageShape<Methods[Name]
   removeNode: { role: "operator", about: ofNode, audit: "removeNode" },
   setNodeIntent: { role: "operator", about: ofNode, audit: "setOverlay" },
   promoteNode: { role: "operator", about: ofNode, audit: "beginFailover" },
-  resyncNode: { role: "operator", about: ofNode, audit: "call" },
+  resyncNode: { role: "operator", about: ofNode, audit: ({ isDryRun }) => (isDryRun ? "none" : "call") },
   acknowledgeIncident: { role: "operator", about: "tier", audit: "acknowledgeIncident" },
   runCheck: { role: "operator", about: ofNode, audit: "call" },
-  runTrigger: { role: "operator", about: ofCluster, audit: "runTrigger" },
+  // A test sends real notifications, without a command in the log.
+  runTrigger: { role: "operator", about: ofCluster, audit: ({ isTest }) => (isTest ? "call" : "runTrigger") },
   removeAgent: { role: "operator", about: "tier", audit: "removeAgent" },
   drainAgent: { role: "operator", about: "tier", audit: "drainAgent" },
   undrainAgent: { role: "operator", about: "tier", audit: "undrainAgent" },
@@ -81,9 +84,10 @@ const NEEDS: { readonly [Name in keyof Methods]: Need<MessageShape<Methods[Name]
   listAudit: { role: "admin", about: "tier", audit: "none" },
 };
 
-/** Whether the guard must record the call. A dry run has no effect. */
+/** Whether the guard must record the call. */
 export function isNoted(method: ControlMethod, request: object): boolean {
-  return NEEDS[method].audit === "call" && !("isDryRun" in request && request.isDryRun === true);
+  const { audit } = NEEDS[method] as Need<object>;
+  return (typeof audit === "function" ? audit(request) : audit) === "call";
 }
 
 /** Whether it is about what all clusters have in common, whatever its request says. */

@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { StateMachine } from "../state/machine.js";
+import { operationsOf } from "./operations.js";
+
+test("SENTINEL RESET is recorded in the audit log if it matches a cluster", () => {
+  const recorded: string[] = [];
+  const operations = operationsOf({
+    state: new StateMachine().view,
+    control: { handlers: {} },
+    notes: { add: ({ by, what, why }) => recorded.push(`${by}: ${what} (${why})`) },
+    look: () => undefined,
+  });
+
+  operations.lookAgain([], "10.0.0.5:4711");
+  operations.lookAgain(["cache"], "10.0.0.5:4711");
+
+  assert.deepEqual(recorded, [
+    'client of Redis Sentinel at 10.0.0.5: check the nodes of "cache" (SENTINEL RESET)',
+  ]);
+});
