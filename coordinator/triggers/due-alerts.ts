@@ -75,13 +75,20 @@ function* certificateAlerts(state: StateView, nowMs: number): Iterable<DueAlert>
 function* eventAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
   // An older coordinator may have sent the event with other labels.
   if (!allows(state, "resentAlerts")) return;
+  const newestIndex = new Map<string, number>();
+  for (const { cluster, trigger, event } of state.runs.values()) {
+    const key = `${cluster}/${trigger}`;
+    newestIndex.set(key, Math.max(event.index, newestIndex.get(key) ?? 0));
+  }
   for (const run of state.runs.values()) {
     const { cluster, trigger, event, outcome, finishedAtMs } = run;
     const expiresInMs = (finishedAtMs ?? -Infinity) + ALERT_VALID_MS - nowMs;
     if (outcome !== "succeeded" || expiresInMs <= 0 || event.incident !== undefined) continue;
     if (event.certificate !== undefined) continue;
+    // A finished run does not keep its addresses. The current ones would replace the numbers in the summary of an older event.
+    const hasCounts = event.type === "active" || event.type === "nodes";
+    if (hasCounts && event.index !== newestIndex.get(`${cluster}/${trigger}`)) continue;
     for (const action of actionsOf(run, triggerOf({ state }, run)).filter(isAlertmanager)) {
-      // A finished run does not keep its addresses.
       const notice = noticeOf(eventJson({ ...run, event: { ...event, ...addrsOf(state, cluster) } }));
       const alert = { ...alertOf(notice, action.labels, nowMs), end: { expiresInMs } };
       yield { cluster, trigger, action, alert };

@@ -190,6 +190,18 @@ test("an escalation is resent only after it was due, and an event only while its
   assert.deepEqual(due(), ["late"]);
 });
 
+test("an alert that counts nodes is not resent with the numbers of a later event", () => {
+  const tier = failing([{ ...triggerTo("count", "http://count"), on: ["active"] }]);
+  const summaries = (): unknown =>
+    dueAlerts(tier.machine.view, tier.atMs).map(({ alert }) => alert.annotations["summary"]);
+  assert.deepEqual(summaries(), ["web now has 2 of 3 nodes in rotation"]);
+
+  tier.judge("web", "healthy", NODES.slice(0, 1));
+  tier.pass(MINUTE_MS);
+
+  assert.deepEqual(summaries(), ["web now has 3 of 3 nodes in rotation"]);
+});
+
 test("two installations with the same incident ID have different labels", () => {
   const triggers = [triggerTo("alerts", "http://alerts")];
   const [one, other] = [failing(triggers), failing(triggers, { afterMs: 1_000 })].map(
