@@ -1,12 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfigText } from "../../common/config/load.js";
-import { DAY_MS } from "../../common/model/node-certificate.js";
+import { DAY_MS, EXPIRY_FACT } from "../../common/model/node-certificate.js";
+import type { Observation } from "../../common/model/observation.js";
 import { Tier } from "../../test/support/incident-tier.js";
 import { NodeCertificateWatch } from "./certificate-watch.js";
+import { certificatesOf } from "./certificates.js";
 import type { NodeCertificates } from "./certificates.js";
+import type { Evidence } from "./evidence.js";
 
 const [A, B, C] = ["10.0.0.1:443", "10.0.0.2:443", "10.0.0.3:443"];
+const [D, E] = ["10.0.0.4:443", "10.0.0.5:443"];
 const NO_RESPONSE: NodeCertificates = { seen: [], isComplete: false };
 
 test("nodes whose certificates expire on one day share one report, and another day gets its own", () => {
@@ -57,7 +61,58 @@ test("an incident does not replace a certificate report that waits for delivery"
   assert.deepEqual(runs(), ["chat expiring", "chat incident", "script incident"]);
 });
 
-function scene() {
+test("only the last 3 days on which certificates have expired are reported, and older ones after a renewal", () => {
+  const { show, pass, runs, messages } = scene([A, B, C, D, E]);
+  for (const [addr, days] of [
+    [A, -400],
+    [B, -300],
+    [C, -200],
+    [D, -100],
+    [E, 5],
+  ] as const)
+    show(addr, days);
+  const reported = (): unknown => messages().map((message) => /of (\S+)/.exec(message)?.[1]);
+
+  pass(60);
+  assert.deepEqual(reported(), [B, C, D, E]);
+
+  show(E, -1);
+  pass(60);
+  assert.equal(
+    runs().filter((run) => run === "chat resolved").length,
+    1,
+    "the report of B stays open, although it is now the fourth day",
+  );
+
+  for (const addr of [D, E]) show(addr, 90);
+  pass(60);
+  assert.ok(messages().some((message) => message.includes(`${A} in web expired on`)));
+});
+
+test("a node that is down keeps its last certificate, unless another observer sees a new one", () => {
+  const check = { id: "tcp", options: { tls: true } };
+  const passed = (endsAtMs: number): Observation => ({
+    outcome: "passed",
+    latencyMs: 1,
+    facts: { [EXPIRY_FACT]: new Date(endsAtMs).toISOString() },
+  });
+  const refused: Observation = { outcome: "failed", reason: "refused", detail: "", latencyMs: 1 };
+  const evidence = (observation: Observation, facts = observation.facts) =>
+    ({
+      check,
+      standing: observation === refused ? "failing" : "passing",
+      memory: { report: { observation }, facts },
+    }) as unknown as Evidence;
+  const down = evidence(refused, passed(1_000).facts);
+
+  assert.deepEqual(certificatesOf([down]), { seen: [{ endsAtMs: 1_000, days: 14 }], isComplete: false });
+  assert.deepEqual(certificatesOf([down, evidence(passed(2_000))]), {
+    seen: [{ endsAtMs: 2_000, days: 14 }],
+    isComplete: true,
+  });
+});
+
+function scene(addrs = [A, B, C]) {
   const { clusters } = parseConfigText(
     `notifications:
   chat: {via: url, url_file: /url}
@@ -65,7 +120,7 @@ function scene() {
 clusters:
   web:
     type: tcp
-    nodes: ["${A}", "${B}", "${C}"]
+    nodes: ${JSON.stringify(addrs)}
     health_checks: [{type: tcp, tls: true}]
     triggers: [{name: script, on: incident, do: {type: shell, commands: "true"}}]
 `,

@@ -5,12 +5,14 @@ import type { NodeRef } from "../../common/model/node.js";
 import { usesTls } from "./certificates.js";
 import type { NodeCertificates } from "./certificates.js";
 import type { Command } from "../state/commands.js";
-import { conditionKey } from "../state/conditions.js";
+import { conditionKey, nodeCertificateKey } from "../state/conditions.js";
 import type { NodeCertificateCondition, StateView } from "../state/model.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";
 
 /** Bounds the size of a log entry and of a message. */
 const LISTED_NODES_MAX = 10;
+/** Hosts that are checked with `skip_verify` may have certificates that expired on hundreds of different days. */
+const PAST_DAYS_MAX = 3;
 
 type State = Pick<StateView, "config" | "nodes" | "conditions">;
 type Change = Extract<Command, { type: "noteCondition" }> & { readonly condition: NodeCertificateCondition };
@@ -64,7 +66,11 @@ export class NodeCertificateWatch {
         this.#certificatesOf(node).seen.map((each) => ({ ...each, addr: node.addr })),
       );
       const due = seen.filter(({ endsAtMs, days }) => isExpiring(endsAtMs, days, wallMs));
-      for (const day of new Set(due.map(dayOf))) {
+      const days = [...new Set(due.map(dayOf))].sort((a, b) => a - b);
+      const oldestDay =
+        days.filter((day) => day < dayOf({ endsAtMs: wallMs })).at(-PAST_DAYS_MAX) ?? -Infinity;
+      for (const day of days) {
+        if (day < oldestDay && !state.conditions.has(nodeCertificateKey(cluster, day * DAY_MS))) continue;
         const ofDay = seen.filter((each) => dayOf(each) === day);
         const addrs = [...new Set(ofDay.map(({ addr }) => addr))].sort();
         found.push({

@@ -12,18 +12,23 @@ export type NodeCertificates = {
 };
 
 export function certificatesOf(evidence: readonly Evidence[]): NodeCertificates {
-  const seen: NodeCertificates["seen"][number][] = [];
-  const answered = new Set<string>();
-  for (const { check, memory } of evidence.filter(isCounted)) {
-    const { outcome, facts } = memory.report.observation;
+  const counted = evidence.filter(isCounted);
+  const answered = new Set(counted.filter(hasAnswer).map(({ check }) => check.id));
+  const seen = counted.flatMap(({ check, memory }) => {
+    // A node that is down keeps its last certificate, so that it does not count as renewed.
+    const facts = answered.has(check.id) ? memory.report.observation.facts : memory.facts;
     const endsAtMs = Date.parse(facts?.[EXPIRY_FACT] ?? "");
     const days = (check.options["certificate_expiry_days"] ?? EXPIRY_WARNING_DAYS) as ExpiryDays;
     const isEnabled = typeof days === "number" ? days > 0 : days.warn + days.degrade > 0;
-    if (outcome === "passed" || !Number.isNaN(endsAtMs)) answered.add(check.id);
-    if (isEnabled && !Number.isNaN(endsAtMs)) seen.push({ endsAtMs, days });
-  }
+    return isEnabled && !Number.isNaN(endsAtMs) ? [{ endsAtMs, days }] : [];
+  });
   const withTls = evidence.filter(({ check }) => usesTls(check));
   return { seen, isComplete: withTls.length > 0 && withTls.every(({ check }) => answered.has(check.id)) };
+}
+
+function hasAnswer({ memory }: Evidence): boolean {
+  const { outcome, facts } = memory.report.observation;
+  return outcome === "passed" || facts?.[EXPIRY_FACT] !== undefined;
 }
 
 export function usesTls({ options: { tls, url } }: Evidence["check"]): boolean {

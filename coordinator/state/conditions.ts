@@ -26,11 +26,14 @@ export function noteCondition(
 
 /** One thing is in one condition at a time. */
 export function conditionKey(condition: ConditionRecord): string {
-  if (condition.kind === "nodeCertificate")
-    return `node certificate ${condition.cluster} ${expiryDay(condition.endsAtMs)}`;
+  if (condition.kind === "nodeCertificate") return nodeCertificateKey(condition.cluster, condition.endsAtMs);
   return condition.kind === "missing"
     ? `coordinator ${condition.coordinator}`
     : `certificate ${condition.certificate}`;
+}
+
+export function nodeCertificateKey(cluster: string, endsAtMs: number): string {
+  return `node certificate ${cluster} ${expiryDay(endsAtMs)}`;
 }
 
 /** Another certificate may end soon, too. */
