@@ -103,13 +103,6 @@ test("servers go on while their agent is restarted, killed and upgraded, and end
       () => run(`${command} 2>&1 || true`) === text,
       () => `${command}: ${run(`${command} 2>&1 || true`)}`,
     );
-  const stopSlowly = (name: string, finish: string): void => {
-    // The stop takes longer than the unit allows.
-    run(`mkdir /run/systemd/system/${name}.service.d; cd /run/systemd/system/${name}.service.d
-      printf '[Service]\\nTimeoutStopSec=4s\\n' > short.conf; systemctl daemon-reload
-      systemctl stop --no-block ${name}; sleep 5; touch ${finish}; systemctl stop ${name}`);
-    assert.equal(run(`systemctl show --value --property Result ${name}`), "success\n");
-  };
 
   // A trigger command survives a crash of the coordinator, and has time to finish when the coordinator stops.
   run(`touch ${STATE}/slow; duckctl triggers run saving slow > /dev/null 2>&1 &`);
@@ -119,10 +112,22 @@ test("servers go on while their agent is restarted, killed and upgraded, and end
   await becomes(`cat ${STATE}/trigger.log`, "started\nfinished\n");
   run(`touch ${STATE}/slow; duckctl triggers run saving slow > /dev/null 2>&1 &`);
   await becomes(`cat ${STATE}/trigger.log`, "started\nfinished\nstarted\n");
-  stopSlowly("duck-coordinator", `${STATE}/go`);
-  assert.equal(run(`tail -n 1 ${STATE}/trigger.log`), "finished\n");
 
-  run("systemctl start duck-server@saving");
-  stopSlowly("duck-server@saving", "/opt/finish");
+  // Both stops outlast TimeoutStopSec: they go on until a control unit with the same limit, stopped last, has timed out.
+  const slow = "duck-coordinator duck-server@saving";
+  run(`systemctl start duck-server@saving
+    systemd-run --unit control --property TimeoutStopSec=4s --property KillSignal=SIGCONT sleep infinity
+    for name in ${slow}; do
+      mkdir /run/systemd/system/$name.service.d
+      printf '[Service]\\nTimeoutStopSec=4s\\n' > /run/systemd/system/$name.service.d/short.conf
+    done
+    systemctl daemon-reload; systemctl stop --no-block ${slow}`);
+  await becomes("cat /opt/log", "SIGTERM\n");
+  run("systemctl stop control");
+  assert.equal(run("systemctl show --value --property Result control"), "timeout\n");
+  run(`touch ${STATE}/go /opt/finish; systemctl stop ${slow}`);
+  for (const name of slow.split(" "))
+    assert.equal(run(`systemctl show --value --property Result ${name}`), "success\n", name);
+  assert.equal(run(`tail -n 1 ${STATE}/trigger.log`), "finished\n");
   assert.equal(run("cat /opt/log"), "SIGTERM\nsaved\n");
 });
