@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import type { AgentConfig } from "../common/config/model.js";
+import { updateTimeoutOf } from "../common/config/update-timeout.js";
 import type { NodeRef } from "../common/model/node.js";
 import { networkIdentity } from "../common/net/host-identity.js";
 import type { AddressHistory } from "./address-history.js";
@@ -30,7 +31,7 @@ export type Introduction = {
   labels: Record<string, string>;
   version: string;
   nodes: { node: NodeRef; attributes: Record<string, string | number | boolean> }[];
-  proxies: ProxyState[];
+  proxies: (ProxyState & { updateTimeoutMs?: number })[];
   addresses: string[];
   formerAddresses: string[];
   networkIdentity: string;
@@ -65,7 +66,10 @@ export function introduce(
         ...(isSpare ? { spare: true } : {}),
       },
     })),
-    proxies: proxies.map((proxy) => ({ ...proxy })),
+    proxies: proxies.map((proxy) => {
+      const target = config.proxies[proxy.balancer];
+      return { ...proxy, updateTimeoutMs: target === undefined ? 0 : updateTimeoutOf(target) };
+    }),
     addresses: [...addresses.current],
     formerAddresses: [...addresses.former],
     networkIdentity: identity.networkIdentity,

@@ -8,6 +8,7 @@ import type {
 } from "../../appliers/applier.js";
 import type { Clock } from "../../common/clock.js";
 import type { BalancerConfig } from "../../common/config/model.js";
+import { updateTimeoutOf } from "../../common/config/update-timeout.js";
 import { assertNever } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import { shownText } from "../../common/model/file-texts.js";
@@ -298,11 +299,19 @@ export class BalancerDelivery {
       random,
       send: (bundle) =>
         name === LOCAL_TARGET ? this.#sendLocal(target, bundle) : this.#sendTo(name, bundle),
+      timeoutMs: () => this.#updateTimeoutOf(name),
       onSettled: (line) => this.#settled(line, trouble),
     });
     const report = takeReport(this.#config.name, name);
     if (report !== undefined) target.report(report);
     return target;
+  }
+
+  #updateTimeoutOf(name: string): number {
+    const { name: balancer, target } = this.#config;
+    if (name === LOCAL_TARGET) return target === null ? 0 : updateTimeoutOf(target);
+    const session = this.#parts.fleet.sessions().find(({ id }) => id === name);
+    return session?.updateTimeouts?.get(balancer) ?? 0;
   }
 
   #sendLocal(target: Target, bundle: Bundle): boolean {

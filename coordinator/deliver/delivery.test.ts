@@ -1,14 +1,21 @@
+import { create } from "@bufbuild/protobuf";
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
+import { agentIdentity, introduce } from "../../agent/identity.js";
 import type { Applier, ApplyOutcome, Bundle } from "../../appliers/applier.js";
 import { systemClock } from "../../common/clock.js";
+import type { Clock } from "../../common/clock.js";
+import { parseConfigText } from "../../common/config/load.js";
 import type { BalancerConfig } from "../../common/config/model.js";
 import { silentLogger } from "../../common/logger.js";
 import type { Logger } from "../../common/logger.js";
+import { VirtualClock } from "../../common/virtual-clock.js";
+import { HelloSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { NO_ENVOYS, WELL, bundleFixture, outcomeOf } from "../../test/support/delivery-fixtures.js";
 import { fakeReplica, nodeRecord, type FakeReplica } from "../../test/support/fake-replica.js";
 import { haproxyConfig, proxyTarget } from "../../test/support/haproxy-views.js";
+import { decodeHello } from "../observe/agent-hello.js";
 import type { AgentSession, FleetListener } from "../observe/fleet.js";
 import type { NodeRecord } from "../state/model.js";
 import { startDelivery, type Delivery, type DeliveryOptions } from "./delivery.js";
@@ -208,6 +215,35 @@ test("a delivery that fails again and again is logged once per reason, and once 
   ]);
 });
 
+for (const deliver of ["local", "agents"] as const) {
+  test(`with deliver: ${deliver}, an update may take as long as the timeouts of its proxy allow`, async (t) => {
+    const yaml = `agent: {id: a1, proxies: {front: {path: /f.cfg, validate_timeout: 2m, reload: {command: x, timeout: 1m}}}}`;
+    const { agent } = parseConfigText(yaml, "agent.yaml");
+    const proxy = {
+      balancer: "front",
+      kind: "haproxy",
+      appliedGeneration: "",
+      observedGeneration: "",
+      error: "",
+    };
+    const hello = introduce(agentIdentity(agent, "1"), agent, [proxy], "", { current: [], former: [] });
+    const target = deliver === "local" ? (agent.proxies["front"] ?? null) : null;
+    const clock = new VirtualClock();
+    const { delivery, fleet } = start(t, haproxyConfig({ deliver, target }), [nodeRecord("web", A)], {
+      clock,
+      applyMs: 270_000,
+    });
+    fleet.connect("a1", ["front"], null, {}, decodeHello(create(HelloSchema, hello)).updateTimeouts);
+    const line = () => delivery.balancers()[0]?.proxies[0];
+
+    await clock.advance(240_000);
+    assert.deepEqual([line()?.state, line()?.error], ["behind", ""]);
+
+    await clock.advance(20_000);
+    assert.equal(line()?.error, "The update was not confirmed within 250 s");
+  });
+}
+
 type Started = {
   readonly replica: FakeReplica;
   readonly bundles: Bundle[];
@@ -222,15 +258,23 @@ function start(
   t: TestContext,
   balancer: BalancerConfig,
   nodes: readonly NodeRecord[],
-  options: { readonly isLeader?: boolean; readonly observeEveryMs?: number; readonly logger?: Logger } = {},
+  options: {
+    readonly isLeader?: boolean;
+    readonly observeEveryMs?: number;
+    readonly logger?: Logger;
+    readonly clock?: Clock;
+    readonly applyMs?: number;
+  } = {},
 ): Started {
   const replica = fakeReplica([balancer], nodes);
+  const { clock = systemClock, applyMs } = options;
   const bundles: Bundle[] = [];
   const look: Started["look"] = { seen: null };
   const applier: Applier = {
-    apply: async (bundle) => {
+    apply: async (bundle, signal) => {
       bundles.push(bundle);
       look.seen = null;
+      if (applyMs !== undefined) await clock.sleep(applyMs, signal);
       return outcomeOf(bundle);
     },
     health: async () => WELL,
@@ -255,7 +299,7 @@ function start(
         return () => undefined;
       },
     },
-    clock: systemClock,
+    clock,
     logger: options.logger ?? silentLogger,
     createApplier: () => applier,
     ...(options.observeEveryMs === undefined ? {} : { observeEveryMs: options.observeEveryMs }),
@@ -323,6 +367,7 @@ function fakeFleet() {
       proxies: readonly string[],
       holds: { appliedGeneration: string } | null = null,
       labels: Record<string, string> = {},
+      updateTimeouts?: AgentSession["updateTimeouts"],
     ) => {
       const session: AgentSession = {
         id,
@@ -335,6 +380,7 @@ function fakeFleet() {
         selfDoubt: { level: 0, cause: "", loopDelayP99Ms: 0, cpuPressure: -1 },
         proxies,
         labels,
+        updateTimeouts,
         version: "1",
         lostCause: "",
       };

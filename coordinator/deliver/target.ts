@@ -10,14 +10,16 @@ export type TargetOptions = {
   readonly random: Random;
   /** Hands the bundle on; false: nobody is there to take it. Its outcome comes back through `answer`. */
   readonly send: (bundle: Bundle) => boolean;
+  /** How long an update may take by the settings of the proxy. Milliseconds. */
+  readonly timeoutMs?: () => number;
   /** The line has converged, failed, changed its error, or waits for long. */
   readonly onSettled: (line: LedgerLine) => void;
 };
 
 const RETRY_FIRST_MS = 1_000;
 const RETRY_MAX_MS = 30_000;
-/** An agent that took an order and says nothing: longer than a validation and a reload may take together. */
-const ANSWER_MS = 60_000;
+/** The shortest wait for the result of an update, which covers the default timeouts. */
+const ANSWER_MIN_MS = 60_000;
 /** Before that it is told to be late: most take a fraction of a second. */
 const LATE_MS = 10_000;
 
@@ -198,9 +200,10 @@ export class Target {
     const { clock } = this.#options;
     this.#cancelTimer = clock.deadline(LATE_MS, () => {
       if (this.#error === "") this.#settled();
-      this.#cancelTimer = clock.deadline(ANSWER_MS - LATE_MS, () => {
+      const answerMs = Math.max(ANSWER_MIN_MS, this.#options.timeoutMs?.() ?? 0);
+      this.#cancelTimer = clock.deadline(answerMs - LATE_MS, () => {
         this.#isInFlight = false;
-        this.#fail(`The update was not confirmed within ${ANSWER_MS / 1_000} s`);
+        this.#fail(`The update was not confirmed within ${Math.round(answerMs / 1_000)} s`);
       });
     });
   }

@@ -21,6 +21,8 @@ export type AgentHello = {
   readonly nodes: readonly DeclaredNode[];
   /** What the agent's proxies hold now. */
   readonly proxies: readonly ApplyOutcome[];
+  /** How long an update of each proxy may take. Key: balancer. Milliseconds. */
+  readonly updateTimeouts?: ReadonlyMap<string, number>;
   readonly addresses: readonly string[];
   /** Addresses that its host had and has lost. */
   readonly formerAddresses: readonly string[];
@@ -94,6 +96,7 @@ export function decodeHello(wire: Hello): AgentHello {
       durationMs: 0,
       fencing: { term: 0, index: 0 },
     })),
+    updateTimeouts: new Map(wire.proxies.map(({ balancer, updateTimeoutMs }) => [balancer, updateTimeoutMs])),
     addresses: wire.addresses,
     formerAddresses: wire.formerAddresses,
     networkIdentity: wire.networkIdentity,

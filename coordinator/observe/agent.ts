@@ -209,6 +209,7 @@ export class FleetAgent {
       proxyHealth: this.proxyHealth,
       guards: this.guards,
       serverCommands: this.hello.serverCommands,
+      updateTimeouts: this.hello.updateTimeouts,
       addresses: this.hello.addresses,
       formerAddresses: this.hello.formerAddresses,
     };

@@ -20,6 +20,8 @@ export type AgentSession = {
   readonly version: string;
   /** Equal for programs to which a loopback address means the same. */
   readonly networkIdentity: string;
+  /** How long an update of each proxy may take. Key: balancer. Milliseconds. */
+  readonly updateTimeouts?: ReadonlyMap<string, number> | undefined;
   /** As the agent reports them, unverified: for display only. */
   readonly addresses?: readonly string[];
   readonly formerAddresses?: readonly string[];

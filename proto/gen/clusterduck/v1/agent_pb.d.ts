@@ -465,6 +465,13 @@ export declare type ManagedProxy = Message<"clusterduck.v1.ManagedProxy"> & {
    * @generated from field: string error = 5;
    */
   error: string;
+
+  /**
+   * How long an update may take with the agent's validation and reload timeouts. 0 from older agents.
+   *
+   * @generated from field: uint32 update_timeout_ms = 6;
+   */
+  updateTimeoutMs: number;
 };
 
 /**
