@@ -17,7 +17,7 @@ function openIdleLog(t: TestContext, config: EtcdConfig): Promise<ReplicatedLog>
     ...systemClock,
     sleep: (_: number, signal?: AbortSignal) => systemClock.sleep(100, signal),
   };
-  return openLog(t, { ...config, compacts: false }, "c1", { clock, lifeMs: 60_000 });
+  return openLog(t, { ...config, compacts: false }, "c1", { clock });
 }
 
 async function untilReported(log: ReplicatedLog, expected: RegExp): Promise<void> {
