@@ -14,7 +14,7 @@ import { agentJoins, isJoinedAgent } from "../api/agent-joins.js";
 import { createAccess, tokenReader } from "../api/access/access.js";
 import { Allowances } from "../api/access/allowances.js";
 import { AuditNotes } from "../api/access/audit-notes.js";
-import { guard } from "../api/access/guard.js";
+import { byOf, guard } from "../api/access/guard.js";
 import { Sessions } from "../api/access/sessions.js";
 import { Stays } from "../api/access/stays.js";
 import type { ControlContext } from "../api/context.js";
@@ -213,7 +213,7 @@ async function answerSentinel(
     operations: operationsOf({
       state: replica.state,
       control,
-      notes,
+      audit: (caller, what, why) => notes.add({ by: byOf(caller), what, why, isRefused: false }),
       look: (nodes) => supervision.decisions.look(nodes),
     }),
   });

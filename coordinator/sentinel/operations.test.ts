@@ -8,7 +8,7 @@ test("SENTINEL RESET is recorded in the audit log if it matches a cluster", () =
   const operations = operationsOf({
     state: new StateMachine().view,
     control: { handlers: {} },
-    notes: { add: ({ by, what, why }) => recorded.push(`${by}: ${what} (${why})`) },
+    audit: ({ name, from }, what, why) => recorded.push(`${name} at ${from}: ${what} (${why})`),
     look: () => undefined,
   });
 
@@ -16,6 +16,6 @@ test("SENTINEL RESET is recorded in the audit log if it matches a cluster", () =
   operations.lookAgain(["cache"], "10.0.0.5:4711");
 
   assert.deepEqual(recorded, [
-    'client of Redis Sentinel at 10.0.0.5: check the nodes of "cache" (SENTINEL RESET)',
+    'client of Redis Sentinel at 10.0.0.5:4711: check the nodes of "cache" (SENTINEL RESET)',
   ]);
 });

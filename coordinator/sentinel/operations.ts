@@ -1,5 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 
+import type { Caller } from "../../common/access.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { BoundService, ServiceHandlers } from "../../common/grpc/service.js";
 import { parseAddress } from "../../common/model/address.js";
@@ -7,8 +8,6 @@ import type { NodeRef } from "../../common/model/node.js";
 import { PromoteNodeRequestSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Operations } from "../../sentinel/changes.js";
-import type { AuditNotes } from "../api/access/audit-notes.js";
-import { byOf } from "../api/access/guard.js";
 import { failoverUnderWay } from "../state/failovers.js";
 import type { StateView } from "../state/model.js";
 import { clusterNodes, heldStateOf, listed } from "../state/state.js";
@@ -21,13 +20,14 @@ const CALLER = "client of Redis Sentinel";
 export function operationsOf({
   state,
   control,
-  notes,
+  audit,
   look,
 }: {
   readonly state: StateView;
   /** As it is offered to callers. */
   readonly control: BoundService;
-  readonly notes: Pick<AuditNotes, "add">;
+  /** Adds a record to the audit log. */
+  readonly audit: (caller: Pick<Caller, "name" | "from">, what: string, why: string) => void;
   readonly look: (nodes: readonly NodeRef[]) => void;
 }): Operations {
   const promote = control.handlers["promoteNode"] as Promote;
@@ -59,8 +59,7 @@ export function operationsOf({
     },
     lookAgain: (clusters, from) => {
       if (clusters.length === 0) return;
-      const what = `check the nodes of ${listed(clusters)}`;
-      notes.add({ by: byOf({ name: CALLER, from }), what, why: "SENTINEL RESET", isRefused: false });
+      audit({ name: CALLER, from }, `check the nodes of ${listed(clusters)}`, "SENTINEL RESET");
       look(clusters.flatMap((cluster) => clusterNodes(state, cluster)));
     },
   };
