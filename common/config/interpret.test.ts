@@ -20,14 +20,14 @@ const SPELLINGS = "0123 1.10 1e3 0x1F 0o17 +1 1_000 -0 .5 12345678901234567890 .
   " ",
 );
 
-/** A file with `value` in every kind of place that takes text. */
+/** A file with `value` in every kind of place that takes text. An unquoted FALSE would turn the cookie off. */
 const everywhere = (value: string): string => `
 clusters:
   a:
     type: redis
     nodes:
       - addr: h:1
-        cookie: ${value}
+        cookie: ${value === "FALSE" ? '"FALSE"' : value}
         comment: ${value}
     health_checks:
       - type: http

@@ -3,7 +3,7 @@ import { isObject } from "./arrange.js";
 import type { JsonValue } from "./model.js";
 import type { PathSegment } from "./problem.js";
 import type { Shape } from "./shape.js";
-import { isExact, Spelled } from "./spelled.js";
+import { isExact, Spelled, yamlValue } from "./spelled.js";
 import { slipOf } from "./suggest.js";
 
 type Path = readonly PathSegment[];
@@ -23,6 +23,9 @@ const FLAGS: ReadonlyMap<string, boolean> = new Map([
 
 /** Attributes that HAProxy takes, and that look like a misspelt key of a node. */
 const NO_SLIPS: ReadonlySet<string> = new Set(["slowstart"]);
+/** Custom attributes that HAProxy takes as a number: `inter: 2000.0` is 2000, and would be invalid as text. */
+const NUMERIC_ATTRIBUTE =
+  /^(minconn|maxqueue|pool[-_](max[-_]conn|purge[-_]delay)|(fast|down|agent[-_])?inter|fall|rise|(agent[-_])?port|error[-_]limit|slowstart)$/;
 /** Distinct attribute names that are compared with the known keys. */
 const SLIP_CHECKS_MAX = 1_000;
 
@@ -54,11 +57,19 @@ export function interpret(shape: Shape, data: JsonValue, findings: Findings): Js
       const meant = itemPlace === "attribute" ? slipAmong(key, known) : null;
       if (meant !== null)
         findings.warn([...path, key], `is read as a custom attribute: did you mean "${meant}"?`, true);
-      return [key, read(mapping.child(key), item, [...path, key], itemPlace)] as const;
+      const written = known.length > 0 && keepsYamlType(key, item) ? yamlValue(item) : item;
+      return [key, read(mapping.child(key), written, [...path, key], itemPlace)] as const;
     });
     return Object.fromEntries(entries);
   };
   return read(shape, data, [], "setting");
+}
+
+/** Whether a node's attribute is a number or a switch, although the schema also accepts text for it. */
+function keepsYamlType(key: string, value: JsonValue): boolean {
+  if (!(value instanceof Spelled)) return false;
+  // `cookie: False` turns the cookie off.
+  return key === "cookie" ? value.value === false : NUMERIC_ATTRIBUTE.test(key);
 }
 
 function fromText({ types, words, isText, isJson }: Shape, text: string): JsonValue {
