@@ -75,6 +75,36 @@ test("an upgrade is not an edit of the file, although the older program computed
   assert.equal(replica.state.config.value.balancers["web-haproxy"]?.target?.path, "/other/lb.cfg");
 });
 
+test("a cluster that an older version made from an x- key needs confirmation to go only if it has nodes", async (t) => {
+  const upgrade = async (nodes: string): Promise<readonly string[]> => {
+    const text = `x-defaults: &d {type: tcp, nodes: [${nodes}]}\nclusters: {web: *d}`;
+    const asBefore = `clusters: {x-defaults: &d {type: tcp, nodes: [${nodes}]}, web: *d}`;
+    const config = parseConfigText(asBefore, "test.yaml").replicated;
+    const replica = machineReplica(systemClock);
+    await replica.propose(
+      { type: "applyConfig", config, yaml: text, source: "file", fileHash: "", ifRevision: 0 },
+      "file:c1",
+    );
+    const keeper = new ConfigKeeper({
+      coordinatorId: "c1",
+      directory: await temporaryFolder(t),
+      source: null,
+      isAlone: true,
+      extensions: {},
+      replica,
+      clock: systemClock,
+      logger: silentLogger,
+      signal: t.signal,
+    });
+    t.after(() => keeper.close());
+    await keeper.take({ text, config: parseConfigText(text, "test.yaml") }, { isAgreed: false });
+    return Object.keys(replica.state.config.value.clusters);
+  };
+
+  assert.deepEqual(await upgrade(""), ["web"]);
+  await assert.rejects(upgrade("10.0.0.1:80"), /needs confirmation: it removes cluster "x-defaults"/);
+});
+
 test("frontends on one address that an older version accepted are a problem in the status, and block no other edit", async (t) => {
   const read = (nodes: string, port: number): ConfigFile => {
     const text = `clusters: {a: {type: http, nodes: [${nodes}]}, b: {type: http}}

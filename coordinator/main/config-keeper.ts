@@ -2,11 +2,14 @@ import { join } from "node:path";
 import { readFile } from "node:fs/promises";
 import writeFileAtomic from "write-file-atomic";
 import type { Clock } from "../../common/clock.js";
+import { isExtensionKey } from "../../common/config/arrange.js";
 import { refuseConflicts } from "../../common/config/balancer-conflicts.js";
 import { FileTroubleKeeper } from "../../common/config/file-trouble.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import { mergeConfigs } from "../../common/config/merge.js";
 import { withoutPassphrase } from "../../common/config/without-passphrase.js";
+import { parseYaml } from "../../common/config/yaml-document.js";
+import { anchorKeysOf } from "../../common/config/yaml-nodes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import { admitModules } from "../api/admit-modules.js";
@@ -15,6 +18,7 @@ import type { ConfigFile, ConfigSource } from "./file-config.js";
 import type { Replica } from "../log/replica/replica.js";
 import { actionsKnownToAll } from "../api/known-to-all.js";
 import { lossesOf } from "../state/apply-config.js";
+import { clusterNodes } from "../state/state.js";
 
 export type ConfigKeeperOptions = {
   readonly coordinatorId: string;
@@ -127,7 +131,7 @@ export class ConfigKeeper {
       const { revision, yaml, value } = replica.state.config;
       const next = await this.#merge(file, base, yaml);
       if (hashOf(next.config.replicated) === hashOf(value)) return false;
-      const losses = isAgreed ? [] : lossesOf(replica.state, next.config.replicated);
+      const losses = isAgreed ? [] : this.#lossesOf(next);
       if (losses.length > 0) throw this.#unagreed(losses);
       if (await this.#propose(next, file, revision)) return true;
     }
@@ -135,6 +139,18 @@ export class ConfigKeeper {
       "CONFLICT",
       "Cannot apply the file: the running configuration keeps changing concurrently",
     );
+  }
+
+  /** Older versions read a top-level `x-` key that holds anchors as a cluster. Without nodes, it is no loss. */
+  #lossesOf({ text, config: { replicated } }: ConfigFile): readonly string[] {
+    const { state } = this.#options.replica;
+    const empty = Object.entries(state.config.value.clusters).filter(
+      ([name]) => isExtensionKey(name) && clusterNodes(state, name).length === 0,
+    );
+    if (empty.length === 0) return lossesOf(state, replicated);
+    const anchorKeys = anchorKeysOf(parseYaml(text));
+    const exempt = Object.fromEntries(empty.filter(([name]) => anchorKeys.has(name)));
+    return lossesOf(state, { ...replicated, clusters: { ...exempt, ...replicated.clusters } });
   }
 
   /** @throws FileRefused */
