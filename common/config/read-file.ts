@@ -2,9 +2,11 @@ import { isUtf8 } from "node:buffer";
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { CONFIG_LIMITS } from "./defaults.js";
-import { tokensOf } from "./yaml-limits.js";
+import { countLineBreaks, tokensOf } from "./yaml-limits.js";
 
 const CHUNK_BYTES = 256 * 1024;
+/** Each character of a chunk becomes an argument of one call. */
+const UTF32_CHUNK_BYTES = 16 * 1024;
 
 /**
  * The text of a configuration file.
@@ -67,8 +69,11 @@ export function decodeConfig(bytes: Buffer, name: string): string {
   // Configurations are sent and stored as UTF-8.
   assertConfigSize(name, Buffer.byteLength(text));
   const unmarked = text.replace(/^\ufeff/, "");
-  // YAML allows a carriage return alone as a line break, but the parser does not.
-  return unmarked.includes("\n") ? unmarked : unmarked.replaceAll("\r", "\n");
+  if (unmarked.includes("\n")) return unmarked;
+  // YAML allows a carriage return alone as a line break, but the parser does not. `replaceAll` needs 35 bytes per match.
+  const utf8 = Buffer.from(unmarked);
+  for (let at = 0; at < utf8.length; at += 1) if (utf8[at] === 0x0d) utf8[at] = 0x0a;
+  return utf8.toString();
 }
 
 type Encoding = "utf-8" | "utf-16le" | "utf-16be" | "utf-32le" | "utf-32be";
@@ -100,21 +105,19 @@ function decodeUtf8(bytes: Buffer, name: string): string {
   return text;
 }
 
-function countLineBreaks(text: string): number {
-  let count = 0;
-  for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) count += 1;
-  return count;
-}
-
 function decodeWide(bytes: Buffer, encoding: Encoding, name: string): string {
   try {
     if (encoding.startsWith("utf-16")) return new TextDecoder(encoding, { fatal: true }).decode(bytes);
-    const characters: string[] = [];
-    for (let at = 0; at < bytes.length; at += 4)
-      characters.push(
-        String.fromCodePoint(encoding === "utf-32le" ? bytes.readUInt32LE(at) : bytes.readUInt32BE(at)),
-      );
-    return characters.join("");
+    const ordered = Buffer.from(bytes);
+    if (encoding === "utf-32be") ordered.swap32();
+    let text = "";
+    for (let start = 0; start < ordered.length; start += UTF32_CHUNK_BYTES) {
+      const codePoints: number[] = [];
+      for (let at = start; at < Math.min(start + UTF32_CHUNK_BYTES, ordered.length); at += 4)
+        codePoints.push(ordered.readUInt32LE(at));
+      text += String.fromCodePoint(...codePoints);
+    }
+    return text;
   } catch (thrown) {
     const why = `it starts like ${encoding.toUpperCase()} text, but is not valid in that encoding`;
     throw unreadable(name, why, "Check that this is the right file, and save it as UTF-8.", thrown);

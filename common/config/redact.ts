@@ -8,16 +8,23 @@ import { describeWithoutSecrets, HOLDERS, SECRET_INSIDE } from "./secrets.js";
  * have a secret anywhere, and hiding too much costs little: the message still has the line and column.
  */
 
-/** Credentials in an address, a Redis or HAProxy `auth`, a private key, or the URL of a chat's webhook. */
+/** `user:password@` or `//user@` in an address. */
+const USER_INFO = /(:(?!\/\/)|\/\/)[^\s*]\S{0,200}@/;
+/** No message shows more of a value than this many characters. */
+const SEARCHED_LENGTH = 10_000;
+/** A Redis or HAProxy `auth`, a private key, or the URL of a chat's webhook. */
 const CREDENTIALS =
-  /(:(?!\/\/)|\/\/)[^\s*]\S{0,200}@|\b(auth|requirepass|masterauth|bearer|--pass\w{0,6})["', ]{1,4}[^\s"',]|PRIVATE KEY|hooks?[./]\S/i;
+  /\b(auth|requirepass|masterauth|bearer|--pass\w{0,6})["', ]{1,4}[^\s"',]|(redis|valkey)-cli.{0,200} -a |PRIVATE KEY|hooks?[./]\S/i;
 /** Keys whose values can be secrets, with common misspellings of "password". */
 const SECRET_KEY =
-  /\b(env|environment|headers?|metadata|cookie|auth|pw|pwd|pas{1,3}(w\w{0,4})?|url|key)\b["']?\s{0,20}[:=]|pas{1,3}w|secret|token|credential|passphrase/i;
+  /\b(env|environment|headers?|metadata|cookie|auth|pw|pwd|pas{1,3}(w\w{0,4})?|url|key)\b["']?\s{0,20}[:=]|\burl\W{1,20}http|[_-]key["']?:|pas{1,3}w|sswo|secret|token|credential|passphrase/i;
 
 /** Whether a text contains a secret, wherever it is written. */
 export function containsSecret(text: string): boolean {
-  return CREDENTIALS.test(text) || SECRET_INSIDE.test(text);
+  const start = text.slice(0, SEARCHED_LENGTH);
+  return (
+    (start.includes("@") && USER_INFO.test(start)) || CREDENTIALS.test(start) || SECRET_INSIDE.test(start)
+  );
 }
 
 /** Whether a message must not show the value at `path`. */
@@ -26,10 +33,16 @@ export function isHiddenValue(path: readonly PathSegment[], value: JsonValue | u
   return typeof value === "string" && containsSecret(value);
 }
 
+/** Mappings in these places usually have a secret, which can be under a misspelt key. */
+const SECRET_PARENTS: ReadonlySet<PathSegment> = new Set(["notifications", "triggers", "health_checks"]);
+
 /** A value for a message, with the secrets in a list or mapping replaced. */
 export function withoutSecrets(value: JsonValue, path: readonly PathSegment[]): JsonValue {
   const described = describeWithoutSecrets(value, path);
-  return typeof value === "object" && looksSecret(JSON.stringify(described)) ? "(hidden)" : described;
+  if (typeof value !== "object" || value === null) return described;
+  const isHidden =
+    path.some((segment) => SECRET_PARENTS.has(segment)) || looksSecret(JSON.stringify(described));
+  return isHidden ? "(hidden)" : described;
 }
 
 /** Whether a line of the file can hold a secret, judged without its context. */
@@ -42,12 +55,13 @@ export function looksSecret(line: string): boolean {
 const CONTEXT_LENGTH = 64 * 1024;
 
 /**
- * For a text that does not parse: whether the line from `start` to `end` can belong to a secret. The line may be
- * indented wrongly or continue a value, so the previous line and its parents count as well as its own.
+ * Whether the line from `start` to `end` can belong to a secret. The line may be indented wrongly or continue a value,
+ * so the previous line and its parents count as well as its own. So does a secret's key that is commented out.
  */
 export function isInSecretContext(text: string, start: number, end: number): boolean {
   const indentOf = (line: string): number => line.search(/[^ -]|$/);
   const before = text.slice(Math.max(0, start - CONTEXT_LENGTH), start).split("\n");
+  if (looksSecret(before.at(-2) ?? "")) return true;
   const lines = [text.slice(start, end), ...before.filter((line) => !/^\s*(#|$)/.test(line)).reverse()];
   let indent = Infinity;
   for (const [index, line] of lines.entries()) {

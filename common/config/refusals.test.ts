@@ -69,6 +69,17 @@ test("no error contains a secret", () => {
     inCluster("health_checks: [{type: http, headers: {\n  X-Own: s3cr3t}, fall: 0}]"),
     `x-a: [&p s3cr3t, &f 0]\n${inCheck("basic", "password: *p\nfall: *f")}`,
     "x-a: &p s3cr3t: x",
+    "x-a: &h\n  X-Own: *s3cr3t",
+    "x-a: &h\n  A: b\nX-Own: s3cr3t",
+    inCheck("basic", "# password: >-\n  s3cr3t\nfall: 1"),
+    inCheck("http", "basic_auth:\n  username: u\n  apssword: s3cr3t"),
+    ...[
+      "type: shell\n    commands: a\n    env:\n      A: b\n    OWN: s3cr3t",
+      "type: shell\n    commands:\n      - redis-cli -a s3cr3t ping:",
+      "type: webhook\n    url: https://h\n    secret:\n  - s3cr3t",
+    ].map((action) => inCluster(`triggers:\n- on: active\n  do:\n  - ${action}`)),
+    "notifications:\n  p:\n    via: pagerduty\n    routing_ke: s3cr3t",
+    "notifications:\n  chat:\n    via: slack\n    url https://h/s3cr3t\n    retries: 1",
     "agent: {commands: {c: {command: a, env: {A=s3cr3t}}}}",
     "agent: {coordinators: ['https://u:s3cr3t@h:1']}",
     "notifications:\n  m: {via: mail, server: 'smtp://u:s3cr3t@h', from: a@b, to: a@b}",
@@ -83,6 +94,17 @@ test("no error contains a secret", () => {
   });
 
   assert.deepEqual(leaks, []);
+});
+
+test("the parser's debugging variables do not print the file", (context) => {
+  const log = context.mock.method(console, "log", () => {});
+  process.env["LOG_TOKENS"] = "1";
+  context.after(() => delete process.env["LOG_TOKENS"]);
+
+  parseConfigText(inCheck("basic", "password: s3cr3t"), "a.yaml", {});
+
+  assert.equal(log.mock.callCount(), 0);
+  assert.equal(process.env["LOG_TOKENS"], "1");
 });
 
 test("common mistakes get advice that works", () => {
@@ -110,6 +132,7 @@ test("a text beyond a limit is refused before it is parsed", () => {
   const { tokens, entries, valueLength } = CONFIG_LIMITS;
   const cases: readonly (readonly [string, RegExp])[] = [
     ["\n".repeat(tokens + 1), /more than 1000000 YAML tokens/],
+    [`- |\n a${"\n".repeat(tokens / 2)} a\n`.repeat(2), /more than 1000000 YAML tokens/],
     [`a: [${",".repeat(entries)}]`, /more than 100000 entries/],
     [`a:\n${"-\n".repeat(entries + 1)}`, /more than 100000 entries/],
     [`a: "${"a".repeat(valueLength)}"`, /a value or comment with more than/],
@@ -160,7 +183,7 @@ test("a file without a size is read only up to the limit", () => {
 });
 
 test("UTF-16 and UTF-32 are read in either byte order, with or without a byte order mark", () => {
-  const text = "a: Größe 🦆\r\n";
+  const text = "a: Größe 🦆\r\n".repeat(1_000);
   for (const marked of [text, `\ufeff${text}`]) {
     const utf16 = (): Buffer => Buffer.from(marked, "utf16le");
     const utf32 = (): Buffer =>

@@ -18,6 +18,9 @@ export function parseYaml(text: string, lineCounter?: LineCounter): Document.Par
   const { stackTraceLimit } = Error;
   // Every syntax error is an Error object, and a stack trace is most of its cost.
   Error.stackTraceLimit = 0;
+  // The parser reads process.env.LOG_TOKENS for every token. That is slow, and would print the secrets if it is set.
+  const { env } = process;
+  process.env = {};
   try {
     const document = parseDocument(text, {
       version: "1.2",
@@ -34,6 +37,7 @@ export function parseYaml(text: string, lineCounter?: LineCounter): Document.Par
     return document;
   } finally {
     Error.stackTraceLimit = stackTraceLimit;
+    process.env = env;
   }
 }
 

@@ -40,9 +40,10 @@ export function findExcess(text: string): Excess | null {
       else if (isInFlow && (type === "flow-seq-end" || type === "flow-map-end")) levels.pop();
       else if (type === "flow-error-end") while (levels.at(-1)?.column === null) levels.pop();
     }
-    tokens += 1;
-    if (tokens > CONFIG_LIMITS.tokens) return { offset, message: TOO_MANY_TOKENS };
     if (source.length > CONFIG_LIMITS.valueLength) return { offset, message: TOO_LONG };
+    // Each line of a multi-line value costs the parser about as much as a token.
+    tokens += source.length > 2 ? 1 + countLineBreaks(source) : 1;
+    if (tokens > CONFIG_LIMITS.tokens) return { offset, message: TOO_MANY_TOKENS };
     if (levels.length > CONFIG_LIMITS.depth) return { offset, message: TOO_DEEP };
     if ((levels.at(-1)?.entries ?? 0) > CONFIG_LIMITS.entries) return { offset, message: TOO_MANY_ENTRIES };
   }
@@ -57,6 +58,12 @@ function enterBlock(levels: Level[], column: number, isList: boolean): void {
   const level = levels.at(-1);
   if (level?.column === column && level.isList === isList) level.entries += 1;
   else levels.push({ column, isList, entries: 1 });
+}
+
+export function countLineBreaks(text: string): number {
+  let count = 0;
+  for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) count += 1;
+  return count;
 }
 
 type Token = { readonly type: CST.TokenType | null; readonly offset: number; readonly source: string };

@@ -1,5 +1,6 @@
 import { LineCounter, isAlias, isMap, isSeq } from "yaml";
 import type { Document, Pair, YAMLError } from "yaml";
+import { isExtensionKey } from "./arrange.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import type { ConfigWarning, JsonValue } from "./model.js";
 import { formatPath, isSecret, showValue } from "./problem.js";
@@ -25,6 +26,11 @@ export type ProblemDetails = {
   readonly suggestion?: string | null;
   /** Mark the key rather than its value. */
   readonly isAboutKey?: boolean;
+  /**
+   * For an entry that can be a secret under a misspelt key or at a wrong indentation: the message without the value.
+   * It is used if there is a secret nearby.
+   */
+  readonly ifMisplacedSecret?: string;
 };
 
 /** Ends validation early, when looking for more problems is not worth its cost. */
@@ -63,6 +69,11 @@ export class YamlProblems {
     if (isKeySecret || containsSecret(String(path.at(-1)))) {
       const advice = `has an invalid entry: write KEY: VALUE with a space after the colon, or ${QUOTE_SECRET}`;
       this.add(range, path.slice(0, -1), advice, { isLineHidden: true });
+    } else if (
+      details.ifMisplacedSecret !== undefined &&
+      isInSecretContext(this.#text, start, start + text.length)
+    ) {
+      this.add(range, path, details.ifMisplacedSecret, { ...details, isLineHidden: true });
     } else this.add(range, path, message, details);
   }
 
@@ -108,11 +119,12 @@ export class YamlProblems {
 
   addUnknownAlias(alias: { readonly source: string }, path: Path): void {
     const range = rangeOf(alias);
-    const isValueSecret = isHiddenValue(path, undefined) || this.#isSecretLine(range[0]);
+    const isValueSecret =
+      isExtensionKey(String(path[0])) || isHiddenValue(path, undefined) || this.#isSecretLine(range[0]);
     const message = isValueSecret
       ? "starts with *, but no such anchor is defined before it: put the value in single quotes if it is text"
       : `anchor &${alias.source} is not defined before this alias`;
-    this.add(range, path, message);
+    this.add(range, path, message, { isLineHidden: isValueSecret });
   }
 
   /** @throws TooManyProblems */

@@ -53,7 +53,9 @@ function reportIssue(issue: Issue, path: readonly PathSegment[], data: JsonValue
   switch (issue.code) {
     case "unrecognized_keys":
       for (const key of issue.keys) {
-        report([...path, key], own ?? `unknown key ${show(key)}`, {
+        const message = own ?? `unknown key ${show(key)}`;
+        report([...path, key], message, {
+          ifMisplacedSecret: message,
           allowed,
           suggestion: nearest(
             key,
@@ -88,8 +90,14 @@ function reportIssue(issue: Issue, path: readonly PathSegment[], data: JsonValue
         });
       return;
     }
-    default:
-      report(path, own ?? describe(issue, value), { value });
+    default: {
+      const isStrayItem =
+        issue.code === "invalid_type" && issue.expected === "object" && typeof path.at(-1) === "number";
+      const details = isStrayItem
+        ? { value, ifMisplacedSecret: "expected a mapping: check the indentation" }
+        : { value };
+      report(path, own ?? describe(issue, value), details);
+    }
   }
 }
 
