@@ -23,7 +23,7 @@ export function noteAccess(
   return ACCEPTED;
 }
 
-/** Every change that somebody asked for is in the trail, by being in the log. */
+/** Records a command that a user requested, whether it was accepted or rejected. */
 export function audit({ state, index, atMs, by }: Context, command: Command, result: CommandResult): void {
   if (!by.startsWith(ASKED) || !allows(state, "access")) return;
   const change = describeChange(command, state);
@@ -74,5 +74,5 @@ export function whoOf({ by }: Pick<AuditRecord, "by">): string {
   return at === -1 ? by : by.slice(0, at);
 }
 
-/** Before the name of whoever asked over the control service. */
+/** The prefix of `by` for commands that a user requested through the control service. */
 const ASKED = "api:";
