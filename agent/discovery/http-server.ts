@@ -77,8 +77,13 @@ async function answerTo(request: IncomingMessage, { services, clock }: Around): 
   if (!services.isTold) return notTold();
   if (!services.all.has(cluster))
     return problem(404, `Cluster "${cluster}" does not exist`, "GET /v1/clusters lists the clusters");
-  const nodes = services.nodesOf(cluster, role).map(({ addr, ip, weight, isBackup }) => ({
-    ...{ cluster, addr, weight, backup: isBackup },
+  // The agent learns of nodes in the order in which they enter rotation, which differs from host to host.
+  const sorted = services.nodesOf(cluster, role).toSorted((a, b) => (a.addr < b.addr ? -1 : 1));
+  const nodes = sorted.map(({ addr, ip, weight, isBackup }) => ({
+    cluster,
+    addr,
+    weight,
+    backup: isBackup,
     ...(ip === "" ? {} : { ip }),
   }));
   return { status: 200, body: nodes, index: services.indexOf(cluster) };

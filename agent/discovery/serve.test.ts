@@ -69,6 +69,20 @@ test("whoever piles up waiting requests on one connection loses it, and nothing 
   await until(() => socket.destroyed && waits.size === 0, "the end of connection and waits");
 });
 
+test("HTTP lists nodes by address, whichever entered rotation first", async (t) => {
+  const { http, services } = await serve(t);
+  const [known] = services.nodesOf("web", null);
+  const nodes = ["10.0.0.2:80", "10.0.0.1:80"].map((addr) => [addr, { ...known, addr }]);
+  services.take({ position: { term: 1, index: 2 }, services: new Map([["web", new Map(nodes)]]) });
+
+  const listed = await (await fetch(`http://${HOST}:${http}/v1/clusters/web/nodes`)).json();
+
+  assert.deepEqual(
+    listed.map(({ addr }) => addr),
+    ["10.0.0.1:80", "10.0.0.2:80"],
+  );
+});
+
 async function serve(t: TestContext, weight = 1) {
   const [dns, http] = [await freeDnsPort(), await freePort()];
   const roles = { isActive: true, isBackup: false, isPrimary: false, isReplica: false };
