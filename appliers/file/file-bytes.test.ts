@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 
+import { fc } from "../../test/support/properties.js";
 import { decodeFile, encodeFile } from "./file-bytes.js";
 import { findBlocks } from "./marker-block.js";
 
