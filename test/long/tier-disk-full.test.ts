@@ -23,6 +23,7 @@ type Status = {
 
 /** Large enough that the log alone causes no warning about free space. */
 const DISK_MIB = 192;
+const LOW = /^The file system of ".*data" is nearly full: 0 bytes of 201\.3 MB free/;
 const FULL =
   /^Disk full since \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC: Cannot extend the log in ".*data": [\d.]+ \w+ free, [\d.]+ \w+ needed/;
 
@@ -36,13 +37,11 @@ test("a member whose disk is full is shown with that, wherever one asks, until t
   fill(follower.id);
 
   // The current segment has room, so the follower still commits.
-  const warning = await eventually(
-    "the leader warns about the follower's disk",
-    async () =>
-      (await problemsOf(tier, leader.id)).find(({ subject }) => subject === `coordinator ${follower.id}`) ??
-      null,
+  await eventually("the leader warns about the follower's disk", async () =>
+    (await problemsOf(tier, leader.id)).some(
+      ({ subject, message }) => subject === `coordinator ${follower.id}` && LOW.test(message),
+    ),
   );
-  assert.match(warning.message, /^The file system of ".*data" is nearly full: 0 bytes of 201\.3 MB free/);
   assert.equal((await rowsOf(tier, leader.id)).find(({ id }) => id === follower.id)?.state, "answers");
   const early = await (await fetch(`http://${leader.http}/metrics`)).text();
   assert.ok(early.includes(`raft_member_disk_low{coordinator="${follower.id}"} 1`));
