@@ -229,7 +229,7 @@ test("bundles reach declared proxies only, and an older order after a newer one 
   const applied: string[] = [];
   await startAgent(t, {
     coordinators: [address],
-    config: { proxies: { web: { type: "haproxy" } as AgentProxyConfig } },
+    config: { proxies: { web: { type: "haproxy", reload: { kind: "none" } } as AgentProxyConfig } },
     createApplier: () => ({
       apply: async (bundle): Promise<ApplyOutcome> => {
         applied.push(bundle.generation);
@@ -541,7 +541,7 @@ test("an agent looks at its proxies by itself, and tells what somebody else chan
   let looks = 0;
   await startAgent(t, {
     coordinators: [address],
-    config: { proxies: { web: { type: "haproxy" } as AgentProxyConfig } },
+    config: { proxies: { web: { type: "haproxy", reload: { kind: "none" } } as AgentProxyConfig } },
     observeEveryMs: 20,
     createApplier: () => ({
       apply: () => Promise.reject(new Error("Not part of this test")),
