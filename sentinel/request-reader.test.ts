@@ -27,3 +27,13 @@ test("unbalanced quotes and endless lines are protocol errors", () => {
     "too big inline request",
   ]);
 });
+
+test("an array header that continues with thousands of line feeds is not copied for each of them", (t) => {
+  const concat = t.mock.method(Buffer, "concat").mock;
+  const read = createRequestReader();
+
+  assert.equal(read(Buffer.from(`*${"\n".repeat(5_000)}`)).problem, null);
+  assert.match(read(Buffer.from("\r\n")).problem ?? "", /not valid Redis protocol/);
+
+  assert.equal(concat.callCount(), 1);
+});

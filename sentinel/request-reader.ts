@@ -6,6 +6,8 @@ import { ReplyReader } from "../redis/resp/reply-reader.js";
 const COMMAND_BYTES_MAX = 64 * 1024;
 const ASTERISK = 0x2a;
 const LF = 0x0a;
+const LF_ALONE = Buffer.from("\n");
+const CRLF = Buffer.from("\r\n");
 
 /** The complete commands in order. After a `problem`, nothing more may be read. */
 type Requests = { readonly commands: readonly (readonly string[])[]; readonly problem: string | null };
@@ -18,9 +20,12 @@ export function createRequestReader(): (bytes: Buffer) => Requests {
     if (Array.isArray(command) && command.length > 0) commands.push(command.map(String));
   }, COMMAND_BYTES_MAX);
 
+  const isResp = (firstByte: number | undefined): boolean =>
+    inline === "" && (firstByte === ASTERISK || !reader.isBetween);
+
   /** A command can end only at a line end, so that is where the other form may begin. Returns the problem. */
   const readLine = (line: Buffer): string | null => {
-    if (inline === "" && (line[0] === ASTERISK || !reader.isBetween)) {
+    if (isResp(line[0])) {
       reader.push(line);
       return null;
     }
@@ -39,7 +44,11 @@ export function createRequestReader(): (bytes: Buffer) => Requests {
     let problem: string | null = null;
     try {
       for (let start = 0; start < bytes.length && problem === null;) {
-        const end = bytes.indexOf(LF, start) + 1 || bytes.length;
+        // RESP lines end with CRLF. Splitting them at every LF would copy the unfinished line each time.
+        // An LF at the start may complete a CR from the previous chunk.
+        const lineEnd = isResp(bytes[start]) && !(start === 0 && bytes[0] === LF) ? CRLF : LF_ALONE;
+        const found = bytes.indexOf(lineEnd, start);
+        const end = found === -1 ? bytes.length : found + lineEnd.length;
         problem = readLine(bytes.subarray(start, end));
         start = end;
       }
