@@ -125,7 +125,7 @@ test("who guesses is not listened to any more, and others of the same user are t
   assert.equal(await sixth.ended, 1);
   assert.match(
     sixth.text(),
-    /Too many wrong passphrases from user "\w+": further attempts are blocked for \d+s/,
+    /Too many wrong passphrases from user "\w+": further attempts are blocked for (1m|[1-5]?\ds)\n/,
   );
 });
 
