@@ -1,3 +1,4 @@
+import { jitteredBackoffMs } from "../common/async/backoff.js";
 import { AgentService } from "../proto/gen/clusterduck/v1/agent_pb.js";
 import type {
   Apply,
@@ -30,7 +31,6 @@ import { decodeOrder } from "../triggers/order.js";
 import type { RunEnd, RunOrder } from "../triggers/order.js";
 import type { HeldAssignment } from "./assignments.js";
 import { NO_ASSIGNMENT, applyAssignment } from "./assignments.js";
-import { RECONNECT, REFUSED, backoffMs } from "./backoff.js";
 import type { Introduction } from "./identity.js";
 import { ObservationBuffer } from "./observation-buffer.js";
 import { StreamSession } from "./stream-session.js";
@@ -116,6 +116,10 @@ export type StreamStatus = {
 
 /** Sessions shorter than this count as failures: a coordinator that accepts and drops us must not be hammered. */
 const STABLE_AFTER_MS = 5_000;
+/** Full jitter, so that a thousand agents do not reconnect at the same moment. */
+export const RECONNECT = { firstMs: 200, maxMs: 10_000, jitter: [0, 1] } as const;
+/** A coordinator that refused this agent will probably refuse it again. */
+const REFUSED = { ...RECONNECT, firstMs: 5_000, maxMs: 60_000 };
 
 type Ended = { readonly error: ClusterduckError; readonly wasWelcomed: boolean };
 
@@ -217,7 +221,7 @@ export class CoordinatorStream {
       const isAnotherTrouble = wasRefused !== this.#isRefused;
       const isFirst = isAnotherTrouble || (ended.wasWelcomed && lastedMs >= STABLE_AFTER_MS);
       failures = isFirst ? 1 : failures + 1;
-      const restMs = backoffMs(this.#isRefused ? REFUSED : RECONNECT, failures, random);
+      const restMs = jitteredBackoffMs(this.#isRefused ? REFUSED : RECONNECT, failures, random);
       await underEither([signal, this.#again.signal], (either) => clock.sleep(restMs, either));
     }
   }

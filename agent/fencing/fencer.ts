@@ -1,3 +1,4 @@
+import { backoffMs } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
@@ -12,7 +13,7 @@ import type { UpstreamWatch } from "./upstream-watch.js";
 
 const CHECK_EVERY_MS = 250;
 /** A restarted server accepts writes until the agent reaches it, and most servers are restarted immediately. */
-const RETRY_EVERY_MS = { least: 2, most: 20, growth: 1.05 };
+const RETRY_BACKOFF = { firstMs: 2, maxMs: 20, factor: 1.05 };
 /** The leader has this long to confirm a promotion that the agent has observed. */
 const PROMOTION_GRACE_MS = 300;
 /** A replaced primary that does not report a new role within this time is fenced without waiting for its reply. */
@@ -126,7 +127,7 @@ export class Fencer {
   async run(signal: AbortSignal): Promise<void> {
     const { redis, clock } = this.#options;
     signal.addEventListener("abort", () => this.#close(), { once: true });
-    let retryMs = RETRY_EVERY_MS.least;
+    let failures = 0;
     while (!signal.aborted) {
       this.#sleep = new AbortController();
       let sleepMs = CHECK_EVERY_MS;
@@ -136,12 +137,11 @@ export class Fencer {
         await redis.reconcileReadOnly(status, this.#state === "fenced");
         const leftMs = this.#leaseUntilMs - clock.monotonicMs();
         if (this.#state === "leading") sleepMs = Math.max(0, Math.min(sleepMs, leftMs));
-        if (this.#pendingFence === null) retryMs = RETRY_EVERY_MS.least;
-        else if (this.#state !== "unable") sleepMs = RETRY_EVERY_MS.most;
+        if (this.#pendingFence === null) failures = 0;
+        else if (this.#state !== "unable") sleepMs = RETRY_BACKOFF.maxMs;
       } catch (thrown) {
         this.#onError(thrown);
-        sleepMs = retryMs;
-        retryMs = Math.min(RETRY_EVERY_MS.most, retryMs * RETRY_EVERY_MS.growth);
+        sleepMs = backoffMs(RETRY_BACKOFF, ++failures);
       }
       await clock.sleep(sleepMs, this.#sleep.signal);
     }

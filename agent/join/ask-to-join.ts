@@ -1,4 +1,5 @@
 import { rename } from "node:fs/promises";
+import { jitteredBackoffMs } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/clock.js";
 import type { TlsConfig } from "../../common/config/model.js";
 import { ClusterduckError } from "../../common/errors.js";
@@ -32,8 +33,9 @@ export type AskOptions = {
 };
 
 const CALL_TIMEOUT_MS = 10_000;
-/** Coordinators take few strangers at one time, and a whole fleet may join in one minute. Milliseconds. */
-const TRY_AGAIN_MS = [1_000, 2_000, 4_000, 8_000] as const;
+/** Coordinators accept few unknown clients at a time, and a whole fleet may join within a minute. */
+const RETRY_BACKOFF = { firstMs: 1_000, maxMs: 8_000, jitter: [0.5, 1.5] } as const;
+const ATTEMPTS_MAX = 5;
 
 /** Whether the tier knows this agent already, so that to join once more changes nothing. */
 export async function hasJoined({ addresses, agentId, files, clock }: AskOptions): Promise<boolean> {
@@ -75,7 +77,7 @@ export async function askToJoin(options: AskOptions, token: string): Promise<rea
       },
     );
   }
-  for (let attempt = 0; ; attempt++) {
+  for (let attempt = 1; ; attempt++) {
     let problem: unknown = null;
     for (const address of addresses) {
       try {
@@ -85,9 +87,8 @@ export async function askToJoin(options: AskOptions, token: string): Promise<rea
         problem = thrown;
       }
     }
-    const waitMs = TRY_AGAIN_MS[attempt];
-    if (waitMs === undefined) throw problem;
-    await clock.sleep(waitMs * (0.5 + random()));
+    if (attempt === ATTEMPTS_MAX) throw problem;
+    await clock.sleep(jitteredBackoffMs(RETRY_BACKOFF, attempt, random));
   }
 }
 

@@ -8,9 +8,10 @@ import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { create, toBinary } from "@bufbuild/protobuf";
 
-import { RECONNECT, backoffMs } from "../../agent/backoff.js";
+import { RECONNECT } from "../../agent/stream.js";
 import { BatchEncoder } from "../../agent/batch-encoder.js";
 import type { Request } from "../../agent/stream-session.js";
+import { jitteredBackoffMs } from "../../common/async/backoff.js";
 import { callerWithout } from "../../common/grpc/caller.js";
 import type { RawCall } from "../../common/grpc/serve-call.js";
 import { createRelayServer as createRealServer } from "../../common/grpc/server.js";
@@ -43,7 +44,7 @@ export function simulate(
       socket.write(MARK + JSON.stringify(agent));
       socket.once("close", () => {
         const inRow = ids.delete(agent.id) ? 1 : failures + 1;
-        setTimeout(() => call(agent, inRow), backoffMs(RECONNECT, inRow, Math.random)).unref();
+        setTimeout(() => call(agent, inRow), jitteredBackoffMs(RECONNECT, inRow, Math.random)).unref();
       });
     };
     for (const { id, host, nodes } of agents) call({ id, host, nodes, ...pace }, 0);

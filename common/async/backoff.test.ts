@@ -10,6 +10,12 @@ test("the delay doubles with each failure up to the maximum", () => {
   assert.deepEqual(delays, [200, 400, 800, 1_000, 1_000]);
 });
 
+test("another factor can replace the doubling", () => {
+  const delays = [1, 2, 3].map((failures) => backoffMs({ ...BACKOFF, factor: 1.5 }, failures));
+
+  assert.deepEqual(delays, [200, 300, 450]);
+});
+
 test("a count below 1 gives the first delay, and a count that overflows gives the maximum", () => {
   const delays = [-3, 0, 5_000].map((failures) => backoffMs(BACKOFF, failures));
 

@@ -1,3 +1,4 @@
+import { jitteredBackoffMs } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/clock.js";
 import type { Random } from "../../common/random.js";
 import type { ApplyOutcome, Bundle } from "../../appliers/applier.js";
@@ -16,8 +17,8 @@ export type TargetOptions = {
   readonly onSettled: (line: LedgerLine) => void;
 };
 
-const RETRY_FIRST_MS = 1_000;
-const RETRY_MAX_MS = 30_000;
+/** The jitter keeps proxies that failed for the same reason from being retried at the same moment. */
+const RETRY_BACKOFF = { firstMs: 1_000, maxMs: 30_000, jitter: [0.8, 1.2] } as const;
 /** The shortest wait for the result of an update, which covers the default timeouts. */
 const ANSWER_MIN_MS = 60_000;
 /** Before that it is told to be late: most take a fraction of a second. */
@@ -223,9 +224,7 @@ export class Target {
     this.#error = error;
     this.#failures++;
     this.#settled();
-    const backoffMs = Math.min(RETRY_MAX_MS, RETRY_FIRST_MS * 2 ** (this.#failures - 1));
-    // Spread, so that many proxies with one trouble do not come back as one.
-    const waitMs = backoffMs * (0.8 + 0.4 * this.#options.random());
+    const waitMs = jitteredBackoffMs(RETRY_BACKOFF, this.#failures, this.#options.random);
     this.#cancelTimer = this.#options.clock.after(waitMs, () => this.#dispatch());
   }
 

@@ -1,4 +1,5 @@
 /** Carries out one action of `plan()`. It makes no decisions: after every action the servers are observed again. */
+import { backoffMs, type Backoff } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/clock.js";
 import { ClusterduckError, assertNever, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
@@ -41,9 +42,9 @@ export type ExecutorOptions = {
 
 export type Executable = Exclude<Action, { kind: "wait" | "probeAgain" | "refuse" }>;
 
-const BACKOFF_MS = { first: 1_000, most: 60_000 };
+const BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
 /** A backup reads the whole dataset, so a failed one is repeated less often. */
-const BACKUP_BACKOFF_MS = { first: 5_000, most: 600_000 };
+const BACKUP_BACKOFF = { firstMs: 5_000, maxMs: 600_000 };
 
 export class Executor {
   readonly #options: ExecutorOptions;
@@ -79,7 +80,7 @@ export class Executor {
       case "abort":
         return this.#abort(view, view.underWay as FailoverRecord, action.note);
       case "switchover":
-        observer.noteAttempt(action.choice.addr, { switchoverAtMs: view.nowMs + BACKOFF_MS.most });
+        observer.noteAttempt(action.choice.addr, { switchoverAtMs: view.nowMs + BACKOFF.maxMs });
         return this.#switchOver(view, action.from, action.choice, asker);
       case "backUp":
         return void this.#backUp(view, serverAt(view, action.addr) as LiveServer);
@@ -288,7 +289,7 @@ export class Executor {
     } catch (thrown) {
       if (!signal.aborted)
         logger.error("failover.backup_failed", { cluster: view.name, addr, message: messageOf(thrown) });
-      this.#backOff(server, divergedDataset(view, server, messageOf(thrown)), BACKUP_BACKOFF_MS);
+      this.#backOff(server, divergedDataset(view, server, messageOf(thrown)), BACKUP_BACKOFF);
     }
     observer.noteAttempt(addr, { isBackingUp: false });
     onChange();
@@ -327,14 +328,14 @@ export class Executor {
     } catch (thrown) {
       // A closed connection is usually the agent fencing the server, and the next cycle shows its state.
       if (isRejection(thrown))
-        this.#backOff(server, { message: thrown.message, hint: thrown.hint ?? "" }, BACKOFF_MS);
+        this.#backOff(server, { message: thrown.message, hint: thrown.hint ?? "" }, BACKOFF);
       throw thrown;
     }
   }
 
-  #backOff({ addr, attempts }: LiveServer, problem: Problem, { first, most }: typeof BACKOFF_MS): void {
+  #backOff({ addr, attempts }: LiveServer, problem: Problem, backoff: Backoff): void {
     const { observer, clock } = this.#options;
-    const retryAtMs = clock.monotonicMs() + Math.min(most, first * 2 ** attempts.failures);
+    const retryAtMs = clock.monotonicMs() + backoffMs(backoff, attempts.failures + 1);
     observer.noteAttempt(addr, { failures: attempts.failures + 1, retryAtMs, problem });
   }
 }

@@ -1,11 +1,12 @@
 /** What the committed failover records say about a cluster, beyond who its primary is. Pure. */
+import { backoffMs } from "../../common/async/backoff.js";
 import { AUTOMATIC } from "../../common/model/failover.js";
 import { TERM_JUMP } from "../log/storage/restore-snapshot.js";
 import type { FailoverRecord, StateView } from "../state/model.js";
 import type { PrimaryRecord } from "../state/primary.js";
 
 /** The pause after an automatic failover. It doubles with each further one within an hour. */
-const COOLDOWN_MS = 60_000;
+const COOLDOWN = { firstMs: 60_000, maxMs: Infinity };
 const HOUR_MS = 3_600_000;
 
 /** Oldest first. */
@@ -25,7 +26,7 @@ export function cooldownUntilMs(records: readonly FailoverRecord[], nowMs: numbe
     .map(({ end }) => end?.atMs ?? 0)
     .filter((atMs) => nowMs - atMs < HOUR_MS);
   const last = times.at(-1);
-  return last === undefined ? 0 : last + COOLDOWN_MS * 2 ** (times.length - 1);
+  return last === undefined ? 0 : last + backoffMs(COOLDOWN, times.length);
 }
 
 /** The last primary other than the current one. */

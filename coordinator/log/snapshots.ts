@@ -1,3 +1,4 @@
+import { backoffMs } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
@@ -8,12 +9,8 @@ import type { LogStorage, SnapshotDraft } from "./storage/log-storage.js";
 import { membersOf } from "./storage/snapshot-file.js";
 import type { PeerTransport } from "./transport/peer-transport.js";
 
-/**
- * A snapshot of ours that cannot be read is read again after this long, and twice as long each time after, up to
- * the second: reading and checking all of it is work, and only a newer one will help. Milliseconds.
- */
-const UNREADABLE_MIN_MS = 1_000;
-const UNREADABLE_MAX_MS = 60_000;
+/** For an unreadable local snapshot: reading and verifying it is expensive, and only a newer snapshot will help. */
+const UNREADABLE_BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
 
 type SnapshotSendingParts = {
   readonly storage: LogStorage;
@@ -27,7 +24,7 @@ type SnapshotSendingParts = {
 /** Brings peers that lag behind the log up to the newest snapshot. */
 export class SnapshotSending {
   readonly #parts: SnapshotSendingParts;
-  #unreadableMs = UNREADABLE_MIN_MS;
+  #readFailures = 0;
 
   constructor(parts: SnapshotSendingParts) {
     this.#parts = parts;
@@ -42,7 +39,7 @@ export class SnapshotSending {
     const { storage, transport, clock, logger, signal } = this.#parts;
     try {
       const snapshot = await storage.loadSnapshot();
-      this.#unreadableMs = UNREADABLE_MIN_MS;
+      this.#readFailures = 0;
       if (snapshot === null) return false;
       const { last, data, header, checksum } = snapshot;
       const { bytes } = header;
@@ -55,8 +52,7 @@ export class SnapshotSending {
       logger.info("raft.snapshot_sent", { to: message.to, index: last.index, isInstalled });
       return isInstalled;
     } catch (error) {
-      const againMs = this.#unreadableMs;
-      this.#unreadableMs = Math.min(UNREADABLE_MAX_MS, againMs * 2);
+      const againMs = backoffMs(UNREADABLE_BACKOFF, ++this.#readFailures);
       logger.error("raft.snapshot_unreadable", { to: message.to, error, againMs });
       await clock.sleep(againMs, signal);
       return false;

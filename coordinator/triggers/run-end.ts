@@ -1,12 +1,11 @@
+import { backoffMs } from "../../common/async/backoff.js";
 import type { ActionConfig, TriggerConfig } from "../../common/config/model.js";
 import type { ActionOutcome } from "../../triggers/actions/action.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { Command } from "../state/commands.js";
 import type { RunRecord } from "../state/model.js";
 
-/** First pause before another attempt; doubles with every attempt. Milliseconds. */
-const RETRY_FIRST_MS = 1_000;
-const RETRY_MAX_MS = 60_000;
+const RETRY_BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
 /** No receiver keeps the later events of its trigger waiting for longer, whatever it asks for. Milliseconds. */
 const RETRY_AFTER_MAX_MS = 3_600_000;
 
@@ -68,6 +67,6 @@ function retryTime(
   const begun = all.slice(0, position + 1);
   if (isSuccess || retryAfterMs === null || begun.length === 0) return null;
   if (run.attempts > Math.min(...begun.map(({ retries }) => retries))) return null;
-  const pauseMs = Math.min(RETRY_MAX_MS, RETRY_FIRST_MS * 2 ** (run.attempts - 1));
+  const pauseMs = backoffMs(RETRY_BACKOFF, run.attempts);
   return nowMs + Math.max(pauseMs, Math.min(RETRY_AFTER_MAX_MS, retryAfterMs));
 }

@@ -2,6 +2,7 @@
  * Which servers agents start and stop, so that a cluster has as many nodes as its `min_active_nodes` and
  * `min_spare_nodes` say. Pure: the leader asks again after each entry, and a new leader goes on from what is committed.
  */
+import { backoffMs } from "../../../common/async/backoff.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { ClusterConfig } from "../../../common/config/model.js";
 import { formatDuration } from "../../../common/duration.js";
@@ -38,9 +39,8 @@ const HANGS_AFTER_MS = 600_000;
 const CALM_MS = 30_000;
 /** At once in one cluster, and on one agent: they share its disk and its processors. */
 const STARTING_MAX = 3;
-/** After a start that failed the next one waits, twice as long each time. Milliseconds. */
-const FIRST_PAUSE_MS = 1_000;
-const LONGEST_PAUSE_MS = 60_000;
+/** The delay before the next start after a failed one. */
+const START_BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
 const FAILURE_COUNTS_MS = 600_000;
 
 type Pool = NonNullable<ClusterConfig["pool"]>;
@@ -173,7 +173,7 @@ function mayStart(cluster: string, world: World): boolean {
   const starting = poolServersOf(state, cluster).filter(({ phase }) => phase === "starting");
   const failures = failedServersOf(state, cluster);
   const last = failures.at(-1);
-  const pauseMs = Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** (failures.length - 1));
+  const pauseMs = backoffMs(START_BACKOFF, failures.length);
   return starting.length < STARTING_MAX && (last === undefined || nowMs >= last.sinceMs + pauseMs);
 }
 

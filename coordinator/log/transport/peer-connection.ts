@@ -1,3 +1,4 @@
+import { jitteredBackoffMs } from "../../../common/async/backoff.js";
 import type { Clock } from "../../../common/clock.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { createGrpcClient } from "../../../common/grpc/client.js";
@@ -35,8 +36,7 @@ export type Connecting = {
 };
 
 /** Between two attempts; an attempt costs little, and a peer that is back should not wait. */
-const BACKOFF_MIN_MS = 50;
-const BACKOFF_MAX_MS = 1_000;
+const RECONNECT_BACKOFF = { firstMs: 50, maxMs: 1_000, jitter: [0.5, 1] } as const;
 /** Attempts at one snapshot that got no further, before the core is told and looks again. */
 const SNAPSHOT_ATTEMPTS = 3;
 
@@ -105,7 +105,7 @@ export class PeerConnection {
       } finally {
         client?.close();
       }
-      await clock.sleep(BACKOFF_MAX_MS, signal);
+      await clock.sleep(RECONNECT_BACKOFF.maxMs, signal);
     }
     return false;
   }
@@ -127,11 +127,11 @@ export class PeerConnection {
   async #run(): Promise<void> {
     const { clock, random, onUnreachable, onDisconnected } = this.#connecting;
     const { signal } = this.#abort;
-    let backoffMs = BACKOFF_MIN_MS;
+    let failures = 0;
     while (!signal.aborted) {
       const problem = await this.#exchange();
       const wasConnected = this.#isConnected;
-      if (wasConnected) backoffMs = BACKOFF_MIN_MS;
+      failures = wasConnected ? 1 : failures + 1;
       this.#isConnected = false;
       this.#queue.clear();
       if (signal.aborted) return;
@@ -139,9 +139,8 @@ export class PeerConnection {
       if (wasConnected) onDisconnected(this.#peer.id);
       onUnreachable(this.#peer.id);
       this.#hurry = new AbortController();
-      const restMs = backoffMs * (0.5 + random() / 2);
+      const restMs = jitteredBackoffMs(RECONNECT_BACKOFF, failures, random);
       await underEither([signal, this.#hurry.signal], (either) => clock.sleep(restMs, either));
-      backoffMs = Math.min(BACKOFF_MAX_MS, backoffMs * 2);
     }
   }
 
