@@ -173,3 +173,23 @@ test("a change that nobody answers in time is told as unknown; one that was neve
   assert.match(unknown.err, /No response from .* in time: the change may or may not have been applied/);
   assert.match(unsent.err, /No response from .* within 1s/);
 });
+
+test("a resync whose outcome is unknown is not sent to a second coordinator", async (t) => {
+  let calls = 0;
+  const handlers: Partial<Handlers> = {
+    getStatus: async () => ({ leaderId: "c1" }),
+    resyncNode: async () => {
+      calls++;
+      throw new ClusterduckError("STOPPING", "The coordinator is stopping");
+    },
+  };
+  const servers = [await start(t, handlers), await start(t, handlers)];
+  const client = createTierClient({ servers, tls: null }, { isStale: false });
+  t.after(() => client.close());
+  const node = { cluster: "cache", addr: "10.0.0.1:6379" };
+
+  const error = await client.control.resyncNode({ node }, { timeoutMs: 30_000 }).catch((thrown) => thrown);
+
+  assert.equal(calls, 1);
+  assert.equal(error.code, "OUTCOME_UNKNOWN");
+});

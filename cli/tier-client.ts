@@ -28,7 +28,12 @@ const REQUEST_IDS_SINCE = 1;
 const STATUS_TURN_MS = 300;
 const FIND_MS = 3_000;
 /** These have no id: what they do is no change of the state, and stands in no snapshot. */
-const MOVES: ReadonlySet<string> = new Set(["promoteCoordinator", "transferLeadership", "reloadBalancer"]);
+const MOVES: ReadonlySet<string> = new Set([
+  "promoteCoordinator",
+  "transferLeadership",
+  "reloadBalancer",
+  "resyncNode",
+]);
 
 export type OldAnswer = (status: GetStatusResponse, reason: string) => void;
 
