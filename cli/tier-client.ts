@@ -1,5 +1,6 @@
 import type { CallOptions, ServiceClient } from "../common/grpc/service.js";
 import { ClusterduckError } from "../common/errors.js";
+import { CHANGES_WITHOUT_REQUEST_ID } from "../common/grpc/control-methods.js";
 import { majorityOf } from "../common/majority.js";
 import { ControlService } from "../proto/gen/clusterduck/v1/control_pb.js";
 import type { GetStatusResponse, ListCoordinatorsResponse } from "../proto/gen/clusterduck/v1/control_pb.js";
@@ -27,13 +28,6 @@ const REQUEST_IDS_SINCE = 1;
 /** A status is known without asking anybody, and wanted most when some stand still. Milliseconds. */
 const STATUS_TURN_MS = 300;
 const FIND_MS = 3_000;
-/** These have no id: what they do is no change of the state, and stands in no snapshot. */
-const MOVES: ReadonlySet<string> = new Set([
-  "promoteCoordinator",
-  "transferLeadership",
-  "reloadBalancer",
-  "resyncNode",
-]);
 
 export type OldAnswer = (status: GetStatusResponse, reason: string) => void;
 
@@ -216,7 +210,9 @@ async function* stream(
 }
 
 function isChange(method: Method): boolean {
-  return MOVES.has(method.localName) || hasField(method, "requestId");
+  return (
+    hasField(method, "requestId") || CHANGES_WITHOUT_REQUEST_ID.some((name) => name === method.localName)
+  );
 }
 
 /** Whether the method's request has such a field. */

@@ -2,6 +2,7 @@ import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import type { DescMethod, Message } from "@bufbuild/protobuf";
 import { randomUUID } from "node:crypto";
 import { ClusterduckError } from "../../common/errors.js";
+import type { ControlMethod } from "../../common/grpc/control-methods.js";
 import { readRequest } from "../../common/grpc/read-request.js";
 import type { BoundService, CallContext } from "../../common/grpc/service.js";
 import { ControlService, GetStatusResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -12,44 +13,10 @@ import { assertIsMember } from "../members/identity.js";
 import type { TierCalls } from "../members/member-clients.js";
 import { ELECTION_PATIENCE_MS, withLeader } from "../members/with-leader.js";
 import type { End, LeaderCallOptions } from "../members/with-leader.js";
+import { METHOD_TABLE } from "./method-table.js";
 
 type Init = Record<string, unknown>;
 export type Handler = (request: Message, context: CallContext) => Promise<Init>;
-
-/** Changes: without a request id, they are not done again when nobody knows whether they were done. */
-const CHANGES: ReadonlySet<string> = new Set([
-  "addNode",
-  "removeNode",
-  "setNodeIntent",
-  "applyConfig",
-  "removeAgent",
-  "drainAgent",
-  "undrainAgent",
-  "createJoinToken",
-  "revokeJoinToken",
-  "removeCoordinator",
-  "promoteCoordinator",
-  "transferLeadership",
-  "reloadBalancer",
-  "rollBackBalancer",
-  "promoteNode",
-  "resyncNode",
-  "acknowledgeIncident",
-  "runTrigger",
-  "createAccessToken",
-  "revokeAccess",
-]);
-/** Questions whose answers only the leader has: votes, the delivery ledger, who answers. */
-const QUESTIONS: ReadonlySet<string> = new Set([
-  "explain",
-  "explainCluster",
-  "checkFailover",
-  "listRuns",
-  "listAgents",
-  "listBalancers",
-  "listCoordinators",
-  "listJoinTokens",
-]);
 
 /** People ask for the status when something is wrong: then it must come at once. Milliseconds. */
 const STATUS_TIMEOUT_MS = 1_000;
@@ -68,9 +35,10 @@ export type ForwardOptions = LeaderCallOptions & {
  */
 export function forwardToLeader(own: BoundService, options: ForwardOptions): BoundService {
   const handlers = Object.entries(own.handlers).map(([name, handler]) => {
-    const isChange = CHANGES.has(name);
     if (name === "getStatus") return [name, statusOfTier(handler as Handler, options)];
-    if (!isChange && !QUESTIONS.has(name)) return [name, handler];
+    const { kind } = METHOD_TABLE[name as ControlMethod];
+    if (kind === "local") return [name, handler];
+    const isChange = kind === "change";
     const method = methodOf(name);
     const forwarded: Handler = (asked, context) => {
       if ((asked as { readonly isStale?: boolean }).isStale === true)
@@ -126,8 +94,7 @@ export function answerForwarded(
   return async ({ method: name, request, caller, forwardedBy, clusters }, context) => {
     assertIsMember(log, context.identity);
     const method = methodOf(name);
-    const isKnown = CHANGES.has(name) || QUESTIONS.has(name) || name === "getStatus";
-    if (!isKnown)
+    if (METHOD_TABLE[name as ControlMethod].kind === "local" && name !== "getStatus")
       throw new ClusterduckError("INVALID_ARGUMENT", `Method ${name} cannot be forwarded to the leader`);
     const { isLeader, leaderId } = log.leadership();
     const from = context.identity?.name ?? forwardedBy;

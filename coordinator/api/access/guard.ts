@@ -5,11 +5,11 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { withSocketAdvice } from "../../../common/grpc/plain-port.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import { shortened } from "../../../common/shortened.js";
+import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import type { AuditNotes } from "./audit-notes.js";
 import { hostOf } from "./allowances.js";
 import type { Allowances } from "./allowances.js";
 import { clusterOf, isNoted, refusalOf } from "./needs.js";
-import type { ControlMethod } from "./needs.js";
 import type { Stays } from "./stays.js";
 import { isVisible, within } from "./within.js";
 

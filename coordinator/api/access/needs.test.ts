@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Grant, Role } from "../../../common/access.js";
+import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import { ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { clusterOf, isNoted, refusalOf } from "./needs.js";
-import type { ControlMethod } from "./needs.js";
 
 const METHODS = ControlService.methods.map(({ localName }) => localName as ControlMethod);
 const all = (role: Role): Grant => ({ role, clusters: null });

@@ -12,12 +12,12 @@ import { sliced } from "../../../common/grpc/answers.js";
 import type { BoundService, CallContext, ServiceHandlers } from "../../../common/grpc/service.js";
 import { toPlain } from "../../../common/wire/plain.js";
 import type { Plain } from "../../../common/wire/plain.js";
+import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import { GetStatusRequestSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type {
   ControlService,
   GetStatusResponseSchema,
 } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import type { ControlMethod } from "../access/needs.js";
 import type { Access } from "../access/access.js";
 import type { ControlContext } from "../context.js";
 import type { Doorkeeper } from "./doorkeeper.js";
@@ -153,8 +153,8 @@ export async function callRoute(
   const whole = plainOf(rest);
   for await (const [field, items] of slices)
     (whole[field] as Plain[]).push(...(plainOf({ [field]: items })[field] as Plain[]));
-  const part = route.answer === undefined ? whole : (whole[route.answer] ?? null);
-  return route.isOne === true ? ((part as readonly Plain[])[0] ?? null) : part;
+  const part = route.unwrap === undefined ? whole : (whole[route.unwrap] ?? null);
+  return route.isSingle === true ? ((part as readonly Plain[])[0] ?? null) : part;
 }
 
 export function callOf(

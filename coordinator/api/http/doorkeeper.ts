@@ -1,9 +1,9 @@
 import type { IncomingMessage } from "node:http";
 
 import type { Caller } from "../../../common/access.js";
+import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import type { Access } from "../access/access.js";
 import { isAboutTier } from "../access/needs.js";
-import type { ControlMethod } from "../access/needs.js";
 
 /** Who may do what over HTTP. */
 export interface Doorkeeper {

@@ -7,7 +7,7 @@ import { attributesJsonSchema } from "../../../common/config/json-schema.js";
 import { EVENT_TYPES } from "../../../common/events/catalogue.js";
 import { enumWord } from "../../../common/wire/enums.js";
 import { FIELD_ALIASES } from "../../../common/wire/plain.js";
-import { EventSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import { EventSchema, NodeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { mayBeStale, partsOf } from "./read-request.js";
 import { ROUTES, methodOf, pathNames } from "./routes.js";
 import type { Route } from "./routes.js";
@@ -112,17 +112,17 @@ function operationOf(route: Route, schemas: Map<string, JsonObject>): JsonObject
   const body = {
     type: "object",
     properties: Object.fromEntries(inBody) as JsonObject,
-    required: [...(route.needs ?? [])],
+    required: [...(route.required ?? [])],
     additionalProperties: false,
   };
-  const answer = output.fields.find(({ localName }) => localName === route.answer);
+  const answer = output.fields.find(({ localName }) => localName === route.unwrap);
   const whole = answer === undefined ? refTo(output, schemas) : fieldSchema(answer, schemas);
   return {
     operationId: `${route.verb.toLowerCase()}${route.path.replaceAll(/\W(\w)/g, (_, letter: string) => letter.toUpperCase()).replaceAll(/\W/g, "")}`,
     summary: route.summary,
     parameters: [...parameters, ...(isRead && mayBeStale(route) ? [consistency] : [])],
     ...(isRead ? {} : { requestBody: { required: true, content: { "application/json": { schema: body } } } }),
-    responses: responsesOf(route.isOne === true ? (whole["items"] as JsonObject) : whole),
+    responses: responsesOf(route.isSingle === true ? (whole["items"] as JsonObject) : whole),
   };
 }
 
@@ -223,15 +223,11 @@ const CLOUD_EVENT: JsonObject = {
 };
 
 function eventsOperation(schemas: Map<string, JsonObject>): JsonObject {
-  const [events, nodes] = ["watchEvents", "listNodes"].map((name) => {
-    const route: Route = { verb: "GET", path: "", method: name as Route["method"], summary: "" };
-    const [field] = methodOf(route).output.fields;
-    return field?.message === undefined ? {} : refTo(field.message, schemas);
-  });
+  const [events, nodes] = [refTo(EventSchema, schemas), refTo(NodeSchema, schemas)];
   const change = objectOf({
-    ...{ index: INDEX, at: TIME, events: { type: "array", items: events ?? {} } },
+    ...{ index: INDEX, at: TIME, events: { type: "array", items: events } },
     ...{
-      nodes: { type: "array", items: nodes ?? {} },
+      nodes: { type: "array", items: nodes },
       removed: { type: "array", items: objectOf(NODE_REF) },
     },
   });

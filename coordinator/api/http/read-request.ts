@@ -15,7 +15,7 @@ export type Part = {
 /** What a route takes, beside `isStale`, which is for `consistency`, and what its path says alone. */
 export function partsOf(route: Route): readonly Part[] {
   const { input } = methodOf(route);
-  const names = Object.entries(route.names ?? {});
+  const names = Object.entries(route.aliases ?? {});
   const renamed = names.map(([name, path]) => ({ name, fields: fieldsOf(input, path) }));
   const covered = new Set([
     "isStale",
