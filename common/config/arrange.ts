@@ -1,7 +1,7 @@
 import type { JsonObject, JsonValue } from "./model.js";
 import type { PathSegment } from "./problem.js";
 import { TOP_LEVEL_KEYS } from "./schema.js";
-import { CLUSTER_TYPES } from "./schema/cluster.js";
+import { parseClusterType } from "./schema/cluster.js";
 import { Spelled, yamlValue } from "./spelled.js";
 
 export type Arranged = {
@@ -81,8 +81,7 @@ function isClusterAtTop(key: string, value: JsonValue): boolean {
   // Files that predate the section may have a cluster named "notifications".
   const isSection = TOP_LEVEL_KEYS.includes(key) && key !== "notifications";
   if (isSection || SLIPS.has(key) || !isObject(value)) return false;
-  const type = value["type"];
-  return typeof type === "string" && Object.hasOwn(CLUSTER_TYPES, type);
+  return parseClusterType(value["type"]) !== null;
 }
 
 /** Below these, keys are names that people chose: an empty value is a mistake, not a key left out. */

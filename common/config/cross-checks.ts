@@ -1,11 +1,14 @@
 import { canonicalAddress } from "../model/address.js";
 import { formatDuration } from "../duration.js";
 import { isObject } from "./arrange.js";
+import { CLUSTER_TYPES } from "./cluster-types.js";
+import type { ClusterCapabilities } from "./cluster-types.js";
 import { CONFIG_DEFAULTS } from "./defaults.js";
 import type { JsonObject, JsonValue } from "./model.js";
 import { formatPath } from "./problem.js";
 import type { PathSegment } from "./problem.js";
 import { isLoopbackHost } from "../net/loopback.js";
+import { parseClusterType } from "./schema/cluster.js";
 import { duration, listen, secureListen } from "./schema/values.js";
 import { nearest } from "./suggest.js";
 import type { ProblemDetails } from "./yaml-source.js";
@@ -27,8 +30,7 @@ export function crossCheck(data: JsonObject, report: Report): void {
     checkNames(listOf(cluster["triggers"]), [...path, "triggers"], report);
     checkReceivers(cluster, Object.keys(objectOf(data["notifications"])), path, report);
     if (cluster["failover"] === "auto") checkFailover(cluster, [...path, "failover"], report);
-    const isRedis = cluster["type"] === "redis" || cluster["type"] === "clusterduck-redis";
-    if (cluster["failover_policy"] !== undefined && !isRedis)
+    if (cluster["failover_policy"] !== undefined && !capabilitiesOf(cluster)?.hasFailover)
       report([...path, "failover_policy"], "applies only to clusters of type redis: remove it");
   }
   checkBalancers(data, report);
@@ -41,6 +43,12 @@ export function crossCheck(data: JsonObject, report: Report): void {
   for (const [index, node] of agentNodes.entries()) {
     if (isObject(node)) checkCluster(node["cluster"], clusters, ["agent", "nodes", index, "cluster"], report);
   }
+}
+
+/** Null: the cluster has no valid type. */
+function capabilitiesOf(cluster: JsonValue | undefined): ClusterCapabilities | null {
+  const type = parseClusterType(objectOf(cluster)["type"]);
+  return type === null ? null : CLUSTER_TYPES[type];
 }
 
 function checkReceivers(cluster: JsonObject, receivers: readonly string[], path: Path, report: Report): void {

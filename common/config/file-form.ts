@@ -4,6 +4,7 @@
  */
 import { formatDuration } from "../duration.js";
 import { formatAddress } from "../model/address.js";
+import { CLUSTER_TYPES } from "./cluster-types.js";
 import { CONFIG_DEFAULTS } from "./defaults.js";
 import type {
   ActionConfig,
@@ -91,7 +92,7 @@ function clusterForm(cluster: ClusterConfig, receivers: readonly string[]): Mapp
     },
     purge_unavailable: duration(cluster.purgeUnavailableMs),
     failover: cluster.failover ?? "manual",
-    failover_policy: cluster.type === "redis" ? failoverPolicy : undefined,
+    failover_policy: CLUSTER_TYPES[cluster.type].hasFailover ? failoverPolicy : undefined,
     failsafe: cluster.failsafe ?? true,
     policy: {
       quorum: policy.quorum,

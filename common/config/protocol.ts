@@ -1,11 +1,12 @@
+import { CLUSTER_TYPES } from "./cluster-types.js";
+import type { ClusterCapabilities } from "./cluster-types.js";
 import type { BalancerConfig, ClusterType } from "./model.js";
 
 /** What a proxy speaks, with a cluster's nodes and with whoever asks for them. */
-export type Protocol = "http" | "grpc" | "tcp";
+export type Protocol = ClusterCapabilities["protocol"];
 
 /** The balancer's `protocol` says how much of it the proxy understands; gRPC stays gRPC unless that is `tcp`. */
 export function protocolOf({ protocol }: Pick<BalancerConfig, "protocol">, type: ClusterType): Protocol {
-  if (protocol === "tcp") return "tcp";
-  if (type === "grpc") return "grpc";
-  return protocol ?? (type === "http" ? "http" : "tcp");
+  const native = CLUSTER_TYPES[type].protocol;
+  return native === "grpc" && protocol !== "tcp" ? native : (protocol ?? native);
 }

@@ -1,6 +1,7 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { causeWords } from "../../common/cause-words.js";
+import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/model.js";
 import { counted } from "../../common/plural.js";
 import type { NodeRecord } from "../state/model.js";
@@ -38,7 +39,7 @@ export function nodeProblems(context: ControlContext): Problem[] {
     const inUse = nodes.filter((node) => node.overlay === null);
     return [
       ...outageProblems(cluster, nodes, context),
-      ...(cluster.type === "redis" ? failoverProblems(cluster, context) : []),
+      ...(CLUSTER_TYPES[cluster.type].hasFailover ? failoverProblems(cluster, context) : []),
       ...(cluster.failover === "auto" ? [] : primaryProblems(cluster, inUse)),
       ...readinessProblems(cluster, context),
       ...replicaProblems(inUse, context),
@@ -111,7 +112,7 @@ function heirOf(nodes: readonly NodeRecord[]): NodeRecord | undefined {
 function primaryProblems({ name, type, checks }: ClusterConfig, nodes: readonly NodeRecord[]): Problem[] {
   const isReplicated =
     checks.some(({ options }) => "require_role" in options) || nodes.some(({ role }) => role === "replica");
-  const isOneWanted = type === "redis" && isReplicated;
+  const isOneWanted = CLUSTER_TYPES[type].hasRoles && isReplicated;
   const primaries = nodes.filter((node) => node.role === "primary" && node.state === "healthy");
   if (!isOneWanted || primaries.length < 2) return [];
   const message = `Split brain: ${primaries.length} nodes are primaries (${named(primaries)}). Writes to one never reach the others`;

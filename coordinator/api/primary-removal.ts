@@ -1,4 +1,5 @@
 /** Switches over before a Redis primary, or the agent that fences it, is removed. */
+import { managesRoles } from "../../common/config/cluster-types.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
@@ -55,8 +56,7 @@ export function nodeRemoval(context: ControlContext, node: NodeRef): Removal {
 
 /** Undefined: there is none, it is down, or roles are left to another tool. */
 function workingPrimary({ replica: { state } }: ControlContext, cluster: string): NodeRecord | undefined {
-  const config = clusterConfig(state, cluster);
-  if (config?.type !== "redis" || config.failover === "off") return undefined;
+  if (!managesRoles(clusterConfig(state, cluster))) return undefined;
   const node = currentPrimary(state, cluster)?.node;
   return node?.state === "down" ? undefined : node;
 }

@@ -1,3 +1,4 @@
+import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/model.js";
 import type { ServiceNode, ServiceNodes } from "../../common/model/services.js";
 import { UNJUDGED_GRACE_MS } from "../deliver/first-round.js";
@@ -36,8 +37,9 @@ export function serviceNodesOf(
       place: isTaken ? "in" : record.rotation.place,
     };
   });
+  const { hasRoles } = CLUSTER_TYPES[cluster.type];
   const having = (role: "primary" | "replica"): ReadonlySet<string> => {
-    const nodes = cluster.type === "redis" ? byRole(role, placed, around.state, cluster.name) : [];
+    const nodes = hasRoles ? byRole(role, placed, around.state, cluster.name) : [];
     return new Set(nodes.filter(({ place }) => place === "in").map(({ addr }) => addr));
   };
   const [primaries, replicas] = [having("primary"), having("replica")];

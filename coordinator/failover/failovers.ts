@@ -1,4 +1,5 @@
 /** Runs one reconciler per Redis cluster while this coordinator is the leader, and takes operators' requests. */
+import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { RedisDriver } from "../../redis/driver.js";
@@ -134,7 +135,7 @@ export class Failovers {
   #follow(isLeader: boolean): void {
     const configured = Object.values(this.#options.replica.state.config.value.clusters);
     const wanted = new Set(
-      configured.filter(({ type }) => isLeader && type === "redis").map(({ name }) => name),
+      configured.filter(({ type }) => isLeader && CLUSTER_TYPES[type].hasFailover).map(({ name }) => name),
     );
     for (const [cluster, reconciler] of this.#reconcilers) {
       if (wanted.delete(cluster)) reconciler.wake();
@@ -174,7 +175,8 @@ export class Failovers {
   }
 
   #reconcilerOf(cluster: string): Reconciler {
-    if (clusterConfig(this.#options.replica.state, cluster)?.type !== "redis")
+    const config = clusterConfig(this.#options.replica.state, cluster);
+    if (config === undefined || !CLUSTER_TYPES[config.type].hasFailover)
       throw new ClusterduckError(
         "CONFLICT",
         `Cluster "${cluster}" has no primary: only Redis clusters have roles`,

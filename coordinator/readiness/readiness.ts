@@ -1,5 +1,6 @@
 import { setMaxListeners } from "node:events";
 
+import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/model.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
@@ -42,7 +43,7 @@ export class Readiness {
 
   /** Evaluates a cluster now, with every probe. Status shows the result too. */
   async check({ name, type }: ClusterConfig): Promise<Checklist> {
-    if (type === "redis")
+    if (CLUSTER_TYPES[type].hasFailover)
       return (this.#monitors.get(name) ?? new ClusterMonitor(name, this.#options)).checkNow();
     const finding = failure(
       `The cluster has type ${type}: only Redis clusters fail over`,

@@ -1,3 +1,4 @@
+import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import type { BalancerConfig, ClusterConfig, ClusterType } from "../../common/config/model.js";
 import type { Address } from "../../common/model/address.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
@@ -151,7 +152,7 @@ export function reachOf({ ip }: NodeSlice, address: Address): Address {
 }
 
 function visibleRoleOf({ type, checks }: ClusterConfig): NodeRole | null {
-  if (type !== "redis") return null;
+  if (!CLUSTER_TYPES[type].hasRoles) return null;
   const roles = checks.map(({ options }) => options["require_role"]).filter((role) => role !== undefined);
   const [role] = roles;
   return isLocked(checks) || (role !== "primary" && role !== "replica") ? null : role;

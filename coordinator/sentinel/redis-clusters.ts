@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/clock.js";
+import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import { nodeKey } from "../../common/model/node.js";
 import { KnownClusters } from "../../sentinel/known-clusters.js";
 import type { DecisionLoop } from "../decide/loop/decision-loop.js";
@@ -62,7 +63,7 @@ export class RedisClusters {
     if (checks === null) return reports;
     const nowMs = clock.monotonicMs();
     for (const { name, type } of Object.values(replica.state.config.value.clusters)) {
-      if (type !== "redis") continue;
+      if (!CLUSTER_TYPES[type].speaksResp) continue;
       for (const node of clusterNodes(replica.state, name)) {
         const last = this.#reports.get(nodeKey(node));
         const replies = checks.evidenceOf(node).filter(({ outcome }) => /^(passed|degraded)$/.test(outcome));

@@ -1,3 +1,4 @@
+import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import { parseAddress } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
 import { nameOf } from "../../sentinel/known-clusters.js";
@@ -14,7 +15,9 @@ type Reports = ReadonlyMap<string, ServerReport>;
 
 /** The Redis clusters as Sentinel clients see them. `before` is the previous result. */
 export function watch(state: State, before: readonly Watched[], reports: Reports): readonly Watched[] {
-  const clusters = Object.values(state.config.value.clusters).filter(({ type }) => type === "redis");
+  const clusters = Object.values(state.config.value.clusters).filter(
+    ({ type }) => CLUSTER_TYPES[type].speaksResp,
+  );
   const known = new Map(before.map((each) => [each.name, each]));
   return clusters.flatMap(({ name }) => watchOne(state, name, known.get(name), reports) ?? []);
 }

@@ -1,3 +1,4 @@
+import { managesRoles } from "../../common/config/cluster-types.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { Command } from "./commands.js";
@@ -40,7 +41,7 @@ export function planDrain(state: DrainState, agentId: string, nodes: readonly No
     // Without replicas each serves for itself.
     const isLeading =
       node.role === "primary" && node.overlay === null && cluster.some(({ role }) => role === "replica");
-    if (isLeading && isMovable(state, node) && others.some(canLead)) {
+    if (isLeading && managesRoles(clusterConfig(state, node.cluster)) && others.some(canLead)) {
       leading.push(node);
       continue;
     }
@@ -54,12 +55,6 @@ export function planDrain(state: DrainState, agentId: string, nodes: readonly No
   }
   const losses = [...lost].map(([words, addrs]) => `${words} ${addrs.join(", ")}`);
   return { taken, leading, kept: present.filter(isKept), losses };
-}
-
-/** Whether its role is ours to give. */
-function isMovable(state: DrainState, { cluster }: NodeRecord): boolean {
-  const config = clusterConfig(state, cluster);
-  return config?.type === "redis" && config.failover !== "off";
 }
 
 function canLead(node: NodeRecord): boolean {

@@ -10,19 +10,26 @@ import { TIMER, duration, durationOr, name, share } from "./values.js";
 
 const DEFAULTS = CONFIG_DEFAULTS.policy;
 
-/** The seed's names beside ours. */
-export const CLUSTER_TYPES = {
+/** The accepted values of `type`: each cluster type, and the aliases from the original clusterduck. */
+const TYPE_NAMES = {
   redis: "redis",
   http: "http",
   tcp: "tcp",
   grpc: "grpc",
   "clusterduck-redis": "redis",
   "clusterduck-http": "http",
-} as const satisfies Readonly<Record<string, ClusterType>>;
+} as const satisfies Record<ClusterType, ClusterType> & Record<string, ClusterType>;
+
+type TypeName = keyof typeof TYPE_NAMES;
+
+/** Resolves the `type` of a cluster that has not been validated yet. Null: it is not a cluster type. */
+export function parseClusterType(name: unknown): ClusterType | null {
+  return typeof name === "string" && Object.hasOwn(TYPE_NAMES, name) ? TYPE_NAMES[name as TypeName] : null;
+}
 
 const clusterType = z
-  .enum(Object.keys(CLUSTER_TYPES) as [keyof typeof CLUSTER_TYPES, ...(keyof typeof CLUSTER_TYPES)[]])
-  .transform((word): ClusterType => CLUSTER_TYPES[word]);
+  .enum(Object.keys(TYPE_NAMES) as [TypeName, ...TypeName[]])
+  .transform((word): ClusterType => TYPE_NAMES[word]);
 
 const policy = z
   .strictObject({

@@ -2,6 +2,7 @@
 import { Counter, Gauge } from "prom-client";
 import type { Registry } from "prom-client";
 
+import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import { failoverSummary } from "../../../common/failover-text.js";
 import type { FailoverReport } from "../../../common/model/failover.js";
 import { failoverReport } from "../../state/failover-report.js";
@@ -89,7 +90,7 @@ function addCounter(registry: Registry, replica: ControlContext["replica"]): voi
       collect() {
         this.reset();
         for (const { name: cluster, type } of Object.values(replica.state.config.value.clusters))
-          for (const kind of type === "redis" ? KINDS : [])
+          for (const kind of CLUSTER_TYPES[type].hasFailover ? KINDS : [])
             for (const outcome of OUTCOMES)
               this.inc({ cluster, kind, outcome }, counts.get(cluster)?.get(`${kind} ${outcome}`) ?? 0);
       },

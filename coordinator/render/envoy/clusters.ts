@@ -1,4 +1,5 @@
 import { parseAlgorithm } from "../../../common/config/algorithm.js";
+import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { BalancerConfig, EnvoyConfig, JsonObject } from "../../../common/config/model.js";
 import type { Protocol } from "../../../common/config/protocol.js";
 import type { BalancerView, ClusterSlice } from "../balancer-view.js";
@@ -20,7 +21,7 @@ export type ClusterPlan = {
 export function planOf(view: BalancerView, cluster: ClusterSlice, protocol: Protocol): ClusterPlan {
   const { balancer, hasLegacySettings = false } = view;
   const lbPolicy = balancer.envoy?.lbPolicy ?? null;
-  const isSharded = lbPolicy !== null && cluster.type === "redis";
+  const isSharded = lbPolicy !== null && CLUSTER_TYPES[cluster.type].speaksResp;
   const algorithm = parseAlgorithm(balancer.algorithm) ?? { kind: "roundrobin" };
   const balance: Balance = isSharded
     ? { cluster: { lb_policy: lbPolicy }, httpHash: [], tcpHash: [] }

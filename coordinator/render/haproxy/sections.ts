@@ -1,3 +1,4 @@
+import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
 import { haproxyWord } from "../../../common/haproxy-word.js";
 import { GENERATION_VARIABLE, markerOf } from "../../../common/model/generation.js";
@@ -103,7 +104,7 @@ export function backendHead(
   return [
     `backend ${name}`,
     ...(isTcp ? ["  mode tcp", `  timeout server ${TCP_IDLE}`] : ["  mode http"]),
-    ...(type === "redis" ? REDIS_ATTEMPTS : []),
+    ...(CLUSTER_TYPES[type].hasFailover ? REDIS_ATTEMPTS : []),
     `  balance ${balancer.algorithm}`,
     ...indented(balancer.backendOptions),
   ];

@@ -1,0 +1,25 @@
+/** What each cluster type can do. Code tests a capability in this table, never the name of a type. */
+import type { ClusterConfig, ClusterType } from "./model.js";
+
+export type ClusterCapabilities = {
+  /** The protocol that a load balancer uses for the nodes, unless its `protocol` key overrides it. */
+  readonly protocol: "http" | "grpc" | "tcp";
+  /** Nodes are primaries or replicas, and frontends and service discovery can select them by role. */
+  readonly hasRoles: boolean;
+  /** clusterduck can promote a replica, so `failover` and `failover_policy` apply. */
+  readonly hasFailover: boolean;
+  /** Nodes speak RESP, which Envoy's Redis proxy and the Sentinel port require. */
+  readonly speaksResp: boolean;
+};
+
+export const CLUSTER_TYPES: Readonly<Record<ClusterType, ClusterCapabilities>> = {
+  redis: { protocol: "tcp", hasRoles: true, hasFailover: true, speaksResp: true },
+  http: { protocol: "http", hasRoles: false, hasFailover: false, speaksResp: false },
+  tcp: { protocol: "tcp", hasRoles: false, hasFailover: false, speaksResp: false },
+  grpc: { protocol: "grpc", hasRoles: false, hasFailover: false, speaksResp: false },
+};
+
+/** Whether clusterduck may change the cluster's primary. `failover: off` leaves the roles to another tool. */
+export function managesRoles(cluster: ClusterConfig | undefined): boolean {
+  return cluster !== undefined && CLUSTER_TYPES[cluster.type].hasFailover && cluster.failover !== "off";
+}
