@@ -75,7 +75,8 @@ function checkReceivers(cluster: JsonObject, receivers: readonly string[], path:
 
 function checkFailover(cluster: JsonObject, path: Path, report: Report): void {
   const isTold = listOf(cluster["health_checks"]).some((check) => objectOf(check)["type"] === "info");
-  if (cluster["type"] !== "redis") report(path, "auto applies only to clusters of type redis: remove it");
+  if (!capabilitiesOf(cluster)?.hasFailover)
+    report(path, "auto applies only to clusters of type redis: remove it");
   else if (!isTold)
     report(path, "auto needs an info check to identify the primary: add { type: info } to health_checks");
 }
@@ -160,7 +161,7 @@ function checkBalancers(data: JsonObject, report: Report): void {
             isAboutKey: !isNamed,
           },
         );
-      } else if (role !== undefined && objectOf(clusters[cluster])["type"] !== "redis") {
+      } else if (role !== undefined && !capabilitiesOf(clusters[cluster])?.hasRoles) {
         report([...place, "role"], "applies only to clusters of type redis: remove it");
       } else if (cluster !== frontend && names.includes(frontend)) {
         report(place, `has the name of one cluster but routes to "${cluster}": rename the frontend`, {
