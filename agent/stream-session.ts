@@ -1,4 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { Outbox } from "../common/async/outbox.js";
 import { RunningTime } from "../common/deadline.js";
 import { encodeFileTrouble } from "../common/wire/file-trouble.js";
 import type { FileTrouble } from "../common/config/file-trouble.js";
@@ -14,7 +15,6 @@ import { ClusterduckError } from "../common/errors.js";
 import type { ApplyOutcome, ProxyHealth } from "../common/model/delivery.js";
 import type { ObservationReport } from "../common/model/observation.js";
 import type { PoolWord } from "../common/model/pool.js";
-import { Wakeup } from "../common/wakeup.js";
 import { encodeOutcome } from "../common/wire/bundle.js";
 import { encodePoolWords } from "../common/wire/pool.js";
 import { proxyHealthToWire } from "../common/wire/proxy-health.js";
@@ -22,7 +22,7 @@ import { toUint32, toUint64 } from "../common/wire/values.js";
 import { encodeEnd } from "../triggers/order.js";
 import type { RunEnd } from "../triggers/order.js";
 import { BatchEncoder } from "./batch-encoder.js";
-import type { Batch, ObservationBuffer } from "./observation-buffer.js";
+import type { ObservationBuffer } from "./observation-buffer.js";
 
 export type Request = MessageInitShape<typeof ConnectRequestSchema>;
 
@@ -58,18 +58,10 @@ export type SessionOptions = {
   readonly signal: AbortSignal;
 };
 
-/**
- * One attempt at one stream: what goes out, in which order, and whether the coordinator still lives. A
- * message is made when the last one has left, so a slow coordinator meets newer states, not a longer queue.
- */
+/** One connection attempt to a coordinator: sends the agent's messages and detects a silent coordinator. */
 export class StreamSession {
   readonly #options: SessionOptions;
   readonly #controller = new AbortController();
-  readonly #wakeup = new Wakeup();
-  /** Key: balancer. */
-  readonly #outcomes = new Map<string, ApplyOutcome>();
-  /** Key: the trigger. */
-  readonly #runEnds = new Map<string, RunEnd>();
   readonly #encoder = new BatchEncoder();
   /** Cuts the stream. */
   readonly signal: AbortSignal;
@@ -77,9 +69,6 @@ export class StreamSession {
   readonly #sending = new AbortController();
   isWelcomed = false;
   endedBy: ClusterduckError | null = null;
-  #isReady = false;
-  #isHeartbeatDue = false;
-  #isLeaseDue = false;
   #heartbeats = 0;
   /** Ticks with the heartbeat. */
   readonly #time: RunningTime;
@@ -87,6 +76,21 @@ export class StreamSession {
   #lastHeardMs: number;
   #cancelTimer: () => void;
   #cancelFlush: (() => void) | null = null;
+
+  /** Paused until the first acknowledgement. Its lanes follow, highest priority first. */
+  readonly #outbox = new Outbox<Request>({ isPaused: true });
+  readonly askLease = this.#outbox.addFlag(() => {
+    const value = this.#options.leaseRequest();
+    return value === null ? null : { message: { case: "leaseRequest", value } };
+  });
+  readonly #outcomes = this.#outbox.addKeyed((outcome: ApplyOutcome) => ({
+    message: { case: "applied", value: encodeOutcome(outcome) },
+  }));
+  readonly #runEnds = this.#outbox.addKeyed((end: RunEnd) => ({
+    message: { case: "runEnded", value: encodeEnd(end) },
+  }));
+  readonly #sendHeartbeat = this.#outbox.addFlag(() => this.#heartbeat());
+  readonly #sendObservations = this.#outbox.addLane(() => this.#observations());
 
   constructor(options: SessionOptions) {
     const { clock } = options;
@@ -105,13 +109,9 @@ export class StreamSession {
   }
 
   /** What the stream sends: the hello, then, once the coordinator has said how far it is, all the rest. */
-  async *requests(): AsyncGenerator<Request> {
-    yield { message: { case: "hello", value: this.#options.hello } };
-    while (!this.#sending.signal.aborted) {
-      const request = this.#isReady ? this.#next() : null;
-      if (request === null) await this.#wakeup.wait(this.#sending.signal);
-      else yield request;
-    }
+  requests(): AsyncGenerator<Request> {
+    const hello = (): Request => ({ message: { case: "hello", value: this.#options.hello } });
+    return this.#outbox.messages(this.#sending.signal, hello);
   }
 
   heard(): void {
@@ -127,11 +127,10 @@ export class StreamSession {
   /** The first one of a stream says what the coordinator still knows of this boot; 0: nothing. */
   acknowledged(sequence: number, latest: () => readonly ObservationReport[]): void {
     const { buffer } = this.#options;
-    const isForgotten = !this.#isReady && (sequence === 0 || sequence < buffer.firstSequence - 1);
+    const isForgotten = this.#outbox.isPaused && (sequence === 0 || sequence < buffer.firstSequence - 1);
     buffer.acknowledge(sequence);
     if (isForgotten) buffer.addSnapshot(latest());
-    this.#isReady = true;
-    this.#wakeup.wake();
+    this.#outbox.isPaused = false;
   }
 
   observationsWait(isUrgent: boolean): void {
@@ -140,24 +139,16 @@ export class StreamSession {
   }
 
   beatNow(): void {
-    this.#isHeartbeatDue = this.isWelcomed;
-    this.#wakeup.wake();
-  }
-
-  askLease(): void {
-    this.#isLeaseDue = true;
-    this.#wakeup.wake();
+    if (this.isWelcomed) this.#sendHeartbeat();
   }
 
   applied(outcome: ApplyOutcome): void {
     this.#outcomes.set(outcome.balancer, outcome);
-    this.#wakeup.wake();
   }
 
   /** Should it not arrive, the leader asks again on the next stream. */
   runEnded(end: RunEnd): void {
     this.#runEnds.set(end.start.trigger, end);
-    this.#wakeup.wake();
   }
 
   /**
@@ -165,11 +156,11 @@ export class StreamSession {
    * there. Returns the outcomes that have not been sent.
    */
   supersede(): readonly ApplyOutcome[] {
-    this.#isReady = false;
+    this.#outbox.isPaused = true;
     this.#cancelFlush?.();
     this.#cancelTimer();
     this.#cancelTimer = this.#options.clock.after(TAKE_OVER_MS, () => this.#controller.abort());
-    return [...this.#outcomes.values()];
+    return [...this.#outcomes.unsent.values()];
   }
 
   end(): void {
@@ -189,7 +180,7 @@ export class StreamSession {
   #flush(): void {
     this.#cancelFlush?.();
     this.#cancelFlush = null;
-    this.#wakeup.wake();
+    this.#sendObservations();
   }
 
   #fail(problem: string): void {
@@ -201,8 +192,7 @@ export class StreamSession {
   #beat(intervalMs: number): void {
     const { clock } = this.#options;
     this.#time.tick(intervalMs);
-    this.#isHeartbeatDue = true;
-    this.#wakeup.wake();
+    this.#sendHeartbeat();
     this.#cancelTimer = clock.after(intervalMs, () => {
       const silentMs = this.#time.nowMs() - this.#lastHeardMs;
       if (silentMs > Math.max(SILENCE_MIN_MS, HEARTBEATS_MISSED * intervalMs)) {
@@ -211,28 +201,6 @@ export class StreamSession {
         this.#beat(intervalMs);
       }
     });
-  }
-
-  #next(): Request | null {
-    if (this.#isLeaseDue) {
-      this.#isLeaseDue = false;
-      const value = this.#options.leaseRequest();
-      if (value !== null) return { message: { case: "leaseRequest", value } };
-    }
-    for (const [balancer, outcome] of this.#outcomes) {
-      this.#outcomes.delete(balancer);
-      return { message: { case: "applied", value: encodeOutcome(outcome) } };
-    }
-    for (const [trigger, end] of this.#runEnds) {
-      this.#runEnds.delete(trigger);
-      return { message: { case: "runEnded", value: encodeEnd(end) } };
-    }
-    if (this.#isHeartbeatDue) {
-      this.#isHeartbeatDue = false;
-      return this.#heartbeat();
-    }
-    const batch = this.#options.buffer.next();
-    return batch === null ? null : this.#observations(batch);
   }
 
   #heartbeat(): Request {
@@ -259,8 +227,10 @@ export class StreamSession {
   }
 
   /** Encoded now, so that ages are those of the moment of sending. */
-  #observations(batch: Batch): Request {
+  #observations(): Request | null {
     const { clock, buffer } = this.#options;
+    const batch = buffer.next();
+    if (batch === null) return null;
     const value = this.#encoder.encode(batch, buffer.dropped, clock.monotonicMs());
     return { message: { case: "observations", value } };
   }

@@ -1,11 +1,9 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { ScheduledNode } from "../../checks/schedule.js";
+import { Outbox } from "../../common/async/outbox.js";
 import type { ClusterduckError } from "../../common/errors.js";
 import type { Bundle } from "../../common/model/delivery.js";
-import { nodeKey } from "../../common/model/node.js";
-import type { NodeKey } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
-import { Wakeup } from "../../common/wakeup.js";
 import { encodeNode } from "../../common/wire/assignment.js";
 import { encodeBundle } from "../../common/wire/bundle.js";
 import { encodeLease } from "../../common/wire/lease.js";
@@ -23,180 +21,87 @@ import type {
 
 export type Response = MessageInitShape<typeof ConnectResponseSchema>;
 
-/** For an agent that does not read: what was said before that is over anyway. */
+/** Limits the queue of an agent that does not read. Older leases have expired anyway. */
 const LEASES_MAX = 16;
-/** What is to be said, asked when it can be sent. */
-type Next = {
-  readonly assignment: () => Response | null;
-  readonly members: () => Response;
-  /** Null: not now. */
-  readonly primaries: () => Response | null;
-  readonly poolOrders: () => Response;
-  /** Null: not now, or nothing new. */
-  readonly services: () => Response | null;
-  readonly isLed: () => boolean;
-};
 
-type Probe = { readonly node: ScheduledNode; readonly durationMs: number };
+/** Builds messages from the coordinator's state at the moment of sending. Null: there is nothing to send. */
+export type MessageSources = Readonly<
+  Record<"primaries" | "poolOrders" | "services" | "assignment" | "members", () => Response | null>
+> & { readonly isLed: () => boolean };
 
-/**
- * One live stream to an agent: what still has to be said, the newest word of each kind only. It is asked
- * for the next message when the last one has left, so an agent that does not read costs no memory.
- */
+/** One open stream to an agent. Unsent messages are coalesced, so an agent that does not read costs bounded memory. */
 export class AgentConnection {
-  readonly #wakeup = new Wakeup();
-  readonly #ended = new AbortController();
-  /** Key: balancer. */
-  readonly #bundles = new Map<string, Bundle>();
-  readonly #probes = new Map<NodeKey, Probe>();
-  /** Key: the trigger. */
-  readonly #runs = new Map<string, RunOrder>();
-  readonly #leases: LeaseResponse[] = [];
   readonly observations = new ObservationReader();
-  #hasWork = false;
-  #hasMembers = false;
-  #hasPrimaries = false;
-  #hasPoolOrders = false;
-  #hasServices = false;
-  #acknowledge: number | null = null;
-  #receipt: { readonly sequence: number; readonly isLed: boolean } | null = null;
+  readonly #sources: MessageSources;
+  readonly #ended = new AbortController();
+  readonly #leases: LeaseResponse[] = [];
+  #sequenceToAcknowledge = 0;
+  #lastAcknowledgement: { readonly sequence: number; readonly isLed: boolean } | null = null;
 
-  /** Why it ended; null while it lives. */
-  get endedBy(): ClusterduckError | null {
-    return this.#ended.signal.aborted ? (this.#ended.signal.reason as ClusterduckError) : null;
+  /** Its lanes follow, highest priority first: write safety, then routing, then work, then bookkeeping. */
+  readonly #outbox = new Outbox<Response>();
+  readonly #sendLeases = this.#outbox.addLane(() => {
+    const lease = this.#leases.shift();
+    return lease === undefined ? null : { message: { case: "lease", value: encodeLease(lease) } };
+  });
+  readonly sendPrimaries = this.#outbox.addFlag(() => this.#sources.primaries());
+  readonly sendPoolOrders = this.#outbox.addFlag(() => this.#sources.poolOrders());
+  readonly sendServices = this.#outbox.addFlag(() => this.#sources.services());
+  /** Key: balancer. */
+  readonly bundles = this.#outbox.addKeyed((bundle: Bundle) => ({
+    message: { case: "apply", value: encodeBundle(bundle) },
+  }));
+  /** Key: trigger. */
+  readonly runs = this.#outbox.addKeyed((order: RunOrder) => ({
+    message: { case: "run", value: encodeOrder(order) },
+  }));
+  /** Key: node key. */
+  readonly probes = this.#outbox.addKeyed((probe: { node: ScheduledNode; durationMs: number }) => ({
+    message: { case: "probe", value: { node: encodeNode(probe.node), durationMs: probe.durationMs } },
+  }));
+  readonly sendAssignment = this.#outbox.addFlag(() => this.#sources.assignment());
+  readonly sendMembers = this.#outbox.addFlag(() => this.#sources.members());
+  readonly #sendAcknowledgement = this.#outbox.addFlag(() => {
+    const sequence = this.#sequenceToAcknowledge;
+    const isLed = this.#sources.isLed();
+    this.#lastAcknowledgement = { sequence, isLed };
+    const value = { sequence: toUint64(sequence), isLeaderless: !isLed };
+    return { message: { case: "acknowledgement", value } };
+  });
+
+  constructor(sources: MessageSources) {
+    this.#sources = sources;
   }
 
-  /** Aborts when the connection has ended, with the error as its reason. */
+  /** Aborts when the connection has ended, with a ClusterduckError as its reason. */
   get ended(): AbortSignal {
     return this.#ended.signal;
   }
 
+  /** The first error is kept. */
   end(error: ClusterduckError): void {
-    if (!this.#ended.signal.aborted) this.#ended.abort(error);
+    this.#ended.abort(error);
   }
 
-  apply(bundle: Bundle): void {
-    this.#bundles.set(bundle.balancer, bundle);
-    this.#wakeup.wake();
-  }
-
-  run(order: RunOrder): void {
-    this.#runs.set(order.start.trigger, order);
-    this.#wakeup.wake();
-  }
-
-  probe(node: ScheduledNode, durationMs: number): void {
-    this.#probes.set(nodeKey(node.node), { node, durationMs });
-    this.#wakeup.wake();
+  /** Yields the messages for the agent until the connection ends. */
+  messages(): AsyncGenerator<Response> {
+    return this.#outbox.messages(this.ended);
   }
 
   lease(lease: LeaseResponse): void {
     this.#leases.push(lease);
     if (this.#leases.length > LEASES_MAX) this.#leases.shift();
-    this.#wakeup.wake();
+    this.#sendLeases();
   }
 
   acknowledge(sequence: number): void {
-    this.#acknowledge = sequence;
-    this.#wakeup.wake();
+    this.#sequenceToAcknowledge = sequence;
+    this.#sendAcknowledgement();
   }
 
-  /** Whether the last receipt has said this. */
+  /** Whether the last acknowledgement that was sent had these values. */
   hasAcknowledged(sequence: number, isLed: boolean): boolean {
-    return this.#receipt?.sequence === sequence && this.#receipt.isLed === isLed;
-  }
-
-  /** The assignment may have changed: `nextAssignment` is asked when it can be sent. */
-  reassign(): void {
-    this.#hasWork = true;
-    this.#wakeup.wake();
-  }
-
-  /** The coordinators have changed. */
-  tellMembers(): void {
-    this.#hasMembers = true;
-    this.#wakeup.wake();
-  }
-
-  /** Who leads the Redis clusters may have changed: `primaries` is asked when it can be sent. */
-  tellPrimaries(): void {
-    this.#hasPrimaries = true;
-    this.#wakeup.wake();
-  }
-
-  /** The servers that it is to run for pools may have changed. */
-  tellPoolOrders(): void {
-    this.#hasPoolOrders = true;
-    this.#wakeup.wake();
-  }
-
-  /** Where new traffic may go may have changed: `services` is asked when it can be sent. */
-  tellServices(): void {
-    this.#hasServices = true;
-    this.#wakeup.wake();
-  }
-
-  /** Messages until the connection ends; then throws why. */
-  async *messages(next: Next): AsyncGenerator<Response> {
-    while (!this.ended.aborted) {
-      const message = this.#next(next);
-      if (message === null) await this.#wakeup.wait(this.ended);
-      else yield message;
-    }
-    throw this.ended.reason;
-  }
-
-  /**
-   * The most urgent first: who may take writes, who does, where traffic goes, a proxy's new configuration, a doubt, the work,
-   * the receipt.
-   */
-  #next(next: Next): Response | null {
-    const lease = this.#leases.shift();
-    if (lease !== undefined) return { message: { case: "lease", value: encodeLease(lease) } };
-    if (this.#hasPrimaries) {
-      this.#hasPrimaries = false;
-      const primaries = next.primaries();
-      if (primaries !== null) return primaries;
-    }
-    if (this.#hasPoolOrders) {
-      this.#hasPoolOrders = false;
-      return next.poolOrders();
-    }
-    if (this.#hasServices) {
-      this.#hasServices = false;
-      const services = next.services();
-      if (services !== null) return services;
-    }
-    for (const [balancer, bundle] of this.#bundles) {
-      this.#bundles.delete(balancer);
-      return { message: { case: "apply", value: encodeBundle(bundle) } };
-    }
-    for (const [trigger, order] of this.#runs) {
-      this.#runs.delete(trigger);
-      return { message: { case: "run", value: encodeOrder(order) } };
-    }
-    for (const [key, { node, durationMs }] of this.#probes) {
-      this.#probes.delete(key);
-      return { message: { case: "probe", value: { node: encodeNode(node), durationMs } } };
-    }
-    if (this.#hasWork) {
-      this.#hasWork = false;
-      const assignment = next.assignment();
-      if (assignment !== null) return assignment;
-    }
-    if (this.#hasMembers) {
-      this.#hasMembers = false;
-      return next.members();
-    }
-    if (this.#acknowledge !== null) {
-      const sequence = toUint64(this.#acknowledge);
-      this.#receipt = { sequence: this.#acknowledge, isLed: next.isLed() };
-      this.#acknowledge = null;
-      return {
-        message: { case: "acknowledgement", value: { sequence, isLeaderless: !this.#receipt.isLed } },
-      };
-    }
-    return null;
+    return this.#lastAcknowledgement?.sequence === sequence && this.#lastAcknowledgement.isLed === isLed;
   }
 }
 

@@ -131,13 +131,13 @@ class StreamFleet implements FleetServer {
     const toAll = (tell: (agent: FleetAgent) => unknown) =>
       new Broadcast(this.#clock, () => this.#agents.values(), tell);
     this.#news = {
-      work: toAll(({ connection }) => connection?.reassign()),
-      members: toAll(({ connection }) => connection?.tellMembers()),
-      poolOrders: toAll(({ connection }) => connection?.tellPoolOrders()),
-      primaries: toAll(({ hello, connection }) => hello.answersSentinel && connection?.tellPrimaries()),
+      work: toAll(({ connection }) => connection?.sendAssignment()),
+      members: toAll(({ connection }) => connection?.sendMembers()),
+      poolOrders: toAll(({ connection }) => connection?.sendPoolOrders()),
+      primaries: toAll(({ hello, connection }) => hello.answersSentinel && connection?.sendPrimaries()),
       services: toAll(({ hello, connection }) => {
         if (hello.answersDiscovery && connection !== null && !this.#newcomers.has(connection))
-          connection.tellServices();
+          connection.sendServices();
       }),
     };
     this.#door = new AgentDoor({ ...options, tuning: this.#tuning, stopping: this.#stopping.signal });
@@ -208,13 +208,13 @@ class StreamFleet implements FleetServer {
 
   apply(agentId: string, bundle: Bundle): boolean {
     const connection = this.#agents.get(agentId)?.connection;
-    connection?.apply(bundle);
+    connection?.bundles.set(bundle.balancer, bundle);
     return connection !== null && connection !== undefined;
   }
 
   run(agentId: string, order: RunOrder): boolean {
     const connection = this.#agents.get(agentId)?.connection;
-    connection?.run(order);
+    connection?.runs.set(order.start.trigger, order);
     return connection !== null && connection !== undefined;
   }
 
@@ -250,13 +250,11 @@ class StreamFleet implements FleetServer {
   async *#serve(...[requests, context, relayed]: Parameters<ServeAgent>): AsyncGenerator<Response> {
     const iterator = requests[Symbol.asyncIterator]();
     const hello = await this.#door.letIn(iterator, context);
-    const connection = new AgentConnection();
     const { networkIdentity } = this.#options;
     const own = { host: hostname(), addresses: localAddresses(), networkIdentity };
-    const agent = this.#connect(hello, shownPlace(hello, context, own), connection);
+    const { agent, connection } = this.#connect(hello, shownPlace(hello, context, own));
     agent.certificate = context.certificate;
     if (relayed !== undefined) relayed.onBeat = () => this.#hearAgain(agent, connection);
-    const told = new ServicesTold(hello.servicesDigest, agent.place());
     const onGone = () => connection.end(new ClusterduckError("UNREACHABLE", "the connection was lost"));
     context.signal.addEventListener("abort", onGone, { once: true });
     if (context.signal.aborted) onGone();
@@ -264,25 +262,28 @@ class StreamFleet implements FleetServer {
       yield this.#welcome(agent);
       // Reads beside the writing below; what it throws ends the connection, and with it the writing.
       void this.#read(agent, connection, iterator);
-      yield* connection.messages({
-        assignment: () => this.#nextAssignment(agent),
-        members: () => ({ message: { case: "members", value: { members: this.#members() } } }),
-        primaries: () => this.#primaries(agent),
-        poolOrders: () => this.#poolOrders(agent.hello.id),
-        services: () => this.#services(told),
-        isLed: this.#options.isLed,
-      });
+      yield* connection.messages();
+      throw connection.ended.reason;
     } finally {
       context.signal.removeEventListener("abort", onGone);
       onGone();
     }
   }
 
-  #connect(hello: AgentHello, place: ShownPlace, connection: AgentConnection): FleetAgent {
+  #connect(hello: AgentHello, place: ShownPlace): { agent: FleetAgent; connection: AgentConnection } {
     const nowMs = this.#clock.monotonicMs();
     const known = this.#agents.get(hello.id);
     if (known !== undefined) assertMayConnect(hello, known, nowMs, this.#tuning);
     const agent = known ?? new FleetAgent(hello, place, nowMs);
+    const told = new ServicesTold(hello.servicesDigest, place);
+    const connection = new AgentConnection({
+      assignment: () => this.#nextAssignment(agent),
+      members: () => ({ message: { case: "members", value: { members: this.#members() } } }),
+      primaries: () => this.#primaries(agent),
+      poolOrders: () => this.#poolOrders(agent.hello.id),
+      services: () => this.#services(told),
+      isLed: this.#options.isLed,
+    });
     const previous = agent.connection;
     const isNews = !isDeepStrictEqual(introductionOf(agent.hello), introductionOf(hello));
     const lastSequence = agent.connect(hello, place, connection, nowMs);
@@ -306,17 +307,17 @@ class StreamFleet implements FleetServer {
     });
     connection.acknowledge(lastSequence);
     if (hello.serverCommands.length > 0 || this.#poolOrdersOf(hello.id).length > 0)
-      connection.tellPoolOrders();
+      connection.sendPoolOrders();
     if (hello.answersSentinel) {
       this.#hearPrimaries ??= this.#options.primaries.onChange(() => this.#news.primaries.send());
-      connection.tellPrimaries();
+      connection.sendPrimaries();
     }
     if (hello.answersDiscovery) {
       this.#hearServices ??= this.#options.services.onChange(() => this.#news.services.send());
       this.#tellAllServices(connection);
     }
     this.#announce(agent, isNews);
-    return agent;
+    return { agent, connection };
   }
 
   /** All of a large state takes long to encode: who come at about the same time get the same message. */
@@ -325,7 +326,7 @@ class StreamFleet implements FleetServer {
     const { nodes, agents } = this.#options.replica.state;
     const waitMs = Math.min(restMs(4 * nodes.size), arrivalMs(agents.size));
     void this.#clock.sleep(waitMs, this.#stopping.signal).then(() => {
-      for (const each of this.#newcomers) each.tellServices();
+      for (const each of this.#newcomers) each.sendServices();
       this.#newcomers.clear();
     });
   }
@@ -348,8 +349,9 @@ class StreamFleet implements FleetServer {
     // A newer stream of the same agent has taken over: it is not lost.
     if (agent.connection !== connection) return;
     agent.connection = null;
-    agent.lostCause = connection.endedBy?.message ?? "the stream ended";
-    agent.hasGoneSilent = connection.endedBy?.code === "TIMED_OUT";
+    const error = connection.ended.reason as ClusterduckError;
+    agent.lostCause = error.message;
+    agent.hasGoneSilent = error.code === "TIMED_OUT";
     agent.isFound = false;
     if (this.#stopping.signal.aborted) return;
     this.#observers.delete(agent.hello.id);
@@ -538,6 +540,6 @@ class StreamFleet implements FleetServer {
 
   #reassign(agentIds: ReadonlySet<string> | readonly string[] | "all"): void {
     if (agentIds === "all") this.#news.work.send();
-    else for (const id of agentIds) this.#agents.get(id)?.connection?.reassign();
+    else for (const id of agentIds) this.#agents.get(id)?.connection?.sendAssignment();
   }
 }

@@ -174,7 +174,7 @@ export class FleetAgent {
     if (this.connection === null) return;
     for (const [key, untilMs] of this.#probesUntilMs) if (untilMs < nowMs) this.#probesUntilMs.delete(key);
     this.#probesUntilMs.set(nodeKey(node.node), nowMs + durationMs + PROBE_SLACK_MS);
-    this.connection.probe(node, durationMs);
+    this.connection.probes.set(nodeKey(node.node), { node, durationMs });
   }
 
   /** Whether a look at a node at this time was one that it was asked for. */

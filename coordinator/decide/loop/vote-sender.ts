@@ -1,4 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { Outbox } from "../../../common/async/outbox.js";
 import type { FileTrouble } from "../../../common/config/file-trouble.js";
 import { encodeFileTrouble } from "../../../common/wire/file-trouble.js";
 import type { Clock } from "../../../common/clock.js";
@@ -6,7 +7,6 @@ import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logger.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../../common/model/node.js";
-import { Wakeup } from "../../../common/wakeup.js";
 import { toUint64 } from "../../../common/wire/values.js";
 import type { LocalProxySchema, ReportRequestSchema } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { Leadership, ReplicatedLog } from "../../log/replicated-log.js";
@@ -133,11 +133,12 @@ class VoteStream {
   readonly term: number;
   readonly #options: VoteSenderOptions;
   readonly #controller = new AbortController();
-  readonly #wakeup = new Wakeup();
   readonly #journal = new VoteJournal();
   readonly #waiting = new Map<NodeKey, NodeVote>();
-  #isWelcomed = false;
-  #isHeartbeatDue = false;
+  /** Paused until the leader's welcome. Its lanes follow, highest priority first. */
+  readonly #outbox = new Outbox<Request>({ isPaused: true });
+  readonly #sendHeartbeat = this.#outbox.addFlag(() => this.#heartbeat());
+  readonly #sendVotes = this.#outbox.addLane(() => this.#votes());
   #heartbeats = 0;
   #sentAtMs = 0;
   #cancelTimer: () => void = () => undefined;
@@ -152,19 +153,16 @@ class VoteStream {
     return this.#controller.signal;
   }
 
-  async *requests(): AsyncGenerator<Request> {
+  requests(): AsyncGenerator<Request> {
     const { self, state } = this.#options;
-    const opening = { clusterId: state.clusterId, term: toUint64(this.term), member: encodeMember(self()) };
-    yield { message: { case: "opening", value: opening } };
-    while (!this.signal.aborted) {
-      const request = this.#isWelcomed ? this.#next() : null;
-      if (request === null) await this.#wakeup.wait(this.signal);
-      else yield request;
-    }
+    return this.#outbox.messages(this.signal, () => {
+      const value = { clusterId: state.clusterId, term: toUint64(this.term), member: encodeMember(self()) };
+      return { message: { case: "opening", value } };
+    });
   }
 
   welcomed(): void {
-    this.#isWelcomed = true;
+    this.#outbox.isPaused = false;
     for (const node of this.#options.state.nodes.values()) this.offer(node);
     this.#beat();
   }
@@ -172,10 +170,10 @@ class VoteStream {
   /** Sends this coordinator's vote on a node, unless the leader has it. */
   offer({ cluster, addr }: NodeRef): void {
     const node = { cluster, addr };
-    const vote = this.#isWelcomed ? this.#options.ownVote(node) : null;
+    const vote = this.#outbox.isPaused ? null : this.#options.ownVote(node);
     if (vote === null || !this.#journal.take({ node, vote }, this.#options.clock.monotonicMs())) return;
     this.#waiting.set(nodeKey(node), { node, vote });
-    this.#wakeup.wake();
+    this.#sendVotes();
   }
 
   /** Milliseconds that a heartbeat and its answer took; null for an answer to an older one. */
@@ -189,27 +187,27 @@ class VoteStream {
   }
 
   #beat(): void {
-    this.#isHeartbeatDue = true;
-    this.#wakeup.wake();
+    this.#sendHeartbeat();
     this.#cancelTimer = this.#options.clock.after(HEARTBEAT_MS, () => {
       this.#journal.forget((key) => !this.#options.state.nodes.has(key));
       this.#beat();
     });
   }
 
-  #next(): Request | null {
-    if (this.#isHeartbeatDue) {
-      this.#isHeartbeatDue = false;
-      this.#heartbeats++;
-      this.#sentAtMs = this.#options.clock.monotonicMs();
-      const sequence = toUint64(this.#heartbeats);
-      const told = encodeReport(this.#options.report());
-      const ofFile = encodeFileTrouble(this.#options.fileTrouble(), this.#sentAtMs);
-      const envoys = { names: [...this.#options.envoys()] };
-      const localProxies = [...this.#options.localProxies()];
-      const value = { sequence, ...told, ...ofFile, envoys, localProxies };
-      return { message: { case: "heartbeat", value } };
-    }
+  #heartbeat(): Request {
+    this.#heartbeats++;
+    this.#sentAtMs = this.#options.clock.monotonicMs();
+    const value = {
+      sequence: toUint64(this.#heartbeats),
+      ...encodeReport(this.#options.report()),
+      ...encodeFileTrouble(this.#options.fileTrouble(), this.#sentAtMs),
+      envoys: { names: [...this.#options.envoys()] },
+      localProxies: [...this.#options.localProxies()],
+    };
+    return { message: { case: "heartbeat", value } };
+  }
+
+  #votes(): Request | null {
     const votes: NodeVote[] = [];
     for (const [key, vote] of this.#waiting) {
       if (votes.length === VOTES_PER_MESSAGE) break;

@@ -1,0 +1,85 @@
+import { Wakeup } from "../wakeup.js";
+
+/** Builds the next message of a lane. Null: the lane has nothing to send. */
+type Lane<Message> = () => Message | null;
+
+/**
+ * The sending side of a stream. Each kind of message has a lane, and a lane that was added earlier has priority. A
+ * message is built only when the consumer requests it, so a slow peer gets newer state instead of a longer queue.
+ */
+export class Outbox<Message> {
+  readonly #lanes: Lane<Message>[] = [];
+  readonly #wakeup = new Wakeup();
+  #isPaused: boolean;
+
+  constructor({ isPaused = false } = {}) {
+    this.#isPaused = isPaused;
+  }
+
+  /** While the outbox is paused, its lanes keep their content and send nothing. */
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
+  set isPaused(isPaused: boolean) {
+    this.#isPaused = isPaused;
+    this.#wakeup.wake();
+  }
+
+  /** Adds a lane whose content the caller stores. Call the returned function when there is new content. */
+  addLane(take: Lane<Message>): () => void {
+    this.#lanes.push(take);
+    return () => this.#wakeup.wake();
+  }
+
+  /** Adds a lane with one message. The returned function marks it as due; calls before it is sent are coalesced. */
+  addFlag(build: Lane<Message>): () => void {
+    let isDue = false;
+    this.#lanes.push(() => {
+      if (!isDue) return null;
+      isDue = false;
+      return build();
+    });
+    return () => {
+      isDue = true;
+      this.#wakeup.wake();
+    };
+  }
+
+  /** Adds a lane with one message per key. A newer value replaces the unsent one and keeps its place in the queue. */
+  addKeyed<Value>(encode: (value: Value) => Message): KeyedLane<Value> {
+    const unsent = new Map<string, Value>();
+    this.#lanes.push(() => {
+      for (const [key, value] of unsent) {
+        unsent.delete(key);
+        return encode(value);
+      }
+      return null;
+    });
+    const set = (key: string, value: Value): void => {
+      unsent.set(key, value);
+      this.#wakeup.wake();
+    };
+    return { set, unsent };
+  }
+
+  /** Yields messages to one consumer until `signal` aborts. `handshake` is sent first, even while paused. */
+  async *messages(signal: AbortSignal, handshake?: () => Message): AsyncGenerator<Message> {
+    if (handshake !== undefined) yield handshake();
+    while (!signal.aborted) {
+      const message = this.#isPaused ? null : this.#next();
+      if (message === null) await this.#wakeup.wait(signal);
+      else yield message;
+    }
+  }
+
+  #next(): Message | null {
+    for (const take of this.#lanes) {
+      const message = take();
+      if (message !== null) return message;
+    }
+    return null;
+  }
+}
+
+type KeyedLane<Value> = { set(key: string, value: Value): void; readonly unsent: ReadonlyMap<string, Value> };
