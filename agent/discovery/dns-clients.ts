@@ -3,8 +3,7 @@
  * addresses are limited in size and rate: otherwise the agent would amplify an attack on the address's owner.
  */
 import ipaddr from "ipaddr.js";
-import { fullBucket, takeToken } from "../../checks/schedule/token-bucket.js";
-import type { TokenBucket } from "../../checks/schedule/token-bucket.js";
+import { TokenBucket } from "../../common/async/rate-limit.js";
 import type { Clock } from "../../common/clock.js";
 import { UNFRAGMENTED_BYTES } from "./dns-message.js";
 
@@ -14,7 +13,7 @@ export type ClientKind = "trusted" | "private" | "public";
 /** The largest UDP response. 65,507 bytes fill an IPv4 datagram; 8,192 is what HAProxy is usually set to. */
 export const UDP_BYTES_MAX = { trusted: 65_507, private: 8_192, public: UNFRAGMENTED_BYTES } as const;
 /** For all private clients together, and for all public ones. */
-const LARGE_RESPONSES_PER_SECOND = 100;
+const LARGE_RESPONSES = { perSecond: 100, burst: 100 };
 /** A response up to this multiple of its query is of little use to an attacker (RFC 9000, section 8). */
 const HARMLESS_FACTOR = 3;
 const PRIVATE_RANGES = new Set(["private", "uniqueLocal", "linkLocal", "carrierGradeNat"]);
@@ -22,14 +21,12 @@ const PRIVATE_RANGES = new Set(["private", "uniqueLocal", "linkLocal", "carrierG
 export class DnsClients {
   readonly #trusted: readonly ReturnType<typeof ipaddr.parseCIDR>[];
   readonly #clock: Pick<Clock, "monotonicMs">;
-  readonly #buckets: Readonly<Record<"private" | "public", TokenBucket>>;
+  readonly #buckets = { private: new TokenBucket(LARGE_RESPONSES), public: new TokenBucket(LARGE_RESPONSES) };
 
   /** @param trusted Networks in CIDR notation. */
   constructor(trusted: readonly string[], clock: Pick<Clock, "monotonicMs">) {
     this.#trusted = trusted.map((network) => ipaddr.parseCIDR(network));
     this.#clock = clock;
-    const bucket = (): TokenBucket => fullBucket(LARGE_RESPONSES_PER_SECOND, clock.monotonicMs());
-    this.#buckets = { private: bucket(), public: bucket() };
   }
 
   kindOf(address: string): ClientKind {
@@ -47,13 +44,6 @@ export class DnsClients {
   ): number {
     const smallBytes = kind === "private" ? UNFRAGMENTED_BYTES : HARMLESS_FACTOR * queryBytes;
     if (kind === "trusted" || responseBytes <= smallBytes) return responseBytes;
-    const perMs = LARGE_RESPONSES_PER_SECOND / 1_000;
-    const isAllowed = takeToken(
-      this.#buckets[kind],
-      LARGE_RESPONSES_PER_SECOND,
-      perMs,
-      this.#clock.monotonicMs(),
-    );
-    return isAllowed ? responseBytes : smallBytes;
+    return this.#buckets[kind].take(this.#clock.monotonicMs()) ? responseBytes : smallBytes;
   }
 }

@@ -1,3 +1,4 @@
+import type { RateLimit } from "../../common/async/rate-limit.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import type { Observation, Reason } from "../../common/model/observation.js";
 import { outcomeClass, type Streak } from "./streak.js";
@@ -41,14 +42,9 @@ export function looksAtOnce(config: CheckConfig): number {
   return Math.min(8, config.fall + SPARE_LOOKS);
 }
 
-/** Rechecks that may be saved up for one incident. */
-export function recheckCapacity(config: CheckConfig): number {
-  return config.fall + 2 * SPARE_LOOKS;
-}
-
-/** Refills the bucket so that rechecks stay within their share of the base rate on average. */
-export function recheckRatePerMs(config: CheckConfig): number {
-  return RECHECKS_PER_INTERVAL / config.everyMs;
+/** Rechecks stay within their share of the base rate on average; the burst is enough for one incident. */
+export function recheckLimit({ everyMs, fall }: CheckConfig): RateLimit {
+  return { perSecond: (RECHECKS_PER_INTERVAL * 1_000) / everyMs, burst: fall + 2 * SPARE_LOOKS };
 }
 
 export function isDown(streak: Streak, config: CheckConfig): boolean {

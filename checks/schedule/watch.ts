@@ -1,3 +1,4 @@
+import { TokenBucket } from "../../common/async/rate-limit.js";
 import type { CheckConfig, ClusterType } from "../../common/config/model.js";
 import type { Clock } from "../../common/clock.js";
 import { Deadline, stalledMs, type DeadlineTimers } from "../../common/deadline.js";
@@ -9,7 +10,6 @@ import { firstLookMs, nextCadence, retime, startCadence, type Cadence } from "./
 import type { ProcessEvidence } from "./process-evidence.js";
 import { brokenCheck, markSlow, Run, timedOut, type RunOwner } from "./run.js";
 import { count, NO_STREAK, outcomeClass, REFUSAL_GAP_MS, type Streak } from "./streak.js";
-import { fullBucket, takeToken, type TokenBucket } from "./token-bucket.js";
 import * as rules from "./watch-rules.js";
 import { wheelEntry, type TimingWheel } from "./wheel.js";
 
@@ -66,7 +66,7 @@ export class Watch implements RunOwner {
   #cadence: Cadence | null = null;
   readonly #cadenceEntry = wheelEntry(() => this.#onCadence());
   readonly #lookEntry = wheelEntry(() => this.#onLook());
-  #bucket: TokenBucket;
+  readonly #rechecks: TokenBucket;
   #usualMs = 0;
   #lookedMs = -Infinity;
   #answeredMs = -Infinity;
@@ -87,7 +87,7 @@ export class Watch implements RunOwner {
     this.nodeKey = nodeKey(target.node);
     this.#config = target.config;
     this.#makeCheck = makeCheck;
-    this.#bucket = fullBucket(rules.recheckCapacity(target.config), host.clock.monotonicMs());
+    this.#rechecks = new TokenBucket(rules.recheckLimit(target.config));
   }
 
   get last(): ObservationReport | null {
@@ -107,6 +107,7 @@ export class Watch implements RunOwner {
     const nowMs = clock.monotonicMs();
     const isRetimed = config.everyMs !== this.#config.everyMs;
     this.#config = config;
+    this.#rechecks.limit = rules.recheckLimit(config);
     if (this.#cadence === null) {
       const cadence = startCadence(config.everyMs, nowMs, random, spreadMs);
       this.#setCadence(cadence);
@@ -153,7 +154,7 @@ export class Watch implements RunOwner {
     // Somebody who exits is news even when the looks of this incident are used up.
     if (
       this.#unanswered() < rules.looksAtOnce(this.#config) &&
-      (this.#takeToken(nowMs) || state === "exited")
+      (this.#rechecks.take(nowMs) || state === "exited")
     ) {
       this.#start(nowMs);
     }
@@ -363,7 +364,7 @@ export class Watch implements RunOwner {
     if (isOver && !isProbing && !isEager) return;
     const isWaiting = this.#unanswered() > 0 || rules.isSuspicious(this.#streak, this.#config);
     const hasRoom = this.#unanswered() < rules.looksAtOnce(this.#config);
-    if (hasRoom && (isProbing || isEager || this.#takeToken(nowMs))) this.#start(nowMs);
+    if (hasRoom && (isProbing || isEager || this.#rechecks.take(nowMs))) this.#start(nowMs);
     if (isProbing) this.#wantLook(this.#nextProbeMs(nowMs, nowMs + gapMs));
     else if (isWaiting && !isOver) this.#wantLook(nowMs + this.#fastMs());
   }
@@ -433,11 +434,6 @@ export class Watch implements RunOwner {
 
   #isProbing(nowMs: number): boolean {
     return nowMs < this.#probeUntilMs;
-  }
-
-  #takeToken(nowMs: number): boolean {
-    const perMs = rules.recheckRatePerMs(this.#config);
-    return takeToken(this.#bucket, rules.recheckCapacity(this.#config), perMs, nowMs);
   }
 
   // Runs in the air

@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { TokenBucket } from "../../common/async/rate-limit.js";
 import type { Clock } from "../../common/clock.js";
 import { raceDeadline } from "../../common/deadline.js";
 import { formatDuration } from "../../common/duration.js";
@@ -38,16 +39,17 @@ const OWN_WAIT_MAX_MS = 1_000;
 /** Where agents come in: each says who it is, and waits for its turn when many come at once. */
 export class AgentDoor {
   readonly #options: AgentDoorOptions;
-  readonly #turns: Turns;
+  /** Spreads a storm of reconnecting agents over time, in order of arrival. */
+  readonly #turns: TokenBucket;
   /** Of agents that have come lately, the latest last. */
-  readonly #ownTurns = new Map<string, Turns>();
+  readonly #ownTurns = new Map<string, TokenBucket>();
   /** Agents of other clusters that were refused, and their clusters: told once. */
   readonly #strangers = new Map<string, string>();
 
   constructor(options: AgentDoorOptions) {
     this.#options = options;
     const { admitPerSecond, admitBurst } = options.tuning;
-    this.#turns = new Turns({ perSecond: admitPerSecond, burst: admitBurst });
+    this.#turns = new TokenBucket({ perSecond: admitPerSecond, burst: admitBurst });
   }
 
   /** Reads the first message of a stream. @throws ClusterduckError when this stream cannot be. */
@@ -60,8 +62,8 @@ export class AgentDoor {
     assertOwnName(hello, context.identity);
     assertCompatible(hello.version, this.#options.version);
     const { clock, coordinatorId, replica, stopping, tuning } = this.#options;
-    const awaitTurn = async (turns: Turns, waitMaxMs: number, trouble: string): Promise<void> => {
-      const waitMs = turns.book(clock.monotonicMs(), waitMaxMs);
+    const awaitTurn = async (turns: TokenBucket, waitMaxMs: number, trouble: string): Promise<void> => {
+      const waitMs = turns.reserve(clock.monotonicMs(), waitMaxMs);
       if (waitMs === null)
         throw new ClusterduckError(
           "UNREACHABLE",
@@ -88,11 +90,11 @@ export class AgentDoor {
     return hello;
   }
 
-  #turnsOf(id: string): Turns {
-    const turns = this.#ownTurns.get(id) ?? new Turns(OWN_TURNS);
+  #turnsOf(id: string): TokenBucket {
+    const turns = this.#ownTurns.get(id) ?? new TokenBucket(OWN_TURNS);
     this.#ownTurns.delete(id);
     for (const [other, theirs] of this.#ownTurns) {
-      if (!theirs.isAsNew(this.#options.clock.monotonicMs())) break;
+      if (theirs.available(this.#options.clock.monotonicMs()) < OWN_TURNS.burst) break;
       this.#ownTurns.delete(other);
     }
     this.#ownTurns.set(id, turns);
@@ -134,35 +136,6 @@ export class AgentDoor {
       );
     if (first.done === true) throw invalid("the stream ended without a hello");
     return first.value;
-  }
-}
-
-/**
- * Spreads a storm of reconnecting agents: a burst at once, then one every so often, in order of arrival.
- * Pure: time is an argument. Source: the generic cell rate algorithm (ITU-T I.371).
- */
-export class Turns {
-  readonly #everyMs: number;
-  readonly #burst: number;
-  /** When the next arrival would be exactly on schedule. */
-  #dueMs = Number.NEGATIVE_INFINITY;
-
-  constructor(options: { readonly perSecond: number; readonly burst: number }) {
-    this.#everyMs = 1_000 / options.perSecond;
-    this.#burst = options.burst;
-  }
-
-  /** Books a place and says how long to wait for it, milliseconds. Null, and no place, when that is over `waitMaxMs`. */
-  book(nowMs: number, waitMaxMs: number): number | null {
-    const dueMs = Math.max(this.#dueMs, nowMs);
-    const waitMs = Math.max(0, dueMs - nowMs - (this.#burst - 1) * this.#everyMs);
-    if (waitMs > waitMaxMs) return null;
-    this.#dueMs = dueMs + this.#everyMs;
-    return waitMs;
-  }
-
-  isAsNew(nowMs: number): boolean {
-    return this.#dueMs <= nowMs;
   }
 }
 

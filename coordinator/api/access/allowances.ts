@@ -1,4 +1,5 @@
 import type { Caller } from "../../../common/access.js";
+import { TokenBucket } from "../../../common/async/rate-limit.js";
 import type { Clock } from "../../../common/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { counted } from "../../../common/plural.js";
@@ -20,7 +21,7 @@ const GUESTS: typeof NAMED = {
 const STREAMS_SHARE = 0.75;
 const CALLERS_MAX = 10_000;
 
-type Spent = { requests: number; bytes: number; streams: number; atMs: number };
+type Usage = { readonly requests: TokenBucket; readonly bytes: TokenBucket; streams: number };
 
 /**
  * Bounds for each caller, so that none of them takes the coordinator away from the others and from deciding. Whoever
@@ -28,7 +29,7 @@ type Spent = { requests: number; bytes: number; streams: number; atMs: number };
  */
 export class Allowances {
   readonly #clock: Pick<Clock, "monotonicMs">;
-  readonly #spent = new Map<string, Spent>();
+  readonly #usage = new Map<string, Usage>();
 
   constructor(clock: Pick<Clock, "monotonicMs">) {
     this.#clock = clock;
@@ -36,12 +37,12 @@ export class Allowances {
 
   /** Counts a request. @throws ClusterduckError OVERLOADED */
   request(who: Caller): void {
-    const spent = this.#of(who);
-    if (spent === null) return;
-    const { requests, bytes } = boundsOf(who);
-    if (spent.requests >= requests.burst) throw tooMuch(who, "sent too many requests");
-    if (spent.bytes >= bytes.burst) throw tooMuch(who, "requested too much data");
-    spent.requests++;
+    const usage = this.#of(who);
+    if (usage === null) return;
+    const nowMs = this.#clock.monotonicMs();
+    if (usage.requests.available(nowMs) <= 0) throw tooMuch(who, "sent too many requests");
+    if (usage.bytes.available(nowMs) <= 0) throw tooMuch(who, "requested too much data");
+    usage.requests.charge(nowMs, 1);
   }
 
   /** Counts a stream until the returned function is called. @throws ClusterduckError OVERLOADED */
@@ -55,44 +56,41 @@ export class Allowances {
   }
 
   #open(who: Caller, share: number): () => void {
-    const spent = this.#of(who);
-    if (spent === null) return () => undefined;
+    const usage = this.#of(who);
+    if (usage === null) return () => undefined;
     const most = Math.floor(boundsOf(who).streams * share);
-    if (spent.streams >= most) throw tooMuch(who, `already has ${counted(most, "open stream")}`);
-    spent.streams++;
+    if (usage.streams >= most) throw tooMuch(who, `already has ${counted(most, "open stream")}`);
+    usage.streams++;
     let isOpen = true;
     return () => {
-      if (isOpen) spent.streams--;
+      if (isOpen) usage.streams--;
       isOpen = false;
     };
   }
 
   /** What was answered counts for the next request. */
   sent(who: Caller, bytes: number): void {
-    const spent = this.#of(who);
-    if (spent !== null) spent.bytes += bytes;
+    this.#of(who)?.bytes.charge(this.#clock.monotonicMs(), bytes);
   }
 
   /** Null: no bounds. */
-  #of(who: Caller): Spent | null {
+  #of(who: Caller): Usage | null {
     if (who.from === "") return null;
-    const key = `${who.name} ${hostOf(who.from)}`;
-    const nowMs = this.#clock.monotonicMs();
-    const known = this.#spent.get(key) ?? { requests: 0, bytes: 0, streams: 0, atMs: nowMs };
-    const seconds = (nowMs - known.atMs) / 1_000;
-    const { requests, bytes } = boundsOf(who);
-    known.requests = Math.max(0, known.requests - seconds * requests.perSecond);
-    known.bytes = Math.max(0, known.bytes - seconds * bytes.perSecond);
-    known.atMs = nowMs;
+    const key = `${who.role === "guest" ? "guest" : "named"} ${who.name} ${hostOf(who.from)}`;
+    const known = this.#usage.get(key) ?? newUsage(boundsOf(who));
     // Whoever came last is the last to be forgotten.
-    this.#spent.delete(key);
-    this.#spent.set(key, known);
-    for (const [other, { streams }] of this.#spent) {
-      if (this.#spent.size <= CALLERS_MAX) break;
-      if (streams === 0) this.#spent.delete(other);
+    this.#usage.delete(key);
+    this.#usage.set(key, known);
+    for (const [other, { streams }] of this.#usage) {
+      if (this.#usage.size <= CALLERS_MAX) break;
+      if (streams === 0) this.#usage.delete(other);
     }
     return known;
   }
+}
+
+function newUsage({ requests, bytes }: typeof NAMED): Usage {
+  return { requests: new TokenBucket(requests), bytes: new TokenBucket(bytes), streams: 0 };
 }
 
 function boundsOf({ role }: Caller): typeof NAMED {
