@@ -1,4 +1,4 @@
-/** The documentation is true: its commands run, its configurations load, its links lead somewhere. */
+/** Checks the documentation: its commands run, its configurations load and its links resolve. */
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
@@ -19,19 +19,19 @@ import { stepsOf } from "./support/docs/steps.js";
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const PAGES = ["README.md", ...listPages(join(ROOT, "docs"))];
 
-/** What everybody reads first; the other pages take minutes. */
-const FIRST = ["README.md", "docs/tutorial.md"];
+/** The pages that new users read first. The others take minutes, so they are long tests. */
+const INTRO_PAGES = ["README.md", "docs/tutorial.md"];
 const REFERENCE = ["docs/reference/configuration.md", "docs/reference/checks.md"];
 
-// Each page has a clone and ports of its own, and waits for its servers most of the time.
+// Each page has its own clone and ports, and spends most of its time waiting for servers.
 describe("pages", { concurrency: 2 }, () => {
   for (const page of PAGES) {
     const blocks = blocksOf(read(page));
     const steps = blocks.flatMap((block) => stepsOf(block)).filter((step) => step.kind !== "write");
     if (steps.length === 0) continue;
 
-    const trial = FIRST.includes(page) ? test : longTest;
-    trial(`${page}: every command does what the page says`, async (t) => {
+    const pageTest = INTRO_PAGES.includes(page) ? test : longTest;
+    pageTest(`${page}: every command does what the page says`, async (t) => {
       await followPage(t, blocks, page);
     });
   }
@@ -46,7 +46,7 @@ test("every configuration in the documentation loads", () => {
       assert.ok(place !== undefined || !first.startsWith("# fragment"), `${page}:${lineNumber}: ${first}`);
       const text = place === undefined ? lines.join("\n") : wrap(lines.join("\n"), place);
       try {
-        // Of a folder that is short: sockets' paths have to be.
+        // Use a short folder name, because socket paths have a length limit.
         loadConfig({ text, fileName: `/docs/${page}:${lineNumber}`, env: {} });
       } catch (thrown) {
         assert.fail(`${page}:${lineNumber}: ${messageOf(thrown)}`);
@@ -55,7 +55,7 @@ test("every configuration in the documentation loads", () => {
   }
 });
 
-test("commands of triggers quote what they are told: a list in brackets is a pattern of file names to a shell", () => {
+test("trigger commands quote their variables, because a shell expands a list in brackets as a glob", () => {
   const examples = readdirSync(join(ROOT, "examples"), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".yaml"))
     .map((name) => ({ place: `examples/${name}`, text: read(`examples/${name}`) }));
@@ -65,17 +65,17 @@ test("commands of triggers quote what they are told: a list in brackets is a pat
       .map(({ lines, lineNumber }) => ({ place: `${page}:${lineNumber}`, text: lines.join("\n") })),
   );
 
-  const loose = [...examples, ...blocks].flatMap(({ place, text }) =>
+  const unquoted = [...examples, ...blocks].flatMap(({ place, text }) =>
     commandsIn(parseDocument(text).toJS()).flatMap((command) =>
       unquotedVariables(command).map((name) => `${place}: $${name} in: ${command}`),
     ),
   );
 
-  assert.deepEqual(loose, []);
+  assert.deepEqual(unquoted, []);
   assert.deepEqual(unquotedVariables(`a "$b" '$c' \\$d $e "\${f}" \${g}`), ["e", "g"]);
 });
 
-/** What stands below `commands`, wherever that is. */
+/** Collects the strings under every `commands` key, at any depth. */
 function commandsIn(value: unknown): readonly string[] {
   if (typeof value !== "object" || value === null) return [];
   return Object.entries(value).flatMap(([key, item]: [string, unknown]) => {
@@ -84,13 +84,13 @@ function commandsIn(value: unknown): readonly string[] {
   });
 }
 
-/** Variables that a shell would split and expand once more. */
+/** Returns the variables that are subject to the shell's word splitting and globbing. */
 function unquotedVariables(command: string): readonly string[] {
   const outside = command.replaceAll(/\\.|'[^']*'|"(?:\\.|[^"\\])*"/gs, "");
   return [...outside.matchAll(/\$\{?(\w+)/g)].map(([, name = ""]) => name);
 }
 
-test("every link leads to a file, and to a heading in it", () => {
+test("every link points to an existing file and heading", () => {
   const broken = [...PAGES, "CHANGELOG.md", "bench/README.md"].flatMap((page) =>
     linksOf(read(page)).flatMap(({ target, lineNumber }) => {
       if (/^(https?|mailto):/.test(target)) return [];
@@ -131,7 +131,7 @@ test("the terms that operators search for are in a heading of the right page", (
   assert.deepEqual(missing, []);
 });
 
-test("the README leads to every page of the documentation", () => {
+test("the README links to every page of the documentation", () => {
   const linked = new Set(linksOf(read("README.md")).map(({ target }) => target));
   const isLinked = (page: string): boolean => linked.has(page) || linked.has(`${dirname(page)}/`);
 
@@ -170,7 +170,7 @@ function difference(left: ReadonlySet<string>, right: ReadonlySet<string>): read
   return [...left].filter((each) => !right.has(each));
 }
 
-/** Puts a part of a configuration where it belongs: `clusters.web.health_checks`. */
+/** Nests a configuration fragment under its path, such as `clusters.web.health_checks`. */
 function wrap(text: string, place: string): string {
   const part: unknown = parseDocument(text).toJS();
   const path = place.split(".");

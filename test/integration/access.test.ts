@@ -1,4 +1,4 @@
-/** Who may do what: with the built programs, other users of the host, tokens, certificates and the page's sessions. */
+/** Access control in the built programs: other users of the host, tokens, certificates and web UI sessions. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { execFile } from "node:child_process";
@@ -35,7 +35,7 @@ const CLUSTERS = `clusters:
   web: {type: tcp, nodes: [{addr: "127.0.0.1:9", password: hush}], triggers: [{on: [nodes], do: {type: shell, commands: ["echo hush"]}}]}
   shop: {type: tcp, nodes: ["127.0.0.1:10"]}`;
 
-/** duckctl as another user of this host. */
+/** Runs duckctl as another user of this host. */
 function asNobody(
   server: string,
   args: readonly string[],
@@ -63,75 +63,85 @@ async function start(t: TestContext) {
   return { grpc, http, program, folder, root };
 }
 
-longTest("other users of the host look at everything but secrets, and change nothing", async (t) => {
-  const problem = await otherUserProblem();
-  if (problem !== false) return t.skip(problem);
-  const { grpc, root } = await start(t);
-  const nobody = (...args: string[]) => asNobody(grpc, args);
+longTest(
+  "other users of the host can read everything except secrets, and cannot change anything",
+  async (t) => {
+    const problem = await otherUserProblem();
+    if (problem !== false) return t.skip(problem);
+    const { grpc, root } = await start(t);
+    const nobody = (...args: string[]) => asNobody(grpc, args);
 
-  assert.equal((await nobody("status")).code, 0);
-  for (const args of [
-    ["nodes", "get", "web", "127.0.0.1:9", "-o", "json"],
-    ["explain", "web", "127.0.0.1:9", "-o", "json"],
-    ["triggers", "list", "-o", "json"],
-    ["triggers", "runs", "-o", "json"],
-    ["events", "-o", "json"],
-  ]) {
-    const { code, out, err } = await nobody(...args);
-    assert.equal(code, 0, err);
-    assert.doesNotMatch(out, /hush/, args.join(" "));
-  }
-  for (const args of [
-    ["nodes", "disable", "web", "127.0.0.1:9"],
-    ["nodes", "add", "web", "127.0.0.1:11"],
-    ["config", "show"],
-    ["config", "apply", "/etc/hostname", "--yes"],
-    ["access", "create", "me", "--role", "admin"],
-    ["tokens", "create", "c2"],
-    ["dashboard"],
-    ["snapshot", "save", `/tmp/duck-guest-${process.pid}.snap`],
-  ]) {
-    const { code, err } = await nobody(...args);
-    assert.notEqual(code, 0, args.join(" "));
-    if (code !== 2)
-      assert.match(err, /Permission denied: .* and you are guest\n {2}try: .*sudo -u root duckctl/);
-  }
+    assert.equal((await nobody("status")).code, 0);
+    for (const args of [
+      ["nodes", "get", "web", "127.0.0.1:9", "-o", "json"],
+      ["explain", "web", "127.0.0.1:9", "-o", "json"],
+      ["triggers", "list", "-o", "json"],
+      ["triggers", "runs", "-o", "json"],
+      ["events", "-o", "json"],
+    ]) {
+      const { code, out, err } = await nobody(...args);
+      assert.equal(code, 0, err);
+      assert.doesNotMatch(out, /hush/, args.join(" "));
+    }
+    for (const args of [
+      ["nodes", "disable", "web", "127.0.0.1:9"],
+      ["nodes", "add", "web", "127.0.0.1:11"],
+      ["config", "show"],
+      ["config", "apply", "/etc/hostname", "--yes"],
+      ["access", "create", "me", "--role", "admin"],
+      ["tokens", "create", "c2"],
+      ["dashboard"],
+      ["snapshot", "save", `/tmp/duck-guest-${process.pid}.snap`],
+    ]) {
+      const { code, err } = await nobody(...args);
+      assert.notEqual(code, 0, args.join(" "));
+      if (code !== 2)
+        assert.match(err, /Permission denied: .* and you are guest\n {2}try: .*sudo -u root duckctl/);
+    }
 
-  const port = grpc.split(":").at(-1) ?? "";
-  const socket = await asNobody(`unix:/run/clusterduck/${port}.sock`, ["status"]);
-  assert.equal(socket.code, 7);
-  assert.match(socket.err, /permission denied\n {2}try: .*sudo/);
+    const port = grpc.split(":").at(-1) ?? "";
+    const socket = await asNobody(`unix:/run/clusterduck/${port}.sock`, ["status"]);
+    assert.equal(socket.code, 7);
+    assert.match(socket.err, /permission denied\n {2}try: .*sudo/);
 
-  assert.match((await root("nodes", "get", "web", "127.0.0.1:9", "-o", "json")).out, /hush/);
-  assert.match((await root("audit", "list")).out, /guest at 127\.0\.0\.1 +refused +setNodeIntent web\/127/);
-});
+    assert.match((await root("nodes", "get", "web", "127.0.0.1:9", "-o", "json")).out, /hush/);
+    assert.match((await root("audit", "list")).out, /guest at 127\.0\.0\.1 +refused +setNodeIntent web\/127/);
+  },
+);
 
-longTest("a group controls what another user runs, by the port alone", async (t) => {
-  const problem = await otherUserProblem();
-  if (problem !== false) return t.skip(problem);
-  const [folder, port, group] = [temporaryFolder(t), await freePort(), 64_321];
-  const file = join(folder, "clusterduck.yaml");
-  writeFileSync(
-    file,
-    coordinatorYaml(CLUSTERS, `listen: "127.0.0.1:${port}", http: off, control_group: "${group}"`),
-  );
-  chownSync(folder, 65_534, 65_534);
-  const owner = ["setpriv", "--reuid=65534", "--regid=65534", `--groups=${group}`];
-  const program = runProgram("duck-coordinator", ["-c", file], { PATH: process.env["PATH"] }, owner);
-  t.after(() => program.kill());
-  await program.event(({ event }) => event === "coordinator.started");
-  const disable = ["nodes", "disable", "web", "127.0.0.1:9"];
-  const by = (...who: string[]) =>
-    asNobody(`127.0.0.1:${port}`, disable, {}, ["--reuid=65533", "--clear-groups", ...who]);
+longTest(
+  "members of control_group can control another user's coordinator, given only its port",
+  async (t) => {
+    const problem = await otherUserProblem();
+    if (problem !== false) return t.skip(problem);
+    const [folder, port, group] = [temporaryFolder(t), await freePort(), 64_321];
+    const file = join(folder, "clusterduck.yaml");
+    writeFileSync(
+      file,
+      coordinatorYaml(CLUSTERS, `listen: "127.0.0.1:${port}", http: off, control_group: "${group}"`),
+    );
+    chownSync(folder, 65_534, 65_534);
+    const owner = ["setpriv", "--reuid=65534", "--regid=65534", `--groups=${group}`];
+    const program = runProgram("duck-coordinator", ["-c", file], { PATH: process.env["PATH"] }, owner);
+    t.after(() => program.kill());
+    await program.event(({ event }) => event === "coordinator.started");
+    const disable = ["nodes", "disable", "web", "127.0.0.1:9"];
+    const by = (...who: string[]) =>
+      asNobody(`127.0.0.1:${port}`, disable, {}, ["--reuid=65533", "--clear-groups", ...who]);
 
-  assert.match((await by("--regid=65533")).err, /you are guest/);
-  assert.equal((await by(`--regid=${group}`)).code, 0);
-  assert.equal((await runDuckctl(["-s", `127.0.0.1:${port}`, ...disable])).code, 0, "root may open it, too");
-});
+    assert.match((await by("--regid=65533")).err, /you are guest/);
+    assert.equal((await by(`--regid=${group}`)).code, 0);
+    assert.equal(
+      (await runDuckctl(["-s", `127.0.0.1:${port}`, ...disable])).code,
+      0,
+      "root may open it, too",
+    );
+  },
+);
 
-test("nobody becomes an agent over a port without TLS", async (t) => {
+test("an agent cannot connect over a port without TLS", async (t) => {
   const { grpc } = await start(t);
-  // 127.0.0.1 in other clothes: there is no socket for it, so this is what everybody on the host can do.
+  // No Unix socket matches this spelling of 127.0.0.1, so the client uses the TCP port, as any local user can.
   const client = createGrpcClient(AgentService, grpc.replace("127.0.0.1", "[::ffff:127.0.0.1]"));
   t.after(() => client.close());
 
@@ -147,7 +157,7 @@ test("nobody becomes an agent over a port without TLS", async (t) => {
   });
 });
 
-test("an older duckctl or agent at the plain port is told why it is refused and which socket works", async (t) => {
+test("an older duckctl or agent on the plain port gets an error that says why it is refused and which socket works", async (t) => {
   const { grpc } = await start(t);
   // Older versions use grpc-js directly: they neither look for the socket nor send a user name.
   const callAsOlderVersion = (address: string, method: DescMethod) => {
@@ -169,9 +179,9 @@ test("an older duckctl or agent at the plain port is told why it is refused and 
   assert.ok(agent?.details.endsWith(`older version. Upgrade it, or connect it to ${socket}`), agent?.details);
 });
 
-test("a token lets its holder in for what it says, until it is revoked", async (t) => {
+test("a token grants its role on its clusters until it is revoked", async (t) => {
   const { grpc, http, root } = await start(t);
-  const made = await root(
+  const created = await root(
     "access",
     "create",
     "phone",
@@ -182,7 +192,7 @@ test("a token lets its holder in for what it says, until it is revoked", async (
     "-o",
     "json",
   );
-  const { id, token } = JSON.parse(made.out) as { id: string; token: string };
+  const { id, token } = JSON.parse(created.out) as { id: string; token: string };
   const holder = (...args: string[]) => runDuckctl(["-s", grpc, "--token", token, ...args]);
 
   assert.equal((await holder("nodes", "disable", "web", "127.0.0.1:9", "--reason", "too hot")).code, 0);
@@ -190,7 +200,7 @@ test("a token lets its holder in for what it says, until it is revoked", async (
   assert.equal((await holder("config", "show")).code, 7);
   assert.deepEqual((await holder("nodes", "list", "-o", "name")).out, "web/127.0.0.1:9\n");
   assert.doesNotMatch((await holder("status", "-o", "json")).out, /shop/);
-  // What all clusters have in common, and another one, are as closed over HTTP.
+  // HTTP also denies access to other clusters and to data that spans all clusters.
   const authorization = `Bearer ${token}`;
   for (const path of ["/log", "/events?cluster=shop", "/history?cluster=shop", "/nodes?cluster=shop"])
     assert.equal(
@@ -204,7 +214,7 @@ test("a token lets its holder in for what it says, until it is revoked", async (
   );
   assert.doesNotMatch((await root("access", "list", "-o", "json")).out, new RegExp(token));
 
-  // The same token signs a browser in, and takes the session with it.
+  // The same token signs a browser in, and revoking the token ends that session.
   const json = { "content-type": "application/json" };
   const session = `http://${http}/api/v1/session`;
   const signedIn = await fetch(session, {
@@ -226,7 +236,7 @@ test("a token lets its holder in for what it says, until it is revoked", async (
   await shown;
 
   assert.equal((await root("access", "revoke", id)).code, 0);
-  // Whoever follows is put out, too, though nothing happens that it would hear of.
+  // Open event streams are closed too, even though no event occurs on them.
   await events.text();
   const { code, err } = await duckctl;
   assert.equal(code, 7);
@@ -237,7 +247,7 @@ test("a token lets its holder in for what it says, until it is revoked", async (
   assert.equal(await roleOf(), "guest");
 });
 
-test("the page lets in who has a code, and pages of others change nothing", async (t) => {
+test("a one-time code signs a browser in to the web UI, and cross-site requests change nothing", async (t) => {
   const { http, root } = await start(t);
   const api = `http://${http}/api/v1`;
   const post = (path: string, headers: Record<string, string>, body: object) =>
@@ -265,27 +275,27 @@ test("the page lets in who has a code, and pages of others change nothing", asyn
 
   assert.equal((await fetch(`${api}/session`, { method: "DELETE", headers: { cookie } })).status, 204);
   assert.equal((await post(disable, { cookie, origin }, { reason: "" })).status, 403);
-  // Whoever has signed out hears no more of it.
+  // Signing out ends the session's log stream.
   assert.match(await log.text(), /^data: .*"event":"coordinator.started"/m);
   for (let attempt = 0; attempt < 10; attempt++) await post("/session", {}, { code: "guess" });
   assert.equal((await post("/session", {}, { code: "guess" })).status, 429);
-  // A name that its owner lets point here, as a browser sends it.
+  // DNS rebinding: the browser sends a foreign host name that resolves to this address.
   for (const path of ["/", "/metrics", "/api/v1/nodes"])
-    assert.equal(await statusAs("evil.example", `http://${http}${path}`), 403, path);
-  // A refusal is answered before it is committed; this one is the last of those below.
-  const trail = await until(async () => {
+    assert.equal(await statusWithHost("evil.example", `http://${http}${path}`), 403, path);
+  // A refusal is sent before its audit entry is committed, so wait for the last of the entries checked below.
+  const auditLog = await until(async () => {
     const { out } = await root("audit", "list");
     return /unknown session at 127\.0\.0\.1 +refused/.test(out) && out;
   }, "the session that has ended is in the trail");
-  assert.match(trail, /another website at 127\.0\.0\.1 +refused/);
-  assert.match(trail, /refused +GET \/api\/v1\/nodes\/web\/127\.0\.0\.1:9\/disable .* use POST/);
+  assert.match(auditLog, /another website at 127\.0\.0\.1 +refused/);
+  assert.match(auditLog, /refused +GET \/api\/v1\/nodes\/web\/127\.0\.0\.1:9\/disable .* use POST/);
   assert.match(
-    trail,
+    auditLog,
     /refused +POST \/api\/v1\/nodes\/web\/127\.0\.0\.1:9\/disable .* text\/plain: expected application\/json/,
   );
 });
 
-async function statusAs(host: string, url: string): Promise<number | undefined> {
+async function statusWithHost(host: string, url: string): Promise<number | undefined> {
   return statusOf(get(url, { headers: { host } }));
 }
 
@@ -314,7 +324,7 @@ test("over TLS a certificate has a role, and a token needs no certificate", asyn
   assert.equal(denied.code, 7);
   assert.match(denied.err, /requires the role operator for cluster "web", and you are viewer for "web"/);
 
-  // Over HTTP as over gRPC; and metrics are of all clusters.
+  // HTTP enforces the same roles as gRPC. Metrics require access to all clusters.
   const statusFor = async ({ ca, cert, key }: TlsConfig, path: string): Promise<number | undefined> => {
     const files = { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) };
     return statusOf(getTls({ host: "127.0.0.1", port, path, ...files }));
@@ -338,7 +348,7 @@ test("over TLS a certificate has a role, and a token needs no certificate", asyn
   assert.equal((await runDuckctl([...ci, `${token}x`, "status"])).code, 7);
 });
 
-test("a killed coordinator's socket is in nobody's way", async (t) => {
+test("the stale socket of a killed coordinator does not prevent a restart", async (t) => {
   const port = await freePort();
   const yaml = coordinatorYaml(CLUSTERS, `listen: "127.0.0.1:${port}", http: off`);
   const folder = temporaryFolder(t);
@@ -360,7 +370,7 @@ test("a killed coordinator's socket is in nobody's way", async (t) => {
   assert.equal((await runDuckctl(["-s", `unix:${path}`, "status"])).code, 0);
 });
 
-test("browsers are shown a certificate that they trust, and programs the tier's", async (t) => {
+test("the HTTP port presents the public certificate to browsers and the coordinator's own to programs", async (t) => {
   const [tier, authority] = [await createTlsTier(), await createTlsTier("public")];
   t.after(() => [tier, authority].forEach((each) => each.remove()));
   const member = await tier.issue("member", "c1");
@@ -381,7 +391,7 @@ test("browsers are shown a certificate that they trust, and programs the tier's"
   assert.equal(await trusts(authority.ca, "localhost"), false);
 });
 
-test("a public certificate with an RSA key is shown, too", async (t) => {
+test("a public certificate with an RSA key is also presented", async (t) => {
   const tier = await createTlsTier();
   t.after(() => tier.remove());
   const [cert, key] = [join(tier.folder, "page.crt"), join(tier.folder, "page.key")];

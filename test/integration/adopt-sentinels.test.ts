@@ -1,4 +1,4 @@
-/** Redis clusters go from running Redis Sentinels to the coordinators and back, in one command each. */
+/** Migrates Redis clusters from running Redis Sentinels to the coordinators and back, with one command each. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -18,18 +18,18 @@ import { createTlsTier } from "../support/tls.js";
 import { until } from "../support/until.js";
 import { longTest } from "../support/effort.js";
 
-test("Sentinels are relieved, the primary is replaced without them, and they take over again where it is by then", async (t) => {
+test("adopt takes a cluster over from the Sentinels, and after a switchover restore points them at the new primary", async (t) => {
   const folder = await temporaryFolder(t);
   const passwords = { requirepass: "redis-pw", masterauth: "redis-pw" };
   const [old, next] = [await startRedis({ config: passwords }), await startRedis({ config: passwords })];
   atEnd(t, () => Promise.all([old.stop(), next.stop()]));
-  const follower = new Redis(next.port, "127.0.0.1", { password: passwords.requirepass });
-  atEnd(t, () => follower.disconnect());
-  await follower.replicaof("127.0.0.1", old.port);
+  const nextClient = new Redis(next.port, "127.0.0.1", { password: passwords.requirepass });
+  atEnd(t, () => nextClient.disconnect());
+  await nextClient.replicaof("127.0.0.1", old.port);
   const ports = await freePorts(2);
-  const asked = ports.map((port) => startSentinel(t, { port, folder, primary: old.port }));
+  const sentinel = ports.map((port) => startSentinel(t, { port, folder, primary: old.port }));
   await until(async () => {
-    const known = await Promise.all(asked.map((each) => each.info("sentinel").catch(() => "")));
+    const known = await Promise.all(sentinel.map((each) => each.info("sentinel").catch(() => "")));
     return known.every((text) => /slaves=1,sentinels=2/.test(text));
   }, "the Sentinels know each other");
   const tier = await startTestTier({ withAgent: true, yaml: "# ours\nclusters: {web: {type: http}}\n" });
@@ -42,13 +42,13 @@ test("Sentinels are relieved, the primary is replaced without them, and they tak
     "--save",
     saved,
   ];
-  const watched = (): Promise<readonly unknown[]> =>
-    Promise.all(asked.map((each) => each.call("SENTINEL", "get-master-addr-by-name", "cache")));
+  const monitoredPrimaries = (): Promise<readonly unknown[]> =>
+    Promise.all(sentinel.map((each) => each.call("SENTINEL", "get-master-addr-by-name", "cache")));
 
   const shown = await succeed(tier, "sentinels", "adopt", ...args, "--dry-run");
   assert.match(shown, new RegExp(`^cluster cache with nodes ${old.addr}, ${next.addr}\n`));
   assert.deepEqual(
-    await watched(),
+    await monitoredPrimaries(),
     [1, 2].map(() => ["127.0.0.1", String(old.port)]),
   );
   assert.match(
@@ -57,29 +57,29 @@ test("Sentinels are relieved, the primary is replaced without them, and they tak
   );
   assert.match(await succeed(tier, "sentinels", "adopt", ...args), /cache is ready for automatic failover/);
 
-  assert.deepEqual(await watched(), [null, null]);
+  assert.deepEqual(await monitoredPrimaries(), [null, null]);
   assert.equal(statSync(saved).mode & 0o777, 0o600);
   assert.match(await succeed(tier, "config", "show"), /^# ours\n.*down_after: 4s321ms.*failover: auto/s);
-  // Whoever takes the servers over tells replicas their password again, and they connect anew.
+  // Taking over the servers sets the replicas' password again, which makes them reconnect.
   await tier.eventually(["nodes", "promote", "cache", next.addr], ({ code }) => code === 0);
-  // With `failover: off` nobody would lift a fence.
+  // Wait for the switchover to finish: restore sets `failover: off`, after which no fence would be lifted.
   await until(
-    async () => /role:master[^]*state=online/.test(await follower.info("replication").catch(() => "")),
+    async () => /role:master[^]*state=online/.test(await nextClient.info("replication").catch(() => "")),
     "the old one follows",
   );
 
   await succeed(tier, "sentinels", "restore", saved);
   assert.deepEqual(
-    await watched(),
+    await monitoredPrimaries(),
     [1, 2].map(() => ["127.0.0.1", String(next.port)]),
   );
   assert.match(await succeed(tier, "config", "show"), /failover: off/);
   await until(
-    async () => /slaves=1,sentinels=2/.test((await asked[0]?.info("sentinel")) ?? ""),
+    async () => /slaves=1,sentinels=2/.test((await sentinel[0]?.info("sentinel")) ?? ""),
     "they see the nodes with the passwords that they had",
   );
-  assert.equal(await follower.set("after", "1"), "OK");
-  const [record = []] = (await asked[1]?.call("SENTINEL", "masters")) as readonly (readonly string[])[];
+  assert.equal(await nextClient.set("after", "1"), "OK");
+  const [record = []] = (await sentinel[1]?.call("SENTINEL", "masters")) as readonly (readonly string[])[];
   assert.equal(record[record.indexOf("down-after-milliseconds") + 1], "4321");
 });
 
@@ -175,15 +175,15 @@ test("Sentinels and servers that require mutual TLS are adopted and restored", a
   ]);
 });
 
-longTest("a Sentinel that cannot be told keeps all of them in charge", async (t) => {
+longTest("one unreachable Sentinel aborts the adoption and leaves the Sentinels in charge", async (t) => {
   const folder = await temporaryFolder(t);
   const primary = await startRedis();
   atEnd(t, () => primary.stop());
   const [one = 0, other = 0] = await freePorts(2);
-  const asked = startSentinel(t, { port: one, folder, primary: primary.port });
+  const sentinel = startSentinel(t, { port: one, folder, primary: primary.port });
   const tier = await startTestTier({ yaml: "clusters: {}" });
   atEnd(t, () => tier.stop());
-  await until(async () => /status=ok/.test(await asked.info("sentinel").catch(() => "")), "it watches");
+  await until(async () => /status=ok/.test(await sentinel.info("sentinel").catch(() => "")), "it watches");
 
   const addresses = [`127.0.0.1:${one}`, `127.0.0.1:${other}`];
   const refused = await tier.duckctl("sentinels", "adopt", ...addresses);
@@ -197,10 +197,10 @@ longTest("a Sentinel that cannot be told keeps all of them in charge", async (t)
     err,
     new RegExp(`^error: Sentinel 127.0.0.1:${other} does not respond: .*ECONNREFUSED.*\n.*SENTINEL RESET`),
   );
-  assert.notEqual(await asked.call("SENTINEL", "get-master-addr-by-name", "cache"), null);
+  assert.notEqual(await sentinel.call("SENTINEL", "get-master-addr-by-name", "cache"), null);
 });
 
-/** A real one, and a connection to it. */
+/** Starts a real Sentinel and returns a connection to it. */
 function startSentinel(
   t: TestContext,
   { port, folder, primary }: { readonly port: number; readonly folder: string; readonly primary: number },
@@ -225,8 +225,8 @@ function startSentinel(
     child.kill("SIGKILL");
     await gone;
   });
-  const asking = new Redis(port, "127.0.0.1", { password: "sentinel-pw", enableReadyCheck: false });
-  asking.on("error", () => undefined);
-  atEnd(t, () => asking.disconnect());
-  return asking;
+  const client = new Redis(port, "127.0.0.1", { password: "sentinel-pw", enableReadyCheck: false });
+  client.on("error", () => undefined);
+  atEnd(t, () => client.disconnect());
+  return client;
 }

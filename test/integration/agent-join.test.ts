@@ -1,4 +1,4 @@
-/** One command per host: the built duck-agent joins a tier with a token, and stays known to it. */
+/** The built duck-agent joins the coordinators with one command and a token, and stays registered. */
 import assert from "node:assert/strict";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { createSecureServer } from "node:http2";
@@ -33,7 +33,7 @@ const AGENTS_ADD = ["agents", "add", "-o", "name"];
 type Tier = {
   readonly tls: TestTlsTier;
   readonly grpc: string;
-  /** The coordinator; after `restartAt` another one. */
+  /** The current coordinator process. `restartAt` replaces it. */
   readonly program: () => RunningProgram;
   readonly restartAt: (shiftMs: number) => Promise<void>;
   readonly duckctl: (...args: readonly string[]) => Promise<CliResult>;
@@ -42,9 +42,9 @@ type Tier = {
 async function startTier(t: TestContext, workers = 0): Promise<Tier> {
   const tls = await createTlsTier();
   atEnd(t, () => tls.remove());
-  const lasting = { lifetimeMs: 300 * DAY_MS };
-  const files = await tls.issue("member", "c1", lasting);
-  const admin = await tls.issue("client", "admin", lasting);
+  const longLived = { lifetimeMs: 300 * DAY_MS };
+  const files = await tls.issue("member", "c1", longLived);
+  const admin = await tls.issue("client", "admin", longLived);
   const grpc = `127.0.0.1:${await freePort()}`;
   const file = join(temporaryFolder(t), "clusterduck.yaml");
   writeFileSync(
@@ -70,11 +70,11 @@ coordinator: {id: c1, data_dir: data, listen: "${grpc}", http: off, stream_worke
   };
 }
 
-/** A host without anything but a folder. */
+/** Simulates a new host, which has only a folder. */
 function newHost(t: TestContext) {
   const folder = temporaryFolder(t);
   const file = join(folder, "agent.yaml");
-  // The one thing that root's host has by default: a place for the agent's state.
+  // An agent that runs as root has a default state folder. This one needs it configured.
   writeFileSync(file, "# kept\nagent: {state_dir: state}\n");
   const run = (words: readonly string[], env = {}): RunningProgram => {
     const program = runProgram("duck-agent", [...words, "-c", file], { ...process.env, ...env });
@@ -99,7 +99,7 @@ function newHost(t: TestContext) {
   };
 }
 
-test("one command gives a host certificate and configuration, and its service is a node", async (t) => {
+test("one command gives a host its certificate and configuration, and registers its service as a node", async (t) => {
   const tier = await startTier(t);
   const token = (await succeed(tier, ...AGENTS_ADD)).trim();
   const host = newHost(t);
@@ -122,7 +122,7 @@ test("one command gives a host certificate and configuration, and its service is
   assert.match(audit, /agent "web-1" at 127\.0\.0\.1\S* +join as agent web-1 with token/);
   assert.match(audit, /make a join token for up to 1 agent named "\*"/);
 
-  // To type it once more changes nothing, and needs no token that still works.
+  // Repeating the command changes nothing and does not need a valid token.
   assert.deepEqual(await host.join(tier.grpc, token, "--id", "web-1"), {
     code: 0,
     err: `Start the agent: duck-agent -d -c ${host.file}\n`,
@@ -132,46 +132,46 @@ test("one command gives a host certificate and configuration, and its service is
   assert.match(other.err, /has no uses left \(it was valid for 1 agent\): .*duckctl agents add/);
 });
 
+longTest("a running agent takes the new name after its host joins again, and keeps its nodes", async (t) => {
+  const tier = await startTier(t);
+  const token = (await succeed(tier, ...AGENTS_ADD, "--uses", "2")).trim();
+  const host = newHost(t);
+  await host.join(tier.grpc, token, "--id", "web-1", "--node", "web/127.0.0.1:9");
+  const agent = await host.start();
+  const isListed = async (line: RegExp) => line.test(await succeed(tier, "agents", "list"));
+  await until(() => isListed(/^web-1 +connected +\S+ +\S+ +1 /m), "it has its node");
+
+  await host.join(tier.grpc, token, "--id", "shop-1");
+  agent.signal("SIGHUP");
+
+  await until(() => isListed(/^shop-1 +connected /m), "it has its new name");
+  await succeed(tier, "agents", "remove", "web-1", "--connected");
+  await until(() => isListed(/^shop-1 +connected +\S+ +\S+ +1 /m), "the node is its own");
+});
+
 longTest(
-  "an agent that runs takes the name under which its host joins anew, and keeps its nodes",
+  "a server that impersonates a coordinator cannot send escape sequences to the terminal",
   async (t) => {
-    const tier = await startTier(t);
-    const token = (await succeed(tier, ...AGENTS_ADD, "--uses", "2")).trim();
-    const host = newHost(t);
-    await host.join(tier.grpc, token, "--id", "web-1", "--node", "web/127.0.0.1:9");
-    const agent = await host.start();
-    const isListed = async (line: RegExp) => line.test(await succeed(tier, "agents", "list"));
-    await until(() => isListed(/^web-1 +connected +\S+ +\S+ +1 /m), "it has its node");
+    const { cert, key } = await createAuthority({ cluster: "test", wallMs: Date.now() });
+    const refusal = { "grpc-status": "3", "grpc-message": "%1B]52;c;aGk=%07" };
+    const impostor = createSecureServer({ cert, key }).on("stream", (stream) =>
+      stream.respond({ "content-type": "application/grpc", ...refusal }, { endStream: true }),
+    );
+    const port = await freePort();
+    impostor.listen(port, "127.0.0.1");
+    atEnd(t, () => impostor.close());
+    const token = writeJoinToken(
+      { id: "1", coordinatorId: "", clusterId: "", authority: "", expiresAtMs: 0 },
+      "",
+    );
 
-    await host.join(tier.grpc, token, "--id", "shop-1");
-    agent.signal("SIGHUP");
+    const { err } = await newHost(t).join(`127.0.0.1:${port}`, token);
 
-    await until(() => isListed(/^shop-1 +connected /m), "it has its new name");
-    await succeed(tier, "agents", "remove", "web-1", "--connected");
-    await until(() => isListed(/^shop-1 +connected +\S+ +\S+ +1 /m), "the node is its own");
+    assert.ok(err.includes("]52;c;") && !err.includes("\u001b"), JSON.stringify(err));
   },
 );
 
-longTest("whoever answers in a coordinator's place does not write to the terminal", async (t) => {
-  const { cert, key } = await createAuthority({ cluster: "test", wallMs: Date.now() });
-  const refusal = { "grpc-status": "3", "grpc-message": "%1B]52;c;aGk=%07" };
-  const impostor = createSecureServer({ cert, key }).on("stream", (stream) =>
-    stream.respond({ "content-type": "application/grpc", ...refusal }, { endStream: true }),
-  );
-  const port = await freePort();
-  impostor.listen(port, "127.0.0.1");
-  atEnd(t, () => impostor.close());
-  const token = writeJoinToken(
-    { id: "1", coordinatorId: "", clusterId: "", authority: "", expiresAtMs: 0 },
-    "",
-  );
-
-  const { err } = await newHost(t).join(`127.0.0.1:${port}`, token);
-
-  assert.ok(err.includes("]52;c;") && !err.includes("\u001b"), JSON.stringify(err));
-});
-
-longTest("whoever answers in a coordinator's place is not told the token", async (t) => {
+longTest("a server that impersonates a coordinator does not receive the token", async (t) => {
   const [tier, impostor] = await Promise.all([startTier(t), startTier(t)]);
   const token = (await succeed(tier, ...AGENTS_ADD)).trim();
 
@@ -179,61 +179,67 @@ longTest("whoever answers in a coordinator's place is not told the token", async
 
   assert.notEqual(code, 0);
   assert.match(err, /its certificate authority \(CA\) is not the one in the join token/);
-  // It would stand among what was refused there.
+  // Had the token been sent, the impostor's audit log would show a refused join.
   assert.doesNotMatch(await succeed(impostor, "audit", "list"), /join/);
 });
 
 longTest(
-  "a token gives no other name or role than an agent's own, and no certificate but that",
+  "a join token only yields an agent certificate, for an allowed name that is not in use",
   async (t) => {
     const tier = await startTier(t);
     const token = (await succeed(tier, "agents", "add", "web-*", "--uses", "3", "-o", "name")).trim();
-    const stranger = clientOf(t, tier, null);
+    const anonymous = clientOf(t, tier, null);
     const agent = (name: string): TlsIdentity => ({ role: "agent", name, cluster: "test" });
-    const ask = async (agentId: string, identity: TlsIdentity, shown = token) => {
+    const requestJoin = async (agentId: string, identity: TlsIdentity, shown = token) => {
       const { cert } = await createOwnCertificate(identity, { wallMs: Date.now() });
-      return stranger.joinAgent({ token: shown, agentId, certificate: cert });
+      return anonymous.joinAgent({ token: shown, agentId, certificate: cert });
     };
 
     const { cert: certificate } = await createOwnCertificate(agent("web-1"), { wallMs: Date.now() });
-    await stranger.joinAgent({ token, agentId: "web-1", certificate });
-    await assert.rejects(ask("web-1", agent("web-1")), { code: "NOT_ADMITTED", message: /already/ });
-    await assert.rejects(ask("db-1", agent("db-1")), { code: "NOT_ADMITTED", message: /named "web-\*"/ });
+    await anonymous.joinAgent({ token, agentId: "web-1", certificate });
+    await assert.rejects(requestJoin("web-1", agent("web-1")), { code: "NOT_ADMITTED", message: /already/ });
+    await assert.rejects(requestJoin("db-1", agent("db-1")), {
+      code: "NOT_ADMITTED",
+      message: /named "web-\*"/,
+    });
     for (const identity of [
       agent("web-1"),
       { role: "member", name: "web-2", cluster: "test" },
       { role: "client", name: "web-2", cluster: "test" },
       { role: "agent", name: "web-2", cluster: "other" },
     ] as const)
-      await assert.rejects(ask("web-2", identity), {
+      await assert.rejects(requestJoin("web-2", identity), {
         code: "INVALID_ARGUMENT",
         message: /expected one self-signed certificate/,
       });
-    // Hosts would let its word count for the nodes there.
+    // Host names in the certificate would make the agent authoritative for the nodes on those hosts.
     const own = await createAuthority({ cluster: "test", wallMs: Date.now() });
     const wide = await issueCertificate(own, {
       identity: agent("web-2"),
       hosts: ["10.0.0.7"],
       wallMs: Date.now(),
     });
-    await assert.rejects(stranger.joinAgent({ token, agentId: "web-2", certificate: wide.cert }), {
+    await assert.rejects(anonymous.joinAgent({ token, agentId: "web-2", certificate: wide.cert }), {
       code: "INVALID_ARGUMENT",
     });
 
     const forged = `${token.slice(0, -4)}AAAA`;
-    await assert.rejects(ask("web-3", agent("web-3"), forged), {
+    await assert.rejects(requestJoin("web-3", agent("web-3"), forged), {
       code: "NOT_ADMITTED",
       message: /not issued by/,
     });
     const forCoordinator = await tier.duckctl("tokens", "revoke", token);
     assert.equal(forCoordinator.code, 0, forCoordinator.err);
-    await assert.rejects(ask("web-3", agent("web-3")), { code: "NOT_ADMITTED", message: /was revoked/ });
-    // With a token that is over nobody writes to the log by repeating, nor to the trail under names of their choice.
-    await stranger.joinAgent({ token, agentId: "web-1", certificate });
-    const trail = await succeed(tier, "audit", "list");
-    assert.equal(trail.match(/join as agent web-1/g)?.length, 1);
-    assert.doesNotMatch(trail, /agent "(db-1|web-3)" at/);
-    await assert.rejects(stranger.renewAgent({}), { code: "PERMISSION_DENIED" });
+    await assert.rejects(requestJoin("web-3", agent("web-3")), {
+      code: "NOT_ADMITTED",
+      message: /was revoked/,
+    });
+    // A revoked token cannot add log entries by repeating a join, or put chosen names into the audit log.
+    await anonymous.joinAgent({ token, agentId: "web-1", certificate });
+    const auditLog = await succeed(tier, "audit", "list");
+    assert.equal(auditLog.match(/join as agent web-1/g)?.length, 1);
+    assert.doesNotMatch(auditLog, /agent "(db-1|web-3)" at/);
+    await assert.rejects(anonymous.renewAgent({}), { code: "PERMISSION_DENIED" });
     const signed = clientOf(t, tier, await tier.tls.issue("agent", "a1"));
     await assert.rejects(signed.renewAgent({ certificate: wide.cert }), { code: "INVALID_ARGUMENT" });
     assert.match(
@@ -243,10 +249,13 @@ longTest(
   },
 );
 
-longTest("an agent that has joined is an agent and nothing else, until somebody removes it", (t) =>
+longTest("a joined agent has only the agent role, and is refused after an operator removes it", (t) =>
   joinAndRemove(t, 0),
 );
-longTest("the same where a worker holds its connection", (t) => joinAndRemove(t, 1));
+longTest(
+  "a joined agent has only the agent role and is refused after removal, also when connected through a stream worker",
+  (t) => joinAndRemove(t, 1),
+);
 
 async function joinAndRemove(t: TestContext, workers: number): Promise<void> {
   const tier = await startTier(t, workers);
@@ -282,7 +291,7 @@ async function joinAndRemove(t: TestContext, workers: number): Promise<void> {
   );
   assert.match(JSON.stringify(refused), /duckctl agents add web-1/);
   assert.equal((await tier.duckctl("agents", "list", "-o", "name")).out, "");
-  // Whoever comes now may have the name, with another key.
+  // The name is free again, and can be used with a new key.
   const next = (await succeed(tier, ...AGENTS_ADD)).trim();
   const before = readFileSync(host.pair, "utf8");
   assert.equal((await host.join(tier.grpc, next, "--id", "web-1")).code, 0);
@@ -290,7 +299,7 @@ async function joinAndRemove(t: TestContext, workers: number): Promise<void> {
 }
 
 longTest(
-  "a certificate is replaced half-way without a break, and one that has ended lets nobody in",
+  "a certificate is renewed halfway through its lifetime without interruption, and an expired one is refused",
   async (t) => {
     const tier = await startTier(t);
     const host = newHost(t);
@@ -315,12 +324,12 @@ longTest(
   },
 );
 
-longTest("strangers who fill all places do not keep a host from joining", async (t) => {
+longTest("a flood of unauthenticated connections does not prevent a host from joining", async (t) => {
   const tier = await startTier(t);
   const token = (await succeed(tier, ...AGENTS_ADD)).trim();
   const [, port] = tier.grpc.split(":");
   let isOver = false;
-  let cut = 0;
+  let closedCount = 0;
   const sockets = new Set<TLSSocket>();
   const flood = (): void => {
     const to = {
@@ -333,7 +342,7 @@ longTest("strangers who fill all places do not keep a host from joining", async 
     sockets.add(socket.resume());
     socket.once("close", () => {
       sockets.delete(socket);
-      cut++;
+      closedCount++;
       if (!isOver) flood();
     });
   };
@@ -342,14 +351,14 @@ longTest("strangers who fill all places do not keep a host from joining", async 
     for (const socket of sockets) socket.destroy();
   });
   for (let each = 0; each < 30; each++) flood();
-  await until(() => cut > 30, "that they are cut off");
+  await until(() => closedCount > 30, "that they are cut off");
 
   const { code, err } = await newHost(t).join(tier.grpc, token, "--id", "web-1");
 
   assert.equal(code, 0, err);
 });
 
-longTest("whichever coordinator a host asks, all of them know its agent", async (t) => {
+longTest("an agent that joins through a follower connects to all coordinators", async (t) => {
   const tls = await createTlsTier();
   atEnd(t, () => tls.remove());
   const tier = await startCoordinatorTier(t, { tls, yaml: "clusters: {web: {type: tcp}}" });
@@ -373,7 +382,7 @@ longTest("whichever coordinator a host asks, all of them know its agent", async 
   assert.deepEqual([...coordinators].sort(), tier.members.map(({ grpc }) => grpc).sort());
 });
 
-/** For a program whose clock is wrong from the first moment on. */
+/** Returns the environment for a program whose clock is shifted from the moment it starts. */
 function startingAt(shiftMs: number): Readonly<Record<string, string>> {
   const code = `const Real = Date; globalThis.Date = class Date extends Real {
   constructor(...args) { if (args.length === 0) super(Real.now() + ${shiftMs}); else super(...args); }
@@ -389,7 +398,7 @@ function clientOf(
 ): ServiceClient<typeof AgentJoinService> {
   const call = async (): Promise<ServiceClient<typeof AgentJoinService>> => {
     const source = files === null ? null : await tls.open(files, "agent");
-    // A stranger's connection is ended after some calls: each has its own.
+    // An unauthenticated connection is closed after a few calls, so each call opens its own.
     const client = createGrpcClient(
       AgentJoinService,
       grpc,

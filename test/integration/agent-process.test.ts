@@ -9,7 +9,7 @@ import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { HandState, startCoordinator, until } from "../support/fleet-harness.js";
 import { runProgram } from "../support/program.js";
 
-test("a stopped agent is lost by its silence, found when it goes on, and says so when it ends", async (t) => {
+test("a paused agent is lost after missed heartbeats, is found when it resumes, and reports its own shutdown", async (t) => {
   const service = createServer((socket) => socket.on("error", () => undefined)).listen(0, "127.0.0.1");
   await once(service, "listening");
   atEnd(t, () => service.close());
@@ -17,7 +17,7 @@ test("a stopped agent is lost by its silence, found when it goes on, and says so
   const state = new HandState();
   state.checks = [{ id: "tcp", type: "tcp", options: {}, everyMs: 200, timeoutMs: 200, fall: 3, rise: 2 }];
   state.add([`127.0.0.1:${port}`]);
-  // Only a stopped agent is silent for so long, and none that waits for a processor.
+  // Long enough that only a paused agent misses heartbeats, and not one that is waiting for CPU time.
   const tuning = { heartbeatMinMs: 2_000 };
   const { address, heard, fleet } = await startCoordinator(t, { state, tuning });
   const dir = await temporaryFolder(t);

@@ -1,4 +1,4 @@
-/** SIGHUP to the built duck-agent: a valid file is taken as a whole, any other not at all. */
+/** SIGHUP makes the built duck-agent apply a valid file completely and an invalid file not at all. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import type { LoggedEvent } from "../support/program.js";
 
 const WAIT_MS = 60_000;
 
-test("SIGHUP gives an agent a new check command and its other settings, and a wrong file changes nothing", async (t) => {
+test("SIGHUP reloads an agent's check commands and other settings, and an invalid file changes nothing", async (t) => {
   const state = new HandState();
   const options = { command: "probe" };
   state.checks = [{ id: "exec", type: "exec", options, everyMs: 100, timeoutMs: 20_000, fall: 1, rise: 1 }];
@@ -43,7 +43,7 @@ test("SIGHUP gives an agent a new check command and its other settings, and a wr
   assert.equal(taken.event, "config.reloaded");
   assert.match(JSON.stringify(last()), /"exitCode".*broken/);
 
-  // The command and the node would do; one value does not.
+  // The command and the node are valid, but one key is not.
   write(
     "exec_checks: {probe: [sh, -c, exit 0]}, nodes: [{cluster: web, addr: '127.0.0.1:11'}], state_dirr: /x",
   );
@@ -62,7 +62,7 @@ test("SIGHUP gives an agent a new check command and its other settings, and a wr
   write("exec_checks: {probe: [sh, -c, exit 0]}, nodes: [{cluster: web, addr: nowhere}]");
   assert.match(JSON.stringify((await reload())["error"]), /agent\.yaml:1:\d+: .*nowhere/);
 
-  // What is kept is the last good file: the same again changes nothing, and all of a good one is taken.
+  // The last valid file is still in effect: reloading it changes nothing, and a new valid file applies in full.
   write(
     "exec_checks: {probe: [sh, -c, 'echo broken; exit 7']}, nodes: [{cluster: web, addr: '127.0.0.1:10'}]",
   );
