@@ -1,20 +1,17 @@
-import { fork } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
-import { once } from "node:events";
-import { fileURLToPath } from "node:url";
-import { childExecArgv } from "../common/child-exec-argv.js";
 import type { Clock } from "../common/clock.js";
 import type { ActionConfig } from "../common/config/model.js";
+import { signalProcesses } from "../common/daemon/process-group.js";
 import { identify, isRunning } from "../common/daemon/processes.js";
 import { messageOf } from "../common/errors.js";
 import type { Logger } from "../common/logger.js";
+import { exitOf, forkHelper } from "../common/process/child.js";
 import type { FromKeeper, KeptRun, ToKeeper } from "./keeper-messages.js";
 import { endGroup, readRunNote, RunNotes } from "./run-notes.js";
 import type { Attempt, RunNote } from "./run-notes.js";
 import { NOTHING_DONE } from "./actions/action.js";
 import type { ActionOutcome } from "./actions/action.js";
 
-/** The bundle's name for it stands in scripts/build.mjs. */
 const PROGRAM = import.meta.url.endsWith(".ts") ? "./keeper-program.ts" : "./duck-trigger-keeper.js";
 
 /** What a keeper may take beyond the actions' own time limits, milliseconds; one that takes more hangs. */
@@ -99,7 +96,8 @@ export class RunKeeper {
       if (note === null) return { kind: "unknown" };
       if (note.outcome !== null) return { kind: "ended", outcome: note.outcome };
       if (!isKept) return { kind: "ended", outcome: abandoned(note) };
-      if (clock.monotonicMs() - sinceMs > note.limitMs) endKeeper(note);
+      // The keeper hangs. The next iteration finds it gone and stops its command.
+      if (clock.monotonicMs() - sinceMs > note.limitMs) signalProcesses([note.keeper], "SIGKILL");
       await clock.sleep(LOOK_EVERY_MS, signal);
     }
     return { kind: "stillRunning" };
@@ -119,9 +117,8 @@ export class RunKeeper {
   async close(): Promise<void> {
     const child = this.#child;
     if (child === null) return;
-    const ended = once(child, "exit");
     if (child.connected) child.disconnect();
-    await ended;
+    await exitOf(child);
   }
 
   /** Lets what is under way go on without this program: its notes tell the next one on the host how it ended. */
@@ -177,18 +174,14 @@ export class RunKeeper {
 
   #keeper(): ChildProcess {
     if (this.#child !== null) return this.#child;
-    const child = fork(fileURLToPath(new URL(PROGRAM, import.meta.url)), [], {
+    const child = forkHelper(new URL(PROGRAM, import.meta.url), {
       // A session of its own: Ctrl-C in the coordinator's terminal is not meant for it.
       detached: true,
       stdio: ["ignore", "ignore", "ignore", "ipc"],
-      execArgv: childExecArgv(),
     });
     this.#child = child;
     child.on("message", (message: FromKeeper) => this.#awaited.get(message.path)?.(message.outcome));
-    child.on("error", (error) => {
-      if (child.pid === undefined) this.#onGone(child, messageOf(error));
-    });
-    child.once("exit", (code, signal) => this.#onGone(child, signal ?? `exit code ${code ?? "unknown"}`));
+    void exitOf(child).then(({ cause }) => this.#onGone(child, cause));
     return child;
   }
 
@@ -215,15 +208,6 @@ const KEEPER_GONE = "The supervisor process duck-trigger-keeper was killed, so t
 /** It had no time to say which process the command is. */
 const KEEPER_GONE_AT_ONCE =
   "The supervisor process duck-trigger-keeper was killed while starting the command; the command may still be running";
-
-/** It hangs. What it leaves behind ends when it is seen to be gone. */
-function endKeeper({ keeper }: RunNote): void {
-  try {
-    process.kill(keeper.pid, "SIGKILL");
-  } catch {
-    // It has ended meanwhile.
-  }
-}
 
 /** Nobody holds it to its time limit any more, so it ends now. */
 function abandoned(note: RunNote): ActionOutcome {

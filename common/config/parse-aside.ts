@@ -1,16 +1,13 @@
-import { fork } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { fileURLToPath } from "node:url";
-import { childExecArgv } from "../child-exec-argv.js";
 import { ClusterduckError } from "../errors.js";
 import { nextTurn } from "../next-turn.js";
+import { forkHelper } from "../process/child.js";
 import { parseConfigText } from "./load.js";
 import type { FileConfig } from "./model.js";
 import type { ParseAnswer, ParseQuestion } from "./parse-messages.js";
 import { ConfigError } from "./problem.js";
 
-/** The bundle's name for it stands in scripts/build.mjs. */
 const PROGRAM = import.meta.url.endsWith(".ts") ? "./parse-program.ts" : "./duck-config-parser.js";
 /**
  * Shorter texts are read at once: within some milliseconds, and within some ten where each character is a mistake of its own.
@@ -97,10 +94,9 @@ async function askReader(question: ParseQuestion): Promise<ParseAnswer> {
 }
 
 function startReader(): ChildProcess {
-  const child = fork(fileURLToPath(new URL(PROGRAM, import.meta.url)), [], {
+  const child = forkHelper(new URL(PROGRAM, import.meta.url), {
     stdio: ["ignore", "ignore", "inherit", "ipc"],
     serialization: "advanced",
-    execArgv: childExecArgv(),
   });
   child.once("exit", () => {
     if (reader === child) reader = null;

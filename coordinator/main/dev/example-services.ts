@@ -7,6 +7,7 @@ import type { Server } from "node:net";
 import { delimiter, join } from "node:path";
 
 import { ClusterduckError } from "../../../common/errors.js";
+import { exitOf } from "../../../common/process/child.js";
 
 /** One running service of the example. */
 export type ExampleService = {
@@ -77,10 +78,9 @@ export async function startService(
       said = (said + chunk.toString()).slice(-1_000);
     });
   }
-  const ended = new Promise<string>((resolve) => {
-    child.once("error", (error) => resolve(error.message));
-    child.once("exit", (code, signal) => resolve(`it exited with ${signal ?? `code ${code ?? "none"}`}`));
-  });
+  const ended = exitOf(child).then(
+    ({ code, signal, spawnError }) => spawnError?.message ?? `it exited with ${signal ?? `code ${code}`}`,
+  );
   const why = await Promise.race([ended, untilListening(port)]);
   if (why === null) return { name, port, process: child, command };
   child.kill("SIGKILL");

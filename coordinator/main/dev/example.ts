@@ -8,6 +8,7 @@ import { parseDocument } from "yaml";
 import { parseConfigText } from "../../../common/config/load.js";
 import { isWritable, userStateDir } from "../../../common/config/state-dir.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
+import { exitOf } from "../../../common/process/child.js";
 import type { ConfigFile } from "../file-config.js";
 import { findProgram, freePortNear, occupyPort, startService } from "./example-services.js";
 import type { ExampleService } from "./example-services.js";
@@ -242,11 +243,9 @@ function prepareHaproxy(
 async function stopServices(services: readonly ExampleService[]): Promise<void> {
   await Promise.all(
     services.map(async ({ process: child }) => {
-      if (child.exitCode !== null || child.signalCode !== null) return;
-      const ended = new Promise((resolve) => child.once("exit", resolve));
       child.kill("SIGTERM");
       const timer = setTimeout(() => child.kill("SIGKILL"), STOP_GRACE_MS);
-      await ended;
+      await exitOf(child);
       clearTimeout(timer);
     }),
   );

@@ -1,13 +1,11 @@
-import { fork } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import type { Socket } from "node:net";
-import { fileURLToPath } from "node:url";
-import { childExecArgv } from "../../../common/child-exec-argv.js";
 import { systemClock } from "../../../common/clock.js";
 import { RunningTime } from "../../../common/deadline.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Vouch, Vouched } from "../../../common/grpc/tls-listener.js";
 import type { Logger } from "../../../common/logger.js";
+import { exitOf, forkHelper } from "../../../common/process/child.js";
 import type { TlsView } from "../../../common/tls/source.js";
 import { RelayedCall } from "./relayed-call.js";
 import type { ServeAgent } from "./relayed-call.js";
@@ -46,10 +44,9 @@ export class StreamWorker {
 
   constructor(options: WorkerOptions) {
     this.#options = options;
-    const child = fork(fileURLToPath(new URL(PROGRAM, import.meta.url)), [], {
+    const child = forkHelper(new URL(PROGRAM, import.meta.url), {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
       serialization: "advanced",
-      execArgv: childExecArgv(),
     });
     this.#child = child.on("message", (words: readonly FromWorker[]) => {
       for (const word of words) this.#hear(word);
@@ -57,10 +54,7 @@ export class StreamWorker {
     child.once("spawn", () => this.#configure());
     const unsubscribe = options.tls.onChange(() => this.#configure());
     const timer = setInterval(() => this.#look(), LOOK_EVERY_MS);
-    this.ended = new Promise<string>((resolve) => {
-      child.on("error", ({ message }) => resolve(message));
-      child.once("exit", (code, signal) => resolve(signal ?? `exit code ${code ?? 0}`));
-    }).then((cause) => {
+    this.ended = exitOf(child).then(({ cause }) => {
       clearInterval(timer);
       unsubscribe();
       this.#end(child.killed ? `it was killed after ${this.#silentSeconds} s without a response` : cause);
