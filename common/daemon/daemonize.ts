@@ -1,6 +1,5 @@
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
-import type { Clock } from "../clock.js";
 import { systemClock } from "../clock.js";
 import { formatDuration } from "../duration.js";
 import { ClusterduckError, messageOf } from "../errors.js";
@@ -22,10 +21,6 @@ export type LaunchRequest = {
   readonly logDir: string;
   /** How long it may take until it says that it is ready. */
   readonly readyTimeoutMs: number;
-  /** Script and Node options; default: our own. */
-  readonly entry?: string;
-  readonly execArgv?: readonly string[];
-  readonly clock?: Clock;
 };
 
 export type Launched = { readonly pid: number; readonly stdoutLog: string; readonly stderrLog: string };
@@ -76,8 +71,8 @@ function spawnWatchdog(request: LaunchRequest, logs: OpenLogs): ChildProcess {
   const { program, pidFile, logDir } = request;
   const logFiles = [logFilePath(logDir, program, "stdout"), logFilePath(logDir, program, "stderr")];
   const role: Role = { role: "watchdog", program, pidFile, logs: logFiles };
-  const entry = request.entry ?? process.argv[1] ?? "";
-  return spawn(process.execPath, [...(request.execArgv ?? process.execArgv), entry, ...request.args], {
+  const entry = process.argv[1] ?? "";
+  return spawn(process.execPath, [...process.execArgv, entry, ...request.args], {
     // A session of its own: no terminal's hang-up or Ctrl-C reaches it.
     detached: true,
     stdio: ["ignore", logs.stdout, logs.stderr, "ipc"],
@@ -86,7 +81,7 @@ function spawnWatchdog(request: LaunchRequest, logs: OpenLogs): ChildProcess {
 }
 
 function untilReady(watchdog: ChildProcess, request: LaunchRequest, logs: OpenLogs): Promise<void> {
-  const { program, readyTimeoutMs, clock = systemClock } = request;
+  const { program, readyTimeoutMs } = request;
   const stderrLog = logFilePath(request.logDir, program, "stderr");
   return new Promise((resolve, reject) => {
     const settle = (error: Error | null) => {
@@ -101,7 +96,7 @@ function untilReady(watchdog: ChildProcess, request: LaunchRequest, logs: OpenLo
       const message = `Cannot start ${program}: ${text}${output === "" ? "" : `\n${output}`}`;
       settle(new LaunchFailed(message, exitCode, `See the log: ${stderrLog}`));
     };
-    const cancel = clock.deadline(readyTimeoutMs, () => {
+    const cancel = systemClock.deadline(readyTimeoutMs, () => {
       watchdog.kill("SIGTERM");
       settle(
         new ClusterduckError(

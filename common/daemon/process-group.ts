@@ -13,6 +13,8 @@ export type ExitWait = {
   readonly deadlineMs: number;
   /** Ends the wait early. Nothing is killed then. */
   readonly abandon?: AbortSignal | undefined;
+  /** Only for `waitForExit`. Default: `POLL_MS`. */
+  readonly pollMs?: number;
 };
 
 /**
@@ -45,8 +47,10 @@ export async function stopGroups(all: readonly number[], wait: ExitWait): Promis
   return killed;
 }
 
-export async function waitForExit(processes: readonly ProcessId[], wait: ExitWait): Promise<void> {
-  while (processes.some(isRunning) && isWaiting(wait)) await wait.clock.sleep(POLL_MS, wait.abandon);
+/** @returns Whether all of the processes have exited. */
+export async function waitForExit(all: readonly ProcessId[], wait: ExitWait): Promise<boolean> {
+  while (all.some(isRunning) && isWaiting(wait)) await wait.clock.sleep(wait.pollMs ?? POLL_MS, wait.abandon);
+  return !all.some(isRunning);
 }
 
 function isWaiting({ clock, deadlineMs, abandon }: ExitWait): boolean {

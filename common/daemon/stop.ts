@@ -1,13 +1,13 @@
 import { statSync } from "node:fs";
-import type { Clock } from "../clock.js";
-import { systemClock } from "../clock.js";
+import { systemClock as clock } from "../clock.js";
 import { formatDuration } from "../duration.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { readPidFile, removeStalePidFile } from "./pid-file.js";
+import { waitForExit } from "./process-group.js";
 import { identify, isRunning, userOf } from "./processes.js";
 import type { ProcessId } from "./processes.js";
 
-const LOOK_EVERY_MS = 50;
+const POLL_MS = 50;
 
 export type StopRequest = {
   readonly program: string;
@@ -16,7 +16,6 @@ export type StopRequest = {
   readonly timeoutMs: number;
   /** SIGKILL when the time is over. It then has no chance to hand over what it was doing. */
   readonly isForced?: boolean;
-  readonly clock?: Clock;
 };
 
 export type StopOutcome =
@@ -30,7 +29,7 @@ export type StopOutcome =
  * @throws ClusterduckError TIMED_OUT when it does not end in time, COMMAND_FAILED when it is not ours to signal.
  */
 export async function stopDaemon(request: StopRequest): Promise<StopOutcome> {
-  const { program, pidFile, timeoutMs, isForced = false, clock = systemClock } = request;
+  const { program, pidFile, timeoutMs, isForced = false } = request;
   const holder = readPidFile(pidFile);
   if (holder === null || !isRunning(holder)) {
     const wasStale = holder !== null;
@@ -39,16 +38,10 @@ export async function stopDaemon(request: StopRequest): Promise<StopOutcome> {
   }
   assertWriter(program, pidFile, holder.pid);
   const { pid } = holder;
-  const hasEnded = async (withinMs: number): Promise<boolean> => {
-    const deadlineMs = clock.monotonicMs() + withinMs;
-    while (isRunning(holder)) {
-      if (clock.monotonicMs() >= deadlineMs) return false;
-      await clock.sleep(LOOK_EVERY_MS);
-    }
-    return true;
-  };
+  const hasExitedInTime = (): Promise<boolean> =>
+    waitForExit([holder], { clock, deadlineMs: clock.monotonicMs() + timeoutMs, pollMs: POLL_MS });
   signal(program, pid, "SIGTERM");
-  if (await hasEnded(timeoutMs)) return { kind: "stopped", pid, wasKilled: false };
+  if (await hasExitedInTime()) return { kind: "stopped", pid, wasKilled: false };
   if (!isForced) {
     throw new ClusterduckError(
       "TIMED_OUT",
@@ -57,7 +50,7 @@ export async function stopDaemon(request: StopRequest): Promise<StopOutcome> {
     );
   }
   signal(program, pid, "SIGKILL");
-  if (!(await hasEnded(timeoutMs))) {
+  if (!(await hasExitedInTime())) {
     throw new ClusterduckError(
       "TIMED_OUT",
       `Cannot stop ${program}: process ${pid} is still running after SIGKILL`,
