@@ -15,6 +15,8 @@ import { inheritedEnvironment } from "../../common/inherited-environment.js";
 import type { Logger } from "../../common/logger.js";
 import { formatAddress, parseAddress } from "../../common/model/address.js";
 import type { PoolOrder } from "../../common/model/pool.js";
+import { exitOf } from "../../common/process/child.js";
+import { Supervisor } from "../../common/process/supervisor.js";
 import { lookUpUser } from "../../common/users.js";
 import { claimPort } from "./claim-port.js";
 import { openInheritedFiles } from "./inherited-files.js";
@@ -54,12 +56,8 @@ export type KeptServerOptions = {
 
 /** How often a server is looked at: whether it answers yet, still runs, or has ended. Milliseconds. */
 const LOOK_EVERY_MS = 100;
-/** Between an end and the next start. Milliseconds. */
-const FIRST_PAUSE_MS = 500;
-const LONGEST_PAUSE_MS = 30_000;
-/** One that ends so often in a row, each time sooner than this, is at fault itself: the pauses grow. Milliseconds. */
-const PATIENT_ENDS = 5;
-const WELL_AFTER_MS = 2_000;
+/** Five early exits in a row point to a fault of the server itself, so only then does the delay grow. */
+const RESTARTS = { firstMs: 500, maxMs: 30_000, stableAfterMs: 2_000, fastRestarts: 5 };
 
 /** `killed`: the stop timeout expired. `abandoned`: the server is still shutting down. */
 export type StopResult = "stopped" | "killed" | "abandoned";
@@ -117,28 +115,26 @@ export class KeptServer {
    */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, logger, name, pooled, mayStart = () => true } = this.#options;
-    let ends = 0;
-    while (!signal.aborted) {
-      const startedMs = clock.monotonicMs();
-      if (this.#processes === null && !mayStart()) return;
+    const supervisor = new Supervisor(RESTARTS, clock);
+    await supervisor.keepRunning(signal, async () => {
+      if (this.#processes === null && !mayStart()) return "stop";
       const processes = this.#processes ?? (await this.#start());
       const cause = await this.#watch(processes, signal);
-      if (cause === null) return;
+      if (cause === null) return "stop";
       this.#write({ phase: afterExit(this.#note.phase) });
-      const livedMs = clock.monotonicMs() - startedMs;
-      ends = livedMs >= WELL_AFTER_MS && this.#hasServed ? 1 : ends + 1;
-      const againMs = Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** Math.max(0, ends - PATIENT_ENDS));
-      logger.warn("server.exited", { server: name, pid: processes.main.pid, cause, livedMs, againMs });
+      const { crashes, uptimeMs, delayMs } = supervisor.recordCrash({ wasReady: this.#hasServed });
+      const { pid } = processes.main;
+      logger.warn("server.exited", { server: name, pid, cause, livedMs: uptimeMs, againMs: delayMs });
       // Its other processes may still hold the port, or data to save.
-      if ((await this.#terminate(processes)) === "abandoned") return;
+      if ((await this.#terminate(processes)) === "abandoned") return "stop";
       // The coordinators can then try another host before the pool's start timeout.
-      if (pooled !== undefined && !this.#hasServed && ends >= PATIENT_ENDS)
+      if (pooled !== undefined && !this.#hasServed && crashes >= RESTARTS.fastRestarts)
         throw new ClusterduckError(
           "COMMAND_FAILED",
-          `Server "${name}" exited ${ends} times without listening on ${this.addr}; last cause: ${cause}`,
+          `Server "${name}" exited ${crashes} times without listening on ${this.addr}; last cause: ${cause}`,
         );
-      await clock.sleep(againMs, signal);
-    }
+      return "restart";
+    });
   }
 
   /** Deregisters the server, drains it unless `hurry` aborts, and stops all of its processes. */
@@ -263,8 +259,8 @@ export class KeptServer {
       return { cause: "unknown (the server is not a child of this duck-agent process)", mayHaveForked: true };
     // The exit event may be all that keeps this process alive.
     child.ref();
-    if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
-    return { cause: child.signalCode ?? `exit code ${child.exitCode}`, mayHaveForked: child.exitCode === 0 };
+    const { code, cause } = await exitOf(child);
+    return { cause, mayHaveForked: code === 0 };
   }
 
   /** The process to supervise after the main process has exited, if the server went into the background. */

@@ -1,20 +1,27 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { afterCrash, NO_CRASHES } from "./backoff.js";
+import { Supervisor } from "../process/supervisor.js";
+import { VirtualClock } from "../virtual-clock.js";
 import { parseMessage, readRole } from "./messages.js";
 import { supervisorOf } from "./supervisor.js";
+import { WATCHDOG_RESTARTS } from "./watchdog.js";
 
-test("restarts wait longer each time, up to half a minute, and begin anew after a good minute", () => {
-  let crashes = NO_CRASHES;
+test("the watchdog's restart delay doubles up to 30 s, and is reset after a minute of uptime", async () => {
+  const clock = new VirtualClock();
+  const supervisor = new Supervisor(WATCHDOG_RESTARTS, clock);
+  const uptimesMs = [...Array<number>(9).fill(1_000), 61_000];
   const delays: number[] = [];
-  for (let count = 0; count < 9; count++) {
-    const next = afterCrash(crashes, 1_000);
-    crashes = next.crashes;
-    delays.push(next.delayMs);
-  }
 
-  assert.deepEqual(delays, [500, 1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000, 30_000]);
-  assert.equal(afterCrash(crashes, 61_000).delayMs, 500);
+  void supervisor.keepRunning(new AbortController().signal, async () => {
+    const uptimeMs = uptimesMs.shift();
+    if (uptimeMs === undefined) return "stop";
+    await clock.sleep(uptimeMs);
+    delays.push(supervisor.recordCrash().delayMs);
+    return "restart";
+  });
+  await clock.advance(600_000);
+
+  assert.deepEqual(delays, [500, 1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000, 30_000, 500]);
 });
 
 test("a supervisor is recognized by what it alone leaves in the environment", () => {

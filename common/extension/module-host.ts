@@ -1,4 +1,5 @@
 import type { Clock } from "../clock.js";
+import { Supervisor } from "../process/supervisor.js";
 import type { Answer, Call, FromModule } from "./messages.js";
 import { runModule, whyEnded } from "./run-module.js";
 import type { ModuleLine } from "./run-module.js";
@@ -7,9 +8,8 @@ import type { ModuleLine } from "./run-module.js";
 const START_MS = 30_000;
 /** One that answers nothing for this long hangs, milliseconds: a busy host may make it silent for less. */
 const HANG_MS = 1_000;
-/** Between a process that ended and the next one, milliseconds: doubled each time until it answers again. */
-const AGAIN_MS = 500;
-const AGAIN_MAX_MS = 30_000;
+/** The delay doubles with each exit until the module answers a call again. */
+const RESTARTS = { firstMs: 500, maxMs: 30_000 };
 /** How much of the end of its output is kept; it tells why it ended. Bytes. */
 const OUTPUT_BYTES = 4 * 1024;
 /** Node's longest timer, milliseconds: some 24 days, after which it is started anew. */
@@ -43,11 +43,10 @@ export class ModuleHost {
   readonly #path: string;
   readonly #env: Readonly<Record<string, string>>;
   readonly #clock: Clock;
+  readonly #supervisor: Supervisor;
   readonly #waiting = new Map<number, Waiting>();
   #running: Running | null = null;
   #calls = 0;
-  #failures = 0;
-  #restAtMs = -Infinity;
   #lastError = "";
   #isClosed = false;
 
@@ -55,6 +54,7 @@ export class ModuleHost {
     this.#path = path;
     this.#env = env;
     this.#clock = clock;
+    this.#supervisor = new Supervisor(RESTARTS, clock);
   }
 
   /** Never rejects. `patienceMs`: after this long without an answer, the module is pinged; it has half as long to answer that. */
@@ -63,7 +63,7 @@ export class ModuleHost {
     { signal, patienceMs }: { readonly signal: AbortSignal; readonly patienceMs: number },
   ): Promise<HostAnswer> {
     if (this.#isClosed) return Promise.resolve({ kind: "broken", error: "it was stopped" });
-    if (this.#running === null && this.#clock.monotonicMs() < this.#restAtMs)
+    if (this.#running === null && this.#supervisor.isBackingOff)
       return Promise.resolve({ kind: "broken", error: this.#lastError });
     const id = (this.#calls += 1);
     return new Promise((resolve) => {
@@ -91,8 +91,11 @@ export class ModuleHost {
   #start(): void {
     const sinceMs = this.#clock.monotonicMs();
     const running: Running = {
-      ...{ abort: new AbortController(), sinceMs },
-      ...{ line: null, silentSinceMs: null, why: "" },
+      abort: new AbortController(),
+      sinceMs,
+      line: null,
+      silentSinceMs: null,
+      why: "",
     };
     this.#running = running;
     void runModule({
@@ -119,7 +122,7 @@ export class ModuleHost {
         this.#waiting.get(message.id)?.cancelPatience();
         return;
       case "answer":
-        this.#failures = 0;
+        this.#supervisor.resetCrashes();
         this.#settle(message.id, message.answer);
     }
   }
@@ -148,8 +151,7 @@ export class ModuleHost {
   #onEnded(error: string): void {
     this.#running = null;
     this.#lastError = error;
-    this.#restAtMs = this.#clock.monotonicMs() + Math.min(AGAIN_MAX_MS, AGAIN_MS * 2 ** this.#failures);
-    this.#failures += 1;
+    this.#supervisor.recordCrash();
     for (const id of [...this.#waiting.keys()]) this.#settle(id, { kind: "broken", error });
   }
 

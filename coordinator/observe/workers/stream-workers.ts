@@ -3,6 +3,7 @@ import { availableParallelism } from "node:os";
 import type { Clock } from "../../../common/clock.js";
 import { messageOf } from "../../../common/errors.js";
 import type { StreamTaker } from "../../../common/grpc/tls-listener.js";
+import { Supervisor } from "../../../common/process/supervisor.js";
 import { StreamWorker } from "./stream-worker.js";
 import type { WorkerOptions } from "./stream-worker.js";
 
@@ -14,8 +15,8 @@ type StreamWorkersOptions = WorkerOptions & {
 
 /** A coordinator bears so many by itself, and so does each worker (bench/fleet.ts). */
 const AGENTS_PER_WORKER = 2_000;
-/** After one could not start, no other is tried for so long: meanwhile agents are served without it. Milliseconds. */
-const PAUSE_MS = 5_000;
+/** A fixed delay after a worker failed to start. Meanwhile agents are served without it. */
+const RESTARTS = { firstMs: 5_000, maxMs: 5_000 };
 
 /** How many a fleet gets unless the configuration says it. One processor is for the coordinator. */
 export function workersFor(agents: number, processors = availableParallelism()): number {
@@ -29,10 +30,12 @@ export function workersFor(agents: number, processors = availableParallelism()):
 export class StreamWorkers implements StreamTaker {
   readonly #options: StreamWorkersOptions;
   readonly #workers = new Set<StreamWorker>();
-  #pausedUntilMs = Number.NEGATIVE_INFINITY;
+  readonly #supervisor: Supervisor;
+  #isClosed = false;
 
   constructor(options: StreamWorkersOptions) {
     this.#options = options;
+    this.#supervisor = new Supervisor(RESTARTS, options.clock);
   }
 
   isWilling(): boolean {
@@ -40,8 +43,8 @@ export class StreamWorkers implements StreamTaker {
   }
 
   take(socket: Socket, clientHello: Uint8Array): boolean {
-    const { wanted, clock } = this.#options;
-    if (this.#workers.size < wanted() && clock.monotonicMs() >= this.#pausedUntilMs) this.#start();
+    const mayStart = !this.#isClosed && !this.#supervisor.isBackingOff;
+    if (mayStart && this.#workers.size < this.#options.wanted()) this.#start();
     const [least] = [...this.#workers].sort(
       (left, right) =>
         Number(right.hasStarted) - Number(left.hasStarted) || left.connections - right.connections,
@@ -53,22 +56,20 @@ export class StreamWorkers implements StreamTaker {
   async close(): Promise<void> {
     const workers = [...this.#workers];
     this.#workers.clear();
-    this.#pausedUntilMs = Infinity;
+    this.#isClosed = true;
     await Promise.all(workers.map((worker) => worker.stop()));
   }
 
   #start(): void {
-    const { clock, logger } = this.#options;
-    const pause = (): void => void (this.#pausedUntilMs = clock.monotonicMs() + PAUSE_MS);
     try {
       const worker = new StreamWorker(this.#options);
       this.#workers.add(worker);
       void worker.ended.then(() => {
-        if (this.#workers.delete(worker) && !worker.hasStarted) pause();
+        if (this.#workers.delete(worker) && !worker.hasStarted) this.#supervisor.recordCrash();
       });
     } catch (thrown) {
-      logger.warn("worker.not_started", { cause: messageOf(thrown) });
-      pause();
+      this.#options.logger.warn("worker.not_started", { cause: messageOf(thrown) });
+      this.#supervisor.recordCrash();
     }
   }
 }
