@@ -28,65 +28,65 @@ import { WELL } from "../support/delivery-fixtures.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePort } from "../support/free-port.js";
 
-const BESIDE = "127.0.0.1:7001";
+const LOCAL_ADDR = "127.0.0.1:7001";
 
 function upTo(count: number): number[] {
   return Array.from({ length: count }, (_, at) => at + 1);
 }
 
-test("an agent connects, gets its work, and its observations arrive with their facts", async (t) => {
+test("an agent connects, receives its assignment, and reports observations with their facts", async (t) => {
   const state = new HandState();
-  state.add([BESIDE, "192.0.2.1:80"]);
+  state.add([LOCAL_ADDR, "192.0.2.1:80"]);
   const { address, fleet, heard } = await startCoordinator(t, { state });
   const { schedule } = await startAgent(t, { coordinators: [address] });
 
   await until(() => schedule.assigned.length === 1, "one node is assigned");
-  schedule.pass([BESIDE]);
-  schedule.pass([BESIDE]);
+  schedule.pass([LOCAL_ADDR]);
+  schedule.pass([LOCAL_ADDR]);
   await until(() => heard.reports.length === 2, "both reports arrive");
 
   assert.deepEqual(schedule.assigned, [
-    { node: { cluster: "web", addr: BESIDE }, epoch: 2, clusterType: "tcp", checks: [TCP_CHECK] },
+    { node: { cluster: "web", addr: LOCAL_ADDR }, epoch: 2, clusterType: "tcp", checks: [TCP_CHECK] },
   ]);
-  assert.deepEqual(heard.numbers(BESIDE), [1, 2]);
+  assert.deepEqual(heard.numbers(LOCAL_ADDR), [1, 2]);
   for (const { observation, takenAtMs } of heard.reports) {
     assert.deepEqual(observation, { outcome: "passed", latencyMs: 1, facts: { role: "primary" } });
     assert.ok(Math.abs(performance.now() - takenAtMs) < 5_000);
   }
-  assert.equal(fleet.agentBeside({ cluster: "web", addr: BESIDE }), "a1");
+  assert.equal(fleet.agentBeside({ cluster: "web", addr: LOCAL_ADDR }), "a1");
   assert.equal(fleet.agentBeside({ cluster: "web", addr: "192.0.2.1:80" }), null);
   assert.deepEqual(heard.events, ["found a1"]);
 });
 
-test("an agent leaves the word on its nodes to the coordinators for as long as they have a leader", async (t) => {
+test("the agent check defers to the coordinators' decision while they have a leader", async (t) => {
   const state = new HandState();
-  state.add([BESIDE]);
+  state.add([LOCAL_ADDR]);
   let isLed = true;
   const { address } = await startCoordinator(t, { state, isLed: () => isLed });
   const port = await freePort();
   const agentCheck = { host: "127.0.0.1", port };
   await startAgent(t, { coordinators: [address], config: { agentCheck } });
-  const becomes = (word: string) =>
+  const becomes = (expected: string) =>
     until(
       async () => {
-        const socket = connect(port, "127.0.0.1", () => socket.write(`web/${BESIDE}\n`));
+        const socket = connect(port, "127.0.0.1", () => socket.write(`web/${LOCAL_ADDR}\n`));
         const [answer] = (await once(socket, "data")) as [Buffer];
-        return answer.toString() === word;
+        return answer.toString() === expected;
       },
-      `the agent says ${JSON.stringify(word)}`,
+      `the agent says ${JSON.stringify(expected)}`,
     );
 
   await becomes("up\n");
   isLed = false;
-  // It has not looked yet, and so changes nothing.
+  // The agent has no check result yet, so it sends an empty response, which changes nothing.
   await becomes("\n");
   isLed = true;
   await becomes("up\n");
 });
 
-test("changes of nodes and checks reach the agent as differences, and no change sends nothing", async (t) => {
+test("node and check changes reach the agent as deltas, and nothing is sent without a change", async (t) => {
   const state = new HandState();
-  state.add([BESIDE]);
+  state.add([LOCAL_ADDR]);
   const { address } = await startCoordinator(t, { state });
   const { schedule } = await startAgent(t, { coordinators: [address] });
   await until(() => schedule.assigned.length === 1, "the first assignment");
@@ -99,43 +99,43 @@ test("changes of nodes and checks reach the agent as differences, and no change 
   assert.equal(schedule.assigned[0], first, "the first node was not sent again");
   assert.equal(schedule.assignments.at(-2)?.length, 1);
   state.checks = [{ ...TCP_CHECK, fall: 5 }];
-  state.remove(BESIDE);
+  state.remove(LOCAL_ADDR);
   await until(() => schedule.assigned.length === 1, "the first node is gone");
   assert.equal(schedule.assigned[0]?.checks[0]?.fall, 5);
   assert.equal(schedule.assigned[0]?.node.addr, "127.0.0.1:7002");
 });
 
-test("when a coordinator is killed and returns, nothing is lost, nothing comes twice, and the order is kept", async (t) => {
+test("reports arrive exactly once and in order when a coordinator is killed and restarts", async (t) => {
   const state = new HandState();
-  state.add([BESIDE]);
+  state.add([LOCAL_ADDR]);
   const heard = new Heard();
   const first = await startCoordinator(t, { state, heard });
   const { schedule } = await startAgent(t, { coordinators: [first.address] });
   await until(() => schedule.assigned.length === 1, "the assignment");
 
-  for (let count = 0; count < 50; count += 1) schedule.pass([BESIDE]);
+  for (let count = 0; count < 50; count += 1) schedule.pass([LOCAL_ADDR]);
   await until(() => heard.reports.length === 50 && heard.heartbeats > 2, "the first fifty");
   const acknowledged = heard.heartbeats;
   await until(() => heard.heartbeats > acknowledged + 1, "a receipt for them");
   await first.kill();
-  for (let count = 0; count < 300; count += 1) schedule.pass([BESIDE]);
+  for (let count = 0; count < 300; count += 1) schedule.pass([LOCAL_ADDR]);
   assert.equal(schedule.assigned.length, 1, "the agent goes on checking");
   await startCoordinator(t, { state, heard, port: first.port });
   await until(() => heard.reports.length >= 350, "the other three hundred");
-  schedule.pass([BESIDE]);
+  schedule.pass([LOCAL_ADDR]);
   await until(() => heard.reports.length >= 351, "a new one");
 
-  assert.deepEqual(heard.numbers(BESIDE), upTo(351));
+  assert.deepEqual(heard.numbers(LOCAL_ADDR), upTo(351));
 });
 
-test("a coordinator that starts late hears first how things stand", async (t) => {
+test("a restarted coordinator first receives the latest observation of each node", async (t) => {
   const state = new HandState();
-  state.add([BESIDE, "127.0.0.1:7002"]);
+  state.add([LOCAL_ADDR, "127.0.0.1:7002"]);
   const one = await startCoordinator(t, { state, id: "c1" });
   const two = await startCoordinator(t, { state, id: "c2" });
   const { schedule } = await startAgent(t, { coordinators: [one.address, two.address] });
   await until(() => schedule.assigned.length === 2, "the assignment");
-  for (let count = 0; count < 20; count += 1) schedule.pass([BESIDE, "127.0.0.1:7002"]);
+  for (let count = 0; count < 20; count += 1) schedule.pass([LOCAL_ADDR, "127.0.0.1:7002"]);
   await until(() => two.heard.reports.length === 40 && two.heard.heartbeats > 1, "both hear everything");
   const beats = two.heard.heartbeats;
   await until(() => two.heard.heartbeats > beats + 1, "receipts are back");
@@ -144,13 +144,13 @@ test("a coordinator that starts late hears first how things stand", async (t) =>
   const again = await startCoordinator(t, { state, id: "c2", port: two.port });
   await until(() => again.heard.reports.length >= 2, "the state of both nodes");
 
-  assert.deepEqual([again.heard.numbers(BESIDE), again.heard.numbers("127.0.0.1:7002")], [[20], [20]]);
-  assert.deepEqual(one.heard.numbers(BESIDE), upTo(20));
+  assert.deepEqual([again.heard.numbers(LOCAL_ADDR), again.heard.numbers("127.0.0.1:7002")], [[20], [20]]);
+  assert.deepEqual(one.heard.numbers(LOCAL_ADDR), upTo(20));
 });
 
-test("an agent goes on checking with its last assignment after a restart without any coordinator", async (t) => {
+test("an agent that restarts without a reachable coordinator keeps checking its last assignment", async (t) => {
   const state = new HandState();
-  state.add([BESIDE]);
+  state.add([LOCAL_ADDR]);
   const stateDir = await temporaryFolder(t);
   const coordinator = await startCoordinator(t, { state });
   const before = await startAgent(t, { coordinators: [coordinator.address], config: { stateDir } });
@@ -162,7 +162,7 @@ test("an agent goes on checking with its last assignment after a restart without
 
   assert.deepEqual(
     after.schedule.assigned.map(({ node }) => node.addr),
-    [BESIDE],
+    [LOCAL_ADDR],
   );
   const status = await readStatus(stateDir);
   assert.equal(status.clusterId, "cluster-1");
@@ -170,7 +170,7 @@ test("an agent goes on checking with its last assignment after a restart without
   await until(() => status.streams.length === 1, "a stream");
 });
 
-test("a thousand nodes are assigned at once and reported without loss", async (t) => {
+test("a thousand nodes are assigned together and reported without loss", async (t) => {
   const state = new HandState();
   const addrs = Array.from({ length: 1_000 }, (_, at) => `127.0.0.1:${10_000 + at}`);
   state.add(addrs);
@@ -185,7 +185,7 @@ test("a thousand nodes are assigned at once and reported without loss", async (t
   assert.deepEqual(heard.numbers("127.0.0.1:10999"), upTo(8));
 });
 
-test("an agent says that it stops, and its coordinator says that it lost it", async (t) => {
+test("an agent announces its shutdown, and the coordinator reports it as lost", async (t) => {
   const state = new HandState();
   const { address, fleet, heard } = await startCoordinator(t, { state });
   const agent = await startAgent(t, { coordinators: [address] });
@@ -199,7 +199,7 @@ test("an agent says that it stops, and its coordinator says that it lost it", as
   assert.equal(fleet.sessions()[0]?.lostCause, "the agent stopped");
 });
 
-test("probes reach the agent, and its self-doubt reaches the coordinator", async (t) => {
+test("probe requests reach the agent, and the agent's observer overload reaches the coordinator", async (t) => {
   const state = new HandState();
   const { address, fleet, heard } = await startCoordinator(t, { state });
   const { schedule } = await startAgent(t, { coordinators: [address] });
@@ -223,7 +223,7 @@ test("probes reach the agent, and its self-doubt reaches the coordinator", async
   assert.deepEqual(fleet.sessions()[0]?.selfDoubt, schedule.doubt);
 });
 
-test("bundles reach declared proxies only, and an older order after a newer one is refused", async (t) => {
+test("bundles reach only declared proxies, and a bundle with an older fencing token is refused", async (t) => {
   const state = new HandState();
   const { address, fleet, heard } = await startCoordinator(t, { state });
   const applied: string[] = [];
@@ -276,7 +276,7 @@ test("bundles reach declared proxies only, and an older order after a newer one 
   assert.equal(fleet.apply("a9", bundle("web", "g4", 11)), false);
 });
 
-test("declared nodes are told to the composition root, canonical and at every hello", async (t) => {
+test("the nodes that an agent declares in its hello reach the fleet's listener in canonical form", async (t) => {
   const state = new HandState();
   const { address, fleet, heard } = await startCoordinator(t, { state });
   const node = {
@@ -295,9 +295,9 @@ test("declared nodes are told to the composition root, canonical and at every he
   assert.deepEqual(fleet.declarations(), new Map([["a1", declared]]));
 });
 
-test("an agent of another cluster is refused without being taken for found or lost, and keeps its work", async (t) => {
+test("an agent of another installation is refused, is not reported as found or lost, and keeps its assignment", async (t) => {
   const state = new HandState();
-  state.add([BESIDE]);
+  state.add([LOCAL_ADDR]);
   const foreign = new HandState();
   foreign.clusterId = "cluster-2";
   const ours = await startCoordinator(t, { state });
@@ -305,9 +305,9 @@ test("an agent of another cluster is refused without being taken for found or lo
   const { schedule, config } = await startAgent(t, { coordinators: [ours.address] });
   await until(() => schedule.assigned.length === 1, "the assignment");
   const { stateDir } = config;
-  const kept = `${stateDir}/assignment.json`;
+  const assignmentFile = `${stateDir}/assignment.json`;
   await until(
-    () => existsSync(kept) && readFileSync(kept, "utf8").includes(BESIDE),
+    () => existsSync(assignmentFile) && readFileSync(assignmentFile, "utf8").includes(LOCAL_ADDR),
     "the assignment is kept",
   );
 
@@ -324,15 +324,15 @@ test("an agent of another cluster is refused without being taken for found or lo
     /"x1" and agent "a2" belong to different installations \(cluster IDs "cluster-2" and "cluster-1"/,
   );
   assert.deepEqual(theirs.heard.events, []);
-  await assert.rejects(converse(theirs.address, [hello("a3", { clusterId: "cluster-1" })]), {
+  await assert.rejects(exchange(theirs.address, [hello("a3", { clusterId: "cluster-1" })]), {
     code: "CONFLICT",
     hint: /stop it, remove its state_dir and start it again/,
   });
 });
 
-test("garbage from a peer ends its stream with words and disturbs nobody else", async (t) => {
+test("an invalid message ends its stream with an explanation and does not affect other agents", async (t) => {
   const state = new HandState();
-  state.add([BESIDE]);
+  state.add([LOCAL_ADDR]);
   const { address, heard } = await startCoordinator(t, { state, tuning: { helloTimeoutMs: 300 } });
   const { schedule } = await startAgent(t, { coordinators: [address] });
   await until(() => schedule.assigned.length === 1, "the good agent works");
@@ -353,30 +353,30 @@ test("garbage from a peer ends its stream with words and disturbs nobody else", 
     [[good, { message: { case: "applied", value: { balancer: "web", method: "magic" } } }], /method "magic"/],
   ];
   for (const [messages, expected] of cases) {
-    await assert.rejects(converse(address, messages), expected);
+    await assert.rejects(exchange(address, messages), expected);
   }
 
-  schedule.pass([BESIDE]);
-  await until(() => heard.numbers(BESIDE).length === 1, "the good agent still reports");
+  schedule.pass([LOCAL_ADDR]);
+  await until(() => heard.numbers(LOCAL_ADDR).length === 1, "the good agent still reports");
 });
 
-test("a second agent with the same id is refused on another host, and takes over on the same one", async (t) => {
+test("a second agent with the same ID is refused from another host, and takes over from the same host", async (t) => {
   const state = new HandState();
-  // Those that the test speaks for send no heartbeats.
+  // The agents that this test simulates send no heartbeats.
   const { address, heard } = await startCoordinator(t, { state, tuning: { heartbeatsMissed: 600 } });
   await startAgent(t, { coordinators: [address] });
   await until(() => heard.events.length === 1, "found");
 
-  await assert.rejects(converse(address, [hello("a1", { bootId: "other", networkIdentity: "elsewhere" })]), {
+  await assert.rejects(exchange(address, [hello("a1", { bootId: "other", networkIdentity: "elsewhere" })]), {
     code: "CONFLICT",
     message: /Agent ID "a1" is in use by host/,
     hint: /unique ID/,
   });
 
-  const first = converse(address, [hello("d1", { bootId: "boot-1" })]);
+  const first = exchange(address, [hello("d1", { bootId: "boot-1" })]);
   const firstEnds = assert.rejects(first, { code: "CONFLICT", message: /newer stream/ });
   await until(() => heard.events.includes("found d1"), "the first boot");
-  const second = converse(
+  const second = exchange(
     address,
     [hello("d1", { bootId: "boot-2" })],
     (response) => response.message.case === "welcome",
@@ -389,18 +389,18 @@ test("a second agent with the same id is refused on another host, and takes over
   );
 });
 
-test("an agent that does not read costs the coordinator no memory, and the others no time", async (t) => {
+test("an agent that does not read its stream neither grows the coordinator's heap nor delays other agents", async (t) => {
   const state = new HandState();
   const addrs = Array.from({ length: 1_000 }, (_, at) => `127.0.0.1:${10_000 + at}`);
   const { address, heard, fleet } = await startCoordinator(t, { state });
   const client = createGrpcClient(AgentService, address);
   atEnd(t, () => client.close());
-  const silent = client.call.connect(lines([hello("slow")]));
+  const silent = client.call.connect(sendThenIdle([hello("slow")]));
   await silent[Symbol.asyncIterator]().next();
   await until(() => heard.events.includes("found slow"), "found");
   const beforeBytes = heapBytes();
 
-  // Each round changes what the slow one should check: 1,000 nodes, some 100 kB.
+  // Each round changes the slow agent's assignment of 1,000 nodes, about 100 kB.
   for (let round = 0; round < 200; round += 1) {
     state.checks = [{ ...TCP_CHECK, timeoutMs: 1_000 + round }];
     state.add(addrs, "slow");
@@ -414,14 +414,14 @@ test("an agent that does not read costs the coordinator no memory, and the other
 
   const grownMiB = (heapBytes() - beforeBytes) / 1_048_576;
   assert.ok(grownMiB < 20, `the heap grew by ${grownMiB.toFixed(1)} MiB for one agent that does not read`);
-  state.add([BESIDE], "a1");
+  state.add([LOCAL_ADDR], "a1");
   const { schedule } = await startAgent(t, { coordinators: [address] });
   await until(() => heard.events.includes("found a1"), "another agent");
-  schedule.pass([BESIDE]);
-  await until(() => heard.numbers(BESIDE).length === 1, "its report");
+  schedule.pass([LOCAL_ADDR]);
+  await until(() => heard.numbers(LOCAL_ADDR).length === 1, "its report");
 });
 
-/** What lives: garbage says nothing of what somebody costs. */
+/** Returns the size of the live heap, after a garbage collection. */
 function heapBytes(): number {
   setFlagsFromString("--expose-gc");
   (runInNewContext("gc") as () => void)();
@@ -435,15 +435,15 @@ function hello(agentId: string, more: MessageInitShape<typeof HelloSchema> = {})
   });
 }
 
-/** Sends and reads until the server ends the stream or `isEnough`. */
-async function converse(
+/** Sends the messages, then reads until the server ends the stream or `isEnough` returns true. */
+async function exchange(
   address: string,
   messages: readonly Request[],
   isEnough: (response: ConnectResponse) => boolean = () => false,
 ): Promise<void> {
   const client = createGrpcClient(AgentService, address);
   try {
-    for await (const response of client.call.connect(lines(messages))) {
+    for await (const response of client.call.connect(sendThenIdle(messages))) {
       if (isEnough(response)) return;
     }
   } finally {
@@ -451,8 +451,8 @@ async function converse(
   }
 }
 
-/** Sends what it is given, then stays silent. */
-async function* lines(messages: readonly Request[]): AsyncGenerator<Request> {
+/** Yields the messages, then keeps the stream open without sending more. */
+async function* sendThenIdle(messages: readonly Request[]): AsyncGenerator<Request> {
   yield* messages;
   await once(new EventTarget(), "never");
 }
@@ -463,11 +463,11 @@ async function copyState(t: TestContext, from: string): Promise<string> {
   return to;
 }
 
-test("an agent that falls silent is lost, and the log has no more to say about it", async (t) => {
+test("an agent that stops sending heartbeats is lost, and no further error is logged", async (t) => {
   const { heard, address } = await startCoordinator(t, { state: new HandState() });
   const client = createGrpcClient(AgentService, address);
   atEnd(t, () => client.close());
-  const answers = client.call.connect(lines([hello("silent")]));
+  const answers = client.call.connect(sendThenIdle([hello("silent")]));
 
   await assert.rejects(async () => {
     for await (const _answer of answers);
@@ -477,26 +477,26 @@ test("an agent that falls silent is lost, and the log has no more to say about i
   assert.deepEqual(heard.errors, []);
 });
 
-test("a new configuration is told on a second stream: nobody is lost, and what was counted stays", async (t) => {
+test("a reconfigured agent opens a second stream without being lost, and its observation numbers continue", async (t) => {
   const state = new HandState();
-  state.add([BESIDE]);
+  state.add([LOCAL_ADDR]);
   const { address, fleet, heard } = await startCoordinator(t, { state });
   const { config, schedule, running } = await startAgent(t, { coordinators: [address] });
   await until(() => schedule.assigned.length === 1, "the assignment");
-  schedule.pass([BESIDE]);
+  schedule.pass([LOCAL_ADDR]);
   await until(() => heard.reports.length === 1, "the first report");
   const bootId = fleet.sessions()[0]?.bootId;
   const node = { cluster: "web", addr: "10.9.8.7:80", attributes: {}, isDisabled: false, isSpare: true };
 
   const isTaken = running.reconfigure({ ...config, zone: "z2", nodes: [node] });
   await until(() => fleet.sessions()[0]?.zone === "z2", "the new zone");
-  schedule.pass([BESIDE]);
+  schedule.pass([LOCAL_ADDR]);
   await until(() => heard.reports.length === 2, "the second report");
 
   assert.equal(isTaken, true);
   assert.equal(fleet.sessions()[0]?.bootId, bootId);
   assert.deepEqual(heard.events, ["found a1", "found a1"]);
-  assert.deepEqual(heard.numbers(BESIDE), [1, 2]);
+  assert.deepEqual(heard.numbers(LOCAL_ADDR), [1, 2]);
   assert.deepEqual(heard.declared.at(-1)?.nodes, [
     { cluster: "web", addr: "10.9.8.7:80", attributes: { spare: true } },
   ]);
@@ -504,7 +504,7 @@ test("a new configuration is told on a second stream: nobody is lost, and what w
   assert.equal(running.reconfigure({ ...config, id: "a2" }), false);
 });
 
-test("coordinators that a new configuration adds are connected to, and those that it drops are left", async (t) => {
+test("a reconfigured agent connects to added coordinators and disconnects from removed ones", async (t) => {
   const state = new HandState();
   const one = await startCoordinator(t, { state, id: "c1" });
   const two = await startCoordinator(t, { state, id: "c2" });
@@ -518,7 +518,7 @@ test("coordinators that a new configuration adds are connected to, and those tha
   assert.match(one.heard.events[1] ?? "", /^lost a1: /);
 });
 
-test("an agent that knows one coordinator finds the others, each of them once", async (t) => {
+test("an agent that knows one coordinator discovers the others and opens one stream to each", async (t) => {
   const state = new HandState();
   const known: { id: string; agentAddress: string }[] = [];
   const members = (): typeof known => known;
@@ -534,11 +534,11 @@ test("an agent that knows one coordinator finds the others, each of them once", 
   assert.deepEqual([one.heard.events, two.heard.events], [["found a1"], ["found a1"]]);
 });
 
-test("an agent looks at its proxies by itself, and tells what somebody else changed there", async (t) => {
+test("an agent polls its proxies and reports configuration drift once", async (t) => {
   const state = new HandState();
   const { address, heard } = await startCoordinator(t, { state });
   let runs = "g1";
-  let looks = 0;
+  let pollCount = 0;
   await startAgent(t, {
     coordinators: [address],
     config: { proxies: { web: { type: "haproxy", reload: { kind: "none" } } as AgentProxyConfig } },
@@ -547,7 +547,7 @@ test("an agent looks at its proxies by itself, and tells what somebody else chan
       apply: () => Promise.reject(new Error("Not part of this test")),
       health: async () => WELL,
       observe: async () => {
-        looks += 1;
+        pollCount += 1;
         return { appliedGeneration: "g1", observedGeneration: runs, error: "" };
       },
     }),
@@ -556,13 +556,13 @@ test("an agent looks at its proxies by itself, and tells what somebody else chan
 
   runs = "other";
   await until(() => heard.events.length === 3, "the drift");
-  const looksBefore = looks;
-  await until(() => looks > looksBefore + 3, "further looks, which tell nothing new");
+  const pollsBefore = pollCount;
+  await until(() => pollCount > pollsBefore + 3, "further looks, which tell nothing new");
 
   assert.deepEqual(heard.events, ["found a1", "a1 unchanged web g1", "a1 unchanged web g1"]);
 });
 
-test("an agent that was removed while a coordinator was away is forgotten there, too", async (t) => {
+test("a coordinator that restores a snapshot forgets an agent that was removed in the meantime", async (t) => {
   const state = new HandState();
   const { address, fleet, heard } = await startCoordinator(t, { state });
   const agent = await startAgent(t, { coordinators: [address] });

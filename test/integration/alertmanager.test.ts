@@ -25,7 +25,7 @@ const HOUR_MS = 3_600_000;
 const NODES = ["10.0.0.1:80", "10.0.0.2:80", "10.0.0.3:80"];
 const signal = new AbortController().signal;
 
-test("an alert fires, expires and resolves on Alertmanager's clock, whatever ours shows", async (t) => {
+test("an alert fires, expires and resolves by Alertmanager's clock, however skewed the coordinator's clock is", async (t) => {
   const { url, alerts } = await startAlertmanager(t);
 
   for (const offsetMs of [0, 5, 250, 1_900, 2_500, 5 * HOUR_MS, -250, -10 * MINUTE_MS, -5 * HOUR_MS]) {
@@ -108,7 +108,7 @@ test("a rejected alert fails with Alertmanager's reason, and does not keep the o
 
 test("the leader resends to every Alertmanager, reports one that is down, and repeats the resolution", async (t) => {
   const [one, two] = await Promise.all([startAlertmanager(t), startAlertmanager(t)]);
-  const tier = failing([triggerTo("one", one.url), triggerTo("two", two.url)]);
+  const tier = tierWithIncident([triggerTo("one", one.url), triggerTo("two", two.url)]);
   const [run] = tier.machine.view.runs.values();
   assert.ok(run !== undefined);
   await deliver(receiverAt(one.url), JSON.parse(eventJson(run)) as object);
@@ -153,7 +153,7 @@ test("an incident that is resolved during a resend is sent again as resolved", a
     },
     answer(200),
   ]);
-  const tier: Tier = failing([triggerTo("alerts", url)]);
+  const tier: Tier = tierWithIncident([triggerTo("alerts", url)]);
   const { resender, leadership } = startResender(t, tier);
   leadership.isLeader = true;
 
@@ -165,9 +165,9 @@ test("an incident that is resolved during a resend is sent again as resolved", a
 test("a new leader resends without waiting, also an incident that it had not yet applied", async (t) => {
   const { url, received } = await startReceiver(t, [answer(200)]);
   const replica = {
-    state: failing([]).machine.view,
+    state: tierWithIncident([]).machine.view,
     readBarrier: async (): Promise<void> => {
-      replica.state = failing([triggerTo("alerts", url)]).machine.view;
+      replica.state = tierWithIncident([triggerTo("alerts", url)]).machine.view;
     },
   };
 
@@ -180,7 +180,7 @@ test("a new leader resends without waiting, also an incident that it had not yet
 
 test("an escalation is resent only after it was due, and an event only while its alert fires", () => {
   const late = { ...triggerTo("late", "http://late"), escalateAfterMs: 10 * MINUTE_MS };
-  const tier = failing([late, { ...triggerTo("each", "http://each"), on: ["state"] }]);
+  const tier = tierWithIncident([late, { ...triggerTo("each", "http://each"), on: ["state"] }]);
   const due = (): readonly string[] => [
     ...new Set(dueAlerts(tier.machine.view, tier.atMs).map(({ trigger }) => trigger)),
   ];
@@ -191,7 +191,7 @@ test("an escalation is resent only after it was due, and an event only while its
 });
 
 test("an alert that counts nodes is not resent with the numbers of a later event", () => {
-  const tier = failing([{ ...triggerTo("count", "http://count"), on: ["active"] }]);
+  const tier = tierWithIncident([{ ...triggerTo("count", "http://count"), on: ["active"] }]);
   const summaries = (): unknown =>
     dueAlerts(tier.machine.view, tier.atMs).map(({ alert }) => alert.annotations["summary"]);
   assert.deepEqual(summaries(), ["web now has 2 of 3 nodes in rotation"]);
@@ -204,7 +204,7 @@ test("an alert that counts nodes is not resent with the numbers of a later event
 
 test("two installations with the same incident ID have different labels", () => {
   const triggers = [triggerTo("alerts", "http://alerts")];
-  const [one, other] = [failing(triggers), failing(triggers, { afterMs: 1_000 })].map(
+  const [one, other] = [tierWithIncident(triggers), tierWithIncident(triggers, { afterMs: 1_000 })].map(
     ({ machine, atMs }) => dueAlerts(machine.view, atMs)[0]?.alert.labels,
   );
 
@@ -213,7 +213,7 @@ test("two installations with the same incident ID have different labels", () => 
 });
 
 test("an incident that older coordinators reported keeps its labels, and outlasts a leader that does not resend", () => {
-  const tier = failing([triggerTo("alerts", "http://alerts")], { level: SINCE.resentAlerts - 1 });
+  const tier = tierWithIncident([triggerTo("alerts", "http://alerts")], { level: SINCE.resentAlerts - 1 });
   const [before] = dueAlerts(tier.machine.view, tier.atMs);
 
   tier.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "1" });
@@ -234,7 +234,10 @@ function triggerTo(id: string, url: string): TriggerConfig {
 }
 
 /** An installation with an incident that has been open for a minute. */
-function failing(triggers: ClusterConfig["triggers"], { level = FEATURE_LEVEL, afterMs = 0 } = {}): Tier {
+function tierWithIncident(
+  triggers: ClusterConfig["triggers"],
+  { level = FEATURE_LEVEL, afterMs = 0 } = {},
+): Tier {
   const tier = new Tier(
     clusterOf({ name: "web", nodes: NODES.map((addr) => nodeOf(addr)), triggers }),
     level,

@@ -1,6 +1,7 @@
 /**
- * What servers answer that users of other monitors have reported as false alarms, each with the project and number of
- * the report. All of it is an answer, or a question that the service need not understand; none of it is a death.
+ * Server responses that users of other monitoring tools have reported as false alarms, each with its project and issue
+ * number. In every case the server is alive: it responds in an unusual way, or rejects a request that it need not
+ * support.
  */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
@@ -26,25 +27,25 @@ import { until } from "../support/until.js";
 type Situation = {
   readonly type: CheckType;
   readonly options?: JsonObject;
-  /** What the server sends whenever something is asked. */
-  readonly answer: string | Buffer | ((asked: string, socket: Socket) => void);
+  /** The server's response to every request. */
+  readonly answer: string | Buffer | ((request: string, socket: Socket) => void);
   readonly isClosed?: boolean;
-  /** It resets the connection after its answer, as the system does for whoever has not read the question. */
+  /** Resets the connection after the response, as the kernel does when a process closes a socket with unread data. */
   readonly isReset?: boolean;
-  /** For an answer without an end, milliseconds. */
+  /** The check's timeout, for a response that never ends. */
   readonly timeoutMs?: number;
-  /** In a warning. */
+  /** Matches the expected warning. */
   readonly word?: RegExp;
 };
 
 const OK = "HTTP/1.1 200 OK\r\n";
 const COMPRESSED = gzipSync('{"status":"ok"}');
-/** How a Redis proxy or server answers, by command. */
-const redis = (replies: Readonly<Record<string, string>>) => (asked: string, socket: Socket) => {
-  for (const [, name = ""] of asked.matchAll(/\*\d+\r\n\$\d+\r\n(\w+)\r\n/g))
+/** Simulates a Redis proxy or server with a fixed reply per command. */
+const redis = (replies: Readonly<Record<string, string>>) => (request: string, socket: Socket) => {
+  for (const [, name = ""] of request.matchAll(/\*\d+\r\n\$\d+\r\n(\w+)\r\n/g))
     socket.write(`${replies[name] ?? replies["other"]}\r\n`);
 };
-const text = (lines: readonly string[]): string => {
+const bulkString = (lines: readonly string[]): string => {
   const info = lines.join("\r\n");
   return `$${info.length}\r\n${info}`;
 };
@@ -91,7 +92,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
   "cherrypy/cheroot 282: a kept connection is reset just when it is used": {
     type: "http",
-    answer: (_asked, socket) => {
+    answer: (_request, socket) => {
       if (socket.bytesWritten > 0) socket.resetAndDestroy();
       else socket.write(`${OK}Content-Length: 2\r\n\r\nok`);
     },
@@ -124,8 +125,8 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
   "redis/ioredis 284, redis/node-redis 704: twemproxy hangs up on CLIENT and INFO": {
     type: "info",
-    answer: (asked, socket) =>
-      /CLIENT|INFO|ROLE/.test(asked) ? socket.destroy() : redis({ other: "+PONG" })(asked, socket),
+    answer: (request, socket) =>
+      /CLIENT|INFO|ROLE/.test(request) ? socket.destroy() : redis({ other: "+PONG" })(request, socket),
     word: /only PING is checked/,
   },
   "redis/RedisDesktopManager 5270: a user without the right to INFO": {
@@ -141,7 +142,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
     type: "info",
     options: { require_role: "primary" },
     answer: redis({
-      INFO: text(["role:active-replica", "master_global_link_status:up", "master_link_status:up"]),
+      INFO: bulkString(["role:active-replica", "master_global_link_status:up", "master_link_status:up"]),
       ROLE: "*5\r\n$14\r\nactive-replica\r\n$8\r\n10.0.0.1\r\n:6379\r\n$9\r\nconnected\r\n:7",
       other: "+OK",
     }),
@@ -149,7 +150,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   "oliver006/redis_exporter 371: KeyDB with several primaries, of which one is gone": {
     type: "info",
     answer: redis({
-      INFO: text(["role:active-replica", "master_link_status:up", "master_1_link_status:down"]),
+      INFO: bulkString(["role:active-replica", "master_link_status:up", "master_1_link_status:down"]),
       ROLE: `*2${"\r\n*5\r\n$14\r\nactive-replica\r\n$1\r\na\r\n:1\r\n$7\r\nconnect\r\n:-1".repeat(2)}`,
       other: "+OK",
     }),
@@ -162,7 +163,7 @@ async function serve(t: TestContext, situation: Situation): Promise<string> {
     socket.on("data", (data) => {
       if (typeof answer === "function") return answer(data.toString("latin1"), socket);
       socket.write(answer);
-      // A reset that comes together with the answer looks like an orderly end.
+      // A reset that arrives together with the response would look like an orderly close.
       if (isReset) setTimeout(() => socket.resetAndDestroy(), 20);
       if (isClosed) socket.end();
     }),
@@ -187,7 +188,7 @@ for (const [name, situation] of Object.entries(SITUATIONS)) {
   });
 }
 
-test("what is shipped calls all of them healthy", async (t) => {
+test("the built coordinator reports all of these servers as healthy", async (t) => {
   const clusters: Record<string, unknown> = {};
   for (const [index, situation] of Object.values(SITUATIONS).entries()) {
     const { type, options, timeoutMs = 5_000 } = situation;
@@ -214,7 +215,7 @@ test("what is shipped calls all of them healthy", async (t) => {
   );
 });
 
-test("NginxProxyManager/nginx-proxy-manager 5853: a name that nobody resolves keeps no other server from its proxy", async (t) => {
+test("NginxProxyManager/nginx-proxy-manager 5853: an unresolvable host name does not keep other servers out of the proxy", async (t) => {
   const nodes = '["127.0.0.1:81", "gone.invalid:81"]';
   const tier = await startTestTier({
     yaml: `
@@ -255,7 +256,7 @@ test("grpc-ecosystem/grpc-health-probe 2, hashicorp/consul 3959: a server withou
   assert.match("warnings" in seen ? (seen.warnings?.join() ?? "") : "", /does not implement grpc\.health/);
 });
 
-test("a healthy node that can no longer be judged stays in use, and status says why", async (t) => {
+test("a healthy node whose checks become inconclusive stays healthy, and the status says why", async (t) => {
   const server = await startRedis();
   atEnd(t, () => server.stop());
   const checks = "health_checks: [{type: basic, every: 200ms, timeout: 5s}]";

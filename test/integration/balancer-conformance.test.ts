@@ -1,4 +1,4 @@
-/** The same traffic through the real HAProxy, nginx and Envoy. They behave alike, or as the table in the docs says. */
+/** Sends the same traffic through real HAProxy, nginx and Envoy. They must differ only as the docs' table says. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
@@ -53,7 +53,7 @@ for (const program of PROGRAM_NAMES) {
   });
 }
 
-test("every row of the table in the docs is a case, and a difference", () => {
+test("the table in the docs lists exactly the cases in which the load balancers differ", () => {
   const differing = CASES.filter(([, outcome]) => outcome === DIFFERS).map(([title]) => title);
 
   assert.deepEqual([...DIFFERENCES.keys()], differing);

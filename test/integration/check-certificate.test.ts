@@ -1,4 +1,7 @@
-/** Every check type with TLS reports when the node's certificate expires, and sees a renewal on a kept connection. */
+/**
+ * Every check type with TLS reports when the node's certificate expires, and detects a renewal despite a persistent
+ * connection.
+ */
 import assert from "node:assert/strict";
 import { createServer as createHttpServer } from "node:http";
 import { connect } from "node:net";

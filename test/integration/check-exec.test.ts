@@ -25,7 +25,7 @@ function command(
   words: readonly string[],
   extra: { user?: string; cwd?: string; env?: Record<string, string> } = {},
 ) {
-  const made = createExecCheck({
+  const checker = createExecCheck({
     ...checkContext({
       type: "exec",
       address: { kind: "tcp", host: "10.0.0.1", port: 6379 },
@@ -35,17 +35,17 @@ function command(
       probe: { command: words, cwd: extra.cwd ?? null, env: extra.env ?? {}, user: extra.user ?? null },
     },
   });
-  atEnd(t, () => made.close());
-  return made;
+  atEnd(t, () => checker.close());
+  return checker;
 }
 
-function detail(seen: Observation): string {
-  return seen.outcome === "passed" ? "" : seen.detail;
+function detail(observation: Observation): string {
+  return observation.outcome === "passed" ? "" : observation.detail;
 }
 
 async function isAlive(pid: number): Promise<boolean> {
   const stat = await readFile(`/proc/${pid}/stat`, "utf8").catch(() => null);
-  // A zombie that its new parent has not collected yet is dead.
+  // A zombie that its new parent has not reaped yet counts as dead.
   return stat !== null && !/^\d+ \(.*\) Z/.test(stat);
 }
 
@@ -63,7 +63,7 @@ async function temporary(t: TestContext): Promise<string> {
   return temporaryFolder(t, "duck-exec-");
 }
 
-test("exit 0 passes, 1 is degraded, anything else fails, with the end of the output", async (t) => {
+test("exit code 0 passes, 1 is degraded and any other fails, with the end of the output as detail", async (t) => {
   assert.equal(summary(await runOnce(script(t, "echo fine"))), "passed");
   const degraded = await runOnce(script(t, "echo slow; exit 1"));
   assert.deepEqual([summary(degraded), detail(degraded)], ["degraded/exitCode", "exit code 1: slow"]);
@@ -73,90 +73,92 @@ test("exit 0 passes, 1 is degraded, anything else fails, with the end of the out
   assert.deepEqual([summary(killed), detail(killed)], ["failed/exitCode", "killed by SIGSEGV"]);
 });
 
-test("the command sees the node and its own environment, and no other of this process's", async (t) => {
+test("the command gets the node's variables and its configured environment, but does not inherit other variables", async (t) => {
   process.env.DUCK_TEST_TOKEN = "hidden";
   atEnd(t, () => delete process.env.DUCK_TEST_TOKEN);
-  const made = script(t, 'echo "$CLUSTER $ADDR $HOST $PORT $MINE [$DUCK_TEST_TOKEN]"; exit 2', {
+  const checker = script(t, 'echo "$CLUSTER $ADDR $HOST $PORT $MINE [$DUCK_TEST_TOKEN]"; exit 2', {
     env: { MINE: "yes" },
   });
 
-  assert.equal(detail(await runOnce(made)), "exit code 2: web 10.0.0.1:6379 10.0.0.1 6379 yes []");
+  assert.equal(detail(await runOnce(checker)), "exit code 2: web 10.0.0.1:6379 10.0.0.1 6379 yes []");
 });
 
-test("all of an endless output is read, and only its end is kept", async (t) => {
-  const seen = await runOnce(script(t, "head -c 2000000 /dev/zero | tr '\\0' x; echo the end; exit 2"));
+test("a very long output is read completely, and only its end is kept", async (t) => {
+  const observation = await runOnce(
+    script(t, "head -c 2000000 /dev/zero | tr '\\0' x; echo the end; exit 2"),
+  );
 
-  assert.equal(summary(seen), "failed/exitCode");
-  assert.match(detail(seen), /the end$/);
-  assert.ok(detail(seen).length < 5_000, `kept ${detail(seen).length} characters`);
+  assert.equal(summary(observation), "failed/exitCode");
+  assert.match(detail(observation), /the end$/);
+  assert.ok(detail(observation).length < 5_000, `kept ${detail(observation).length} characters`);
 });
 
-test("at the time limit the run settles at once and the whole process group ends, even if it ignores SIGTERM", async (t) => {
+test("a timeout settles the run immediately and kills the whole process group, even if it ignores SIGTERM", async (t) => {
   const dir = await temporary(t);
-  const made = script(
+  const checker = script(
     t,
     `trap '' TERM; (trap '' TERM; sh -c 'echo $PPID > ${dir}/pid'; while :; do sleep 0.1; done) & wait`,
   );
 
   const limit = new AbortController();
-  const running = made.run(limit.signal);
+  const running = checker.run(limit.signal);
   const pid = await pidFrom(join(dir, "pid"));
   const limitMs = performance.now();
   limit.abort();
-  const seen = await running;
+  const observation = await running;
   const tookMs = performance.now() - limitMs;
 
-  assert.equal(summary(seen), "failed/timedOut");
+  assert.equal(summary(observation), "failed/timedOut");
   assert.ok(tookMs < 5_000, `took ${tookMs} ms`);
   const deadline = performance.now() + 5_000;
   while ((await isAlive(pid)) && performance.now() < deadline) await delay(20);
   assert.equal(await isAlive(pid), false);
 });
 
-test("a daemon that the command leaves behind with its output open does not hold the run, and ends with it", async (t) => {
+test("a background process that keeps the command's output open does not delay the run, and is killed with it", async (t) => {
   const dir = await temporary(t);
-  const seen = await runOnce(script(t, `sleep 120 & echo $! > ${dir}/pid; exit 0`));
+  const observation = await runOnce(script(t, `sleep 120 & echo $! > ${dir}/pid; exit 0`));
   const pid = await pidFrom(join(dir, "pid"));
 
   await until(async () => !(await isAlive(pid)), "its end");
-  assert.equal(summary(seen), "passed");
-  assert.ok(seen.latencyMs < 8_000, `took ${seen.latencyMs} ms`);
+  assert.equal(summary(observation), "passed");
+  assert.ok(observation.latencyMs < 8_000, `took ${observation.latencyMs} ms`);
 });
 
 test(
-  "a command that ended while we did not run is no timeout, whoever still holds its output open",
+  "a command that exited while the event loop was blocked does not time out, even if its output is still open",
   { skip: process.platform !== "linux" },
   async (t) => {
     for (const rest of ["echo out; echo err >&2", "sleep 30 & true"]) {
       const DIR = await temporary(t);
       const abort = new AbortController();
       const waiting = `echo $$ > $DIR/pid; while [ ! -e $DIR/go ]; do sleep 0.01; done`;
-      const seen = script(t, `${waiting}; ${rest}`, { env: { DIR } }).run(abort.signal);
+      const observation = script(t, `${waiting}; ${rest}`, { env: { DIR } }).run(abort.signal);
       const pid = await pidFrom(join(DIR, "pid"));
 
       writeFileSync(join(DIR, "go"), "");
       stallUntilEnded(pid);
-      // Its timeout has passed meanwhile: this is when the schedule believes one.
+      // Simulates a timeout that expired during the stall. The scheduler also handles pending input before it aborts.
       afterPendingInput(() => abort.abort());
 
-      assert.equal(summary(await seen), "passed", rest);
+      assert.equal(summary(await observation), "passed", rest);
     }
   },
 );
 
-/** Waits for the end of a child of ours while our event loop, which would collect it, does not run. */
+/** Blocks the event loop, which would reap the child process, until the child has exited. */
 function stallUntilEnded(pid: number): void {
   const isZombie = (): boolean => /^\d+ \(.*\) Z/.test(readFileSync(`/proc/${pid}/stat`, "utf8"));
   const deadline = performance.now() + 5_000;
   let hasEnded = false;
   while (!hasEnded && performance.now() < deadline) {
     hasEnded = isZombie();
-    // The signal that tells us of it may be a moment behind.
+    // SIGCHLD may arrive slightly after the process has become a zombie.
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2);
   }
 }
 
-test("what cannot be started is inconclusive and says why", async (t) => {
+test("a command that cannot be started is inconclusive, with the reason", async (t) => {
   const missing = await runOnce(command(t, ["/no/such/program"]));
   assert.equal(summary(missing), "inconclusive/internal");
   assert.match(detail(missing), /ENOENT/);
@@ -166,9 +168,9 @@ test("what cannot be started is inconclusive and says why", async (t) => {
   );
 });
 
-test("a name that this host does not allow is inconclusive, and so is one of Object's own", async (t) => {
+test("a command name that this host does not define is inconclusive, including names from Object.prototype", async (t) => {
   for (const name of ["other", "constructor", "toString"]) {
-    const made = createExecCheck({
+    const checker = createExecCheck({
       ...checkContext({
         type: "exec",
         address: { kind: "tcp", host: "10.0.0.1", port: 1 },
@@ -176,24 +178,24 @@ test("a name that this host does not allow is inconclusive, and so is one of Obj
       }),
       execChecks: { probe: { command: ["/bin/true"], cwd: null, env: {}, user: null } },
     });
-    atEnd(t, () => made.close());
+    atEnd(t, () => checker.close());
 
-    const seen = await runOnce(made);
+    const observation = await runOnce(checker);
 
-    assert.equal(summary(seen), "inconclusive/internal");
-    assert.match(detail(seen), /defined: probe/);
+    assert.equal(summary(observation), "inconclusive/internal");
+    assert.match(detail(observation), /defined: probe/);
   }
 });
 
 test("close() ends a running command", async (t) => {
   const dir = await temporary(t);
-  const made = script(t, `echo $$ > ${dir}/pid; exec sleep 30`);
-  const seen = made.run(new AbortController().signal);
+  const checker = script(t, `echo $$ > ${dir}/pid; exec sleep 30`);
+  const observation = checker.run(new AbortController().signal);
   const pid = await pidFrom(join(dir, "pid"));
 
-  made.close();
+  checker.close();
 
-  assert.equal((await seen).outcome, "failed");
+  assert.equal((await observation).outcome, "failed");
   const deadline = performance.now() + 5_000;
   while ((await isAlive(pid)) && performance.now() < deadline) await delay(20);
   assert.equal(await isAlive(pid), false);

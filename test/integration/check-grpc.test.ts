@@ -15,7 +15,7 @@ import { makeCheck, runOnce, summary } from "../support/check-context.js";
 import { startFakeServer } from "../support/fake-server.js";
 import { freePort } from "../support/free-port.js";
 
-/** Long enough for a server that answers at once on a busy machine. */
+/** Long enough for a responsive server on a busy machine. */
 const TIMEOUT_MS = 2_000;
 
 function check(t: TestContext, port: number, options: JsonObject = {}, onConnectionLost?: () => void): Check {
@@ -28,7 +28,7 @@ function check(t: TestContext, port: number, options: JsonObject = {}, onConnect
   });
 }
 
-const run = (made: Check): Promise<Observation> => runOnce(made, TIMEOUT_MS);
+const run = (checker: Check): Promise<Observation> => runOnce(checker, TIMEOUT_MS);
 
 type Serving = { readonly port: number; readonly health: HealthImplementation; readonly server: Server };
 
@@ -56,7 +56,7 @@ function listen(server: Server, port: number, credentials: ServerCredentials): P
   });
 }
 
-test("the health service decides, for the server and for one service", async (t) => {
+test("the health service's status determines the result, for the whole server and for one service", async (t) => {
   const { port, health } = await serve(t);
   const whole = check(t, port);
   const one = check(t, port, { service: "ready" });
@@ -69,24 +69,24 @@ test("the health service decides, for the server and for one service", async (t)
   assert.equal(summary(await run(check(t, port, { service: "nobody" }))), "failed/notServing");
 });
 
-test("refused is refused, and a server that returns is seen in the very next run", async (t) => {
+test("a closed port fails as refused, and a server that comes back passes in the next run", async (t) => {
   const port = await freePort();
-  const made = check(t, port);
-  for (let index = 0; index < 5; index++) assert.equal(summary(await run(made)), "failed/refused");
+  const checker = check(t, port);
+  for (let index = 0; index < 5; index++) assert.equal(summary(await run(checker)), "failed/refused");
 
   const { server } = await serve(t, { port });
-  assert.equal(summary(await run(made)), "passed");
+  assert.equal(summary(await run(checker)), "passed");
 
   server.forceShutdown();
-  assert.match(summary(await run(made)), /^failed\/(refused|closed|reset)$/);
-  assert.equal(summary(await run(made)), "failed/refused");
+  assert.match(summary(await run(checker)), /^failed\/(refused|closed|reset)$/);
+  assert.equal(summary(await run(checker)), "failed/refused");
 });
 
-test("a lost idle connection is told", async (t) => {
+test("the loss of an idle connection is reported", async (t) => {
   const { port, server } = await serve(t);
   let losses = 0;
-  const made = check(t, port, {}, () => losses++);
-  assert.equal(summary(await run(made)), "passed");
+  const checker = check(t, port, {}, () => losses++);
+  assert.equal(summary(await run(checker)), "passed");
 
   server.forceShutdown();
 
@@ -100,23 +100,23 @@ test("a server without the health service is up, and a warning says what to do",
   const port = await listen(server, 0, ServerCredentials.createInsecure());
   atEnd(t, () => server.forceShutdown());
 
-  const seen = await run(check(t, port));
+  const observed = await run(check(t, port));
 
-  assert.equal(seen.outcome, "passed");
-  assert.match("warnings" in seen ? (seen.warnings?.join() ?? "") : "", /Add that service/);
+  assert.equal(observed.outcome, "passed");
+  assert.match("warnings" in observed ? (observed.warnings?.join() ?? "") : "", /Add that service/);
 });
 
 test("a silent server times out, and overlapping runs each settle", async (t) => {
   const silent = await startFakeServer((socket) => socket.resume());
   atEnd(t, () => silent.stop());
-  const made = check(t, silent.port);
+  const checker = check(t, silent.port);
 
-  const seen = await Promise.all([run(made), run(made)]);
+  const observed = await Promise.all([run(checker), run(checker)]);
 
-  assert.deepEqual(seen.map(summary), ["failed/timedOut", "failed/timedOut"]);
+  assert.deepEqual(observed.map(summary), ["failed/timedOut", "failed/timedOut"]);
 });
 
-test("an HTTP/1 server does not pass for a gRPC server", async (t) => {
+test("an HTTP/1 server fails the gRPC check", async (t) => {
   const http = createServer((_request, response) => response.end("hello"));
   await new Promise<void>((resolve) => http.listen(0, "127.0.0.1", resolve));
   atEnd(t, () => {
@@ -125,19 +125,19 @@ test("an HTTP/1 server does not pass for a gRPC server", async (t) => {
   });
   const address = http.address();
 
-  const seen = await run(check(t, typeof address === "object" && address !== null ? address.port : 0));
+  const observed = await run(check(t, typeof address === "object" && address !== null ? address.port : 0));
 
-  assert.equal(seen.outcome, "failed");
+  assert.equal(observed.outcome, "failed");
 });
 
 test("metadata and authority reach the server", async (t) => {
   const server = new Server();
-  const heard: Record<string, unknown> = {};
+  const received: Record<string, unknown> = {};
   server.register(
     "/grpc.health.v1.Health/Check",
     (call: ServerUnaryCall<Buffer, Buffer>, callback: sendUnaryData<Buffer>) => {
-      heard.token = call.metadata.get("authorization")[0];
-      heard.host = call.getHost();
+      received.token = call.metadata.get("authorization")[0];
+      received.host = call.getHost();
       callback(null, Buffer.from([0x08, 0x01]));
     },
     (value: Buffer) => value,
@@ -146,10 +146,10 @@ test("metadata and authority reach the server", async (t) => {
   );
   const port = await listen(server, 0, ServerCredentials.createInsecure());
   atEnd(t, () => server.forceShutdown());
-  const made = check(t, port, { metadata: { authorization: "Bearer abc" }, authority: "duck.test" });
+  const checker = check(t, port, { metadata: { authorization: "Bearer abc" }, authority: "duck.test" });
 
-  assert.equal(summary(await run(made)), "passed");
-  assert.deepEqual(heard, { token: "Bearer abc", host: "duck.test" });
+  assert.equal(summary(await run(checker)), "passed");
+  assert.deepEqual(received, { token: "Bearer abc", host: "duck.test" });
 });
 
 test("TLS is verified", async (t) => {

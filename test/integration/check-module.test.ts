@@ -11,7 +11,7 @@ import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { checkContext, runOnce, summary } from "../support/check-context.js";
 import { until } from "../support/until.js";
 
-/** What each port's node does to the module that looks at it. */
+/** A check module whose behavior depends on the node's port. */
 const MODULE = `
 export const apiVersion = 1;
 export const check = {
@@ -29,7 +29,7 @@ export const check = {
   },
 };`;
 
-async function looks(t: TestContext) {
+async function startCheckModule(t: TestContext) {
   const path = join(await temporaryFolder(t, "duck-check-"), "look.mjs");
   await writeFile(path, MODULE);
   const checkOf = (port: number, timeoutMs?: number, options: JsonObject = {}): Check => {
@@ -40,21 +40,21 @@ async function looks(t: TestContext) {
       timeoutMs,
       options: { module: "look", options },
     });
-    const made = createModuleCheck({ ...context, extensions: { look: path } });
-    atEnd(t, () => made.close());
-    return made;
+    const checker = createModuleCheck({ ...context, extensions: { look: path } });
+    atEnd(t, () => checker.close());
+    return checker;
   };
-  const answers = checkOf(1, 2_000);
-  const works = (): Promise<unknown> =>
-    until(async () => (await runOnce(answers)).outcome === "passed", "the module answers");
-  await works();
-  return { checkOf, works };
+  const passingCheck = checkOf(1, 2_000);
+  const untilResponding = (): Promise<unknown> =>
+    until(async () => (await runOnce(passingCheck)).outcome === "passed", "the module answers");
+  await untilResponding();
+  return { checkOf, works: untilResponding };
 }
 
-const told = (seen: Observation): string => (seen.outcome === "passed" ? "" : seen.detail);
+const detailOf = (seen: Observation): string => (seen.outcome === "passed" ? "" : seen.detail);
 
-test("a module says how a node is, and its own mistakes say nothing about the node", async (t) => {
-  const { checkOf } = await looks(t);
+test("a module's result determines the outcome, and an error in the module itself is inconclusive", async (t) => {
+  const { checkOf } = await startCheckModule(t);
   const expected: readonly (readonly [port: number, summary: string, detail: string])[] = [
     [2, "degraded/mismatch", "web 10.0.0.1:2 10.0.0.1 10.0.0.1 quack"],
     [3, "failed/mismatch", "it is upset"],
@@ -66,34 +66,34 @@ test("a module says how a node is, and its own mistakes say nothing about the no
   for (const [port, outcome, detail] of expected) {
     const seen = await runOnce(checkOf(port, undefined, { word: "quack" }));
 
-    assert.deepEqual([summary(seen), told(seen)], [outcome, detail]);
+    assert.deepEqual([summary(seen), detailOf(seen)], [outcome, detail]);
   }
   assert.equal(summary(await runOnce(checkOf(8), 200)), "failed/timedOut");
 });
 
-test("a module that hangs or ends its process is started again, and no node suffers for it", async (t) => {
-  const { checkOf, works } = await looks(t);
+test("a module that hangs or exits is restarted, and the affected checks are inconclusive", async (t) => {
+  const { checkOf, works: untilResponding } = await startCheckModule(t);
 
-  const [ended, beside] = await Promise.all([runOnce(checkOf(7)), runOnce(checkOf(8))]);
-  await works();
-  const [hung, behind] = await Promise.all([runOnce(checkOf(6, 2_000)), runOnce(checkOf(2, 2_000))]);
-  await works();
+  const [ended, concurrent] = await Promise.all([runOnce(checkOf(7)), runOnce(checkOf(8))]);
+  await untilResponding();
+  const [hung, queued] = await Promise.all([runOnce(checkOf(6, 2_000)), runOnce(checkOf(2, 2_000))]);
+  await untilResponding();
 
-  assert.deepEqual([summary(ended), summary(beside)], ["inconclusive/internal", "inconclusive/internal"]);
-  assert.match(told(ended), /it exited with code 0/);
-  for (const seen of [hung, behind])
+  assert.deepEqual([summary(ended), summary(concurrent)], ["inconclusive/internal", "inconclusive/internal"]);
+  assert.match(detailOf(ended), /it exited with code 0/);
+  for (const seen of [hung, queued])
     assert.deepEqual(
-      [summary(seen), told(seen)],
+      [summary(seen), detailOf(seen)],
       ["inconclusive/internal", 'extension "look": it is not responding'],
     );
 });
 
-test("a host whose configuration does not name the module says so", async () => {
+test("a check is inconclusive on a host whose configuration does not list the module", async () => {
   const address = { kind: "tcp", host: "10.0.0.1", port: 1 } as const;
   const context = checkContext({ type: "module", address, options: { module: "mysql", options: {} } });
 
   const seen = await runOnce(createModuleCheck(context));
 
   assert.equal(summary(seen), "inconclusive/internal");
-  assert.match(told(seen), /^module "mysql" is not in agent\.extensions on this host/);
+  assert.match(detailOf(seen), /^module "mysql" is not in agent\.extensions on this host/);
 });

@@ -22,7 +22,7 @@ import { freePort } from "../support/free-port.js";
 import { startRedis, type RedisServer, type RedisServerOptions } from "../support/redis-server.js";
 import { until } from "../support/until.js";
 
-/** Long enough for a server that answers at once on a busy machine. */
+/** Long enough for a responsive server on a busy machine. */
 const TIMEOUT_MS = 2_000;
 
 async function server(t: TestContext, options: RedisServerOptions = {}): Promise<RedisServer> {
@@ -61,9 +61,9 @@ function check(
 }
 
 /** @param limitMs For a run that is expected to time out, and whose latency is compared with the limit. */
-function run(made: Check, limitMs?: number): Promise<Observation> {
-  if (limitMs !== undefined) return made.run(AbortSignal.timeout(limitMs));
-  return withDeadline(systemClock, TIMEOUT_MS, (signal) => made.run(signal));
+function run(checker: Check, limitMs?: number): Promise<Observation> {
+  if (limitMs !== undefined) return checker.run(AbortSignal.timeout(limitMs));
+  return withDeadline(systemClock, TIMEOUT_MS, (signal) => checker.run(signal));
 }
 
 function warningsOf(observation: Observation): string {
@@ -89,7 +89,7 @@ test("info needs no command but INFO, and does not repeat the denied ones", asyn
   assert.deepEqual(await admin.call("ACL", "LOG"), []);
 });
 
-test("a command that the server has renamed, or that does not fit its data, is no death: it is asked otherwise", async (t) => {
+test("a command that is renamed or does not fit the data passes with a warning, using a fallback command", async (t) => {
   const renamed = await server(t, { config: { "rename-command": ["INFO x", "SET y", "ROLE z"] } });
   const primary = await server(t);
   await client(t, primary).call("LPUSH", "list", "1");
@@ -110,7 +110,7 @@ test("a command that the server has renamed, or that does not fit its data, is n
   }
 });
 
-test("a proxy that hangs up on commands it does not know, as twemproxy does, is asked what it knows", async (t) => {
+test("a proxy that closes the connection on unknown commands, as twemproxy does, is checked with PING only", async (t) => {
   const proxy = await startFakeServer((socket) =>
     socket.on("data", (data) => {
       const names = data.toString().match(/(?<=^\*\d+\r\n\$\d+\r\n)\w+/gm) ?? [];
@@ -122,39 +122,39 @@ test("a proxy that hangs up on commands it does not know, as twemproxy does, is 
   );
   atEnd(t, () => proxy.stop());
   for (const type of ["basic", "info"] as const) {
-    const made = check(t, type, proxy.addr, {});
+    const checker = check(t, type, proxy.addr, {});
 
-    const seen = [await run(made), await run(made)];
+    const seen = [await run(checker), await run(checker)];
 
     assert.deepEqual(seen.map(summary), ["passed", "passed"], JSON.stringify(seen));
     assert.match(warningsOf(seen[1] as Observation), type === "info" ? /Use type: basic/ : /^$/);
     if (type === "basic") assert.equal(proxy.sockets.size, 1);
-    made.close();
+    checker.close();
     await until(() => proxy.sockets.size === 0, "the check has left");
   }
 });
 
-test("a Redis that hung up on a new connection, as one that loses its role does, is no proxy for good", async (t) => {
+test("a Redis server that closes one new connection, as it does on a role change, is not permanently treated as a proxy", async (t) => {
   const redis = await server(t);
   let isHangingUp = true;
-  const between = await startFakeServer((socket) => {
+  const relay = await startFakeServer((socket) => {
     const through = connect(redis.port, "127.0.0.1").on("error", () => undefined);
     socket.on("close", () => through.destroy());
     if (isHangingUp) socket.once("data", () => socket.destroy());
     else socket.pipe(through).pipe(socket);
     isHangingUp = false;
   });
-  atEnd(t, () => between.stop());
-  const made = check(t, "info", between.addr, { require_role: "primary" });
-  await run(made);
+  atEnd(t, () => relay.stop());
+  const checker = check(t, "info", relay.addr, { require_role: "primary" });
+  await run(checker);
 
-  const seen = await run(made);
+  const seen = await run(checker);
 
   assert.equal(summary(seen), "passed", JSON.stringify(seen));
   assert.equal(seen.facts?.role, "primary");
 });
 
-test("a server that refuses INFO and is ill besides is judged by what it does say", async (t) => {
+test("a replica that rejects INFO and loses its primary is degraded, based on its other replies", async (t) => {
   const primary = await server(t);
   const replica = await server(t, {
     config: {
@@ -164,15 +164,15 @@ test("a server that refuses INFO and is ill besides is judged by what it does sa
       "repl-diskless-sync-delay": "0",
     },
   });
-  const made = check(t, "info", replica.addr, {});
-  await until(async () => summary(await run(made)) === "passed", "the replica had synchronised");
+  const checker = check(t, "info", replica.addr, {});
+  await until(async () => summary(await run(checker)) === "passed", "the replica had synchronised");
 
   await primary.kill("SIGKILL");
 
-  await until(async () => summary(await run(made)) === "degraded/staleReplica", "the lost link showed");
+  await until(async () => summary(await run(checker)) === "degraded/staleReplica", "the lost link showed");
 });
 
-test("nodes of a Redis Cluster that send writers elsewhere are well; its replicas stand by", async (t) => {
+test("Redis Cluster primaries pass even when they redirect writes to another node", async (t) => {
   const config = { "cluster-enabled": "yes", "cluster-port": "0" };
   const [one, two] = [await clusterNode(t, config), await clusterNode(t, config)];
   const admin = client(t, one);
@@ -204,9 +204,9 @@ async function clusterNode(t: TestContext, config: Record<string, string>) {
 test("basic passes on a healthy server and keeps one named connection", async (t) => {
   const redis = await server(t);
   const admin = client(t, redis);
-  const made = check(t, "basic", redis.addr, {});
+  const checker = check(t, "basic", redis.addr, {});
 
-  const seen = [await run(made), await run(made), await run(made)];
+  const seen = [await run(checker), await run(checker), await run(checker)];
 
   assert.deepEqual(seen.map(summary), ["passed", "passed", "passed"]);
   const clients = (await admin.call("CLIENT", "LIST")) as string;
@@ -215,9 +215,9 @@ test("basic passes on a healthy server and keeps one named connection", async (t
 
 test("basic works over a unix socket", async (t) => {
   const redis = await server(t);
-  const made = check(t, "basic", `unix:${redis.socketPath}`, {});
+  const checker = check(t, "basic", `unix:${redis.socketPath}`, {});
 
-  assert.equal(summary(await run(made)), "passed");
+  assert.equal(summary(await run(checker)), "passed");
 });
 
 test("basic compares replies with what is expected, and names the first command that fails", async (t) => {
@@ -245,71 +245,71 @@ test("basic compares replies with what is expected, and names the first command 
   }
 });
 
-test("a refused connection is refused, and a killed server too, in the same run that meets the closed connection", async (t) => {
-  const nobody = check(t, "basic", `127.0.0.1:${await freePort()}`, {});
-  assert.equal(summary(await run(nobody)), "failed/refused");
+test("a closed port fails as refused, and so does a killed server in the first run after the kill", async (t) => {
+  const closedPort = check(t, "basic", `127.0.0.1:${await freePort()}`, {});
+  assert.equal(summary(await run(closedPort)), "failed/refused");
 
   const redis = await server(t);
   let losses = 0;
-  const made = check(t, "basic", redis.addr, {}, () => losses++);
-  assert.equal(summary(await run(made)), "passed");
+  const checker = check(t, "basic", redis.addr, {}, () => losses++);
+  assert.equal(summary(await run(checker)), "passed");
   await redis.kill("SIGKILL");
   await until(() => losses === 1, "the loss of the idle connection was told");
 
-  assert.equal(summary(await run(made)), "failed/refused");
+  assert.equal(summary(await run(checker)), "failed/refused");
 });
 
 test("a connection that the server dropped between runs is replaced within the run", async (t) => {
   const redis = await server(t);
   const admin = client(t, redis);
-  const made = check(t, "basic", redis.addr, {});
-  assert.equal(summary(await run(made)), "passed");
+  const checker = check(t, "basic", redis.addr, {});
+  assert.equal(summary(await run(checker)), "passed");
 
   await admin.call("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes");
 
-  assert.equal(summary(await run(made)), "passed");
+  assert.equal(summary(await run(checker)), "passed");
 });
 
-test("a frozen server times out, overlapping runs do not hurt, and it passes again once it wakes", async (t) => {
+test("a paused server times out, also in overlapping runs, and passes again when it resumes", async (t) => {
   const redis = await server(t);
-  const made = check(t, "basic", redis.addr, {});
-  assert.equal(summary(await run(made)), "passed");
+  const checker = check(t, "basic", redis.addr, {});
+  assert.equal(summary(await run(checker)), "passed");
   await redis.kill("SIGSTOP");
 
-  const seen = await Promise.all(Array.from({ length: 3 }, () => run(made, TIMEOUT_MS)));
+  const seen = await Promise.all(Array.from({ length: 3 }, () => run(checker, TIMEOUT_MS)));
   await redis.kill("SIGCONT");
 
   assert.deepEqual(seen.map(summary), ["failed/timedOut", "failed/timedOut", "failed/timedOut"]);
   for (const { latencyMs } of seen) assert.ok(latencyMs < 2 * TIMEOUT_MS, `took ${latencyMs} ms`);
-  assert.equal(summary(await run(made)), "passed");
+  assert.equal(summary(await run(checker)), "passed");
 });
 
-test("a hung server is told as one that does not reply, however often one looks: it has closed nothing", async (t) => {
+test("a hung server is reported as timed out, never as closed, however many runs overlap", async (t) => {
   const redis = await server(t);
-  const made = check(t, "basic", redis.addr, { commands: [["SET", "x", "y"]] });
-  assert.equal(summary(await run(made)), "passed");
+  const checker = check(t, "basic", redis.addr, { commands: [["SET", "x", "y"]] });
+  assert.equal(summary(await run(checker)), "passed");
   await redis.kill("SIGSTOP");
 
-  // Each begins before the one before has ended, as looks at a silent node do.
-  const looks = Array.from({ length: 8 }, async (_, turn) => {
+  // Each run starts before the previous one ends, as happens when a node is unresponsive.
+  const runs = Array.from({ length: 8 }, async (_, turn) => {
     await delay(turn * 50);
-    return run(made, 300);
+    return run(checker, 300);
   });
 
-  for (const seen of await Promise.all(looks)) {
+  for (const seen of await Promise.all(runs)) {
     assert.equal(summary(seen), "failed/timedOut");
     assert.match("detail" in seen ? seen.detail : "", /timed out waiting for a response/);
   }
 });
 
-test("a password that new connections need, and the check does not have, is a warning while the old one works", async (t) => {
+test("a newly required password that the check lacks is a warning while the existing connection works", async (t) => {
   const redis = await server(t);
-  const made = check(t, "basic", redis.addr, {});
-  assert.equal(summary(await run(made)), "passed");
+  const checker = check(t, "basic", redis.addr, {});
+  assert.equal(summary(await run(checker)), "passed");
   await client(t, redis).call("CONFIG", "SET", "requirepass", "new");
 
   await until(async () => {
-    const seen = await run(made);
+    const seen = await run(checker);
     assert.equal(summary(seen), "passed");
     return "warnings" in seen && /requires a password for new connections/.test(seen.warnings?.join() ?? "");
   }, "the warning came");
@@ -343,7 +343,7 @@ test("wrong or missing credentials are inconclusive; right ones pass, from a fil
   assert.equal(summary(unreadable), "inconclusive/internal");
 });
 
-test("a server that knows only the old password, or only the new one, passes, and the old one is told of", async (t) => {
+test("with two passwords configured, a server that accepts either one passes, and use of the old one is a warning", async (t) => {
   const redis = await server(t, { config: { requirepass: "old" } });
   const both = check(t, "basic", redis.addr, { password: ["new", "old"] });
   assert.match(warningsOf(await run(both)), /still accepts an older one/);
@@ -372,9 +372,9 @@ test("a password that the server does not need is a warning", async (t) => {
   assert.match(seen.outcome === "passed" ? (seen.warnings?.join() ?? "") : "", /requires none/);
 });
 
-test("OOM and NOREPLICAS are degraded: not writable; a replica that refuses writes is well, and only a replica", async (t) => {
+test("OOM and NOREPLICAS are degraded as not writable, but a read-only replica passes as standby", async (t) => {
   const full = await server(t, { config: { maxmemory: "1mb", "maxmemory-policy": "noeviction" } });
-  const lonely = await server(t, { config: { "min-replicas-to-write": "1" } });
+  const withoutReplicas = await server(t, { config: { "min-replicas-to-write": "1" } });
   const replica = await server(t, { config: { replicaof: `127.0.0.1 ${full.port}` } });
   const set = { commands: [["SET", "x", "y"]] };
 
@@ -382,14 +382,14 @@ test("OOM and NOREPLICAS are degraded: not writable; a replica that refuses writ
   assert.equal(seen.outcome, "passed");
   assert.equal(seen.facts?.role, "replica");
   assert.match(seen.facts?.standby ?? "", /READONLY/);
-  for (const redis of [full, lonely]) {
+  for (const redis of [full, withoutReplicas]) {
     assert.equal(summary(await run(check(t, "basic", redis.addr, set))), "degraded/notWritable", redis.addr);
   }
   assert.equal(summary(await run(check(t, "info", full.addr, {}))), "degraded/notWritable");
-  assert.equal(summary(await run(check(t, "info", lonely.addr, {}))), "degraded/notWritable");
+  assert.equal(summary(await run(check(t, "info", withoutReplicas.addr, {}))), "degraded/notWritable");
 });
 
-test("a failed save that stops writes is degraded: not writable", async (t) => {
+test("a failed save that blocks writes is degraded as not writable", async (t) => {
   const redis = await server(t, { config: { save: "3600 100000" } });
   const admin = client(t, redis);
   await admin.call("SET", "x", "y");
@@ -407,7 +407,7 @@ test("a failed save that stops writes is degraded: not writable", async (t) => {
   assert.equal(seen.facts?.role, "primary");
 });
 
-test("a server at its client limit is degraded: told at once by a new check, and by fresh connections to an old one", async (t) => {
+test("a server at its client limit is degraded: a new check sees it immediately, an existing one on its next fresh connection", async (t) => {
   const redis = await server(t);
   const admin = client(t, redis);
   const old = check(t, "basic", redis.addr, {});
@@ -428,13 +428,13 @@ test("a server at its client limit is degraded: told at once by a new check, and
 test("a busy script is degraded", async (t) => {
   const redis = await server(t, { config: { "busy-reply-threshold": "20" } });
   const admin = client(t, redis);
-  const made = check(t, "basic", redis.addr, {});
+  const checker = check(t, "basic", redis.addr, {});
   const info = check(t, "info", redis.addr, {});
-  await run(made);
+  await run(checker);
   const script = admin.call("EVAL", "while true do end", "0").catch(() => undefined);
-  await until(async () => summary(await run(made)) !== "passed", "the script runs");
+  await until(async () => summary(await run(checker)) !== "passed", "the script runs");
 
-  assert.equal(summary(await run(made)), "degraded/busy");
+  assert.equal(summary(await run(checker)), "degraded/busy");
   assert.equal(summary(await run(info)), "degraded/busy");
   await client(t, redis).call("SCRIPT", "KILL");
   await script;
@@ -444,7 +444,7 @@ test("a silent server is busy while its process runs, and times out when it slee
   const redis = await server(t, { config: { "busy-reply-threshold": "600000" } });
   const checks = [check(t, "basic", redis.addr, {}), check(t, "info", redis.addr, {})];
   const summaries = async (): Promise<string> =>
-    (await Promise.all(checks.map(async (made) => summary(await run(made, 700))))).join(" ");
+    (await Promise.all(checks.map(async (checker) => summary(await run(checker, 700))))).join(" ");
   await until(async () => (await summaries()) === "passed passed", "both checks pass");
   const admin = client(t, redis);
 
@@ -490,15 +490,15 @@ test("paused writes are degraded rather than timed out, and a wholly paused serv
   assert.equal(summary(await run(set, TIMEOUT_MS)), "failed/timedOut");
 });
 
-test("info collects facts, checks the role and sees a replica through its life", async (t) => {
+test("info collects facts, checks the role, and tracks a replica from its first sync to the loss of its primary", async (t) => {
   const primary = await server(t);
   const replica = await server(t, {
     config: { replicaof: `127.0.0.1 ${primary.port}`, "repl-diskless-sync-delay": "0" },
   });
-  const made = check(t, "info", replica.addr, { max_lag: "10s" });
-  await until(async () => summary(await run(made)) === "passed", "the replica had synchronised");
+  const checker = check(t, "info", replica.addr, { max_lag: "10s" });
+  await until(async () => summary(await run(checker)) === "passed", "the replica had synchronised");
 
-  const seen = await run(made);
+  const seen = await run(checker);
   assert.equal(seen.facts?.role, "replica");
   assert.equal(seen.facts.primary, `127.0.0.1:${primary.port}`);
   assert.equal(seen.facts.link, "connected");
@@ -506,20 +506,20 @@ test("info collects facts, checks the role and sees a replica through its life",
   assert.match(seen.facts.redis_version ?? "", /^\d+\.\d+/);
   assert.ok(Number(seen.facts.lag_seconds) >= 0);
   assert.ok(Number(seen.facts.round_trip_p99_ms) > 0);
-  const above = check(t, "info", primary.addr, { require_role: "primary" });
-  // The primary calls a replica online at its first acknowledgement, some time after the replica is ready.
+  const primaryCheck = check(t, "info", primary.addr, { require_role: "primary" });
+  // The primary lists a replica as online at its first acknowledgement, some time after the replica is ready.
   const online = new RegExp(`^127.0.0.1:${replica.port}=\\d+$`);
   await until(
-    async () => online.test((await run(above)).facts?.replica_lag_bytes ?? ""),
+    async () => online.test((await run(primaryCheck)).facts?.replica_lag_bytes ?? ""),
     "the primary counted it",
   );
-  assert.equal(summary(await run(above)), "passed");
-  const aside = await run(check(t, "info", replica.addr, { require_role: "primary" }));
-  assert.equal(summary(aside), "passed");
-  assert.match(aside.facts?.standby ?? "", /it is a replica/);
+  assert.equal(summary(await run(primaryCheck)), "passed");
+  const standby = await run(check(t, "info", replica.addr, { require_role: "primary" }));
+  assert.equal(summary(standby), "passed");
+  assert.match(standby.facts?.standby ?? "", /it is a replica/);
 
   await primary.kill("SIGKILL");
-  await until(async () => summary(await run(made)) === "degraded/staleReplica", "the lost link showed");
+  await until(async () => summary(await run(checker)) === "degraded/staleReplica", "the lost link showed");
   assert.equal(summary(await run(check(t, "info", replica.addr, { stale_replica: "allowed" }))), "passed");
   assert.equal(
     summary(await run(check(t, "info", replica.addr, { stale_replica: "failed" }))),
@@ -529,7 +529,7 @@ test("info collects facts, checks the role and sees a replica through its life",
   assert.equal(summary(await run(check(t, "basic", replica.addr, {}))), "degraded/staleReplica");
 });
 
-test("a replica that never synchronised fails: it would answer nil to every read", async (t) => {
+test("a replica that never synchronized fails, because it would return nil for every read", async (t) => {
   const replica = await server(t, { config: { replicaof: `127.0.0.1 ${await freePort()}` } });
 
   const seen = await run(check(t, "info", replica.addr, { stale_replica: "allowed" }));
@@ -546,7 +546,7 @@ test("a loading server is degraded as loading, with its own estimate, and passes
   await first.kill("SIGKILL");
   const again = await server(t, {
     dir: first.dir,
-    // Loading takes half a minute unless it is hurried, and looks at its clients often.
+    // Makes loading take half a minute, until the test removes the delay, and serves clients often meanwhile.
     config: { "key-load-delay": "300", "loading-process-events-interval-bytes": "1024" },
   });
 
@@ -557,23 +557,23 @@ test("a loading server is degraded as loading, with its own estimate, and passes
   assert.equal(summary(info), "degraded/loading");
   assert.match(info.facts?.loading_eta_seconds ?? "", /^\d+$/);
   await client(t, again).call("CONFIG", "SET", "key-load-delay", "0");
-  const made = check(t, "basic", again.addr, {});
-  await until(async () => summary(await run(made)) === "passed", "the server had loaded");
+  const checker = check(t, "basic", again.addr, {});
+  await until(async () => summary(await run(checker)) === "passed", "the server had loaded");
 });
 
-test("what is not Redis fails as a protocol error", async (t) => {
+test("a server that is not Redis fails with a protocol error", async (t) => {
   const http = await startFakeServer((socket) =>
     socket.once("data", () => socket.end("HTTP/1.1 400 Bad Request\r\n\r\n")),
   );
   atEnd(t, () => http.stop());
-  const unasked = await startFakeServer((socket) => socket.write("SSH-2.0-OpenSSH_9.2\r\n"));
-  atEnd(t, () => unasked.stop());
+  const ssh = await startFakeServer((socket) => socket.write("SSH-2.0-OpenSSH_9.2\r\n"));
+  atEnd(t, () => ssh.stop());
 
   assert.equal(summary(await run(check(t, "basic", http.addr, {}))), "failed/protocol");
-  assert.equal(summary(await run(check(t, "basic", unasked.addr, {}))), "failed/protocol");
+  assert.equal(summary(await run(check(t, "basic", ssh.addr, {}))), "failed/protocol");
 });
 
-test("replies without end, huge arrays and trickles cost bounded time and memory", async (t) => {
+test("endless replies, huge arrays and slow replies use bounded time and memory", async (t) => {
   const megabyte = Buffer.alloc(1024 * 1024, "x");
   const endless = await startFakeServer((socket) => {
     socket.write("$999999999\r\n");
@@ -605,34 +605,34 @@ test("replies without end, huge arrays and trickles cost bounded time and memory
 test("close() ends every connection and lets a run in flight settle", async (t) => {
   const silent = await startFakeServer((socket) => socket.resume());
   atEnd(t, () => silent.stop());
-  const made = check(t, "basic", silent.addr, {});
-  const seen = run(made, 30_000);
+  const checker = check(t, "basic", silent.addr, {});
+  const seen = run(checker, 30_000);
   await until(() => silent.sockets.size === 1, "the check had connected");
 
-  made.close();
-  made.close();
+  checker.close();
+  checker.close();
 
   assert.equal((await seen).outcome, "failed");
   await until(() => silent.sockets.size === 0, "the connection had ended");
 });
 
-test("hundreds of connections of a check in trouble are never open at once", async (t) => {
+test("a check that keeps timing out does not accumulate open connections", async (t) => {
   const silent = await startFakeServer((socket) => socket.resume());
   atEnd(t, () => silent.stop());
-  const made = check(t, "basic", silent.addr, {});
+  const checker = check(t, "basic", silent.addr, {});
 
-  for (let index = 0; index < 30; index++) await run(made, 20);
+  for (let index = 0; index < 30; index++) await run(checker, 20);
 
   await until(() => silent.sockets.size <= 2, "only two connections were left");
   assert.ok(silent.accepted() >= 10);
 });
 
-test("the client of a server that resets connections sees a reset or a close, never a crash", async (t) => {
-  const rude = await startFakeServer((socket) => socket.resetAndDestroy());
-  atEnd(t, () => rude.stop());
-  const made = check(t, "basic", rude.addr, {});
+test("a server that resets connections fails as reset or closed, and never crashes the check", async (t) => {
+  const resetting = await startFakeServer((socket) => socket.resetAndDestroy());
+  atEnd(t, () => resetting.stop());
+  const checker = check(t, "basic", resetting.addr, {});
 
   for (let index = 0; index < 20; index++) {
-    assert.match(summary(await run(made)), /^failed\/(reset|closed)$/);
+    assert.match(summary(await run(checker)), /^failed\/(reset|closed)$/);
   }
 });

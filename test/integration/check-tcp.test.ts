@@ -13,7 +13,7 @@ import { freePort } from "../support/free-port.js";
 import { startRedis } from "../support/redis-server.js";
 import { until } from "../support/until.js";
 
-/** Long enough for a server that answers at once on a busy machine. */
+/** Long enough for a responsive server on a busy machine. */
 const TIMEOUT_MS = 2_000;
 
 function check(t: TestContext, addr: string, options: JsonObject, onConnectionLost?: () => void): Check {
@@ -26,7 +26,7 @@ function check(t: TestContext, addr: string, options: JsonObject, onConnectionLo
   });
 }
 
-const run = (made: Check) => runOnce(made, TIMEOUT_MS);
+const run = (checker: Check) => runOnce(checker, TIMEOUT_MS);
 
 async function fake(
   t: TestContext,
@@ -37,7 +37,7 @@ async function fake(
   return server;
 }
 
-test("connect-only passes where something listens, by TCP and by unix socket, and is refused where nothing does", async (t) => {
+test("a connect-only check passes on a listening TCP port or Unix socket, and fails as refused otherwise", async (t) => {
   const redis = await startRedis();
   atEnd(t, () => redis.stop());
 
@@ -47,22 +47,22 @@ test("connect-only passes where something listens, by TCP and by unix socket, an
   assert.equal(summary(await run(check(t, "unix:/tmp/duck-no-such.sock", {}))), "failed/refused");
 });
 
-test("send and expect talk to a real Redis, also over a frozen one", async (t) => {
+test("send and expect work against a real Redis, and time out when it is paused", async (t) => {
   const redis = await startRedis();
   atEnd(t, () => redis.stop());
-  const made = check(t, redis.addr, { send: "PING\\r\\n", expect: "+PONG\\r\\n" });
+  const checker = check(t, redis.addr, { send: "PING\\r\\n", expect: "+PONG\\r\\n" });
 
-  assert.equal(summary(await run(made)), "passed");
+  assert.equal(summary(await run(checker)), "passed");
   assert.equal(
     summary(await run(check(t, redis.addr, { send: "PING\\r\\n", expect: { regex: "^-ERR" } }))),
     "failed/timedOut",
   );
   await redis.kill("SIGSTOP");
-  assert.equal(summary(await run(made)), "failed/timedOut");
+  assert.equal(summary(await run(checker)), "failed/timedOut");
   assert.equal(summary(await run(check(t, redis.addr, {}))), "passed");
 });
 
-test("a flow goes through a greeting and a goodbye, in any packets", async (t) => {
+test("a flow of several steps matches responses however they are split into packets", async (t) => {
   const mail = await fake(t, (socket) => {
     for (const [index, letter] of [..."220 mail ready\r\n"].entries())
       setTimeout(() => socket.write(letter), index * 2);
@@ -85,7 +85,7 @@ test("a flow goes through a greeting and a goodbye, in any packets", async (t) =
   assert.match(seen.outcome === "failed" ? seen.detail : "", /expected "221", received "500 what\\r\\n"/);
 });
 
-test("a service that hangs up unasked is closed, and one that answers without end is a mismatch", async (t) => {
+test("a service that closes early fails as closed, and an endless response fails as a mismatch", async (t) => {
   const rude = await fake(t, (socket) => socket.end());
   const endless = await fake(t, (socket) => {
     const block = Buffer.alloc(32 * 1024, "x");
@@ -100,38 +100,38 @@ test("a service that hangs up unasked is closed, and one that answers without en
   assert.equal(summary(await run(check(t, endless.addr, { expect: "hello" }))), "failed/mismatch");
 });
 
-test("a persistent check keeps one connection, tells of its loss, and replaces it within the run", async (t) => {
+test("a persistent check keeps one connection, reports its loss, and replaces it within the run", async (t) => {
   const echo = await fake(t, (socket) => socket.on("data", (chunk) => socket.write(chunk)));
   let losses = 0;
-  const made = check(t, echo.addr, { send: "hi", expect: "hi", persistent: true }, () => losses++);
+  const checker = check(t, echo.addr, { send: "hi", expect: "hi", persistent: true }, () => losses++);
 
-  for (let index = 0; index < 5; index++) assert.equal(summary(await run(made)), "passed");
+  for (let index = 0; index < 5; index++) assert.equal(summary(await run(checker)), "passed");
   assert.equal(echo.accepted(), 1);
 
   for (const socket of echo.sockets) socket.destroy();
   await until(() => losses === 1, "the loss was told");
-  assert.equal(summary(await run(made)), "passed");
+  assert.equal(summary(await run(checker)), "passed");
   assert.equal(echo.accepted(), 2);
 
-  // Dropped at the very moment it is used again.
+  // Drop the connection at the moment it is reused.
   for (const socket of echo.sockets) socket.destroy();
-  assert.equal(summary(await run(made)), "passed");
-  const both = await Promise.all([run(made), run(made)]);
+  assert.equal(summary(await run(checker)), "passed");
+  const both = await Promise.all([run(checker), run(checker)]);
   assert.deepEqual(both.map(summary), ["passed", "passed"]);
   await until(() => echo.sockets.size === 1, "one connection was kept");
 });
 
-test("without persistent every run connects anew and leaves nothing open", async (t) => {
+test("without persistent, every run opens a new connection and closes it", async (t) => {
   const echo = await fake(t, (socket) => socket.on("data", (chunk) => socket.write(chunk)));
-  const made = check(t, echo.addr, { send: "hi", expect: "hi" });
+  const checker = check(t, echo.addr, { send: "hi", expect: "hi" });
 
-  for (let index = 0; index < 3; index++) assert.equal(summary(await run(made)), "passed");
+  for (let index = 0; index < 3; index++) assert.equal(summary(await run(checker)), "passed");
 
   assert.equal(echo.accepted(), 3);
   await until(() => echo.sockets.size === 0, "all connections were closed");
 });
 
-test("TLS is verified, warns of a certificate that ends soon, and can be told not to verify", async (t) => {
+test("TLS is verified unless skip_verify is set, and a certificate that expires soon is a warning", async (t) => {
   const authority = createAuthority();
   atEnd(t, () => authority.remove());
   const { cert, key } = authority.issue(["DNS:duck.test", "IP:127.0.0.1"], { days: 5 });
@@ -164,11 +164,11 @@ test("TLS is verified, warns of a certificate that ends soon, and can be told no
   );
 });
 
-test("a run that is aborted settles at once and closes its connection", async (t) => {
+test("an aborted run settles immediately and closes its connection", async (t) => {
   const silent = await fake(t, (socket) => socket.resume());
-  const made = check(t, silent.addr, { send: "hi", expect: "hi" });
+  const checker = check(t, silent.addr, { send: "hi", expect: "hi" });
 
-  const seen = await runOnce(made, 50);
+  const seen = await runOnce(checker, 50);
 
   assert.equal(summary(seen), "failed/timedOut");
   assert.ok(seen.latencyMs < TIMEOUT_MS, `took ${seen.latencyMs} ms`);

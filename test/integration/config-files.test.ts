@@ -1,4 +1,4 @@
-/** Configuration files as people write them, through the built coordinator and every way to send one. */
+/** Passes hand-written configuration files through the built coordinator, by every way of submitting one. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { truncateSync, writeFileSync } from "node:fs";

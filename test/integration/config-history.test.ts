@@ -38,7 +38,7 @@ test("every configuration is kept with who applied it and why, and can be shown,
   assert.match(first.by, /^file of coordinator /);
   assert.match(await succeed(tier, "audit", "list"), /apply configuration +more people/);
 
-  // What is shown of a former one hides its secrets, and can be applied all the same.
+  // An earlier revision is shown with masked secrets, and that output can still be applied.
   const shown = await succeed(tier, "config", "show", "--at", String(first.revision));
   assert.match(shown, /password: masked-secret-/);
   assert.equal((await tier.duckctl("config", "diff")).out.includes(SECRET), false);
@@ -48,7 +48,7 @@ test("every configuration is kept with who applied it and why, and can be shown,
   await apply(shown.replace("127.0.0.1", "127.0.0.3"));
   assert.match((await tier.duckctl("config", "diff")).out, /^\+ node web\/127\.0\.0\.3:1$/m);
 
-  // Nothing is lost with a restart, and a revert is a revision of its own.
+  // The history survives a restart, and a revert creates a new revision.
   await tier.restart();
   const before = await history();
   const revert = ["config", "revert", String(second.revision)];
@@ -71,7 +71,7 @@ test("every configuration is kept with who applied it and why, and can be shown,
   assert.match(unknown.err, /No configuration revision 999999: the history has 4 revisions, from \d+ to \d+/);
 });
 
-test("whoever can be asked agrees to the revert that is shown, and not to what somebody has changed meanwhile", async (context) => {
+test("an interactive revert needs confirmation, and fails if the configuration changes during the prompt", async (context) => {
   const tier = await startTestTier({ yaml: textOf(`nodes: ["127.0.0.1:1"]`) });
   atEnd(context, () => tier.stop());
   const file = join(tier.folder, "next.yaml");

@@ -1,4 +1,4 @@
-/** The second day: several people and several files, and whose word counts then. With the built programs. */
+/** Which change wins when several operators and several files change the configuration. Uses the built programs. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -24,7 +24,7 @@ const CLUSTERS = `clusters:
 const COLLEAGUES = `  api: {type: tcp, nodes: ["127.0.0.2:1"]}\n`;
 
 async function reload({ file, program }: TierProcess, ...more: string[]) {
-  const asked = runProgram("duck-coordinator", [
+  const reloader = runProgram("duck-coordinator", [
     "reload",
     "--pid",
     String(program().pid),
@@ -32,7 +32,7 @@ async function reload({ file, program }: TierProcess, ...more: string[]) {
     file,
     ...more,
   ]);
-  return { code: await asked.ended, words: asked.text() };
+  return { code: await reloader.ended, words: reloader.text() };
 }
 
 function edit({ file }: TierProcess, from: string, to: string): void {
@@ -42,96 +42,101 @@ function edit({ file }: TierProcess, from: string, to: string): void {
 }
 
 for (const size of [1, 3]) {
-  const trial = size > 1 ? longTest : test;
-  trial(`with ${size} coordinators the last word counts, whoever restarts`, async (context) => {
-    const tier = await startCoordinatorTier(context, { size, yaml: CLUSTERS });
-    await tier.settled();
-    const [first] = tier.members;
-    const last = tier.members.at(-1);
-    assert.ok(first !== undefined && last !== undefined);
-    const clusters = async () =>
-      (await tier.duckctl("clusters", "list", "-o", "name")).out.trim().split("\n").sort();
-    const next = join(tier.folder, "next.yaml");
+  const sizedTest = size > 1 ? longTest : test;
+  sizedTest(
+    `with ${size} coordinators the latest change wins, whichever coordinator restarts`,
+    async (context) => {
+      const tier = await startCoordinatorTier(context, { size, yaml: CLUSTERS });
+      await tier.settled();
+      const [first] = tier.members;
+      const last = tier.members.at(-1);
+      assert.ok(first !== undefined && last !== undefined);
+      const clusters = async () =>
+        (await tier.duckctl("clusters", "list", "-o", "name")).out.trim().split("\n").sort();
+      const next = join(tier.folder, "next.yaml");
 
-    // A colleague applies what was shown, with one more cluster: the secret is neither shown nor lost.
-    const shown = await tier.duckctl("config", "show");
-    assert.doesNotMatch(shown.out, /hunter2/);
-    writeFileSync(next, shown.out.replace("clusters:\n", `clusters:\n${COLLEAGUES}`));
-    const diff = await tier.duckctl("config", "diff", next);
-    assert.equal(diff.out, "+ cluster api with 1 node: 127.0.0.2:1\n", diff.err);
-    assert.equal((await tier.duckctl("config", "apply", next)).code, 0);
+      // A colleague applies the output of `config show` plus one cluster. The secret is neither shown nor lost.
+      const shown = await tier.duckctl("config", "show");
+      assert.doesNotMatch(shown.out, /hunter2/);
+      writeFileSync(next, shown.out.replace("clusters:\n", `clusters:\n${COLLEAGUES}`));
+      const diff = await tier.duckctl("config", "diff", next);
+      assert.equal(diff.out, "+ cluster api with 1 node: 127.0.0.2:1\n", diff.err);
+      assert.equal((await tier.duckctl("config", "apply", next)).code, 0);
 
-    // Only a file that was seen can be told to be edited, and any of them may have been the one that settled.
-    await until(() => existsSync(join(last.folder, "data", "config-seen.json")), "it has seen its file");
+      // An edit is only detected in a file that the coordinator has recorded, and `settled()` does not wait for every
+      // coordinator to do that.
+      await until(() => existsSync(join(last.folder, "data", "config-seen.json")), "it has seen its file");
 
-    // An old file says nothing new.
-    await last.program().kill();
-    await last.start();
-    assert.deepEqual(await clusters(), ["api", "web"]);
+      // Restarting with an unchanged file changes nothing.
+      await last.program().kill();
+      await last.start();
+      assert.deepEqual(await clusters(), ["api", "web"]);
 
-    // An edited one says what was edited, and nothing else.
-    await last.program().kill();
-    edit(last, "127.0.0.1:1", "127.0.0.3:1");
-    await last.start();
-    const nodes = await eventually("the edited line", async () => {
-      const { out } = await tier.duckctl("nodes", "list", "-o", "name");
-      return out.includes("127.0.0.3") ? out.trim().split("\n").sort() : null;
-    });
-    assert.deepEqual(nodes, ["api/127.0.0.2:1", "web/127.0.0.3:1"]);
-    const { out: events } = await tier.duckctl("events", "--type", "config", "-o", "json");
-    assert.match(
-      events,
-      new RegExp(`from the file of coordinator \\\\"${last.id}\\\\"; changed \\\\"web\\\\"`),
-    );
+      // Restarting with an edited file applies only the edit.
+      await last.program().kill();
+      edit(last, "127.0.0.1:1", "127.0.0.3:1");
+      await last.start();
+      const nodes = await eventually("the edited line", async () => {
+        const { out } = await tier.duckctl("nodes", "list", "-o", "name");
+        return out.includes("127.0.0.3") ? out.trim().split("\n").sort() : null;
+      });
+      assert.deepEqual(nodes, ["api/127.0.0.2:1", "web/127.0.0.3:1"]);
+      const { out: events } = await tier.duckctl("events", "--type", "config", "-o", "json");
+      assert.match(
+        events,
+        new RegExp(`from the file of coordinator \\\\"${last.id}\\\\"; changed \\\\"web\\\\"`),
+      );
 
-    // Both changed the same line: what runs stays, and everybody is told, until the file says it too.
-    const running = parseDocument((await tier.duckctl("config", "show")).out);
-    running.setIn(["clusters", "api", "min_active_nodes"], 1);
-    writeFileSync(next, running.toString());
-    assert.equal((await tier.duckctl("config", "apply", next)).code, 0);
-    edit(last, "clusters:\n", `clusters:\n${COLLEAGUES.replace("tcp", "grpc")}`);
-    const refused = await reload(last);
-    assert.equal(refused.code, 6, refused.words);
-    assert.match(refused.words, /clusters\.api changed both in the file and/);
-    const told = await eventually("the problem", async () => {
-      const { code, out } = await tier.ask(first.id, "status", "--check");
-      return out.includes("clusters.api changed both") ? { code, out } : null;
-    });
-    assert.equal(told.code, 5);
-    assert.match(
-      told.out,
-      new RegExp(`error: coordinator ${last.id}: The configuration file was rejected: `),
-    );
-    edit(last, COLLEAGUES.replace("tcp", "grpc"), "");
-    await eventually("the end of the problem", async () => {
-      const { out } = await tier.ask(first.id, "status");
-      return !out.includes("clusters.api changed both");
-    });
+      // The file and an operator changed the same cluster. The running configuration stays, and the status reports the
+      // conflict until the file is fixed.
+      const running = parseDocument((await tier.duckctl("config", "show")).out);
+      running.setIn(["clusters", "api", "min_active_nodes"], 1);
+      writeFileSync(next, running.toString());
+      assert.equal((await tier.duckctl("config", "apply", next)).code, 0);
+      edit(last, "clusters:\n", `clusters:\n${COLLEAGUES.replace("tcp", "grpc")}`);
+      const refused = await reload(last);
+      assert.equal(refused.code, 6, refused.words);
+      assert.match(refused.words, /clusters\.api changed both in the file and/);
+      const status = await eventually("the problem", async () => {
+        const { code, out } = await tier.ask(first.id, "status", "--check");
+        return out.includes("clusters.api changed both") ? { code, out } : null;
+      });
+      assert.equal(status.code, 5);
+      assert.match(
+        status.out,
+        new RegExp(`error: coordinator ${last.id}: The configuration file was rejected: `),
+      );
+      edit(last, COLLEAGUES.replace("tcp", "grpc"), "");
+      await eventually("the end of the problem", async () => {
+        const { out } = await tier.ask(first.id, "status");
+        return !out.includes("clusters.api changed both");
+      });
 
-    // A whole cluster goes only when somebody says so.
-    writeFileSync(next, `clusters:\n${COLLEAGUES}`);
-    const unasked = await tier.duckctl("config", "apply", next);
-    assert.equal(unasked.code, 2);
-    assert.match(unasked.err, /removes cluster "web" with 1 node/);
-    edit(last, CLUSTERS.replace("127.0.0.1", "127.0.0.3"), "clusters: {}\n");
-    const alone = await reload(last);
-    assert.equal(alone.code, 2, alone.words);
-    assert.match(alone.words, /removes cluster "web" with 1 node\n.*reload --yes/);
-    assert.deepEqual(await clusters(), ["api", "web"]);
-    assert.equal((await reload(last, "--yes")).code, 0);
-    assert.deepEqual(await clusters(), ["api"]);
+      // Removing a whole cluster needs confirmation.
+      writeFileSync(next, `clusters:\n${COLLEAGUES}`);
+      const unconfirmed = await tier.duckctl("config", "apply", next);
+      assert.equal(unconfirmed.code, 2);
+      assert.match(unconfirmed.err, /removes cluster "web" with 1 node/);
+      edit(last, CLUSTERS.replace("127.0.0.1", "127.0.0.3"), "clusters: {}\n");
+      const unconfirmedReload = await reload(last);
+      assert.equal(unconfirmedReload.code, 2, unconfirmedReload.words);
+      assert.match(unconfirmedReload.words, /removes cluster "web" with 1 node\n.*reload --yes/);
+      assert.deepEqual(await clusters(), ["api", "web"]);
+      assert.equal((await reload(last, "--yes")).code, 0);
+      assert.deepEqual(await clusters(), ["api"]);
 
-    // What cannot be read is named with file, place and value.
-    edit(last, "clusters: {}", "clusters: {api: {type: tpc}}");
-    assert.equal((await reload(last)).code, 2);
-    await eventually("the broken file's problem", async () => {
-      const { out } = await tier.ask(first.id, "status");
-      return out.includes(`${last.file}:1:24: clusters.api.type: `) && out.includes("tpc");
-    });
-  });
+      // An invalid value is reported with its file, position and value.
+      edit(last, "clusters: {}", "clusters: {api: {type: tpc}}");
+      assert.equal((await reload(last)).code, 2);
+      await eventually("the broken file's problem", async () => {
+        const { out } = await tier.ask(first.id, "status");
+        return out.includes(`${last.file}:1:24: clusters.api.type: `) && out.includes("tpc");
+      });
+    },
+  );
 }
 
-test("an agent's broken file fails its reload and is a problem in the status until it is mended", async (context) => {
+test("an agent's invalid file fails the reload and is a problem in the status until it is fixed", async (context) => {
   const tier = await startCoordinatorTier(context, { size: 1, yaml: CLUSTERS });
   const [coordinator] = tier.members;
   assert.ok(coordinator !== undefined);
@@ -141,16 +146,18 @@ test("an agent's broken file fails its reload and is a problem in the status unt
   const agent = runProgram("duck-agent", ["-c", file]);
   atEnd(context, () => agent.kill());
   await agent.event(({ event }) => event === "agent.started");
-  const sees = (words: string | RegExp) =>
+  const untilStatusShows = (words: string | RegExp) =>
     eventually(String(words), async () => (await tier.duckctl("status")).out.search(words) >= 0);
-  await sees(/agent a1: The agent declares "later\/127\.0\.0\.9:1", but there is no cluster "later"/);
+  await untilStatusShows(
+    /agent a1: The agent declares "later\/127\.0\.0\.9:1", but there is no cluster "later"/,
+  );
 
   writeFileSync(file, `${good}clusters: {web: {type: htpp}}\n`);
-  const asked = runProgram("duck-agent", ["reload", "--pid", String(agent.pid), "-c", file]);
+  const reloader = runProgram("duck-agent", ["reload", "--pid", String(agent.pid), "-c", file]);
 
-  assert.equal(await asked.ended, 2);
-  assert.match(asked.text(), /agent\.yaml:2:\d+: clusters\.web\.type/);
-  await sees(/error: agent a1: The configuration file was rejected: .*agent\.yaml:1:/);
+  assert.equal(await reloader.ended, 2);
+  assert.match(reloader.text(), /agent\.yaml:2:\d+: clusters\.web\.type/);
+  await untilStatusShows(/error: agent a1: The configuration file was rejected: .*agent\.yaml:1:/);
   assert.equal((await tier.duckctl("status", "--check")).code, 5);
   writeFileSync(file, good);
   await eventually(
@@ -159,7 +166,7 @@ test("an agent's broken file fails its reload and is a problem in the status unt
   );
 });
 
-test("-d fails when another program has the port, also where the other founders are still awaited", async (context) => {
+test("-d fails when the port is in use, even while the coordinator waits for the other bootstrap members", async (context) => {
   const folder = temporaryFolder(context);
   const taken = createServer().listen(0, "127.0.0.1");
   await once(taken, "listening");
@@ -183,7 +190,7 @@ transports: [{type: raft, address: "127.0.0.1:${raft}", bootstrap: ["127.0.0.1:$
   );
 });
 
-test("a file with relative paths can be compared and applied as it is; a balancer that no proxy takes is told of", async (context) => {
+test("a file with relative paths has no diff against itself, and the status reports a load balancer without a proxy", async (context) => {
   const yaml = coordinatorYaml(`
 clusters:
   web:
@@ -195,12 +202,12 @@ clusters:
       - {type: haproxy, name: nowhere}
       - {type: envoy, name: later}`);
   const { file, grpc } = await startCoordinatorProgram(context, yaml);
-  const say = (...words: string[]) => runDuckctl(words, { env: { DUCK_SERVER: grpc }, width: 400 });
+  const duckctl = (...words: string[]) => runDuckctl(words, { env: { DUCK_SERVER: grpc }, width: 400 });
 
-  const diff = await say("config", "diff", file);
+  const diff = await duckctl("config", "diff", file);
   assert.deepEqual([diff.code, diff.out], [0, ""], diff.err);
   await eventually("the balancers that nobody takes", async () => {
-    const { out } = await say("status");
+    const { out } = await duckctl("status");
     return (
       /balancer nowhere: No agent manages this load balancer: add "nowhere" to agent\.proxies/.test(out) &&
       /balancer later: No Envoy has connected yet\n +try: duckctl balancers bootstrap later /.test(out)

@@ -69,14 +69,14 @@ function valueOf(
   return found[0]?.value ?? Number.NaN;
 }
 
-test("livez says ok while the process runs", async () => {
+test("livez returns ok while the process runs", async () => {
   const response = await get("/livez");
 
   assert.deepEqual([response.status, await response.text()], [200, "ok\n"]);
   assert.match(response.headers.get("content-type") ?? "", /^text\/plain/);
 });
 
-test("readyz says ok, and why when asked", async () => {
+test("readyz returns ok, and lists its checks with ?verbose", async () => {
   const plain = await get("/readyz");
   const verbose = await get("/readyz?verbose");
 
@@ -101,7 +101,7 @@ test("readyz is 503 with the reason when there is no leader and no configuration
   );
 });
 
-test("whatever cannot be answered is refused in the same form, and nothing changes by another method", async () => {
+test("every invalid request gets a problem+json error with the right status code", async () => {
   const http = tier.coordinator.httpAddress ?? "";
   const long = "x".repeat(600);
   const refusals: readonly (readonly [request: string, status: number])[] = [
@@ -119,7 +119,7 @@ test("whatever cannot be answered is refused in the same form, and nothing chang
     ["HELLO /", 400],
   ];
   for (const [request, status] of refusals) {
-    const answer = await answerTo(http, `${request} HTTP/1.1\r\nhost: ${http}\r\nconnection: close\r\n\r\n`);
+    const answer = await sendRaw(http, `${request} HTTP/1.1\r\nhost: ${http}\r\nconnection: close\r\n\r\n`);
     const [head = "", body = ""] = answer.split("\r\n\r\n");
     const what = request.slice(0, 40);
     assert.match(head, new RegExp(`^HTTP/1.1 ${status} `), what);
@@ -130,10 +130,10 @@ test("whatever cannot be answered is refused in the same form, and nothing chang
   }
 });
 
-test("requests that stand behind others are answered in turn, and cost nothing once their connection has ended", async () => {
+test("pipelined requests are answered in order, and release their streams when the connection closes", async () => {
   const http = tier.coordinator.httpAddress ?? "";
   const { hostname, port } = new URL(`http://${http}`);
-  const ask = (...paths: readonly string[]) => {
+  const pipeline = (...paths: readonly string[]) => {
     const socket = connect(Number(port), hostname).on("error", () => undefined);
     socket.write(paths.map((path) => `GET ${path} HTTP/1.1\r\nhost: ${http}\r\n\r\n`).join(""));
     return socket;
@@ -141,19 +141,19 @@ test("requests that stand behind others are answered in turn, and cost nothing o
 
   // More than the streams that guests may have open.
   for (let count = 0; count < 160; count++) {
-    const socket = ask("/api/v1/events", "/api/v1/events");
+    const socket = pipeline("/api/v1/events", "/api/v1/events");
     await once(socket, "data");
     socket.destroy();
   }
-  const followers = [ask("/api/v1/events"), ask("/api/v1/events")];
+  const followers = [pipeline("/api/v1/events"), pipeline("/api/v1/events")];
   const heads = await Promise.all(followers.map((socket) => once(socket, "data")));
   for (const socket of followers) socket.destroy();
   for (const head of heads) assert.match(String(head), /^HTTP\/1.1 200 /);
 
-  const many = ask(...Array<string>(5).fill("/api/v1/events")).resume();
+  const many = pipeline(...Array<string>(5).fill("/api/v1/events")).resume();
   await until(() => many.destroyed, "one with too many has ended");
   let answers = "";
-  const two = ask("/api/v1/nodes", "/livez").on("data", (data) => (answers += String(data)));
+  const two = pipeline("/api/v1/nodes", "/livez").on("data", (data) => (answers += String(data)));
   await until(
     () => /10\.0\.0\.1:80.*\r\n\r\nok\n$/s.test(answers),
     () => answers,
@@ -161,8 +161,8 @@ test("requests that stand behind others are answered in turn, and cost nothing o
   two.destroy();
 });
 
-/** Clients mend what they send, or do not send it. */
-async function answerTo(address: string, request: string): Promise<string> {
+/** Sends a raw request, because HTTP clients would correct or refuse a malformed one. */
+async function sendRaw(address: string, request: string): Promise<string> {
   const { hostname, port } = new URL(`http://${address}`);
   const socket = connect(Number(port), hostname);
   socket.end(request);
@@ -204,13 +204,13 @@ test("metrics follow the state", async () => {
   assert.equal(valueOf(families, "clusterduck_config_last_reload_successful", {}), 1);
 });
 
-test("a refused file shows in the metrics until one is taken", async () => {
+test("a failed configuration reload shows in the metrics", async () => {
   tier.coordinator.reloadFailed(new Error("test"));
 
   assert.equal(valueOf(await scrape(), "clusterduck_config_last_reload_successful", {}), 0);
 });
 
-test("an address that is taken is refused with the setting that helps", async () => {
+test("an address in use fails with a hint that names the setting", async () => {
   const taken = createServer().listen(0, "127.0.0.1");
   await once(taken, "listening");
   const { port } = taken.address() as AddressInfo;
@@ -231,7 +231,7 @@ function partsOf(context: ControlContext): HttpParts {
   return { context, control, access, metrics, tls: null, publicTls: null };
 }
 
-/** What the HTTP side reads of a coordinator that has just started and has found nobody. */
+/** The context that the HTTP server sees in a coordinator that has just started and has no leader. */
 function contextWithoutLeader(): ControlContext {
   const state = emptyState();
   const context: Partial<ControlContext> = {

@@ -1,4 +1,4 @@
-/** The log on the real file system: what the simulated disk cannot show. */
+/** Tests the log on the real file system, for what the simulated disk cannot show. */
 import assert from "node:assert/strict";
 import { open, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -43,7 +43,7 @@ test("a second log on the same directory is refused", async (context) => {
   await log.close();
 });
 
-test("a damaged file is refused with its offset, which verify finds too", async (context) => {
+test("a damaged file is refused with the offset of the damage, which verifyLog also finds", async (context) => {
   const dir = await temporaryFolder(context);
   const log = await openIn(dir);
   for (let at = 0; at < 5; at++) await log.propose(new Uint8Array(600).fill(65 + at));
@@ -62,7 +62,7 @@ test("a damaged file is refused with its offset, which verify finds too", async 
   });
 });
 
-test("an entry that no version can apply keeps a coordinator from starting only until an operator leaves it out", async (context) => {
+test("an entry that cannot be applied prevents startup until an operator skips it", async (context) => {
   const folder = await temporaryFolder(context);
   const file = join(folder, "clusterduck.yaml");
   await writeFile(
@@ -91,7 +91,7 @@ test("an entry that no version can apply keeps a coordinator from starting only 
   await run().event(({ event }) => event === "coordinator.started");
 });
 
-test("a snapshot saved to a file starts another data directory", async (context) => {
+test("a snapshot file can be restored into a new data directory", async (context) => {
   const parent = await temporaryFolder(context);
   const path = join(parent, "backup.snap");
   const snapshot = { last: { index: 12, term: 3 }, data: new TextEncoder().encode("the state") };
