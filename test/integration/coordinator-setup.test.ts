@@ -48,7 +48,7 @@ async function newHost(t: TestContext) {
         resolve({ code: Number(error?.code ?? 0), out, err }),
       );
     });
-  const places = ["--dir", dir, "--port", `${port}`, "--raft-port", `${raftPort}`, "--http-port", "0"];
+  const locationFlags = ["--dir", dir, "--port", `${port}`, "--raft-port", `${raftPort}`, "--http-port", "0"];
   const grpc = `127.0.0.1:${port}`;
   return {
     dir,
@@ -59,9 +59,9 @@ async function newHost(t: TestContext) {
     run,
     powerOff,
     init: (...args: readonly string[]) =>
-      run("duck-coordinator", "init", "--host", "127.0.0.1", ...places, ...args),
+      run("duck-coordinator", "init", "--host", "127.0.0.1", ...locationFlags, ...args),
     join: (address: string, token: string, ...args: readonly string[]) =>
-      run("duck-coordinator", "join", address, "--token", token, ...places, ...args),
+      run("duck-coordinator", "join", address, "--token", token, ...locationFlags, ...args),
     duckctl: (...args: readonly string[]) =>
       succeed({ duckctl: (...words) => runDuckctl(words, { env: { DUCK_SERVER: grpc } }) }, ...args),
   };
@@ -84,7 +84,7 @@ function filesIn(dir: string): Readonly<Record<string, string>> {
 }
 
 longTest(
-  "three commands give three voters with agents, and the first host can die and be replaced",
+  "three commands set up three voters with agents, and the first host can fail and be replaced",
   async (t) => {
     const [first, second, third, fourth] = [
       await newHost(t),
@@ -160,7 +160,7 @@ longTest(
     await until(() => Date.now() > peekJoinToken(short).expiresAtMs, "the token expires");
     const foreign = writeJoinToken({ ...peekJoinToken(token), authority: "0".repeat(64) }, "secret");
 
-    for (const [address, given, code, message] of [
+    for (const [address, sentToken, code, message] of [
       [first.raft, "duckjoin1.abc", 2, /join token/],
       [first.raft, `${token}x`, 7, /join token was not/],
       [first.raft, short, 7, /join token expired/],
@@ -170,7 +170,7 @@ longTest(
       [first.grpc, token, 2, /not the Raft port/],
       [host.raft, token, 4, /Cannot reach/],
     ] as const) {
-      assertFails(await host.join(address, given), code, message);
+      assertFails(await host.join(address, sentToken), code, message);
       assert.equal(existsSync(host.dir), false, String(message));
     }
     const caKey = join(first.dir, "tls", "ca.key");
@@ -179,19 +179,19 @@ longTest(
     renameSync(`${caKey}.away`, caKey);
     assert.equal(await first.duckctl("coordinators", "list", "-o", "name"), "c1\n");
 
-    // The server does not rely on the checks of the command.
+    // The server validates the request itself and does not rely on the command's checks.
     const authority = readFileSync(join(first.dir, "tls", "ca.crt"), "utf8");
-    const enroll = async (given: string, file: TierFile, address = host.raft): Promise<unknown> => {
+    const enroll = async (sentToken: string, file: TierFile, address = host.raft): Promise<unknown> => {
       const client = createGrpcClient(EnrollService, first.raft, { authority });
       const member = encodeMember(newcomer(file, { address, version: "test" }));
-      return client.call.enroll({ token: given, member }).finally(() => client.close());
+      return client.call.enroll({ token: sentToken, member }).finally(() => client.close());
     };
     await assert.rejects(enroll(forAgents, newTierFile("c2")), /for agents, not for a coordinator/);
     await assert.rejects(enroll("", newTierFile("c2")), { code: "INVALID_ARGUMENT" });
     await assert.rejects(enroll(other, newTierFile("c2")), /is for coordinator "c3"/);
     await assert.rejects(enroll(token, newTierFile("c2"), first.raft), /coordinator "c1" has the address/);
 
-    // A join whose response was lost: only the same data directory can finish it.
+    // Simulates a join whose response was lost. Only the same data directory can finish it.
     const pending = newTierFile("c2");
     await writeTierFile(join(host.dir, "coordinator"), pending);
     await enroll(token, pending);
@@ -206,7 +206,7 @@ longTest(
 );
 
 longTest(
-  "a coordinator without ca_key does not hand out the key that lies next to its certificates",
+  "a coordinator without ca_key does not hand out a CA key that is stored next to its certificates",
   async (t) => {
     const [first, host] = [await newHost(t), await newHost(t)];
     await first.init("--no-start");
@@ -236,7 +236,7 @@ test("init replaces the untouched sample, prints the remaining steps, and does n
   assert.deepEqual(filesIn(host.dir), before);
 });
 
-test("init changes nothing where something is in its way", async (t) => {
+test("init changes nothing if files exist, the port is in use or an argument is invalid", async (t) => {
   for (const [path, message] of [
     ["clusterduck.yaml", /configuration .* already exists/],
     ["coordinator/log", /data directory .* is not empty/],

@@ -17,7 +17,7 @@ import { until } from "../support/until.js";
 
 const PROGRAM = testProgram("daemon-program");
 
-function place(context: TestContext) {
+function setUp(context: TestContext) {
   const directory = mkdtempSync(join(tmpdir(), "duck-daemon-"));
   const pidFile = join(directory, "run", "duck.pid");
   const journal = join(directory, "journal");
@@ -50,7 +50,7 @@ function place(context: TestContext) {
 }
 
 test("a daemon is ready when the launcher returns, and is stopped by its pid file", async (context) => {
-  const { run, pids, lines, pidFile, stop, stdoutLog, stderrLog } = place(context);
+  const { run, pids, lines, pidFile, stop, stdoutLog, stderrLog } = setUp(context);
 
   const launched = run("start");
 
@@ -69,8 +69,8 @@ test("a daemon is ready when the launcher returns, and is stopped by its pid fil
   assert.equal(existsSync(pidFile), false);
 });
 
-test("a child killed with -9 is started again by its watchdog", async (context) => {
-  const { run, pids, pidFile, stop, stderrLog } = place(context);
+test("the watchdog restarts a child that was killed with -9", async (context) => {
+  const { run, pids, pidFile, stop, stderrLog } = setUp(context);
   assert.equal(run("start").status, 0);
   const watchdog = readPidFile(pidFile)?.pid;
 
@@ -83,8 +83,8 @@ test("a child killed with -9 is started again by its watchdog", async (context) 
   assert.equal(identify(pids()[1] ?? 0), null);
 });
 
-test("a watchdog killed with -9 leaves the child at work, and stop finds it", async (context) => {
-  const { run, pids, pidFile, stop, stderrLog } = place(context);
+test("the child keeps running when its watchdog is killed with -9, and stop finds it", async (context) => {
+  const { run, pids, pidFile, stop, stderrLog } = setUp(context);
   assert.equal(run("start").status, 0);
   const [child] = pids();
 
@@ -96,8 +96,8 @@ test("a watchdog killed with -9 leaves the child at work, and stop finds it", as
   await until(() => !existsSync(pidFile), "the pid file is gone");
 });
 
-test("a child waits for its pid file while the lost watchdog is still dying", async (context) => {
-  const { args, pids, pidFile, stop, lines } = place(context);
+test("a child takes over the pid file only after the disconnected watchdog has exited", async (context) => {
+  const { args, pids, pidFile, stop, lines } = setUp(context);
   const dying = spawn(process.execPath, ["-e", "setInterval(() => {}, 1000)"], { stdio: "ignore" });
   context.after(() => dying.kill("SIGKILL"));
   const watchdogFile = claimPidFile(pidFile, "duck-test", dying.pid);
@@ -123,8 +123,8 @@ test("a child waits for its pid file while the lost watchdog is still dying", as
   assert.deepEqual(lines().slice(1), ["stopping SIGTERM"]);
 });
 
-test("a child that fails to start gives the launcher its exit code and its words", async (context) => {
-  const { run, pidFile } = place(context);
+test("the launcher returns the exit code and error message of a child that fails to start", async (context) => {
+  const { run, pidFile } = setUp(context);
 
   const launched = run("start", "failing");
 
@@ -134,8 +134,8 @@ test("a child that fails to start gives the launcher its exit code and its words
   await until(() => !existsSync(pidFile), "the watchdog has ended");
 });
 
-test("a child that never says it is ready is stopped, and the launcher says so", async (context) => {
-  const { run, pids, pidFile } = place(context);
+test("a child that never reports ready is stopped, and the launcher reports the timeout", async (context) => {
+  const { run, pids, pidFile } = setUp(context);
 
   const launched = run("start", "mute");
 
@@ -145,7 +145,7 @@ test("a child that never says it is ready is stopped, and the launcher says so",
 });
 
 test("a second daemon is refused, by the launcher and in the foreground", async (context) => {
-  const { run, pidFile, stop } = place(context);
+  const { run, pidFile, stop } = setUp(context);
   assert.equal(run("start").status, 0);
   const holder = readPidFile(pidFile);
 
@@ -160,15 +160,15 @@ test("a second daemon is refused, by the launcher and in the foreground", async 
   await stop();
 });
 
-test("whoever asks for a reload gets its outcome, through the watchdog; nobody's files stay", async (context) => {
+test("a reload request through the watchdog returns its outcome and leaves no files behind", async (context) => {
   for (const [behaviour, outcome] of [
     ["well", ["no change"]],
     ["refusing", /line 3 is wrong/],
   ] as const) {
-    const { run, lines, pidFile, directory, stop } = place(context);
+    const { run, lines, pidFile, directory, stop } = setUp(context);
     assert.equal(run("start", behaviour).status, 0);
     const running = assertRuns("duck-test", { pidFile, pid: null });
-    const ask = () =>
+    const reload = () =>
       askReload({
         program: "duck-test",
         process: running,
@@ -179,8 +179,8 @@ test("whoever asks for a reload gets its outcome, through the watchdog; nobody's
       });
 
     if (outcome instanceof RegExp)
-      await assert.rejects(ask(), { code: "CONFIG_INVALID", message: outcome, hint: "mend it" });
-    else assert.deepEqual(await ask(), outcome);
+      await assert.rejects(reload(), { code: "CONFIG_INVALID", message: outcome, hint: "mend it" });
+    else assert.deepEqual(await reload(), outcome);
 
     assert.ok(lines().includes("reloaded"));
     assert.deepEqual(
@@ -191,8 +191,8 @@ test("whoever asks for a reload gets its outcome, through the watchdog; nobody's
   }
 });
 
-test("a process that ignores SIGTERM is not killed unless asked, and a second signal ends it", async (context) => {
-  const { args, pids, pidFile, lines } = place(context);
+test("a process that ignores SIGTERM is not killed without force, and exits on a second signal", async (context) => {
+  const { args, pids, pidFile, lines } = setUp(context);
   const child = spawn(process.execPath, [...PROGRAM, "foreground", ...args("stubborn")], {
     stdio: "ignore",
   });
@@ -210,8 +210,8 @@ test("a process that ignores SIGTERM is not killed unless asked, and a second si
   assert.deepEqual(await ended, [143, null]);
 });
 
-test("stop with force ends a process that ignores SIGTERM", async (context) => {
-  const { args, pids, pidFile } = place(context);
+test("stop with force kills a process that ignores SIGTERM", async (context) => {
+  const { args, pids, pidFile } = setUp(context);
   const child = spawn(process.execPath, [...PROGRAM, "foreground", ...args("stubborn")], {
     stdio: "ignore",
   });

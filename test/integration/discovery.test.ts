@@ -1,4 +1,4 @@
-/** Programs that know nothing of clusterduck find its services by DNS and HTTP, from the agent on their own host. */
+/** Service discovery: ordinary clients find services through the local agent's DNS and HTTP endpoints. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { Resolver } from "node:dns/promises";
@@ -19,7 +19,7 @@ import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
 import type { WebServer } from "../support/web-server.js";
 
-test("programs lose a node that died, and keep the others when nobody decides and their agent starts anew", async (t) => {
+test("discovery drops a dead node, and still serves the others without a coordinator and after an agent restart", async (t) => {
   const [one, other] = [await startWebServer(), await startWebServer()];
   atEnd(t, () => Promise.all([one.stop(), other.stop()]));
   const web = `{type: tcp, nodes: ["${one.addr}", "${other.addr}"], health_checks: [{type: tcp, every: 100ms, timeout: 5s}]}`;
@@ -41,10 +41,10 @@ test("programs lose a node that died, and keep the others when nobody decides an
 
   const waiting = agent.nodes(`&index=${index}&wait=60s`);
   await one.stop();
-  const news = await waiting;
+  const update = await waiting;
 
-  assert.deepEqual(news.nodes, [other.addr]);
-  assert.ok(news.index > index);
+  assert.deepEqual(update.nodes, [other.addr]);
+  assert.ok(update.index > index);
   assert.deepEqual(await agent.ports(), [other.port]);
 
   await coordinator.kill();
@@ -53,12 +53,12 @@ test("programs lose a node that died, and keep the others when nobody decides an
   first.signal("SIGTERM");
   await first.ended;
   agent.start();
-  await until(async () => isDeepStrictEqual(await agent.nodes().catch(String), news), "it remembers");
+  await until(async () => isDeepStrictEqual(await agent.nodes().catch(String), update), "it remembers");
   assert.deepEqual(await agent.ports(), [other.port]);
 });
 
 longTest(
-  "whatever a program is written in, it finds the nodes that there are, whoever of the tier is gone",
+  "DNS clients in several languages find the healthy nodes, even when the leader or all coordinators are down",
   async (t) => {
     const [first, second, third] = [await startWebServer(), await startWebServer(), await startWebServer()];
     const servers = [first, second, third];
@@ -76,7 +76,7 @@ longTest(
     const allFind = async (found: readonly WebServer[]): Promise<void> => {
       const ports = found.map(({ port }) => port).sort();
       await until(async () => isDeepStrictEqual(await agent.ports(), ports), `they are ${ports.join(", ")}`);
-      for (const [name, ask] of programs) assert.deepEqual(await ask(), ports, name);
+      for (const [name, lookUp] of programs) assert.deepEqual(await lookUp(), ports, name);
     };
     await allFind(servers);
 
@@ -87,48 +87,51 @@ longTest(
     const waiting = agent.nodes(`&index=${index}&wait=2m`);
     await (await tier.leader()).program().kill();
     await second.stop();
-    const news = await waiting;
-    assert.ok(news.index > index);
-    assert.deepEqual(news.nodes, [third.addr]);
+    const update = await waiting;
+    assert.ok(update.index > index);
+    assert.deepEqual(update.nodes, [third.addr]);
 
     await Promise.all(tier.members.map((member) => member.program().kill()));
     await allFind([third]);
   },
 );
 
-longTest("a node that was cut is gone from the answers within 200 ms", async (t) => {
-  const stays = await startWebServer();
-  let goes = await startWebServer();
-  atEnd(t, () => Promise.all([stays.stop(), goes.stop()]));
-  const web = `{type: tcp, nodes: ["${stays.addr}", "${goes.addr}"], health_checks: [{type: tcp, every: 100ms, timeout: 5s}], policy: {damping: false}}`;
-  const { grpc, program } = await startCoordinatorProgram(t, coordinatorYaml(`clusters: {web: ${web}}`));
-  const agent = await prepareAgent(t, [grpc]);
-  agent.start();
-  const latenessMs: number[] = [];
-  for (let round = 0; round < ROUNDS; round++) {
-    await until(async () => (await agent.ports()).length === 2, "both are found");
-    const known = program.events.length;
+longTest(
+  "a node disappears from DNS responses within 200 ms of the decision that marks it down",
+  async (t) => {
+    const stable = await startWebServer();
+    let flapping = await startWebServer();
+    atEnd(t, () => Promise.all([stable.stop(), flapping.stop()]));
+    const web = `{type: tcp, nodes: ["${stable.addr}", "${flapping.addr}"], health_checks: [{type: tcp, every: 100ms, timeout: 5s}], policy: {damping: false}}`;
+    const { grpc, program } = await startCoordinatorProgram(t, coordinatorYaml(`clusters: {web: ${web}}`));
+    const agent = await prepareAgent(t, [grpc]);
+    agent.start();
+    const latenessMs: number[] = [];
+    for (let round = 0; round < ROUNDS; round++) {
+      await until(async () => (await agent.ports()).length === 2, "both are found");
+      const known = program.events.length;
 
-    await goes.stop();
-    await until(async () => (await agent.ports()).length === 1, "one is lost");
-    const goneMs = Date.now();
+      await flapping.stop();
+      await until(async () => (await agent.ports()).length === 1, "one is lost");
+      const goneMs = Date.now();
 
-    const isCut = ({ event }: LoggedEvent): boolean => event === "cut.committed";
-    await until(() => program.events.slice(known).some(isCut), "the cut is logged");
-    const cut = program.events.slice(known).find(isCut);
-    latenessMs.push(goneMs - Date.parse(String(cut?.["time"])));
-    goes = await startWebServer(goes.port);
-  }
+      const isDecision = ({ event }: LoggedEvent): boolean => event === "cut.committed";
+      await until(() => program.events.slice(known).some(isDecision), "the cut is logged");
+      const decision = program.events.slice(known).find(isDecision);
+      latenessMs.push(goneMs - Date.parse(String(decision?.["time"])));
+      flapping = await startWebServer(flapping.port);
+    }
 
-  const sorted = latenessMs.sort((left, right) => left - right);
-  t.diagnostic(`from the cut to the answer: ${sorted.join(", ")} ms`);
-  // Whatever else runs here only adds to it: what is ours is in the quickest.
-  assert.ok((sorted[0] ?? Infinity) < 200, sorted.join(", "));
-});
+    const sorted = latenessMs.sort((left, right) => left - right);
+    t.diagnostic(`from the cut to the answer: ${sorted.join(", ")} ms`);
+    // Other load on the machine only adds latency, so the fastest round measures clusterduck's own.
+    assert.ok((sorted[0] ?? Infinity) < 200, sorted.join(", "));
+  },
+);
 
 const ROUNDS = 9;
 
-/** Programs that print the ports of the nodes that they find. Go is left out where there is none. */
+/** Builds DNS clients that print the ports of the nodes they find. Skips the Go client if Go is not installed. */
 async function programsFor(t: TestContext, port: number) {
   const folder = await temporaryFolder(t);
   const python = join(folder, "find.py");
@@ -140,17 +143,17 @@ async function programsFor(t: TestContext, port: number) {
     Python: ["/usr/bin/python3", python],
     Go: [join(folder, "find")],
   };
-  const trouble = await run("go", ["build", "-o", join(folder, "find"), go], { cwd: folder }).then(
+  const buildError = await run("go", ["build", "-o", join(folder, "find"), go], { cwd: folder }).then(
     () => "",
     String,
   );
-  const isWithoutGo = trouble.includes("ENOENT");
+  const isWithoutGo = buildError.includes("ENOENT");
   if (isWithoutGo) t.diagnostic("there is no Go here");
-  else assert.equal(trouble, "");
+  else assert.equal(buildError, "");
   return Object.entries(commands)
     .filter(([name]) => !(name === "Go" && isWithoutGo))
     .map(([name, [command = "", ...args]]) => {
-      const ask = async (): Promise<readonly number[]> => {
+      const lookUp = async (): Promise<readonly number[]> => {
         const { stdout } = await run(command, args);
         return stdout
           .trim()
@@ -158,7 +161,7 @@ async function programsFor(t: TestContext, port: number) {
           .map((line) => Number(line.split(" ").at(-2) ?? line))
           .sort();
       };
-      return [name, ask] as const;
+      return [name, lookUp] as const;
     });
 }
 
@@ -192,7 +195,7 @@ func main() {
 }
 `;
 
-/** An agent whose host is 127.0.0.2: whoever chooses ports for tests holds those of 127.0.0.1. */
+/** Prepares an agent on 127.0.0.2, because the test port allocator holds the same ports on 127.0.0.1. */
 async function prepareAgent(t: TestContext, coordinators: readonly string[]) {
   const folder = await temporaryFolder(t);
   const [dns = 0, http = 0] = await freePorts(2);
@@ -212,7 +215,7 @@ async function prepareAgent(t: TestContext, coordinators: readonly string[]) {
       atEnd(t, () => program.kill());
       return program;
     },
-    /** What SRV records say. */
+    /** The ports in the SRV records. */
     ports: async () =>
       (await resolver.resolveSrv("web.service.duck").catch(() => [])).map(({ port }) => port).sort(),
     nodes: async (more = "") => {

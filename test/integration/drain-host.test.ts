@@ -1,4 +1,4 @@
-/** A host is emptied before maintenance and given back, with a real HAProxy and a real Redis on it. */
+/** Drains a host for maintenance and undrains it, with a real HAProxy and a real Redis on it. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
@@ -23,7 +23,7 @@ type Agent = {
 };
 
 longTest(
-  "a host is empty once its primary has handed over and its connections are gone, and gets back what it had",
+  "a host is drained after its primary has switched over and its connections have closed, and undrain restores its nodes",
   async (t) => {
     const [here, there] = [await startEcho(t), await startEcho(t)];
     const primary = await startRedis();
@@ -48,20 +48,23 @@ balancers:
     const drain = ["agents", "drain", "a1"];
     for (const cluster of ["echo", "cache"]) await succeed(tier, "wait", "nodes", cluster, "--timeout", "1m");
     await tier.eventually(["agents", "list"], ({ out }) => /^a1 /m.test(out));
-    const alone = await tier.duckctl(...drain);
-    assert.equal(alone.code, 6);
-    assert.match(alone.err, new RegExp(`cluster "echo" would have no nodes in rotation without ${here}`));
-    assert.match(alone.err, new RegExp(`"cache" would have no nodes in rotation without ${primary.addr}`));
+    const refused = await tier.duckctl(...drain);
+    assert.equal(refused.code, 6);
+    assert.match(refused.err, new RegExp(`cluster "echo" would have no nodes in rotation without ${here}`));
+    assert.match(refused.err, new RegExp(`"cache" would have no nodes in rotation without ${primary.addr}`));
     await tier.eventually(["balancers", "list"], ({ out }) => / failed /.test(out));
     const haproxy = await SERVED_PROXIES.haproxy.start(tier);
     atEnd(t, () => haproxy.stop());
     await succeed(tier, "wait", "balancers", "--timeout", "1m");
-    // The other node comes with a reload, which leaves this one with the worker from before.
+    // Adding the other node reloads HAProxy, which leaves this connection on the old worker process.
     const client = connect(port, "127.0.0.1");
     atEnd(t, () => client.destroy());
     client.write("hello");
     await once(client, "data");
-    startOther(t, tier, [`{cluster: cache, addr: "${replica.addr}"}`, `{cluster: echo, addr: "${there}"}`]);
+    startOtherAgent(t, tier, [
+      `{cluster: cache, addr: "${replica.addr}"}`,
+      `{cluster: echo, addr: "${there}"}`,
+    ]);
     await tier.eventually(
       ["nodes", "list"],
       ({ out }) =>
@@ -112,7 +115,7 @@ balancers:
   },
 );
 
-/** Says back what it hears. Resolves with its address. */
+/** Starts an echo server and resolves with its address. */
 async function startEcho(t: TestContext): Promise<string> {
   const server = createServer((socket) => socket.on("error", () => undefined).pipe(socket));
   server.listen(0, "127.0.0.1");
@@ -121,7 +124,7 @@ async function startEcho(t: TestContext): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** Another host's agent, by its own word on what is there. */
-function startOther(t: TestContext, tier: TestTier, nodes: readonly string[]): void {
+/** Simulates the agent of another host, which declares these nodes as its own. */
+function startOtherAgent(t: TestContext, tier: TestTier, nodes: readonly string[]): void {
   startTestAgent(t, tier, `agent: {id: a2, nodes: [${nodes.join(", ")}]}`);
 }

@@ -1,4 +1,6 @@
-/** Every command of duckctl with words that make no sense: a clear error with the exit code of the docs, never a stack. */
+/**
+ * Every duckctl command rejects invalid arguments with a clear error and the documented exit code, never a stack trace.
+ */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -24,13 +26,13 @@ const JUNK = [
   "__proto__",
 ];
 const JUNK_VALUES = ["", "junk!", "-5", "1e99", "99999999999999999999", "NaN", "☃"];
-/** Any other name may become a folder. */
+/** Any other value could be created as a folder. */
 const JUNK_FOLDERS = ["", "/dev/null/nothing"];
-/** They change files of whoever calls them, and what is junk to a coordinator may be a name to them. */
+/** Commands that change the caller's files. A value that a coordinator rejects may be a valid name for them. */
 const LOCAL = new Set(["contexts", "tls", "gen-tls", "sentinels"]);
-/** Usage, not found, conflict; what the docs say for a wrong call. */
+/** The documented exit codes for an invalid call: usage, not found and conflict. */
 const EXPECTED = new Set([2, 3, 6]);
-/** Of those that read and write files: it cannot be read or written; and of an editor that fails. */
+/** The exit code when a local command cannot read or write a file, or when the editor fails. */
 const FAILED = 1;
 
 type Leaf = { readonly path: readonly string[]; readonly command: Command };
@@ -42,7 +44,7 @@ function leavesOf(command: Command, path: readonly string[] = []): readonly Leaf
     .flatMap((child) => leavesOf(child, [...path, child.name()]));
 }
 
-test("words that make no sense are answered with an error that says so, by every command", async (t) => {
+test("every command rejects invalid arguments with a clear error", async (t) => {
   const tier = await startTestTier({
     yaml: "clusters: {shop: {type: tcp, nodes: ['127.0.0.1:9'], health_checks: [{type: tcp}]}}",
   });
@@ -53,13 +55,13 @@ test("words that make no sense are answered with an error that says so, by every
   const program = buildProgram(context);
   for (const command of program.commands) await loadCommand(command, context);
   const leaves = leavesOf(program);
-  let asked = 0;
-  const ask = async (words: readonly string[], mayWork: boolean): Promise<void> => {
+  let calls = 0;
+  const assertRejected = async (words: readonly string[], maySucceed: boolean): Promise<void> => {
     const { code, err, out } = await runDuckctl(words, { env });
-    asked += 1;
+    calls += 1;
     const what = `${words.map((word) => JSON.stringify(word.slice(0, 40))).join(" ")}: ${code} ${err}${out}`;
     assert.doesNotMatch(err, /Unexpected|\n +at /, what);
-    if (mayWork && code === 0) return;
+    if (maySucceed && code === 0) return;
     assert.ok(
       EXPECTED.has(code) || (code === FAILED && (LOCAL.has(words[0] ?? "") || words[1] === "edit")),
       what,
@@ -68,39 +70,39 @@ test("words that make no sense are answered with an error that says so, by every
   };
 
   for (const { path, command } of leaves) {
-    const places = command.registeredArguments;
+    const positionals = command.registeredArguments;
     const isLocal = LOCAL.has(path[0] ?? "");
     const hasFolder = command.options.some(({ long }) => long === "--dir");
     const folder = hasFolder ? [`--dir=${join(home, "tls")}`] : [];
-    await ask([...path, "--nonsense"], false);
-    if (!places.some(({ variadic }) => variadic)) {
-      await ask([...path, ...Array<string>(places.length + 1).fill("x")], false);
+    await assertRejected([...path, "--nonsense"], false);
+    if (!positionals.some(({ variadic }) => variadic)) {
+      await assertRejected([...path, ...Array<string>(positionals.length + 1).fill("x")], false);
     }
-    if (places.some(({ required }) => required)) await ask([...path], false);
-    // It would write such a file.
+    if (positionals.some(({ required }) => required)) await assertRejected([...path], false);
+    // `snapshot` would create a file with any of the other names.
     const words = path[0] === "snapshot" ? JUNK.filter((word) => word === "" || word.includes("/")) : JUNK;
-    if (places.length > 0) {
+    if (positionals.length > 0) {
       for (const word of words)
-        await ask(
-          [...path, ...places.map(() => word), ...folder],
-          // Whose a token is may be any name.
+        await assertRejected(
+          [...path, ...positionals.map(() => word), ...folder],
+          // Any string is a valid name for an access token.
           isLocal || path[0] === "ls" || word === "/" || path.join(" ") === "access create",
         );
     }
     const given = [
-      ...places
+      ...positionals
         .filter(({ required }) => required)
-        .map((place) => (/addr/.test(place.name()) ? "127.0.0.1:1" : "api")),
+        .map((positional) => (/addr/.test(positional.name()) ? "127.0.0.1:1" : "api")),
       ...folder,
     ];
     for (const { long, required, optional, flags } of command.options) {
       if (long === undefined || long === null || long === "--follow") continue;
-      if (!required && !optional) await ask([...path, ...given, `${long}=x`], false);
+      if (!required && !optional) await assertRejected([...path, ...given, `${long}=x`], false);
       else
         for (const value of flags.includes("<directory>") ? JUNK_FOLDERS : JUNK_VALUES)
-          await ask([...path, ...given, `${long}=${value}`], isLocal || path.length === 1);
+          await assertRejected([...path, ...given, `${long}=${value}`], isLocal || path.length === 1);
     }
   }
 
-  assert.ok(leaves.length > 25 && asked > 300, `${leaves.length} commands, ${asked} calls`);
+  assert.ok(leaves.length > 25 && calls > 300, `${leaves.length} commands, ${calls} calls`);
 });

@@ -21,7 +21,7 @@ clusters:
 
 after(() => tier.stop());
 
-/** A command that goes on, and what it has printed so far. */
+/** Starts a long-running command and collects its output. */
 function running(args: readonly string[], io: Partial<CliIo> = {}) {
   const interrupt = new AbortController();
   const seen = { out: "", err: "" };
@@ -38,7 +38,7 @@ function running(args: readonly string[], io: Partial<CliIo> = {}) {
 
 const keyOf = (line: string): string => (JSON.parse(line) as CloudEvent).id;
 
-test("events --follow prints the past, then what comes, a JSON object per line, until Ctrl-C", async () => {
+test("events --follow prints past events, then new ones, one JSON object per line, until Ctrl-C", async () => {
   const follow = running(["events", "--follow", "-o", "json"]);
   await until(() => follow.lines().length > 0, "the past");
 
@@ -51,7 +51,7 @@ test("events --follow prints the past, then what comes, a JSON object per line, 
   assert.equal(new Set(keys).size, keys.length);
 });
 
-test("events --follow goes on over a restart of the coordinator without a gap and without a repetition", async () => {
+test("events --follow continues across a coordinator restart without gaps or duplicates", async () => {
   const follow = running(["events", "--follow", "-o", "json", "--cluster", "web"]);
   await until(() => follow.lines().length > 0, "the past");
 
@@ -98,19 +98,19 @@ test("events -o json repeats the CloudEvent's values in flat fields", async () =
   }
 });
 
-test("events keep their columns, whatever an event is about", async () => {
+test("events of every type are printed in the same columns", async () => {
   const { out } = await tier.duckctl("events", "--type", "config,nodes,overlay,active");
 
   const lines = out.trimEnd().split("\n");
   assert.ok(lines.length >= 4);
   for (const line of lines) {
     assert.match(line, /^\d{4}-\d\d-\d\dT[\d:.]{12}Z {2} *\d+ {2}[a-z.]+ +(-|web|cache|web\/[\d.:]+) +\S/);
-    // Time 24, index 6, type 18 and subject 32 wide, each with two spaces behind it.
+    // The column widths are 24 (time), 6 (index), 18 (type) and 32 (subject), each followed by two spaces.
     for (const at of [24, 32, 52, 86]) assert.equal(line.slice(at, at + 2), "  ", line);
   }
 });
 
-test("status --watch prints again at an event and over a restart, and ends with 130 at Ctrl-C", async () => {
+test("status --watch prints again on each event, also after a restart, and exits with 130 on Ctrl-C", async () => {
   const watch = running(["status", "--watch", "-o", "json"]);
   await until(() => watch.lines().length > 0, "the first status");
 
@@ -125,7 +125,7 @@ test("status --watch prints again at an event and over a restart, and ends with 
   assert.equal(await watch.code(), 130);
 });
 
-test("following begins with an error when nobody is there", async () => {
+test("--follow and --watch fail immediately if no coordinator is reachable", async () => {
   const env = { DUCK_SERVER: "127.0.0.1:1" };
 
   assert.equal((await runDuckctl(["events", "--follow"], { env })).code, 4);

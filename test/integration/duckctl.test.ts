@@ -49,8 +49,8 @@ after(async () => {
   await Promise.all(servers.map((server) => server.stop()));
 });
 
-/** Ages, latencies and ports differ from run to run. */
-function steady(text: string): string {
+/** Normalizes the ports and column padding, which differ from run to run. */
+function normalize(text: string): string {
   return text
     .replaceAll(addr(0), "10.0.0.1:80")
     .replaceAll(addr(1), "10.0.0.2:80")
@@ -103,10 +103,10 @@ test("nodes list is a table whose columns begin at the same place in every line"
   const at = ["ADDR", "STATE", "ROTATION", "SINCE", "CAUSE"].map((word) => header.indexOf(word));
   assert.equal(lines.length, 4);
   for (const line of lines) for (const start of at) assert.equal(line.slice(start - 2, start), "  ");
-  assert.match(steady(out), /web  10\.0\.0\.2:80  healthy  in  .*  a1  file  weight=10\n/);
+  assert.match(normalize(out), /web  10\.0\.0\.2:80  healthy  in  .*  a1  file  weight=10\n/);
 });
 
-test("every list prints names that other commands take", async () => {
+test("every list prints names that other commands accept", async () => {
   const expected: readonly (readonly [string, string])[] = [
     ["clusters", "web\nidle\n"],
     [
@@ -133,15 +133,19 @@ test("every list prints names that other commands take", async () => {
   }
 });
 
-test("JSON and YAML of a list hold the same", async () => {
+test("the JSON and YAML output of a list contain the same data", async () => {
   for (const group of ["clusters", "triggers", "balancers"]) {
     const json = await tier.duckctl(group, "list", "-o", "json");
     const yaml = await tier.duckctl(group, "list", "-o", "yaml");
-    // A run may begin or end between the two.
-    const forget = (list: Json[]): Json[] =>
+    // A trigger run may start or finish between the two calls.
+    const withoutVolatile = (list: Json[]): Json[] =>
       list.map((each) => ({ ...each, proxies: [], runs: 0, lastAt: "", lastOutcome: "" }));
 
-    assert.deepEqual(forget(parse(yaml.out) as Json[]), forget(JSON.parse(json.out) as Json[]), group);
+    assert.deepEqual(
+      withoutVolatile(parse(yaml.out) as Json[]),
+      withoutVolatile(JSON.parse(json.out) as Json[]),
+      group,
+    );
   }
 });
 
@@ -170,51 +174,54 @@ test("a node is added once, and again only with --if-absent", async () => {
   );
 });
 
-test("intents set and end overlays, and say when there was nothing to do", async () => {
+test("disable, drain and maintenance set and clear overrides, and report when nothing changed", async () => {
   const node = "idle/127.0.0.1:2";
-  const say = async (...words: readonly string[]): Promise<string> => {
+  const runNodes = async (...words: readonly string[]): Promise<string> => {
     const { code, out, err } = await tier.duckctl("nodes", ...words);
     assert.equal(code, 0, err);
     return out + err;
   };
 
-  assert.match(await say("disable", node, "--reason", "disk swap"), /node idle\/127.0.0.1:2 disabled\n/);
-  assert.match(await say("disable", node, "--reason", "disk swap"), /is already disabled/);
-  assert.match(await say("get", node), /Rotation: {5}out for .* \(disabled: disk swap\)\n/);
+  assert.match(await runNodes("disable", node, "--reason", "disk swap"), /node idle\/127.0.0.1:2 disabled\n/);
+  assert.match(await runNodes("disable", node, "--reason", "disk swap"), /is already disabled/);
+  assert.match(await runNodes("get", node), /Rotation: {5}out for .* \(disabled: disk swap\)\n/);
   assert.match(
-    await say("undrain", node),
+    await runNodes("undrain", node),
     /is not draining\nwarning: The node still has an override and receives no traffic: disabled \(disk swap\)/,
   );
-  assert.match(await say("enable", node), /enabled\n/);
-  assert.match(await say("enable", node), /is already enabled\n/);
-  assert.match(await say("drain", node), /draining\n/);
-  assert.match(await say("undrain", node), /undrained\n/);
-  assert.match(await say("maintenance", node, "--for", "30m"), /under maintenance for 30m, until .*UTC\n/);
-  assert.match(await say("get", node), /\(maintenance.* until 20/);
-  await say("enable", node);
+  assert.match(await runNodes("enable", node), /enabled\n/);
+  assert.match(await runNodes("enable", node), /is already enabled\n/);
+  assert.match(await runNodes("drain", node), /draining\n/);
+  assert.match(await runNodes("undrain", node), /undrained\n/);
+  assert.match(
+    await runNodes("maintenance", node, "--for", "30m"),
+    /under maintenance for 30m, until .*UTC\n/,
+  );
+  assert.match(await runNodes("get", node), /\(maintenance.* until 20/);
+  await runNodes("enable", node);
 });
 
-test("where somebody can answer, taking the last node away is asked about", async () => {
-  const asked: string[] = [];
+test("an interactive user must confirm taking the last node out of rotation", async () => {
+  const questions: string[] = [];
   const io = (answer: string) => ({
     env: { DUCK_SERVER: tier.coordinator.grpcAddress },
     ask: async (question: string) => {
-      asked.push(question);
+      questions.push(question);
       return answer;
     },
   });
 
   const refused = await runDuckctl(["nodes", "disable", "127.0.0.1:2"], io("no"));
   const agreed = await runDuckctl(["nodes", "disable", "127.0.0.1:2"], io("idle"));
-  const unasked = await runDuckctl(["nodes", "enable", "127.0.0.1:2", "-o", "name"], io("no"));
+  const unprompted = await runDuckctl(["nodes", "enable", "127.0.0.1:2", "-o", "name"], io("no"));
 
   assert.equal(refused.code, 1);
-  assert.match(asked[0] ?? "", /leaves 0 of 1 node of cluster "idle" in rotation/);
+  assert.match(questions[0] ?? "", /leaves 0 of 1 node of cluster "idle" in rotation/);
   assert.equal(agreed.code, 0);
-  assert.deepEqual([unasked.code, unasked.out, asked.length], [0, "idle/127.0.0.1:2\n", 2]);
+  assert.deepEqual([unprompted.code, unprompted.out, questions.length], [0, "idle/127.0.0.1:2\n", 2]);
 });
 
-test("errors say what, why and what to try, on standard error alone, with an exit code of their own", async () => {
+test("errors give the problem, its cause and a hint on standard error only, with a specific exit code", async () => {
   const cases: readonly (readonly [readonly string[], number, RegExp])[] = [
     [
       ["clusters", "get", "api"],
@@ -266,7 +273,7 @@ test("errors say what, why and what to try, on standard error alone, with an exi
   }
 });
 
-test("a coordinator that cannot be reached is exit code 4, whatever the reason", async () => {
+test("an unreachable coordinator gives exit code 4, whatever the cause", async () => {
   const sockets: Socket[] = [];
   const silent = createServer((socket) => void sockets.push(socket)).listen(0, "127.0.0.1");
   await once(silent, "listening");
@@ -287,7 +294,7 @@ test("a coordinator that cannot be reached is exit code 4, whatever the reason",
   assert.deepEqual([refused.code, timedOut.code, http.code], [4, 4, 4]);
 });
 
-test("the environment chooses server and format, and flags win over it", async () => {
+test("environment variables set the server and format, and flags override them", async () => {
   const env = { DUCK_SERVER: tier.coordinator.grpcAddress, DUCK_OUTPUT: "name" };
 
   const byEnvironment = await runDuckctl(["clusters", "list"], { env });
@@ -299,7 +306,7 @@ test("the environment chooses server and format, and flags win over it", async (
   assert.equal(elsewhere.code, 4);
 });
 
-test("colours appear only where they are wanted, and move no column", async () => {
+test("colours appear only when enabled, and do not shift any column", async () => {
   const env = { DUCK_SERVER: tier.coordinator.grpcAddress };
 
   const atMs = Date.now();
@@ -315,7 +322,7 @@ test("colours appear only where they are wanted, and move no column", async () =
   );
 });
 
-test("checks run looks once and exits with 5 when a check does not pass", async () => {
+test("checks run runs the checks once and exits with 5 when one does not pass", async () => {
   const good = await tier.duckctl("checks", "run", "web", addr(0), "-o", "json");
   await tier.duckctl("nodes", "add", "web", "127.0.0.1:1");
   const bad = await tier.duckctl("checks", "run", "web/127.0.0.1:1", "-o", "json");
@@ -327,8 +334,8 @@ test("checks run looks once and exits with 5 when a check does not pass", async 
   assert.equal((JSON.parse(bad.out) as Json[])[0]?.["reason"], "refused");
 });
 
-test("status tells all at a glance, and --check exits with 5 for an error", async () => {
-  // The proxy may still be taking what the test before has changed.
+test("status shows an overview, and --check exits with 5 on an error", async () => {
+  // The proxy may still be applying the previous test's change.
   const good = await tier.eventually(["status", "--check"], ({ code }) => code === 0);
   await tier.duckctl("nodes", "add", "web", "127.0.0.1:1");
   const bad = await tier.eventually(
@@ -349,7 +356,7 @@ test("status tells all at a glance, and --check exits with 5 for an error", asyn
   );
 });
 
-test("explain names observers, the ballot, the cut and the rules", async () => {
+test("explain shows the health checks, votes, decisions and rules", async () => {
   const { out } = await tier.eventually(["explain", addr(0)], (result) =>
     / is healthy \(for /.test(result.out),
   );
@@ -369,7 +376,7 @@ test("balancers config prints the text that proxies should run", async () => {
   assert.equal((JSON.parse(data.out) as Json)["config"], text.out);
 });
 
-test("balancers list has a row per proxy; wait ends when they run what they should, or says what is missing", async () => {
+test("balancers list has one row per proxy, and wait returns when they are in sync or reports what is missing", async () => {
   const waited = await tier.duckctl("wait", "balancers", "edge", "--timeout", "1m");
   assert.equal((await tier.duckctl("rollout", "status")).err, "load balancer edge is in sync\n");
   const list = await tier.duckctl("balancers", "list");
@@ -406,20 +413,20 @@ test("explain finds the node behind a line of a balancer's configuration", async
     const { out } = await tier.duckctl("explain", "--balancer", "edge", ...words);
     assert.match(out, new RegExp(`^In the configuration of edge: server ${addr(1)} `), words.join(" "));
   }
-  // Every port begins with a shorter one.
+  // A prefix of a server's port must not match that server.
   const shorter = await tier.duckctl("explain", "--balancer", "edge", addr(1).slice(0, -1));
   assert.deepEqual([unknown.code, shorter.code], [3, 3]);
   assert.match(unknown.err, /Load balancer "edge" has no server "127.0.0.9:80"/);
 });
 
-test("balancers reload gives proxies their configuration anew", async () => {
+test("balancers reload succeeds for a known load balancer and fails for an unknown one", async () => {
   const reloaded = await tier.duckctl("balancers", "reload", "edge");
   const unknown = await tier.duckctl("balancers", "reload", "none");
 
   assert.deepEqual([reloaded.code, unknown.code], [0, 3]);
 });
 
-test("the seed's words do what they say and fail when they fail", async () => {
+test("the legacy commands insert-node, node-info, ls and delete-node work and return error codes", async () => {
   const added = await tier.duckctl("insert-node", "idle", '{"addr": "127.0.0.1:4", "weight": 3}');
   const twice = await tier.duckctl("insert-node", "idle", "127.0.0.1:4");
   const broken = await tier.duckctl("insert-node", "idle", '{"address": "127.0.0.1:5"}');
@@ -438,7 +445,7 @@ test("the seed's words do what they say and fail when they fail", async () => {
   assert.deepEqual([deleted.code, gone.code], [0, 3]);
 });
 
-test("a configuration is shown, compared and applied, and not over somebody else's change", async () => {
+test("a configuration can be shown, compared and applied, and --if-revision rejects a stale revision", async () => {
   const env = { DUCK_SERVER: tier.coordinator.grpcAddress };
   const shown = await tier.duckctl("config", "show", "-o", "json");
   const { yaml, revision } = JSON.parse(shown.out) as { yaml: string; revision: number };
@@ -460,7 +467,7 @@ test("a configuration is shown, compared and applied, and not over somebody else
   assert.deepEqual([same.code, same.out], [0, ""]);
   assert.equal(diff.code, 1);
   assert.match(
-    steady(diff.out),
+    normalize(diff.out),
     /^~ clusters\.web\.nodes.*10\.0\.0\.2:80.*weight: 10 → 11\n> load balancer edge: haproxy applies this at runtime; no connections are closed\n$/,
   );
   assert.match(rendered.out, /^-  server .* weight 10 .*\n\+  server .* weight 11 /m);
@@ -472,7 +479,7 @@ test("a configuration is shown, compared and applied, and not over somebody else
   assert.deepEqual(after["attributes"], { weight: 11 });
 });
 
-test("a configuration with problems is refused with all of them, and changes nothing", async () => {
+test("an invalid configuration is refused with all of its errors, and changes nothing", async () => {
   const env = { DUCK_SERVER: tier.coordinator.grpcAddress };
   const text = "clusters: {web: {type: htp, nodes: [nowhere]}}\n";
   const before = (await tier.duckctl("config", "show")).out;
@@ -485,7 +492,7 @@ test("a configuration with problems is refused with all of them, and changes not
   assert.equal((await tier.duckctl("config", "show")).out, before);
 });
 
-test("an empty text is no configuration without clusters", async () => {
+test("an empty file is refused instead of removing all clusters", async () => {
   const env = { DUCK_SERVER: tier.coordinator.grpcAddress };
 
   const applied = await runDuckctl(["config", "apply", "-", "--yes"], {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { parseConfigText } from "../../common/config/load.js";
 import { startTestTier } from "../support/test-tier.js";
 
-test("a reload of the embedded form gives its agent a new zone even beside settings that wait for a restart", async (t) => {
+test("a reload gives the embedded agent its new zone, even if other changed settings need a restart", async (t) => {
   const tier = await startTestTier({ yaml: "clusters: {web: {type: tcp}}", withAgent: true });
   t.after(() => tier.stop());
   const agents = ["agents", "list", "-o", "json"];

@@ -1,4 +1,4 @@
-/** Real Envoys that ask real coordinators for their configuration. */
+/** Real Envoys that fetch their configuration from real coordinators over xDS. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
@@ -30,25 +30,25 @@ import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
 import type { WebServer } from "../support/web-server.js";
 
-longTest("an Envoy with a certificate goes on when the coordinator that it asked is killed", async (t) => {
+longTest("an Envoy with a certificate keeps getting updates after its coordinator is killed", async (t) => {
   const authority = await createTlsTier();
   t.after(() => authority.remove());
   const [first, second] = await startWebServers(t);
   const port = await freePort();
   const tier = await startCoordinatorTier(t, { tls: authority, yaml: webYaml([first, second], port) });
-  const told = (...args: readonly string[]): Promise<string> => succeed(tier, ...args);
+  const duckctl = (...args: readonly string[]): Promise<string> => succeed(tier, ...args);
   await tier.settled();
-  await told("wait", "nodes", "web", "--timeout", "1m");
+  await duckctl("wait", "nodes", "web", "--timeout", "1m");
   const folder = await temporaryFolder(t, "duck-envoy-");
   const files = await authority.issue("balancer", "edge");
   await copyFile(files.ca, join(folder, "ca.crt"));
   await copyFile(files.cert, join(folder, "balancer-edge.crt"));
   await copyFile(files.key, join(folder, "balancer-edge.key"));
   const file = join(folder, "envoy.yaml");
-  await writeFile(file, await told("balancers", "bootstrap", "edge", "--id", "e1", "--tls", folder));
+  await writeFile(file, await duckctl("balancers", "bootstrap", "edge", "--id", "e1", "--tls", folder));
   const envoy = await startEnvoy({ file });
   atEnd(t, () => envoy.stop());
-  await told("wait", "balancers", "edge", "--timeout", "1m");
+  await duckctl("wait", "balancers", "edge", "--timeout", "1m");
   assert.equal(await get(port), 200, envoy.output());
 
   const isServing = ({ events }: { readonly events: readonly { readonly event: string }[] }): boolean =>
@@ -56,9 +56,9 @@ longTest("an Envoy with a certificate goes on when the coordinator that it asked
   const serving = tier.members.find((member) => isServing(member.program()));
   assert.ok(serving !== undefined);
   await serving.program().kill();
-  await told("nodes", "drain", "web", first.addr, "--yes", "--timeout", "1m");
+  await duckctl("nodes", "drain", "web", first.addr, "--yes", "--timeout", "1m");
 
-  await until(async () => await leavesAlone(port, first), `no more requests at ${first.addr}`);
+  await until(async () => await getsNoTraffic(port, first), `no more requests at ${first.addr}`);
   await until(
     async () => /^edge +envoy +e1 +in sync /m.test((await tier.duckctl("balancers", "list")).out),
     "another coordinator's word",
@@ -69,13 +69,13 @@ longTest("an Envoy with a certificate goes on when the coordinator that it asked
   const other = tier.members.find((each) => each !== serving);
   const stranger = createGrpcClient(AggregatedDiscoveryService, other?.grpc ?? "", { tls });
   atEnd(t, () => stranger.close());
-  const asked = stranger.call.deltaAggregatedResources(only({ node: { id: "x1", cluster: "edge" } }));
+  const call = stranger.call.deltaAggregatedResources(only({ node: { id: "x1", cluster: "edge" } }));
   await assert.rejects(async () => {
-    for await (const _ of asked) assert.fail("it got something");
+    for await (const _ of call) assert.fail("it got something");
   }, /certificate is for load balancer "other", but Envoy "x1" requested "edge"/);
 });
 
-test("an Envoy that subscribes to the state of the world is served as well", async (t) => {
+test("an Envoy that uses state-of-the-world xDS is also served", async (t) => {
   const [first, second] = await startWebServers(t);
   const port = await freePort();
   const { tier } = await startWithEnvoy(t, webYaml([first, second], port), (text) =>
@@ -86,14 +86,14 @@ test("an Envoy that subscribes to the state of the world is served as well", asy
   await succeed(tier, "nodes", "drain", "web", first.addr, "--yes");
   await succeed(tier, "wait", "balancers", "edge", "--timeout", "1m");
 
-  assert.ok(await leavesAlone(port, first));
+  assert.ok(await getsNoTraffic(port, first));
   await succeed(tier, "nodes", "remove", "web", first.addr, "--yes");
   await succeed(tier, "wait", "balancers", "edge", "--timeout", "1m");
   assert.equal(await get(port), 200);
 });
 
 for (const form of ["DELTA_GRPC", "GRPC"]) {
-  test(`clusters that go, come back as they were, or change around the same nodes, keep no request waiting (${form})`, async (t) => {
+  test(`requests do not stall when clusters are removed, added back, or changed with the same nodes (${form})`, async (t) => {
     const [first, second] = await startWebServers(t);
     const ports = { web: await freePort(), shop: await freePort() };
     const nodes = { web: first.addr, shop: second.addr };
@@ -123,7 +123,7 @@ balancers: {edge: {type: envoy, algorithm: ${algorithm}, clusters: [${names.join
       "nobody at the port of what is gone",
     );
     await apply(["web", "shop"]);
-    // Envoy gives a cluster whose nodes do not come fifteen seconds.
+    // Envoy would wait 15 seconds for a cluster whose endpoints do not arrive.
     const beganMs = performance.now();
     await until(async () => (await get(ports.shop).catch(() => 0)) === 200, "answers again");
     await apply(["web", "shop"], "leastconn");
@@ -132,7 +132,7 @@ balancers: {edge: {type: envoy, algorithm: ${algorithm}, clusters: [${names.join
   });
 }
 
-test("what Envoy refuses is shown, and mended by a change", async (t) => {
+test("a configuration that Envoy rejects is reported, and a corrected one clears the error", async (t) => {
   const [first, second] = await startWebServers(t);
   const occupant = createServer().listen(0, "127.0.0.1");
   await once(occupant, "listening");
@@ -151,7 +151,7 @@ test("what Envoy refuses is shown, and mended by a change", async (t) => {
   assert.equal(await get(port), 200);
 });
 
-test("a certificate that is missing stays an error however often it is sent, until it is there", async (t) => {
+test("a missing certificate file stays an error across reloads, until the file exists", async (t) => {
   const authority = await createTlsTier();
   t.after(() => authority.remove());
   const site = join(await temporaryFolder(t, "duck-envoy-"), "site.pem");
@@ -175,7 +175,7 @@ test("a certificate that is missing stays an error however often it is sent, unt
   assert.notEqual((await certificatesAt(port)).shown, "");
 });
 
-test("Envoy shows the certificate that is moved into its file's place, to clients and to nodes", async (t) => {
+test("Envoy presents a renewed certificate to clients and nodes after its file is replaced by a rename", async (t) => {
   const authority = await createTlsTier();
   t.after(() => authority.remove());
   const folder = await temporaryFolder(t, "duck-envoy-");
@@ -195,7 +195,7 @@ test("Envoy shows the certificate that is moved into its file's place, to client
       ...{ requestCert: true, rejectUnauthorized: false },
     },
     ({ socket }, response) => {
-      // Each request is to come with a new connection, and what Envoy shows by then.
+      // Force a new connection for each request, so that it shows Envoy's current certificate.
       response.setHeader("connection", "close");
       response.end((socket as TLSSocket).getPeerCertificate().serialNumber);
     },
@@ -225,7 +225,7 @@ clusters:
   }, "the new certificate");
 });
 
-longTest("a thousand clusters come in one go, and an Envoy that is gone is told of", async (t) => {
+longTest("Envoy receives a thousand clusters, and a stopped Envoy is reported as unreachable", async (t) => {
   const [server] = await startWebServers(t);
   const port = await freePort();
   const names = Array.from({ length: 1_000 }, (_, number) => `c${number}`);
@@ -243,7 +243,7 @@ longTest("a thousand clusters come in one go, and an Envoy that is gone is told 
   await tier.eventually(["balancers", "list", "edge"], ({ out }) => / e1 +unreachable /.test(out));
 });
 
-test("Redis: connections go to the primary, or Envoy spreads the keys", async (t) => {
+test("Envoy routes Redis connections to a primary, or shards keys across the nodes", async (t) => {
   const servers = await Promise.all([startRedis(), startRedis()]);
   for (const server of servers) atEnd(t, () => server.stop());
   const [tcpPort, shardedPort] = [await freePort(), await freePort()];
@@ -328,15 +328,15 @@ async function get(port: number): Promise<number> {
   return response.status;
 }
 
-/** Serial numbers of what Envoy shows to a new client, and to the node that answers with it. */
+/** Returns the serial numbers of the certificates that Envoy presents to a new client and to the node. */
 async function certificatesAt(port: number): Promise<{ readonly shown: string; readonly toNode: string }> {
-  const asked = request({ host: "127.0.0.1", port, agent: false, rejectUnauthorized: false }).end();
-  const [response] = (await once(asked, "response")) as [IncomingMessage];
+  const call = request({ host: "127.0.0.1", port, agent: false, rejectUnauthorized: false }).end();
+  const [response] = (await once(call, "response")) as [IncomingMessage];
   const shown = (response.socket as TLSSocket).getPeerCertificate().serialNumber;
   return { shown, toNode: await text(response) };
 }
 
-async function leavesAlone(port: number, server: WebServer): Promise<boolean> {
+async function getsNoTraffic(port: number, server: WebServer): Promise<boolean> {
   const before = server.requests();
   for (let request = 0; request < 20; request++) assert.equal(await get(port), 200);
   return server.requests() === before;

@@ -1,4 +1,4 @@
-/** A real Envoy that reads files and knows no coordinator. */
+/** A real Envoy that reads its configuration from files and does not connect to a coordinator. */
 import assert from "node:assert/strict";
 import { readdir, stat, unlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
 import { longTest } from "../support/effort.js";
 
-test("Envoy follows its files: one for a node's change, servers also while options are refused, and none that a person removes", async (t) => {
+test("a node change rewrites only its endpoints, servers update while options are rejected, and a deleted file is restored", async (t) => {
   const [first, second] = [await startWebServer(), await startWebServer()];
   for (const server of [first, second]) atEnd(t, () => server.stop());
   const [port = 0, admin = 0] = await freePorts(2);
@@ -25,8 +25,8 @@ balancers:
 `;
   const tier = await startTestTier({ yaml: yamlWith("") });
   atEnd(t, () => tier.stop());
-  const told = (...args: readonly string[]): Promise<string> => succeed(tier, ...args);
-  await told("wait", "balancers", "edge", "--timeout", "1m");
+  const duckctl = (...args: readonly string[]): Promise<string> => succeed(tier, ...args);
+  await duckctl("wait", "balancers", "edge", "--timeout", "1m");
   const folder = join(tier.folder, "envoy.yaml.d");
   const versions = async (): Promise<ReadonlyMap<string, number>> => {
     const files = (await readdir(folder)).filter((file) => !file.startsWith("."));
@@ -50,8 +50,8 @@ balancers:
   await until(async () => (await answers(4).catch(() => new Set())).size === 2, "answers of both servers");
 
   const before = await versions();
-  await told("nodes", "drain", "web", first.addr, "--yes");
-  await told("wait", "balancers", "edge");
+  await duckctl("nodes", "drain", "web", first.addr, "--yes");
+  await duckctl("wait", "balancers", "edge");
   await until(async () => !(await answers(10)).has(first.addr), "no more requests at the first");
   const after = await versions();
   assert.deepEqual(
@@ -62,12 +62,12 @@ balancers:
   const apply = async (yaml: string): Promise<void> => {
     const file = join(tier.folder, "next.yaml");
     await writeFile(file, yaml.replaceAll("FOLDER", tier.folder));
-    await told("config", "apply", file, "--yes");
+    await duckctl("config", "apply", file, "--yes");
   };
   await apply(yamlWith("", `, "127.0.0.1:${admin} ssl crt /nowhere.pem"`));
   await tier.eventually(["balancers", "get", "edge"], ({ out }) => /Envoy rejected .*nowhere/.test(out));
-  await told("nodes", "undrain", "web", first.addr);
-  await told("nodes", "drain", "web", second.addr, "--yes");
+  await duckctl("nodes", "undrain", "web", first.addr);
+  await duckctl("nodes", "drain", "web", second.addr, "--yes");
   await until(async () => !(await answers(10)).has(second.addr), "no more requests at the second");
 
   await envoy.stop();
@@ -77,8 +77,8 @@ balancers:
   );
   const again = await startEnvoy({ file: join(tier.folder, "envoy.yaml"), admin: `127.0.0.1:${admin}` });
   atEnd(t, () => again.stop());
-  await told("wait", "balancers", "edge", "--timeout", "1m");
-  const [row] = JSON.parse(await told("balancers", "list", "edge", "-o", "json")) as {
+  await duckctl("wait", "balancers", "edge", "--timeout", "1m");
+  const [row] = JSON.parse(await duckctl("balancers", "list", "edge", "-o", "json")) as {
     proxies: { wanted: string; observed: string }[];
   }[];
   assert.equal(row?.proxies[0]?.observed, row?.proxies[0]?.wanted);
@@ -91,42 +91,45 @@ balancers:
   );
 });
 
-longTest("what Envoy itself refuses is taken back, and nodes change all the same", async (t) => {
-  const [first, second] = [await startWebServer(), await startWebServer()];
-  for (const server of [first, second]) atEnd(t, () => server.stop());
-  const [port = 0, admin = 0, other = 0] = await freePorts(3);
-  const yamlWith = (bind: string): string => `
+longTest(
+  "a configuration that the running Envoy rejects is rolled back, and node changes still apply",
+  async (t) => {
+    const [first, second] = [await startWebServer(), await startWebServer()];
+    for (const server of [first, second]) atEnd(t, () => server.stop());
+    const [port = 0, admin = 0, other = 0] = await freePorts(3);
+    const yamlWith = (bind: string): string => `
 clusters:
   web: {type: http, nodes: ["${first.addr}", "${second.addr}"], pass_without_checks: true}
 balancers:
   edge:
     {type: envoy, mode: file, path: FOLDER/envoy.yaml, admin: "127.0.0.1:${admin}", program: /nowhere, clusters: web, bind: ["127.0.0.1:${port}"${bind}]}
 `;
-  const tier = await startTestTier({ yaml: yamlWith("") });
-  atEnd(t, () => tier.stop());
-  await tier.eventually(["balancers", "list", "edge"], ({ out }) =>
-    /failed .*Cannot reach Envoy's admin interface/.test(out),
-  );
-  const envoy = await startEnvoy({ file: join(tier.folder, "envoy.yaml") });
-  atEnd(t, () => envoy.stop());
-  assert.equal((await tier.duckctl("wait", "balancers", "edge", "--timeout", "1m")).code, 0);
+    const tier = await startTestTier({ yaml: yamlWith("") });
+    atEnd(t, () => tier.stop());
+    await tier.eventually(["balancers", "list", "edge"], ({ out }) =>
+      /failed .*Cannot reach Envoy's admin interface/.test(out),
+    );
+    const envoy = await startEnvoy({ file: join(tier.folder, "envoy.yaml") });
+    atEnd(t, () => envoy.stop());
+    assert.equal((await tier.duckctl("wait", "balancers", "edge", "--timeout", "1m")).code, 0);
 
-  const next = join(tier.folder, "next.yaml");
-  const refused = `, "127.0.0.1:${other} ssl crt /nowhere.pem"`;
-  await writeFile(next, yamlWith(refused).replaceAll("FOLDER", tier.folder));
-  assert.equal((await tier.duckctl("config", "apply", next, "--yes")).code, 0);
-  await tier.eventually(["balancers", "get", "edge"], ({ out }) =>
-    /Envoy (rejected the update of|cannot load) .*nowhere/.test(out),
-  );
+    const next = join(tier.folder, "next.yaml");
+    const refused = `, "127.0.0.1:${other} ssl crt /nowhere.pem"`;
+    await writeFile(next, yamlWith(refused).replaceAll("FOLDER", tier.folder));
+    assert.equal((await tier.duckctl("config", "apply", next, "--yes")).code, 0);
+    await tier.eventually(["balancers", "get", "edge"], ({ out }) =>
+      /Envoy (rejected the update of|cannot load) .*nowhere/.test(out),
+    );
 
-  assert.equal((await tier.duckctl("nodes", "drain", "web", first.addr, "--yes")).code, 0);
-  await tier.eventually(["balancers", "get", "edge"], ({ out }) =>
-    out.includes("only its servers are updated"),
-  );
-  await until(async () => {
-    const before = first.requests();
-    for (let request = 0; request < 10; request++)
-      assert.equal((await fetch(`http://127.0.0.1:${port}/`)).status, 200);
-    return first.requests() === before;
-  }, "no more requests at the first");
-});
+    assert.equal((await tier.duckctl("nodes", "drain", "web", first.addr, "--yes")).code, 0);
+    await tier.eventually(["balancers", "get", "edge"], ({ out }) =>
+      out.includes("only its servers are updated"),
+    );
+    await until(async () => {
+      const before = first.requests();
+      for (let request = 0; request < 10; request++)
+        assert.equal((await fetch(`http://127.0.0.1:${port}/`)).status, 200);
+      return first.requests() === before;
+    }, "no more requests at the first");
+  },
+);

@@ -1,4 +1,4 @@
-/** Every golden file is a configuration that the real Envoy takes, and that its protocol can carry. */
+/** Every golden file is accepted by the real Envoy and can be encoded for xDS. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFile, readdir, writeFile } from "node:fs/promises";
@@ -16,12 +16,12 @@ import { ENVOY_GOLDEN, envoyGoldenViews } from "../support/envoy-golden.js";
 import { createTlsTier } from "../support/tls.js";
 
 for (const name of Object.keys(envoyGoldenViews)) {
-  test(`Envoy takes ${name}.json`, async (t) => {
+  test(`Envoy accepts ${name}.json`, async (t) => {
     const dir = await temporaryFolder(t, "duck-envoy-");
     const authority = await createTlsTier();
     t.after(() => authority.remove());
     const site = await authority.issue("member", "site");
-    // HAProxy's one file: certificate, then key.
+    // HAProxy's PEM layout: the certificate, then the key, in one file.
     await writeFile(
       join(dir, "site.pem"),
       (await readFile(site.cert, "utf8")) + (await readFile(site.key, "utf8")),
@@ -31,7 +31,7 @@ for (const name of Object.keys(envoyGoldenViews)) {
     const resources = JSON.parse(text.replaceAll("/etc/site.pem", join(dir, "site.pem"))) as EnvoyResources;
     await writeFile(path, JSON.stringify(staticConfig(resources)));
 
-    // Rejects when Envoy does not take it.
+    // execFile rejects if Envoy does not accept the configuration.
     const args = ["--mode", "validate", "-c", path, "--log-level", "warning"];
     const { stdout, stderr } = await promisify(execFile)("envoy", args);
 

@@ -1,4 +1,4 @@
-/** WebSockets, gRPC and TCP through a real Envoy: each works, and a node that is drained finishes what it has. */
+/** WebSockets, gRPC and TCP work through a real Envoy, and a drained node finishes its open connections. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
@@ -20,13 +20,13 @@ import { ask, startGrpcServer, toBytes } from "../support/grpc-talk.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
-/** A conversation with whichever node it came to: each word is answered with the node's port and the word. */
-type Talk = { readonly say: (word: string) => Promise<string>; readonly end: () => void };
+/** An open connection to one of the nodes, which answers each message with its port and the message. */
+type Session = { readonly say: (word: string) => Promise<string>; readonly end: () => void };
 
 type Kind = {
   /** Starts a node; resolves to its port. */
   readonly serve: (t: TestContext) => Promise<number>;
-  readonly open: (port: number) => Promise<Talk>;
+  readonly open: (port: number) => Promise<Session>;
 };
 
 const KINDS: Readonly<Record<"http" | "grpc" | "tcp", Kind>> = {
@@ -36,31 +36,36 @@ const KINDS: Readonly<Record<"http" | "grpc" | "tcp", Kind>> = {
 };
 
 for (const [type, { serve, open }] of Object.entries(KINDS)) {
-  test(`${type}: what is open at a drained node goes on, and what is new goes elsewhere`, async (t) => {
+  test(`${type}: open connections to a drained node continue, and new ones go to another node`, async (t) => {
     const [first, second, port] = [await serve(t), await serve(t), await freePort()];
-    const told = await startWithEnvoy(t, { type, nodes: [first, second], port });
-    const begin = async (): Promise<Talk> => {
-      const talk = await open(port);
-      atEnd(t, () => talk.end());
-      return talk;
+    const duckctl = await startWithEnvoy(t, { type, nodes: [first, second], port });
+    const begin = async (): Promise<Session> => {
+      const session = await open(port);
+      atEnd(t, () => session.end());
+      return session;
     };
-    const talks = [await begin(), await begin(), await begin(), await begin()];
-    const places = await Promise.all(talks.map((talk) => talk.say("")));
+    const sessions = [await begin(), await begin(), await begin(), await begin()];
+    const places = await Promise.all(sessions.map((session) => session.say("")));
     assert.deepEqual(new Set(places), new Set([`${first} `, `${second} `]));
 
-    await told("nodes", "drain", "web", `127.0.0.1:${first}`, "--yes");
-    await told("wait", "balancers", "edge", "--timeout", "1m");
+    await duckctl("nodes", "drain", "web", `127.0.0.1:${first}`, "--yes");
+    await duckctl("wait", "balancers", "edge", "--timeout", "1m");
 
     const later = [await begin(), await begin(), await begin(), await begin()];
-    for (const talk of later) assert.equal(await talk.say("new"), `${second} new`);
-    for (const [at, talk] of talks.entries()) assert.equal(await talk.say("still"), `${places[at]}still`);
+    for (const session of later) assert.equal(await session.say("new"), `${second} new`);
+    for (const [at, session] of sessions.entries())
+      assert.equal(await session.say("still"), `${places[at]}still`);
   });
 }
 
-test("gRPC: calls of one client are spread over the nodes, and none fails while one is drained and ends", async (t) => {
+test("gRPC: one client's calls are spread over the nodes, and none fails while a node is drained and stopped", async (t) => {
   const servers = [await startGrpcServer(t), await startGrpcServer(t)] as const;
   const port = await freePort();
-  const told = await startWithEnvoy(t, { type: "grpc", nodes: servers.map((server) => server.port), port });
+  const duckctl = await startWithEnvoy(t, {
+    type: "grpc",
+    nodes: servers.map((server) => server.port),
+    port,
+  });
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
   atEnd(t, () => client.close());
   const answers: string[] = [];
@@ -68,7 +73,7 @@ test("gRPC: calls of one client are spread over the nodes, and none fails while 
   const calling = (async () => {
     while (!isOver) answers.push(await ask(client));
   })();
-  /** Of the next calls; rejects when one fails. */
+  /** Collects the responses to the next `count` calls. Rejects if a call fails. */
   const answersOf = async (count: number): Promise<ReadonlySet<string>> => {
     const from = answers.length;
     await Promise.race([calling, until(() => answers.length >= from + count, `${count} more answers`)]);
@@ -76,8 +81,8 @@ test("gRPC: calls of one client are spread over the nodes, and none fails while 
   };
   assert.equal((await answersOf(20)).size, 2);
 
-  await told("nodes", "drain", "web", `127.0.0.1:${servers[0].port}`, "--yes");
-  await told("wait", "balancers", "edge", "--timeout", "1m");
+  await duckctl("nodes", "drain", "web", `127.0.0.1:${servers[0].port}`, "--yes");
+  await duckctl("wait", "balancers", "edge", "--timeout", "1m");
   await answersOf(5);
   assert.deepEqual(await answersOf(50), new Set([String(servers[1].port)]));
   servers[0].server.forceShutdown();
@@ -104,7 +109,7 @@ test("the settings for Upgrade offers and the PROXY protocol reach Envoy over xD
   assert.deepEqual([status, body], [200, "192.0.2.7"]);
 });
 
-/** One cluster "web" behind an Envoy that asks its coordinator. */
+/** Starts an Envoy that gets one cluster, "web", from a coordinator. Returns a function that runs duckctl. */
 async function startWithEnvoy(
   t: TestContext,
   { type, nodes, port, bind = "" }: { type: string; nodes: readonly number[]; port: number; bind?: string },
@@ -120,13 +125,13 @@ clusters:
 `,
   });
   atEnd(t, () => tier.stop());
-  const told = (...args: readonly string[]): Promise<string> => succeed(tier, ...args);
+  const duckctl = (...args: readonly string[]): Promise<string> => succeed(tier, ...args);
   const file = join(tier.folder, "envoy.yaml");
-  await writeFile(file, await told("balancers", "bootstrap", "edge"));
+  await writeFile(file, await duckctl("balancers", "bootstrap", "edge"));
   const envoy = await startEnvoy({ file });
   atEnd(t, () => envoy.stop());
   await tier.eventually(["balancers", "list", "edge"], ({ out }) => / in sync /.test(out));
-  return told;
+  return duckctl;
 }
 
 async function serveWebSockets(t: TestContext): Promise<number> {
@@ -138,7 +143,7 @@ async function serveWebSockets(t: TestContext): Promise<number> {
   return port;
 }
 
-async function openWebSocket(port: number): Promise<Talk> {
+async function openWebSocket(port: number): Promise<Session> {
   const socket = new WebSocket(`ws://127.0.0.1:${port}/`);
   await once(socket, "open");
   return {
@@ -160,7 +165,7 @@ async function serveTcp(t: TestContext): Promise<number> {
   return port;
 }
 
-async function openTcp(port: number): Promise<Talk> {
+async function openTcp(port: number): Promise<Session> {
   const socket = connect(port, "127.0.0.1");
   await once(socket, "connect");
   return {
@@ -189,7 +194,7 @@ async function serveGrpc(t: TestContext): Promise<number> {
   return (await startGrpcServer(t)).port;
 }
 
-async function openGrpcStream(port: number): Promise<Talk> {
+async function openGrpcStream(port: number): Promise<Session> {
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
   const stream = client.makeBidiStreamRequest("/test.Talk/Talk", toBytes, String);
   stream.on("error", () => undefined);

@@ -1,4 +1,4 @@
-/** Tiers of real coordinators whose state is in a real etcd (Debian: etcd-server). */
+/** Real coordinators that store their state in a real etcd (Debian package: etcd-server). */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ import { runProgram } from "../support/program.js";
 const YAML = "clusters: {web: {type: tcp}}";
 
 longTest(
-  "two coordinators with their state in etcd go on without their leader, and keep everything",
+  "two coordinators with their state in etcd survive the loss of the leader and lose no data",
   async (t) => {
     const tier = await startCoordinatorTier(t, await withEtcd(t, { size: 2, yaml: YAML }, 1));
     await tier.settled();
@@ -36,7 +36,7 @@ longTest(
   },
 );
 
-longTest("a newcomer that cannot start is no voter, and becomes one when it can", async (t) => {
+longTest("a new coordinator becomes a voter only after it has started successfully", async (t) => {
   const older = await olderPrograms(t, { version: "0.9.0", featureLevel: 0 });
   let programs: string | undefined;
   const tier = await startCoordinatorTier(
@@ -48,8 +48,8 @@ longTest("a newcomer that cannot start is no voter, and becomes one when it can"
   const votersAre = (ids: string) =>
     eventually(ids, async () => (await tier.ask("c1", "coordinators", "list", "-o", "name")).out === ids);
 
-  const right = readFileSync(second.file);
-  // A port that another has, and one that it has taken itself by then.
+  const original = readFileSync(second.file);
+  // A port that another coordinator uses, and a port that this coordinator has already bound itself.
   for (const [free, taken] of [
     [second.raft, tier.of("c1").raft],
     [second.http, second.grpc],
@@ -57,7 +57,7 @@ longTest("a newcomer that cannot start is no voter, and becomes one when it can"
     edit(second.file, free, taken);
     assert.notEqual(await second.launch().ended, 0);
     await votersAre("c1\n");
-    writeFileSync(second.file, right);
+    writeFileSync(second.file, original);
   }
   programs = older;
   assert.notEqual(await second.launch().ended, 0);
@@ -69,7 +69,7 @@ longTest("a newcomer that cannot start is no voter, and becomes one when it can"
   await votersAre("c1\nc2\n");
 });
 
-longTest("a snapshot moves a tier from its own log to etcd, and back", async (t) => {
+longTest("a snapshot migrates the state from the built-in log to etcd and back", async (t) => {
   const etcd = await EtcdTier.start({ size: 1 });
   atEnd(t, () => etcd.close());
   const tier = await startCoordinatorTier(t, { size: 2, yaml: YAML });
@@ -78,29 +78,29 @@ longTest("a snapshot moves a tier from its own log to etcd, and back", async (t)
   const store = `store: {etcd: {endpoints: ${JSON.stringify(etcd.endpoints)}}}, `;
   const [first, second] = [tier.of("c1"), tier.of("c2")];
 
-  const there = await takeAlong(tier);
+  const toEtcd = await snapshotAndStop(tier);
   for (const { file } of tier.members) edit(file, "data_dir:", `${store}data_dir:`);
   const early = first.launch();
   assert.notEqual(await early.ended, 0);
   assert.match(early.text(), /etcd has no clusterduck state yet, and the existing state is in ".*"/);
-  await restore(first, there);
+  await restore(first, toEtcd);
   await Promise.all(tier.members.map((member) => member.start()));
   await tier.settled();
   assert.equal(await nodesOf(tier), "web/10.0.0.1:80\n");
   await addNode(tier, "10.0.0.2:80");
 
-  const back = await takeAlong(tier);
+  const fromEtcd = await snapshotAndStop(tier);
   for (const { file } of tier.members) edit(file, store, "");
   const late = second.launch();
   assert.notEqual(await late.ended, 0);
   assert.match(late.text(), /its state is stored in etcd/);
-  await restore(first, back);
+  await restore(first, fromEtcd);
   await first.start();
   assert.equal(await nodesOf(tier), "web/10.0.0.1:80\nweb/10.0.0.2:80\n");
 });
 
-/** Saves what the tier knows, and stops it. */
-async function takeAlong(tier: CoordinatorTier): Promise<string> {
+/** Saves a snapshot, stops all coordinators and returns the snapshot's path. */
+async function snapshotAndStop(tier: CoordinatorTier): Promise<string> {
   const file = join(tier.folder, "tier.snap");
   await eventually("a snapshot", async () => (await tier.duckctl("snapshot", "save", file)).code === 0);
   for (const member of tier.members) member.program().signal("SIGTERM");

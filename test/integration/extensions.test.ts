@@ -1,4 +1,4 @@
-/** The examples of extensions, as somebody would use them. */
+/** Runs the example extensions as a user would. */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { createServer as createHttpServer } from "node:http";
@@ -16,33 +16,33 @@ import { until } from "../support/until.js";
 const EXAMPLES = fileURLToPath(new URL("../../examples/extensions", import.meta.url));
 
 longTest(
-  "the example's check takes out a full memcached, its action tells of it, and its proxy kind writes the rest",
+  "the example check degrades a full memcached, the action reports it, and the proxy module renders the other nodes",
   async (t) => {
-    const taken = [10, 10, 10];
-    const caches = taken.map((_, index) =>
+    const connections = [10, 10, 10];
+    const caches = connections.map((_, index) =>
       createServer((socket) =>
         socket.on("data", () =>
-          socket.write(`STAT curr_connections ${taken[index]}\r\nSTAT max_connections 100\r\nEND\r\n`),
+          socket.write(`STAT curr_connections ${connections[index]}\r\nSTAT max_connections 100\r\nEND\r\n`),
         ),
       ),
     );
     const addrs = await Promise.all(
       caches.map(async (cache) => formatAddress((await listening(t, cache)).address)),
     );
-    const told: string[] = [];
+    const received: string[] = [];
     const router = createHttpServer((request, response) => {
-      request.setEncoding("utf8").on("data", (text: string) => told.push(text));
+      request.setEncoding("utf8").on("data", (text: string) => received.push(text));
       request.on("end", () => response.end());
     });
     const url = `http://${formatAddress((await listening(t, router)).address)}`;
     const folder = temporaryFolder(t);
-    const yaml = (tell: string): string => `
+    const yaml = (options: string): string => `
 clusters:
   cache:
     type: tcp
     nodes: ${JSON.stringify(addrs)}
     health_checks: [{type: module, module: memcached, options: {full: 0.8}, every: 100ms, timeout: 5s}]
-    triggers: [{on: active, do: {type: module, path: ${EXAMPLES}/tell-router.mjs, options: ${tell}}}]
+    triggers: [{on: active, do: {type: module, path: ${EXAMPLES}/tell-router.mjs, options: ${options}}}]
     balancers: [{type: template, name: caddy, module: ${EXAMPLES}/caddy.mjs, path: caddy.json, reload: none}]
 coordinator: {id: c1, data_dir: data, listen: "127.0.0.1:0", http: "127.0.0.1:0"}
 agent: {id: a1, state_dir: agent, extensions: {memcached: ${EXAMPLES}/memcached.mjs}}
@@ -59,14 +59,14 @@ agent: {id: a1, state_dir: agent, extensions: {memcached: ${EXAMPLES}/memcached.
 
     await until(async () => (await states()).every((state) => state === "HEALTHY"), "all are healthy");
     await until(() => hasWritten([...addrs].sort()), "Caddy's file has all");
-    taken[0] = 90;
+    connections[0] = 90;
     await until(async () => (await states())[0] === "DEGRADED", "the full one is degraded");
 
     const rest = addrs.slice(1).sort();
     await until(() => hasWritten(rest), "Caddy's file has the others");
     await until(
-      () => told.at(-1) === JSON.stringify({ cache: rest }),
-      () => `the router knows: ${told.join(" ")}`,
+      () => received.at(-1) === JSON.stringify({ cache: rest }),
+      () => `the router knows: ${received.join(" ")}`,
     );
     await assert.rejects(control.applyConfig({ yaml: yaml("{}") }), /url is missing: set it to the router/);
   },

@@ -1,4 +1,4 @@
-/** Each change of a primary is told step by step, with what it cost. */
+/** The failover history reports each change of primary step by step, with its downtime and data loss. */
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
@@ -15,7 +15,7 @@ import { startRedis } from "../support/redis-server.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
-test("a planned change loses nothing, and one after a death tells what was lost once the old primary is back", async (t) => {
+test("a switchover loses no data, and a failover reports its data loss once the former primary is back", async (t) => {
   const old = await startRedis();
   const config = { replicaof: `127.0.0.1 ${old.port}` };
   const next = await startRedis({ config });
@@ -58,7 +58,7 @@ clusters:
   );
 
   await until(async () => (await one.info("replication")).includes("master_link_status:up"), "it follows");
-  // The other one is without a link, and cannot make another one, when the last write comes.
+  // The replica is disconnected and cannot reconnect, so it misses the last write.
   await old.kill("SIGSTOP");
   await two.call("CLIENT", "KILL", "TYPE", "replica");
   await two.set("late", "1");
@@ -79,13 +79,13 @@ clusters:
   assert.match(unplanned, new RegExp(`${next.addr} is down: .*ms  ${old.addr} is the primary\n`, "s"));
   await next.kill("SIGCONT");
 
-  const isTold = new RegExp(`[1-9]\\d* bytes of writes never reached.*${next.addr} is back, with`, "s");
-  await tier.eventually(["failovers", "show"], ({ out }) => isTold.test(out));
+  const lossReport = new RegExp(`[1-9]\\d* bytes of writes never reached.*${next.addr} is back, with`, "s");
+  await tier.eventually(["failovers", "show"], ({ out }) => lossReport.test(out));
   const page = await openPage(await startBrowser(t), `http://${tier.coordinator.httpAddress}/cache`);
   await page.getByText(/Data loss: \d+ bytes/).click();
   await page.getByText(`${next.addr} is back, with`).waitFor();
 
-  // The same sentence is everywhere, also when the cluster is healthy again.
+  // Every view shows the same summary, even after the cluster is healthy again.
   const [summary = ""] = unplanned.split("\n");
   const status = await tier.eventually(["status", "--check"], ({ out }) => out.includes("No problems"));
   assert.equal(status.code, 0);
@@ -116,8 +116,8 @@ clusters:
 });
 
 function client(t: TestContext, port: number): Redis {
-  const made = new Redis(port, "127.0.0.1", { maxRetriesPerRequest: null });
-  made.on("error", () => undefined);
-  atEnd(t, () => made.disconnect());
-  return made;
+  const redis = new Redis(port, "127.0.0.1", { maxRetriesPerRequest: null });
+  redis.on("error", () => undefined);
+  atEnd(t, () => redis.disconnect());
+  return redis;
 }

@@ -44,7 +44,7 @@ test("status is clean while failover would work, and warns of revoked rights and
   assert.match(out, /there\s+is\s+no\s+automatic\s+failover/);
 });
 
-test("removing the primary's agent asks, switches over without losing a write, and refuses without a replica", async (t) => {
+test("removing the primary's agent needs confirmation, switches over without losing a write, and is refused without a replica", async (t) => {
   const { tier, primary, replica } = await startCluster(t, "auto");
   const env = { DUCK_SERVER: tier.coordinator.grpcAddress };
   const answering = (answer: string) =>

@@ -1,4 +1,4 @@
-/** A coordinator that led a failover died in the middle of it: the next one finds out how far it got, and ends it. */
+/** The leader dies during a failover. The next leader determines how far it got, then completes or aborts it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -20,14 +20,14 @@ import { startRedis } from "../support/redis-server.js";
 import { until } from "../support/until.js";
 import { longTest } from "../support/effort.js";
 
-type Moment = {
+type CrashPoint = {
   readonly died: string;
-  /** What it had done by then. */
+  /** The steps that the former leader had performed. */
   readonly done: (old: Redis, next: Redis, nextPort: number) => Promise<unknown>;
   readonly isDone: boolean;
 };
 
-const MOMENTS: readonly Moment[] = [
+const CRASH_POINTS: readonly CrashPoint[] = [
   { died: "before it did anything", done: async () => undefined, isDone: false },
   {
     died: "while writes were paused",
@@ -35,7 +35,7 @@ const MOMENTS: readonly Moment[] = [
     isDone: false,
   },
   {
-    died: "when the old primary followed, and nobody led",
+    died: "after demoting the old primary and before promoting the new one",
     done: async (old, _next, nextPort) => {
       await old.call("CLIENT", "PAUSE", "60000", "WRITE");
       await old.replicaof("127.0.0.1", nextPort);
@@ -43,7 +43,7 @@ const MOMENTS: readonly Moment[] = [
     isDone: true,
   },
   {
-    died: "when the new primary led, and the clients of the old one waited",
+    died: "after the promotion, while the old primary's clients were still paused",
     done: async (old, next, nextPort) => {
       await old.call("CLIENT", "PAUSE", "60000", "WRITE");
       await old.replicaof("127.0.0.1", nextPort);
@@ -53,8 +53,8 @@ const MOMENTS: readonly Moment[] = [
   },
 ];
 
-for (const { died, done, isDone } of MOMENTS) {
-  test(`its leader died ${died}`, async (t) => {
+for (const { died, done, isDone } of CRASH_POINTS) {
+  test(`the next leader resolves a failover whose leader died ${died}`, async (t) => {
     const old = await startRedis();
     const next = await startRedis({
       config: { replicaof: `127.0.0.1 ${old.port}` },
@@ -80,27 +80,30 @@ for (const { died, done, isDone } of MOMENTS) {
   });
 }
 
-longTest("its leader died in the middle of a first choice, and the servers have changed since", async (t) => {
-  const [first, second] = [await startRedis(), await startRedis()];
-  atEnd(t, () => Promise.all([first.stop(), second.stop()]));
-  const [one, two] = [client(t, first.port), client(t, second.port)];
-  const { replica, propose } = replicaOf(
-    `clusters: {cache: {type: redis, failover: auto, nodes: ["${first.addr}", "${second.addr}"], health_checks: [{type: info}]}}`,
-  );
-  propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "" });
-  propose({ type: "beginFailover", cluster: "cache", from: null, to: first.addr }, "first choice");
-  // Only this one has data now: to follow the other one would cost them.
-  await two.set("data", "1");
+longTest(
+  "the next leader picks the node with data if the leader died while choosing the first primary and the servers have changed",
+  async (t) => {
+    const [first, second] = [await startRedis(), await startRedis()];
+    atEnd(t, () => Promise.all([first.stop(), second.stop()]));
+    const [one, two] = [client(t, first.port), client(t, second.port)];
+    const { replica, propose } = replicaOf(
+      `clusters: {cache: {type: redis, failover: auto, nodes: ["${first.addr}", "${second.addr}"], health_checks: [{type: info}]}}`,
+    );
+    propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "" });
+    propose({ type: "beginFailover", cluster: "cache", from: null, to: first.addr }, "first choice");
+    // Only this server has data now, and would lose it by replicating from the other one.
+    await two.set("data", "1");
 
-  takeOver(t, replica);
+    takeOver(t, replica);
 
-  await until(async () => (await one.get("data")) === "1", "the empty one follows");
-  const ends = [...replica.state.failovers.values()].map(({ to, end }) => [to, end?.isDone]);
-  assert.deepEqual(ends, [
-    [first.addr, false],
-    [second.addr, true],
-  ]);
-});
+    await until(async () => (await one.get("data")) === "1", "the empty one follows");
+    const ends = [...replica.state.failovers.values()].map(({ to, end }) => [to, end?.isDone]);
+    assert.deepEqual(ends, [
+      [first.addr, false],
+      [second.addr, true],
+    ]);
+  },
+);
 
 test("a replica needs no backup when the promoted node was fenced before the next leader took over", async (t) => {
   const old = await startRedis();
@@ -134,7 +137,7 @@ test("a replica needs no backup when the promoted node was fenced before the nex
   assert.equal(await three.get("before"), "1");
 });
 
-/** Another coordinator leads. */
+/** Simulates another coordinator becoming the leader. */
 function takeOver(t: TestContext, replica: FailoverOptions["replica"]): Failovers {
   const failovers = new Failovers({
     ...{ replica, clock: systemClock, look: () => undefined },
@@ -153,7 +156,7 @@ function takeOver(t: TestContext, replica: FailoverOptions["replica"]): Failover
   return failovers;
 }
 
-/** A state machine of its own in the place of a replicated one. */
+/** A local state machine that stands in for the replicated one. */
 function replicaOf(yaml: string) {
   const machine = new StateMachine();
   const propose = (command: Command, by = "test") => {
@@ -175,8 +178,8 @@ function replicaOf(yaml: string) {
 }
 
 function client(t: TestContext, port: number): Redis {
-  const made = new Redis(port, "127.0.0.1", { maxRetriesPerRequest: null });
-  made.on("error", () => undefined);
-  atEnd(t, () => made.disconnect());
-  return made;
+  const redis = new Redis(port, "127.0.0.1", { maxRetriesPerRequest: null });
+  redis.on("error", () => undefined);
+  atEnd(t, () => redis.disconnect());
+  return redis;
 }

@@ -1,4 +1,6 @@
-/** Only one Redis of a cluster takes writes, whoever freezes, wakes, starts or is cut off. */
+/**
+ * Only one Redis server of a cluster accepts writes, whichever process is paused, resumed, restarted or partitioned.
+ */
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -18,11 +20,11 @@ import { startRedis } from "../support/redis-server.js";
 import type { RedisServer } from "../support/redis-server.js";
 import { until } from "../support/until.js";
 
-test("a frozen primary is replaced, and takes no writes when it wakes", async (t) => {
-  const { tier, servers } = await startGuarded(t);
+test("a paused primary is replaced, and is fenced when it resumes", async (t) => {
+  const { tier, servers } = await startFencedCluster(t);
   const [old, ...others] = servers;
-  const late = client(t, old);
-  await late.set("before", "1");
+  const oldClient = client(t, old);
+  await oldClient.set("before", "1");
   for (const replica of others.map((each) => client(t, each)))
     await until(async () => (await valueOf(replica, "before")) === "1", "the replicas have it");
   await old.kill("SIGSTOP");
@@ -30,8 +32,8 @@ test("a frozen primary is replaced, and takes no writes when it wakes", async (t
   const next = await newPrimary(t, others);
   await old.kill("SIGCONT");
 
-  await isFenced(t, late);
-  await until(async () => (await valueOf(late, "next")) === "1", "it follows the new primary");
+  await untilFenced(t, oldClient);
+  await until(async () => (await valueOf(oldClient, "next")) === "1", "it follows the new primary");
   const primary = client(t, next);
   await until(async () => (await valueOf(primary, "before")) === "1", "the new primary has the data");
   await eventually("the failover is done", async () =>
@@ -40,11 +42,11 @@ test("a frozen primary is replaced, and takes no writes when it wakes", async (t
 });
 
 longTest(
-  "a host that is gone with its agent is replaced when its lease is over, and harms nobody when it is back",
+  "a primary that is lost with its agent is replaced after its lease expires, and is fenced when it returns",
   async (t) => {
-    const { servers, agents } = await startGuarded(t);
+    const { servers, agents } = await startFencedCluster(t);
     const [old, ...others] = servers;
-    const late = client(t, old);
+    const oldClient = client(t, old);
     agents[0].signal("SIGSTOP");
     await old.kill("SIGSTOP");
 
@@ -52,15 +54,15 @@ longTest(
     agents[0].signal("SIGCONT");
     await old.kill("SIGCONT");
 
-    await isFenced(t, late);
-    await until(async () => (await valueOf(late, "next")) === "1", "it follows the new primary");
+    await untilFenced(t, oldClient);
+    await until(async () => (await valueOf(oldClient, "next")) === "1", "it follows the new primary");
   },
 );
 
-longTest("a host that was lost before all coordinators started again is replaced as well", async (t) => {
-  const { tier, servers, agents } = await startGuarded(t);
+longTest("a primary whose host was lost before all coordinators restarted is also replaced", async (t) => {
+  const { tier, servers, agents } = await startFencedCluster(t);
   const [old, ...others] = servers;
-  const late = client(t, old);
+  const oldClient = client(t, old);
   agents[0].signal("SIGSTOP");
   await old.kill("SIGSTOP");
   await Promise.all(tier.members.map(({ program }) => program().kill()));
@@ -70,14 +72,14 @@ longTest("a host that was lost before all coordinators started again is replaced
   await newPrimary(t, others);
   agents[0].signal("SIGCONT");
   await old.kill("SIGCONT");
-  await isFenced(t, late);
+  await untilFenced(t, oldClient);
 });
 
-for (const isMet of [true, false])
+for (const isAgentRunning of [true, false])
   longTest(
-    `a primary that starts again without data takes nobody's data with it${isMet ? "" : ", though its agent stands still"}`,
+    `a primary that restarts empty does not erase its replicas' data${isAgentRunning ? "" : ", even while its agent is paused"}`,
     async (t) => {
-      const { servers, agents } = await startGuarded(t);
+      const { servers, agents } = await startFencedCluster(t);
       const [old, ...others] = servers;
       await client(t, old).set("before", "1");
       await until(
@@ -86,12 +88,12 @@ for (const isMet of [true, false])
         "all have it",
       );
 
-      if (!isMet) agents[0].signal("SIGSTOP");
+      if (!isAgentRunning) agents[0].signal("SIGSTOP");
       await old.kill("SIGKILL");
       const back = await startRedis({ port: old.port });
       atEnd(t, () => back.stop());
 
-      await newPrimary(t, isMet ? servers : others);
+      await newPrimary(t, isAgentRunning ? servers : others);
       agents[0].signal("SIGCONT");
       for (const each of servers)
         await until(
@@ -102,18 +104,18 @@ for (const isMet of [true, false])
   );
 
 longTest(
-  "a primary goes on without coordinators while all others follow it, and without its agent; nobody else leads",
+  "a primary accepts writes through an agent restart, and without coordinators while all replicas replicate from it; other nodes are fenced",
   async (t) => {
-    const { tier, servers, agents } = await startGuarded(t);
+    const { tier, servers, agents } = await startFencedCluster(t);
     const [primary, one, two] = servers;
     const writer = startWriter(client(t, primary, 60_000));
     atEnd(t, () => writer.stop());
 
-    // Its agent may cut this off.
+    // The agent may close this connection when it fences the server.
     await client(t, one)
       .replicaof("NO", "ONE")
       .catch(() => undefined);
-    await isFenced(t, client(t, one));
+    await untilFenced(t, client(t, one));
     await until(
       async () =>
         /^slave,.*,connected,/.test(
@@ -133,7 +135,7 @@ longTest(
     assert.deepEqual(writer.refused, [], "writes went on all the time");
 
     await two.kill("SIGKILL");
-    await isFenced(t, client(t, primary));
+    await untilFenced(t, client(t, primary));
     for (const member of tier.members) member.launch();
     await until(
       () =>
@@ -148,7 +150,7 @@ longTest(
   },
 );
 
-/** Resolves with the one that takes writes. */
+/** Resolves with the server that accepts writes. */
 function newPrimary(t: TestContext, servers: readonly RedisServer[]): Promise<RedisServer> {
   const beganMs = performance.now();
   const clients = servers.map((server) => client(t, server));
@@ -160,10 +162,10 @@ function newPrimary(t: TestContext, servers: readonly RedisServer[]): Promise<Re
   }, "one of them takes writes");
 }
 
-async function isFenced(t: TestContext, late: Redis): Promise<void> {
+async function untilFenced(t: TestContext, oldClient: Redis): Promise<void> {
   const beganMs = performance.now();
   const isRefused = (): Promise<boolean> =>
-    late.set("lost", "1").then(
+    oldClient.set("lost", "1").then(
       () => false,
       (thrown: Error) => thrown.message.startsWith("READONLY"),
     );
@@ -171,7 +173,7 @@ async function isFenced(t: TestContext, late: Redis): Promise<void> {
   t.diagnostic(`fenced after ${Math.round(performance.now() - beganMs)} ms`);
 }
 
-/** Null also while the connection is made anew. */
+/** Also resolves with null while the client is reconnecting. */
 function valueOf(redis: Redis, key: string): Promise<string | null> {
   return redis.get(key).catch(() => null);
 }
@@ -187,7 +189,7 @@ function startWriter(redis: Redis) {
   })();
   return {
     refused,
-    /** There is no event for what must not happen. */
+    /** A fixed wait, because no event signals that writes were never refused. */
     forMs: (durationMs: number) => delay(durationMs),
     stop: () => {
       isOver = true;
@@ -196,7 +198,7 @@ function startWriter(redis: Redis) {
   };
 }
 
-async function startGuarded(t: TestContext): Promise<{
+async function startFencedCluster(t: TestContext): Promise<{
   readonly tier: CoordinatorTier;
   readonly servers: readonly [RedisServer, RedisServer, RedisServer];
   readonly agents: readonly [RunningProgram, RunningProgram];
@@ -209,7 +211,7 @@ async function startGuarded(t: TestContext): Promise<{
     yaml: `clusters:
   cache: {type: redis, failover: auto, health_checks: [{type: info, every: 500ms}]}`,
   });
-  // As on two hosts: the first server has an agent of its own.
+  // Simulates two hosts: the first server has its own agent.
   const agents: readonly [RunningProgram, RunningProgram] = [
     await startAgent(t, tier, "a1", [first]),
     await startAgent(t, tier, "a2", servers.slice(1)),
@@ -218,14 +220,14 @@ async function startGuarded(t: TestContext): Promise<{
     "a chosen primary",
     async () =>
       /done/.test((await tier.duckctl("failovers", "list")).out) &&
-      /^(healthy (primary|replica) ){3}$/.test(await standing(tier)),
+      /^(healthy (primary|replica) ){3}$/.test(await statesAndRoles(tier)),
   );
   await agents[0].event(({ event }) => event === "guard.granted");
   return { tier, servers, agents };
 }
 
-/** A replica is guarded from when it was seen to be one. */
-async function standing(tier: CoordinatorTier): Promise<string> {
+/** Returns each node's state and role. An agent fences a replica only after it has observed it in that role. */
+async function statesAndRoles(tier: CoordinatorTier): Promise<string> {
   const { out } = await tier.duckctl("nodes", "list", "-o", "json");
   const nodes = JSON.parse(out || "[]") as { state: string; role: string }[];
   return nodes.map(({ state, role }) => `${state} ${role} `).join("");
@@ -235,11 +237,11 @@ async function startAgent(
   t: TestContext,
   tier: CoordinatorTier,
   id: string,
-  beside: readonly RedisServer[],
+  localServers: readonly RedisServer[],
 ): Promise<RunningProgram> {
   const file = join(tier.folder, `${id}.yaml`);
   const coordinators = tier.members.map(({ grpc }) => grpc);
-  const nodes = beside.map(({ addr }) => ({ cluster: "cache", addr }));
+  const nodes = localServers.map(({ addr }) => ({ cluster: "cache", addr }));
   await writeFile(file, `agent: ${JSON.stringify({ id, state_dir: id, coordinators, nodes })}\n`);
   const program = runProgram("duck-agent", ["-c", file]);
   atEnd(t, () => program.kill());
@@ -247,12 +249,12 @@ async function startAgent(
 }
 
 function client(t: TestContext, server: RedisServer, commandTimeout = 1_000): Redis {
-  const made = new Redis(server.port, "127.0.0.1", {
+  const redis = new Redis(server.port, "127.0.0.1", {
     maxRetriesPerRequest: 0,
     commandTimeout,
     enableOfflineQueue: true,
   });
-  made.on("error", () => undefined);
-  atEnd(t, () => made.disconnect());
-  return made;
+  redis.on("error", () => undefined);
+  atEnd(t, () => redis.disconnect());
+  return redis;
 }

@@ -1,4 +1,4 @@
-/** What `npm start` shows, from wherever the clone lies and whoever else runs it at the same time. */
+/** The `npm start` demo works from any clone path, and while another demo is running. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -54,7 +54,7 @@ async function startDemo(
   assert.fail(`it ended before it had greeted: ${said}${errors}`);
 }
 
-test("two examples run side by side below long paths, each with its servers behind its own proxy", async (t) => {
+test("two demos run side by side under long paths, each with its own servers and proxy", async (t) => {
   const examples = await Promise.all([startDemo(t, await makeClone(t)), startDemo(t, await makeClone(t))]);
 
   const fronts = examples.map(({ said }) => ({
@@ -122,7 +122,7 @@ function connect(t: TestContext, { said }: Demo): Redis {
   return client;
 }
 
-/** HAProxy says "starting" until clusterduck has told it of the servers, and then ends the connection that was kept. */
+/** Retries, because HAProxy responds "starting" until it has the servers, and then closes the keep-alive connection. */
 async function textFrom(url: string): Promise<string> {
   for (;;) {
     const response = await fetch(url).catch(() => null);
