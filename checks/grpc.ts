@@ -1,13 +1,19 @@
 import { isIP } from "node:net";
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { Client, connectivityState, credentials, Metadata, type ChannelOptions } from "@grpc/grpc-js";
 import { systemClock, type Clock } from "../common/clock.js";
 import { grpcOptions, type GrpcOptions } from "../common/config/checks/grpc.js";
 import { formatAddress, publicHost, type Address } from "../common/model/address.js";
 import type { Observation } from "../common/model/observation.js";
+import {
+  HealthCheckRequestSchema,
+  HealthCheckResponse_ServingStatus,
+  HealthCheckResponseSchema,
+  type HealthCheckResponse,
+} from "../proto/gen/grpc/health/v1/health_pb.js";
 import { CertificateCheck } from "./certificate.js";
 import type { Check, CheckContext } from "./check.js";
 import { judgeFailure, judgeStatus } from "./grpc/grpc-status.js";
-import { decodeResponse, encodeRequest, type ServingStatus } from "./grpc/health-messages.js";
 import { peekCertificate } from "./grpc/peek-certificate.js";
 import { parseOptions } from "./parse-options.js";
 import { observationOfError } from "./socket-errors.js";
@@ -17,7 +23,7 @@ const METHOD = "/grpc.health.v1.Health/Check";
 const MAX_MESSAGE_BYTES = 64 * 1024;
 
 type Answer = {
-  readonly found: ServingStatus;
+  readonly found: HealthCheckResponse;
   /** Null without TLS, and for a certificate that failed verification: grpc-js does not expose it. */
   readonly certificateEndMs: number | null;
 };
@@ -73,7 +79,7 @@ class GrpcCheck implements Check {
       if (kept === null && certificateEndMs === null) void this.#peek();
       const latencyMs = this.#clock.monotonicMs() - startedAtMs;
       return this.#certificate.apply(
-        { ...judgeStatus(found, service), latencyMs },
+        { ...judgeStatus(found.status, service), latencyMs },
         certificateEndMs ?? this.#peekedEndMs,
       );
     } catch (thrown) {
@@ -129,12 +135,11 @@ class GrpcCheck implements Check {
     const metadata = new Metadata();
     for (const [key, value] of Object.entries(this.#options.metadata)) metadata.set(key, value);
     return new Promise((resolve, reject) => {
-      const request = { service: this.#options.service };
       const call = client.makeUnaryRequest(
         METHOD,
         encodeRequest,
         decodeResponse,
-        request,
+        this.#options.service,
         metadata,
         (error, found) => {
           signal.removeEventListener("abort", onAbort);
@@ -178,6 +183,22 @@ class GrpcCheck implements Check {
     this.#clients.delete(client);
     client.close();
   }
+}
+
+function encodeRequest(service: string): Buffer {
+  return Buffer.from(toBinary(HealthCheckRequestSchema, create(HealthCheckRequestSchema, { service })));
+}
+
+/** @throws Error, which grpc-js reports as INTERNAL, for malformed bytes or a status that the protocol does not define. */
+function decodeResponse(message: Buffer): HealthCheckResponse {
+  let response: HealthCheckResponse;
+  try {
+    response = fromBinary(HealthCheckResponseSchema, message);
+  } catch (cause) {
+    throw new Error("the response is not a valid HealthCheckResponse", { cause });
+  }
+  if (response.status in HealthCheckResponse_ServingStatus) return response;
+  throw new Error(`the health service returned an unknown status: ${response.status}`);
 }
 
 function targetOf(address: Address): string {

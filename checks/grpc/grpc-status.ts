@@ -1,8 +1,8 @@
 import { status as Status, type ServiceError } from "@grpc/grpc-js";
 import { messageOf } from "../../common/errors.js";
 import type { Observation, Reason } from "../../common/model/observation.js";
+import { HealthCheckResponse_ServingStatus as ServingStatus } from "../../proto/gen/grpc/health/v1/health_pb.js";
 import { reasonOfError } from "../socket-errors.js";
-import type { ServingStatus } from "./health-messages.js";
 
 type Judgement = Observation extends infer Case
   ? Case extends Observation
@@ -12,14 +12,13 @@ type Judgement = Observation extends infer Case
 
 /** What an answer of the health service says. */
 export function judgeStatus(found: ServingStatus, service: string): Judgement {
-  if (found === "serving") return { outcome: "passed" };
+  if (found === ServingStatus.SERVING) return { outcome: "passed" };
   const whose = service === "" ? "the server" : `service "${service}"`;
-  const words = {
-    unknown: "reports UNKNOWN",
-    notServing: "reports NOT_SERVING",
-    serviceUnknown: "is not registered (SERVICE_UNKNOWN)",
-  };
-  return { outcome: "failed", reason: "notServing", detail: `${whose} ${words[found]}` };
+  const problem =
+    found === ServingStatus.SERVICE_UNKNOWN
+      ? "is not registered (SERVICE_UNKNOWN)"
+      : `reports ${ServingStatus[found]}`;
+  return { outcome: "failed", reason: "notServing", detail: `${whose} ${problem}` };
 }
 
 /** What a failed call says. */
