@@ -2,10 +2,10 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 
 import { causeWords } from "../common/cause-words.js";
-import { formatDuration } from "../common/duration.js";
-import { formatBytes, formatOutage } from "../common/failover-text.js";
+import { formatAge, formatDuration, formatOutage } from "../common/duration.js";
 import { ABSTAIN_LEVEL } from "../common/model/assignment.js";
 import { roleWord } from "../common/role-word.js";
+import { formatBytes } from "../common/text/format-bytes.js";
 import { remaining } from "../common/tls/words.js";
 import { enumWord } from "../common/wire/enums.js";
 import {
@@ -23,7 +23,6 @@ import type { Agent, Balancer, Node } from "../proto/gen/clusterduck/v1/control_
 import { NodeStateSchema, OutcomeSchema } from "../proto/gen/clusterduck/v1/model_pb.js";
 import type { NodeState, Outcome } from "../proto/gen/clusterduck/v1/model_pb.js";
 import type { CliIo } from "./io.js";
-import { formatAge } from "./output/age.js";
 import { paint, paintState } from "./output/paint.js";
 import type { Listing } from "./output/print.js";
 

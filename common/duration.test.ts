@@ -1,6 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatDuration, LONGEST_DURATION_MS, parseDuration } from "./duration.js";
+import {
+  formatAge,
+  formatDuration,
+  formatOutage,
+  formatRoughDuration,
+  formatSpan,
+  LONGEST_DURATION_MS,
+  parseDuration,
+} from "./duration.js";
 import { ClusterduckError } from "./errors.js";
 import { fc } from "../test/support/properties.js";
 
@@ -82,4 +90,38 @@ test("parseDuration() throws nothing but INVALID_ARGUMENT", () => {
       }
     }),
   );
+});
+
+test("formatAge() gives the two largest units and omits those that are zero", () => {
+  const ages = [0, 999, 4_000, 60_000, 130_000, 3_600_000, 3_601_000, 3_660_000, 93_600_000, 432_000_000];
+
+  assert.deepEqual(ages.map(formatAge), ["0s", "0s", "4s", "1m", "2m10s", "1h", "1h", "1h1m", "1d2h", "5d"]);
+});
+
+test("formatAge() treats a negative age as zero", () => {
+  assert.equal(formatAge(-5_000), "0s");
+});
+
+test("formatSpan() spells the units out and gives only days from a week on", () => {
+  const spans = [-1, 999, 50_500, 16_560_000, 90_000_000, 176_400_000, 608_400_000];
+
+  assert.deepEqual(spans.map(formatSpan), [
+    "0 s",
+    "0 s",
+    "50 s",
+    "4 h 36 min",
+    "1 day 1 h",
+    "2 days 1 h",
+    "7 days",
+  ]);
+});
+
+test("formatOutage() is precise below a minute", () => {
+  assert.deepEqual([23.4, 999.6, 2_440, 185_000].map(formatOutage), ["23 ms", "1.0 s", "2.4 s", "3 min 5 s"]);
+});
+
+test("formatRoughDuration() rounds down to a unit that suits the length", () => {
+  const durations = [59_900, 119_000, 7_199_000, 172_799_000, 259_199_000];
+
+  assert.deepEqual(durations.map(formatRoughDuration), ["59s", "1m", "1h59m", "1d23h", "2d"]);
 });

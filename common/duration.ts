@@ -7,8 +7,17 @@ export type DurationLimits = {
   readonly maxMs: number;
 };
 
+const [SECOND_MS, MINUTE_MS, HOUR_MS, DAY_MS] = [1_000, 60_000, 3_600_000, 86_400_000];
+const UNITS = [
+  { ms: DAY_MS, compact: "d", spaced: " day" },
+  { ms: HOUR_MS, compact: "h", spaced: " h" },
+  { ms: MINUTE_MS, compact: "m", spaced: " min" },
+  { ms: SECOND_MS, compact: "s", spaced: " s" },
+  { ms: 1, compact: "ms", spaced: " ms" },
+] as const;
+
 /** Ten years: whoever writes more has mistaken the unit. */
-export const LONGEST_DURATION_MS = 3_650 * 86_400_000;
+export const LONGEST_DURATION_MS = 3_650 * DAY_MS;
 const ANY_DURATION: DurationLimits = { minMs: 0, maxMs: LONGEST_DURATION_MS };
 
 // The library skips over what it does not know ("1h or so" would be 1h), so the whole text is checked first.
@@ -42,22 +51,52 @@ export function parseDuration(value: string | number, limits: DurationLimits = A
 
 /** The shortest exact text: `1m30s`, `250ms`, `2d`. `parseDuration` reads it back. Fractions of a millisecond are rounded. */
 export function formatDuration(durationMs: number): string {
-  let rest = Math.round(durationMs);
-  if (rest < 0) return `-${formatDuration(-rest)}`;
-  if (rest === 0) return "0s";
+  const roundedMs = Math.round(durationMs);
+  return roundedMs < 0 ? `-${formatDuration(-roundedMs)}` : formatUnits(roundedMs, "compact", UNITS.length);
+}
+
+/** The two largest units in whole seconds, for tables: `4s`, `2m10s`, `5d2h`. A negative age, from clock skew, is `0s`. */
+export function formatAge(ageMs: number): string {
+  return formatUnits(ageMs - (ageMs % SECOND_MS), "compact", 2);
+}
+
+/** The two largest units in whole seconds, for sentences: `50 s`, `4 h 36 min`. From a week on only days: `12 days`. */
+export function formatSpan(spanMs: number): string {
+  return formatUnits(spanMs - (spanMs % SECOND_MS), "spaced", spanMs >= 7 * DAY_MS ? 1 : 2);
+}
+
+/** Like `formatSpan`, but precise for short durations: `23 ms`, `2.4 s`, `3 min 5 s`. */
+export function formatOutage(outageMs: number): string {
+  const roundedMs = Math.round(outageMs);
+  if (roundedMs < SECOND_MS) return `${roundedMs} ms`;
+  return roundedMs < MINUTE_MS ? `${(roundedMs / SECOND_MS).toFixed(1)} s` : formatSpan(roundedMs);
+}
+
+/** For the time left until an expiry. Rounded down to days from two days on, and to hours from two hours on. */
+export function formatRoughDuration(durationMs: number): string {
+  const unitMs =
+    durationMs >= 2 * DAY_MS
+      ? DAY_MS
+      : durationMs >= 2 * HOUR_MS
+        ? HOUR_MS
+        : durationMs >= MINUTE_MS
+          ? MINUTE_MS
+          : SECOND_MS;
+  return formatDuration(Math.floor(durationMs / unitMs) * unitMs);
+}
+
+/** Uses `precision` adjacent units from the largest that fits, omits those that are zero and drops the remainder. */
+function formatUnits(durationMs: number, style: "compact" | "spaced", precision: number): string {
+  const largest = UNITS.findIndex(({ ms }) => durationMs >= ms);
+  if (largest === -1) return style === "compact" ? "0s" : "0 s";
+  let restMs = durationMs;
   const parts: string[] = [];
-  for (const [unit, lengthMs] of [
-    ["d", 86_400_000],
-    ["h", 3_600_000],
-    ["m", 60_000],
-    ["s", 1_000],
-    ["ms", 1],
-  ] as const) {
-    const count = Math.floor(rest / lengthMs);
-    if (count > 0) parts.push(`${count}${unit}`);
-    rest -= count * lengthMs;
+  for (const unit of UNITS.slice(largest, largest + precision)) {
+    const count = Math.floor(restMs / unit.ms);
+    restMs -= count * unit.ms;
+    if (count > 0) parts.push(`${count}${unit[style]}${unit[style] === " day" && count > 1 ? "s" : ""}`);
   }
-  return parts.join("");
+  return parts.join(style === "compact" ? "" : " ");
 }
 
 /**

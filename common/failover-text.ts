@@ -1,7 +1,9 @@
 /** The wording of a failover, shared by status, notifications, the web UI, events and metrics. */
+import { formatOutage } from "./duration.js";
 import type { FailoverKind, FailoverReport } from "./model/failover.js";
 import { counted } from "./plural.js";
-import { spanWords, timeWords } from "./time-words.js";
+import { formatBytes } from "./text/format-bytes.js";
+import { timeWords } from "./time-words.js";
 
 /** The summary, followed by the reason, any known loss and the newest backup. */
 export function failoverText(report: FailoverReport, nowMs: number): string {
@@ -60,13 +62,6 @@ export function failoverTitle({ cluster, kind, outcome, from, to }: FailoverRepo
   }
 }
 
-/** `23 ms`, `2.4 s`, `3 min 5 s` */
-export function formatOutage(pauseMs: number): string {
-  const roundedMs = Math.round(pauseMs);
-  if (roundedMs < 1_000) return `${roundedMs} ms`;
-  return roundedMs < 60_000 ? `${(roundedMs / 1_000).toFixed(1)} s` : spanWords(roundedMs);
-}
-
 export function formatLoss(lostBytes: number): string {
   return lostBytes === 0 ? "none" : `${formatBytes(lostBytes)} of writes never reached the new primary`;
 }
@@ -75,10 +70,4 @@ export function formatBackup(backup: FailoverReport["backups"][number]): string 
   const { addr, keys, bytes, path, coordinator } = backup;
   const size = `${counted(keys, "key")}, ${formatBytes(bytes)}`;
   return `the dataset of ${addr} (${size}) was saved to ${path} on coordinator ${coordinator}`;
-}
-
-export function formatBytes(bytes: number): string {
-  if (bytes < 1_000) return counted(bytes, "byte");
-  if (bytes < 1e6) return `${(bytes / 1e3).toFixed(1)} kB`;
-  return bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;
 }

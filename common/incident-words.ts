@@ -1,9 +1,10 @@
 /** The wording of an incident, shared by notifications, events, trigger variables and `duckctl incidents`. */
 import { causeWords } from "./cause-words.js";
+import { formatSpan } from "./duration.js";
 import type { Casualty, IncidentNews, LostNode } from "./model/incident.js";
 import { describeCounts } from "./node-counts.js";
 import { counted } from "./plural.js";
-import { spanWords, timeWords } from "./time-words.js";
+import { timeWords } from "./time-words.js";
 
 export type IncidentWords = {
   /** For a list, a subject or a small screen. */
@@ -47,7 +48,7 @@ export function toldWords(news: IncidentNews, nowMs: number): IncidentWords {
     }
     case "over": {
       // Not "healthy again": removing or setting aside the failed nodes also resolves an incident.
-      const resolved = `resolved after ${spanWords((untilMs ?? nowMs) - sinceMs)}`;
+      const resolved = `resolved after ${formatSpan((untilMs ?? nowMs) - sinceMs)}`;
       const worst = perCluster(clusters, clusterPeak, "were").join("; ");
       const rest =
         aside === undefined

@@ -15,26 +15,3 @@ export function timeWords(atMs: number, nowMs: number): string {
 export function wholeSecond(atMs: number): number {
   return Math.floor(atMs / 1_000) * 1_000;
 }
-
-const UNITS = [
-  ["day", 86_400_000],
-  ["h", 3_600_000],
-  ["min", 60_000],
-  ["s", 1_000],
-] as const;
-
-/** A span as it is said aloud, in its two largest units: `4 h 36 min`, `12 days`, `50 s`. Milliseconds. */
-export function spanWords(spanMs: number): string {
-  const at = Math.max(
-    0,
-    UNITS.findIndex(([unit, sizeMs]) => spanMs >= sizeMs || unit === "s"),
-  );
-  let restMs = Math.max(0, spanMs);
-  // Nobody counts the hours of a week.
-  const parts = UNITS.slice(at, restMs >= 7 * 86_400_000 ? at + 1 : at + 2).map(([unit, sizeMs]) => {
-    const count = Math.floor(restMs / sizeMs);
-    restMs -= count * sizeMs;
-    return count === 0 ? "" : `${count} ${unit === "day" && count > 1 ? "days" : unit}`;
-  });
-  return parts.filter((part) => part !== "").join(" ") || "0 s";
-}

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { timestampDate, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 
-import { parseDuration } from "../../common/duration.js";
+import { formatAge, parseDuration } from "../../common/duration.js";
 import { EVENT_TYPES } from "../../common/events/catalogue.js";
 import { subjectOf } from "../../common/events/cloud-event.js";
 import { isAfter, placeText, readPlace } from "../../common/events/place.js";
@@ -13,7 +13,6 @@ import type { PlainObject } from "../../common/wire/plain.js";
 import { EventSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Event } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
-import { formatAge } from "../output/age.js";
 import { oneLine } from "../output/clean.js";
 import { paint } from "../output/paint.js";
 import { printData, printStreamed } from "../output/print.js";

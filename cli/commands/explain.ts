@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 
 import { causeWords, reasonWords } from "../../common/cause-words.js";
+import { formatAge } from "../../common/duration.js";
 import { transitionPrefix } from "../../common/transition-text.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
@@ -13,7 +14,6 @@ import { summaryOf } from "../describe-failover.js";
 import type { CliIo } from "../io.js";
 import { age, NODES, outcomeWord, stateWord } from "../listings.js";
 import { resolveScope } from "../node-argument.js";
-import { formatAge } from "../output/age.js";
 import { paint, paintState } from "../output/paint.js";
 import { printOne } from "../output/print.js";
 import type { Session } from "../session.js";

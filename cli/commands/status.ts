@@ -1,6 +1,7 @@
 import { Option } from "commander";
 import type { Command } from "commander";
 
+import { formatAge } from "../../common/duration.js";
 import { counted } from "../../common/plural.js";
 import { toPlain } from "../../common/wire/plain.js";
 import { GetStatusResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -11,7 +12,6 @@ import { knownWhen } from "../known-when.js";
 import { AGENTS, BALANCERS, CLUSTERS, age, perProxy } from "../listings.js";
 import type { Listing } from "../output/print.js";
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
-import { formatAge } from "../output/age.js";
 import { oneLine } from "../output/clean.js";
 import { paint, paintState } from "../output/paint.js";
 import { printOne, printStreamed, tableWidth } from "../output/print.js";

@@ -14,12 +14,11 @@ import {
   X509CertificateGenerator,
 } from "@peculiar/x509";
 import type { Extension, JsonGeneralName, JsonName } from "@peculiar/x509";
-import { formatDuration } from "../duration.js";
+import { formatDuration, formatRoughDuration } from "../duration.js";
 import { ClusterduckError } from "../errors.js";
 import { OWN_LIFETIME_MS } from "./due.js";
 import type { TlsIdentity, TlsRole } from "./identity.js";
 import { identityUri } from "./identity.js";
-import { roundDown } from "./words.js";
 
 /** A certificate and its key, both in PEM form. */
 export type KeyPair = { readonly cert: string; readonly key: string };
@@ -162,7 +161,7 @@ function assertLifetime(lifetimeMs: number, { leftMs }: { readonly leftMs: numbe
   // Certificates end at whole seconds.
   if (lifetimeMs - leftMs < 1_000) return;
   throw refused(
-    `the CA certificate expires in ${formatDuration(roundDown(leftMs))}`,
+    `the CA certificate expires in ${formatRoughDuration(leftMs)}`,
     "Use a shorter lifetime, or renew the CA first: duckctl tls renew --authority",
   );
 }

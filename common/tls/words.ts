@@ -1,4 +1,4 @@
-import { formatDuration } from "../duration.js";
+import { formatRoughDuration } from "../duration.js";
 import type { Certificate } from "./certificate.js";
 import { describeCertificate, isOwnMade, validityAt } from "./certificate.js";
 import type { TlsRole } from "./identity.js";
@@ -43,24 +43,7 @@ export function complaintOfTime(certificate: Certificate, wallMs: number): Compl
 /** How long it still holds, for people: `31d`, `expired 2h ago`. */
 export function remaining({ notAfterMs }: Pick<Certificate, "notAfterMs">, wallMs: number): string {
   const leftMs = notAfterMs - wallMs;
-  return leftMs > 0 ? formatDuration(roundDown(leftMs)) : `expired ${formatDuration(roundDown(-leftMs))} ago`;
-}
-
-const MINUTE_MS = 60_000;
-const HOUR_MS = 60 * MINUTE_MS;
-const DAY_MS = 24 * HOUR_MS;
-
-/** Days for what lasts days: nobody reads the milliseconds of a year. */
-export function roundDown(durationMs: number): number {
-  const unitMs =
-    durationMs >= 2 * DAY_MS
-      ? DAY_MS
-      : durationMs >= 2 * HOUR_MS
-        ? HOUR_MS
-        : durationMs >= MINUTE_MS
-          ? MINUTE_MS
-          : 1_000;
-  return Math.floor(durationMs / unitMs) * unitMs;
+  return leftMs > 0 ? formatRoughDuration(leftMs) : `expired ${formatRoughDuration(-leftMs)} ago`;
 }
 
 /** Codes of OpenSSL's verification that say who signed it, in Node's spelling. */

@@ -1,7 +1,7 @@
-import { formatDuration } from "../../common/duration.js";
+import { formatRoughDuration } from "../../common/duration.js";
 import { describeCertificate, validityAt } from "../../common/tls/certificate.js";
 import { isDue } from "../../common/tls/due.js";
-import { RENEW, roundDown } from "../../common/tls/words.js";
+import { RENEW } from "../../common/tls/words.js";
 import type { ControlContext, Problem } from "./context.js";
 
 /** Certificates that end soon, or have: whichever coordinator is asked tells of all. */
@@ -60,7 +60,7 @@ function expiry(
   endsAtMs: number,
   wallMs: number,
 ): Pick<Problem, "severity"> & { readonly message: string } {
-  const span = formatDuration(roundDown(Math.abs(endsAtMs - wallMs)));
+  const span = formatRoughDuration(Math.abs(endsAtMs - wallMs));
   return endsAtMs <= wallMs
     ? { severity: "error", message: `The certificate of ${whose} expired ${span} ago` }
     : { severity: "warning", message: `The certificate of ${whose} expires in ${span}` };

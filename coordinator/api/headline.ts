@@ -2,10 +2,11 @@
  * How things stand in a sentence that can be read out on the phone, the same on the page, in `duckctl status` and for
  * pagers. The worst comes first, and the rest is left to the list of problems. Pure.
  */
+import { formatSpan } from "../../common/duration.js";
 import { describeCounts } from "../../common/node-counts.js";
 import type { NodeCounts } from "../../common/node-counts.js";
 import { counted } from "../../common/plural.js";
-import { spanWords, timeWords } from "../../common/time-words.js";
+import { timeWords } from "../../common/time-words.js";
 import { joined } from "./consequences.js";
 
 export type Situation = {
@@ -239,7 +240,7 @@ function calmWords({ clusters, missing, subjects, changedAtMs, nowMs }: Situatio
   if (subjects.length > 0)
     return `${all}, but ${joined(subjects)} ${subjects.length === 1 ? "needs" : "need"} attention.`;
   const calmMs = changedAtMs === null || nodes === 0 ? 0 : nowMs - changedAtMs;
-  return calmMs < CALM_AFTER_MS ? `${all}.` : `${all}. Nothing has changed for ${spanWords(calmMs)}.`;
+  return calmMs < CALM_AFTER_MS ? `${all}.` : `${all}. Nothing has changed for ${formatSpan(calmMs)}.`;
 }
 
 function total(clusters: readonly ClusterStanding[], what: keyof NodeCounts | "judged"): number {

@@ -1,5 +1,5 @@
 /** What a Redis server is beyond "primary" or "replica", for somebody who has just been woken. */
-import { spanWords } from "../../common/time-words.js";
+import { formatSpan } from "../../common/duration.js";
 import { formatAddress, parseAddress } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
@@ -83,7 +83,7 @@ function withoutLink(facts: Facts, from: string): string {
     return `in a full sync from ${from}`;
   const seconds = Number(facts["lag_seconds"]);
   return Number.isFinite(seconds)
-    ? `disconnected from ${from} for ${spanWords(seconds * 1_000)}`
+    ? `disconnected from ${from} for ${formatSpan(seconds * 1_000)}`
     : `waiting for the first sync from ${from}`;
 }
 

@@ -1,6 +1,6 @@
 import { formatDuration } from "../../common/duration.js";
 import type { ClusterduckError } from "../../common/errors.js";
-import { formatBytes } from "../../common/failover-text.js";
+import { formatBytes } from "../../common/text/format-bytes.js";
 import type { RaftCore } from "./raft/core.js";
 import { entryBytes } from "./raft/entry.js";
 import type { Position } from "./raft/entry.js";

@@ -1,7 +1,8 @@
 import { certificateText } from "../../common/certificate-text.js";
+import { formatSpan } from "../../common/duration.js";
 import { expiryDay } from "../../common/model/node-certificate.js";
 import type { CertificateReport } from "../../common/model/node-certificate.js";
-import { spanWords, timeWords } from "../../common/time-words.js";
+import { timeWords } from "../../common/time-words.js";
 import type { Command } from "./commands.js";
 import { ACCEPTED } from "./context.js";
 import type { Context } from "./context.js";
@@ -65,7 +66,7 @@ function announce(context: Context, condition: ConditionRecord, isOver: boolean)
       isOver
         ? {
             type: "coordinator.found",
-            message: `Coordinator "${coordinator}" is available again after ${spanWords(atMs - sinceMs)}`,
+            message: `Coordinator "${coordinator}" is available again after ${formatSpan(atMs - sinceMs)}`,
             data: { coordinator, since },
           }
         : {
@@ -77,7 +78,7 @@ function announce(context: Context, condition: ConditionRecord, isOver: boolean)
     return;
   }
   const { certificate, endsAtMs } = condition;
-  const when = endsAtMs > atMs ? `expires in ${spanWords(endsAtMs - atMs)}` : "has expired";
+  const when = endsAtMs > atMs ? `expires in ${formatSpan(endsAtMs - atMs)}` : "has expired";
   const data = { certificate, endsAt: new Date(endsAtMs).toISOString() };
   context.emit(
     isOver

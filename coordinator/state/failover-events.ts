@@ -1,6 +1,7 @@
 /** The events and trigger runs that report a change of the primary. */
-import { failoverText, formatBytes } from "../../common/failover-text.js";
+import { failoverText } from "../../common/failover-text.js";
 import { nodeKey } from "../../common/model/node.js";
+import { formatBytes } from "../../common/text/format-bytes.js";
 import type { Context } from "./context.js";
 import { failoverReport } from "./failover-report.js";
 import { allows } from "./features.js";

@@ -1,4 +1,4 @@
-import { spanWords } from "../../common/time-words.js";
+import { formatSpan } from "../../common/duration.js";
 
 const MINUTE_MS = 60_000;
 
@@ -6,7 +6,7 @@ const MINUTE_MS = 60_000;
 export function duration(ms: number): string {
   if (ms < 100) return `${Math.max(0, Math.round(ms))} ms`;
   if (ms < 1_000) return `${(ms / 1_000).toFixed(1)} s`;
-  return spanWords(ms < MINUTE_MS ? ms : ms - (ms % MINUTE_MS));
+  return formatSpan(ms < MINUTE_MS ? ms : ms - (ms % MINUTE_MS));
 }
 
 /** Of day, where it was today; else with the day. */

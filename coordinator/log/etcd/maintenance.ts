@@ -1,8 +1,8 @@
 /** Keeps etcd's database below its quota, at which etcd rejects all writes, and warns when that may fail. */
 import type { Clock } from "../../../common/clock.js";
 import { messageOf } from "../../../common/errors.js";
-import { formatBytes } from "../../../common/failover-text.js";
 import type { Logger } from "../../../common/logger.js";
+import { formatBytes } from "../../../common/text/format-bytes.js";
 import type { MemberProblem } from "../replicated-log.js";
 import type { EtcdClient } from "./client.js";
 import { FREE_SPACE_HINT, isEtcdError } from "./errors.js";

@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import type { Clock } from "../../../common/clock.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
-import { formatBytes } from "../../../common/failover-text.js";
 import type { Logger } from "../../../common/logger.js";
+import { formatBytes } from "../../../common/text/format-bytes.js";
 import type { HardState } from "../raft/entry.js";
 import { isDiskFull } from "./disk.js";
 import type { Disk } from "./disk.js";
