@@ -9,6 +9,7 @@ import { identify } from "../common/daemon/processes.js";
 import { messageOf } from "../common/errors.js";
 import { variablesOf } from "../common/inherited-environment.js";
 import type { Logger } from "../common/logger.js";
+import { shellQuote } from "../common/shell-word.js";
 import { ALWAYS_PASSED, NOTHING_DONE } from "../triggers/actions/action.js";
 import type { ActionOutcome } from "../triggers/actions/action.js";
 import { RunKeeper } from "../triggers/keeper.js";
@@ -197,8 +198,7 @@ function attemptOf({ trigger, atMs, index }: RunStart): Attempt {
 
 /** The shell gives way to the program at once and reads nothing of its arguments. */
 function shellActionOf({ command, cwd, user, timeoutMs }: AgentCommandConfig): ShellAction {
-  const words = command.map((word) => `'${word.replaceAll("'", `'\\''`)}'`);
-  const commands = [`exec ${words.join(" ")}`];
+  const commands = [`exec ${command.map(shellQuote).join(" ")}`];
   return { type: "shell", commands, cwd, env: {}, inheritEnv: false, timeoutMs, user, retries: 0 };
 }
 

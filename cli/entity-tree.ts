@@ -1,4 +1,5 @@
 import { ClusterduckError } from "../common/errors.js";
+import { commaList } from "../common/text/name-list.js";
 import type { Plain, PlainObject } from "../common/wire/plain.js";
 import { stateWord } from "./listings.js";
 import type { Session } from "./session.js";
@@ -98,8 +99,7 @@ function isBranch(tree: Plain): tree is PlainObject {
 const NAMES_SHOWN = 8;
 
 function nothingNamed(rest: string, at: readonly string[], names: readonly string[]): ClusterduckError {
-  const more = names.length > NAMES_SHOWN ? ` and ${names.length - NAMES_SHOWN} more` : "";
-  const there = names.length === 0 ? "none" : `${names.slice(0, NAMES_SHOWN).join(", ")}${more}`;
+  const there = names.length === 0 ? "none" : commaList(names, NAMES_SHOWN);
   const place = at.length === 0 ? "" : ` below ${at.join("/")}`;
   return new ClusterduckError(
     "NOT_FOUND",

@@ -1,6 +1,7 @@
 import { stringify } from "yaml";
 
 import { counted } from "../common/plural.js";
+import { commaList } from "../common/text/name-list.js";
 import type { ConfigChange } from "../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "./io.js";
 import { paint } from "./output/paint.js";
@@ -53,7 +54,5 @@ function wholeThing({ kind, path, before, after }: ConfigChange): string | null 
   if (section === "balancers") return `load balancer ${plain(name)}`;
   const { nodes = {} } = JSON.parse(kind === "add" ? after : before) as { nodes?: object };
   const addrs = Object.keys(nodes);
-  const listed = addrs.slice(0, NODES_SHOWN);
-  const more = addrs.length > NODES_SHOWN ? ` and ${addrs.length - NODES_SHOWN} more` : "";
-  return `cluster ${plain(name)} with ${listed.length === 0 ? "no nodes" : `${counted(addrs.length, "node")}: ${listed.join(", ")}${more}`}`;
+  return `cluster ${plain(name)} with ${addrs.length === 0 ? "no nodes" : `${counted(addrs.length, "node")}: ${commaList(addrs, NODES_SHOWN)}`}`;
 }

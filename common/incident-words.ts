@@ -4,6 +4,7 @@ import { formatSpan } from "./duration.js";
 import type { Casualty, IncidentNews, LostNode } from "./model/incident.js";
 import { describeCounts } from "./node-counts.js";
 import { counted } from "./plural.js";
+import { andList } from "./text/name-list.js";
 import { timeWords } from "./time-words.js";
 
 export type IncidentWords = {
@@ -74,9 +75,7 @@ export function callerWords(by: string): string {
 
 /** `a, b, c and 4 more` */
 export function named(names: readonly string[]): string {
-  if (names.length > NAMED_MAX)
-    return `${names.slice(0, NAMED_MAX - 1).join(", ")} and ${names.length - NAMED_MAX + 1} more`;
-  return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
+  return andList(names, NAMED_MAX);
 }
 
 /** `2 of 5 nodes down`, `1 of 3 nodes down, no primary` */

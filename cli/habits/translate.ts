@@ -1,6 +1,7 @@
 /** Translates a command line that duckctl has rejected. A valid command never gets here, so none changes its meaning. */
 import type { Command } from "commander";
 
+import { shellQuote } from "../../common/shell-word.js";
 import { fill, match } from "./match.js";
 import { ADVICE, ALIASES, FLAGS, NOUNS } from "./table.js";
 
@@ -92,5 +93,5 @@ function withoutToken(globals: readonly string[]): readonly string[] {
 }
 
 function quote(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : shellQuote(word);
 }

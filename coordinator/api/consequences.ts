@@ -1,4 +1,5 @@
 import { nodeKey } from "../../common/model/node.js";
+import { andList } from "../../common/text/name-list.js";
 import type { LedgerLine } from "../deliver/ledger.js";
 import type { NodeRecord, RunRecord } from "../state/model.js";
 import { isActive } from "../state/state.js";
@@ -8,7 +9,6 @@ import { routedRole } from "./routed-role.js";
 
 /** A change of the rotation is ordered from proxies within this time. Milliseconds. */
 const ORDER_MS = 1_000;
-const NAMED_MAX = 3;
 
 /** What has been done about nodes that are not well, for people: who sends traffic to them, and what triggers did. */
 export function consequenceOfState(
@@ -46,7 +46,7 @@ function leftOutWords(nodes: readonly [NodeRecord, ...NodeRecord[]], context: Co
   if (proxies.length === 0) return nodes.length === 1 ? "It is out of rotation" : "They are out of rotation";
   const late = lateProxies(nodes, context);
   if (late.length > 0) {
-    const who = proxies.length === 1 ? "the load balancer" : joined(late);
+    const who = proxies.length === 1 ? "the load balancer" : andList(late);
     return `Out of rotation, but ${who} may still send requests to ${them}`;
   }
   return proxies.length === 1
@@ -119,13 +119,5 @@ export function consequenceOfLag(
   );
   if (left.length === 0) return "";
   const names = left.map((node) => (clusters.length === 1 ? node.addr : nodeKey(node)));
-  return `It may still send requests to ${joined(names)}`;
-}
-
-/** `a`, `a and b`, `a, b and 7 more`. */
-export function joined(names: readonly string[]): string {
-  const isAll = names.length <= NAMED_MAX;
-  const shown = names.slice(0, isAll ? -1 : NAMED_MAX - 1);
-  const last = isAll ? (names.at(-1) ?? "") : `${names.length - shown.length} more`;
-  return shown.length === 0 ? last : `${shown.join(", ")} and ${last}`;
+  return `It may still send requests to ${andList(names)}`;
 }

@@ -6,8 +6,8 @@ import { formatSpan } from "../../common/duration.js";
 import { describeCounts } from "../../common/node-counts.js";
 import type { NodeCounts } from "../../common/node-counts.js";
 import { counted } from "../../common/plural.js";
+import { andList } from "../../common/text/name-list.js";
 import { timeWords } from "../../common/time-words.js";
-import { joined } from "./consequences.js";
 
 export type Situation = {
   /** Unix milliseconds. */
@@ -105,10 +105,10 @@ function leaderlessWords({ leaderless, nowMs }: Situation): string | null {
   const rejected =
     rejecting.length === 0
       ? ""
-      : `Connections between this coordinator and ${joined(rejecting)} are rejected.`;
+      : `Connections between this coordinator and ${andList(rejecting)} are rejected.`;
   const why = absenceWords(
     missing.filter(({ name }) => !rejecting.includes(name)),
-    (gone) => `${joined(gone.map(({ name }) => name))} ${gone.length === 1 ? "is" : "are"} unreachable`,
+    (gone) => `${andList(gone.map(({ name }) => name))} ${gone.length === 1 ? "is" : "are"} unreachable`,
   );
   return [`${what}.`, rejected, why, kept].filter((each) => each !== "").join(" ");
 }
@@ -143,7 +143,7 @@ function absenceWords<Item extends Omit<Absent, "sinceMs">>(
 function outageWords(clusters: readonly ClusterStanding[], { nowMs }: Situation): string | null {
   const dead = clusters.filter(({ nodes, lost }) => lost === nodes);
   if (dead.length === 0) return null;
-  const all = joined(dead.map(({ name }) => name));
+  const all = andList(dead.map(({ name }) => name));
   const others = alsoAffected(clusters, dead);
   if (dead.every(({ nodes }) => nodes === 0)) return `All nodes of ${all} are set aside.${others}`;
   // An outage begins with the loss of the last node. A cluster that was set aside as a whole has no such time.
@@ -158,7 +158,7 @@ function outageWords(clusters: readonly ClusterStanding[], { nowMs }: Situation)
 /** The affected clusters that the headline has not named. */
 function alsoAffected(clusters: readonly ClusterStanding[], named: readonly ClusterStanding[]): string {
   const others = clusters.filter((each) => (each.lost > 0 || each.lacksPrimary) && !named.includes(each));
-  return others.length === 0 ? "" : ` Also affected: ${joined(others.map(({ name }) => name))}.`;
+  return others.length === 0 ? "" : ` Also affected: ${andList(others.map(({ name }) => name))}.`;
 }
 
 function primaryWords(known: readonly ClusterStanding[], situation: Situation): string | null {
@@ -176,7 +176,7 @@ function lateWords({ lateProxies, nowMs }: Situation): string | null {
   }
   const [first] = byName.values();
   if (first === undefined) return null;
-  if (byName.size > 1) return `Load balancers out of sync: ${joined([...byName.keys()])}.`;
+  if (byName.size > 1) return `Load balancers out of sync: ${andList([...byName.keys()])}.`;
   const { name, sinceMs, consequence } = first;
   return `Load balancer ${name} has been out of sync since ${timeWords(sinceMs, nowMs)}.${sentence(consequence)}`;
 }
@@ -214,7 +214,7 @@ function goneSince(
   const [since = ""] = times;
   const isAtOnce = since === times.at(-1);
   const names = inOrder.map(({ name }, at) => (at > 0 || isAtOnce ? name : `${name} (since ${since})`));
-  return { names: joined(names), since, isAtOnce };
+  return { names: andList(names), since, isAtOnce };
 }
 
 function sentence(words: string): string {
@@ -238,7 +238,7 @@ function calmWords({ clusters, missing, subjects, changedAtMs, nowMs }: Situatio
   if (missing.length > 0)
     return `${all}. ${absenceWords(missing, (gone) => goneWords(gone, "unreachable", nowMs))}`;
   if (subjects.length > 0)
-    return `${all}, but ${joined(subjects)} ${subjects.length === 1 ? "needs" : "need"} attention.`;
+    return `${all}, but ${andList(subjects)} ${subjects.length === 1 ? "needs" : "need"} attention.`;
   const calmMs = changedAtMs === null || nodes === 0 ? 0 : nowMs - changedAtMs;
   return calmMs < CALM_AFTER_MS ? `${all}.` : `${all}. Nothing has changed for ${formatSpan(calmMs)}.`;
 }

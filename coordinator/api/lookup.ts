@@ -4,6 +4,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { canonicalAddress, nodeAddress } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
+import { commaList } from "../../common/text/name-list.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 
 /** Names listed in an error; more than these would hide the message. */
@@ -114,7 +115,6 @@ function alternatives(wanted: string, names: readonly string[], noun: string): s
 
 function listNames(names: readonly string[], none: string, some: string): string {
   if (names.length === 0) return none;
-  const shown = [...names].sort().slice(0, NAMES_SHOWN);
-  const rest = names.length - shown.length;
-  return `${some} ${shown.map((name) => JSON.stringify(name)).join(", ")}${rest > 0 ? ` and ${rest} more` : ""}`;
+  const quoted = names.toSorted().map((name) => JSON.stringify(name));
+  return `${some} ${commaList(quoted, NAMES_SHOWN)}`;
 }

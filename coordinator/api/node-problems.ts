@@ -4,6 +4,7 @@ import { causeWords } from "../../common/cause-words.js";
 import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/model.js";
 import { counted } from "../../common/plural.js";
+import { commaList } from "../../common/text/name-list.js";
 import type { NodeRecord } from "../state/model.js";
 import { isHeld } from "../state/rotation.js";
 import { heldStateOf, isActive, isJudged, nodeCounts } from "../state/state.js";
@@ -222,7 +223,6 @@ function grouped<Item>(
 }
 
 function named(nodes: readonly NodeRecord[]): string {
-  const names = nodes.slice(0, NAMED_MAX).map(({ addr }) => addr);
-  const more = nodes.length - names.length;
-  return more === 0 ? names.join(", ") : `${names.join(", ")} and ${more} more`;
+  const addrs = nodes.map(({ addr }) => addr);
+  return commaList(addrs, NAMED_MAX);
 }

@@ -2,6 +2,7 @@ import type { ClusterConfig } from "../../common/config/model.js";
 import type { NodeKey, NodeState } from "../../common/model/node.js";
 import { countNodes } from "../../common/node-counts.js";
 import type { NodeCounts } from "../../common/node-counts.js";
+import { commaList } from "../../common/text/name-list.js";
 import type {
   AccessTokenRecord,
   AgentCertificate,
@@ -171,9 +172,8 @@ export function sparesMissing(state: Pick<StateView, "nodes" | "config">, cluste
 
 /** `"a", "b" and 3 more`, for messages. */
 export function listed(names: readonly string[], limit = 8): string {
-  if (names.length === 0) return "none";
-  const shown = names.slice(0, limit).map((name) => `"${name}"`);
-  return names.length > limit ? `${shown.join(", ")} and ${names.length - limit} more` : shown.join(", ");
+  const quoted = names.map((name) => `"${name}"`);
+  return names.length === 0 ? "none" : commaList(quoted, limit);
 }
 
 /** JSON with sorted keys: equal values give equal texts. */

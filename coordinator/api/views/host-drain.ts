@@ -3,11 +3,12 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { parseAddress } from "../../../common/model/address.js";
 import { nodeKey } from "../../../common/model/node.js";
+import { andList } from "../../../common/text/name-list.js";
 import { toUint64 } from "../../../common/wire/values.js";
 import type { DrainedNodeSchema, HostDrainSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { serverName } from "../../render/haproxy/server-line.js";
 import type { HostDrain, NodeRecord } from "../../state/model.js";
-import { joined, lateProxies } from "../consequences.js";
+import { lateProxies } from "../consequences.js";
 import type { ControlContext } from "../context.js";
 
 type DrainedNode = MessageInitShape<typeof DrainedNodeSchema>;
@@ -47,7 +48,7 @@ function takenView(node: NodeRecord, context: ControlContext): DrainedNode {
     ...viewOf(
       node,
       isKnown && late.length === 0 && connections === 0 ? "empty" : "draining",
-      late.length === 0 ? "" : `${joined(late)} may still send requests to it`,
+      late.length === 0 ? "" : `${andList(late)} may still send requests to it`,
     ),
     ...(told.length === 0 ? {} : { connections: toUint64(connections) }),
   };
