@@ -172,3 +172,29 @@ test("TLS is verified", async (t) => {
     "failed/tls",
   );
 });
+
+for (const [bytes, reason, detail] of [
+  [[], "notServing", /^the server reports UNKNOWN$/],
+  [[0x08, 2], "notServing", /^the server reports NOT_SERVING$/],
+  [[0x08, 3], "notServing", /^the server is not registered \(SERVICE_UNKNOWN\)$/],
+  // Field 2 is unknown and is skipped.
+  [[0x12, 1, 0x78, 0x08, 2], "notServing", /^the server reports NOT_SERVING$/],
+  [[0x08, 9], "protocol", /the health service returned an unknown status: 9$/],
+  [[0x08], "protocol", /the response is not a valid HealthCheckResponse$/],
+  [[0x0f], "protocol", /the response is not a valid HealthCheckResponse$/],
+] as const) {
+  test(`the response bytes [${bytes.join(", ")}] fail the check as ${reason}`, async (t) => {
+    const server = new Server();
+    const respond = (_call: unknown, callback: sendUnaryData<Buffer>): void =>
+      callback(null, Buffer.from(bytes));
+    const same = (value: Buffer): Buffer => value;
+    server.register("/grpc.health.v1.Health/Check", respond, same, same, "unary");
+    const port = await listen(server, 0, ServerCredentials.createInsecure());
+    atEnd(t, () => server.forceShutdown());
+
+    const seen = await run(check(t, port));
+
+    assert.equal(summary(seen), `failed/${reason}`);
+    assert.match("detail" in seen ? seen.detail : "", detail);
+  });
+}
