@@ -1,4 +1,4 @@
-/** Redis servers that nobody has set up become one primary with replicas; what has data is never touched. */
+/** Unconfigured Redis servers become one primary with replicas. A server that has data is never overwritten. */
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -15,7 +15,7 @@ import { startTestTier } from "../support/test-tier.js";
 import type { TestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
-test("bare servers become one primary with replicas, and one that is added later joins them", async (t) => {
+test("empty servers become one primary with replicas, and a server that is added later becomes a replica", async (t) => {
   const config = { requirepass: "secret" };
   const [first, second, third] = await servers(t, [{ config }, { config }, { config }]);
   const tier = await startTier(t, [first, second], "password: secret, every: 200ms");
@@ -29,28 +29,30 @@ test("bare servers become one primary with replicas, and one that is added later
   await succeed(tier, "nodes", "add", "cache", third.addr);
   const added = client(t, third, "secret");
   await until(async () => (await added.get("before")) === "1", "the third has the data");
-  const isWhole = new RegExp(`${first.addr} +healthy +in +primary`);
+  const primaryRow = new RegExp(`${first.addr} +healthy +in +primary`);
   await tier.eventually(
     ["nodes", "list"],
-    (seen) => isWhole.test(seen.out) && seen.out.match(/ out \(standby\) +replica /g)?.length === 2,
+    (seen) => primaryRow.test(seen.out) && seen.out.match(/ out \(standby\) +replica /g)?.length === 2,
   );
 });
 
 longTest(
-  "a running primary is taken as it is, and a stranger with data is left alone until it is empty",
+  "a running primary is adopted, and an added server with its own data is left alone until it is empty",
   async (t) => {
-    const [primary, stranger] = await servers(t, [{}, {}]);
+    const [primary, outsider] = await servers(t, [{}, {}]);
     const [replica] = await servers(t, [{ config: { replicaof: `127.0.0.1 ${primary.port}` } }]);
-    const [ours, theirs] = [client(t, primary), client(t, stranger)];
+    const [ours, theirs] = [client(t, primary), client(t, outsider)];
     await Promise.all([ours.set("ours", "1"), theirs.set("theirs", "1")]);
     const tier = await startTier(t, [primary, replica]);
     const { out } = await tier.eventually(["failovers", "list"], (seen) => / done /.test(seen.out));
     assert.match(out, new RegExp(`- +${primary.addr} +done .*already the primary when discovered`));
 
-    await succeed(tier, "nodes", "add", "cache", stranger.addr);
-    const isOut = new RegExp(`${stranger.addr} +healthy +out \\(standby\\) +a primary with its own data`);
-    await tier.eventually(["nodes", "list"], (seen) => isOut.test(seen.out));
-    // It is in nobody's way.
+    await succeed(tier, "nodes", "add", "cache", outsider.addr);
+    const standbyRow = new RegExp(
+      `${outsider.addr} +healthy +out \\(standby\\) +a primary with its own data`,
+    );
+    await tier.eventually(["nodes", "list"], (seen) => standbyRow.test(seen.out));
+    // The server with its own data does not block a failover.
     await primary.kill("SIGKILL");
     const next = client(t, replica);
     await until(async () => (await next.set("after", "1").catch(() => "")) === "OK", "the replica leads");
@@ -64,7 +66,7 @@ longTest(
   },
 );
 
-longTest("an empty server that was chosen alone gives way to the one that comes with the data", async (t) => {
+longTest("an empty primary is replaced when a server with data is added", async (t) => {
   const [empty, full] = await servers(t, [{}, {}]);
   await client(t, full).set("data", "1");
   const tier = await startTier(t, [empty]);
@@ -76,46 +78,52 @@ longTest("an empty server that was chosen alone gives way to the one that comes 
   assert.equal(await client(t, full).set("more", "1"), "OK");
 });
 
-longTest("servers that were started to wait for their role get one, and again after a restart", async (t) => {
-  const config = { replicaof: "127.0.0.1 0" };
-  const [first, second] = await servers(t, [{ config }, { config }]);
-  await startTier(t, [first, second]);
-  const one = client(t, first);
-  await until(async () => (await one.set("data", "1").catch(() => "")) === "OK", "the first leads");
-  const other = client(t, second);
-  await until(async () => (await other.get("data")) === "1", "the second has the data");
+longTest(
+  "servers that start detached (replicaof port 0) are given a role, also after a restart",
+  async (t) => {
+    const config = { replicaof: "127.0.0.1 0" };
+    const [first, second] = await servers(t, [{ config }, { config }]);
+    await startTier(t, [first, second]);
+    const one = client(t, first);
+    await until(async () => (await one.set("data", "1").catch(() => "")) === "OK", "the first leads");
+    const other = client(t, second);
+    await until(async () => (await other.get("data")) === "1", "the second has the data");
 
-  await first.kill("SIGKILL");
-  const back = await startRedis({ port: first.port, config });
-  atEnd(t, () => back.stop());
+    await first.kill("SIGKILL");
+    const back = await startRedis({ port: first.port, config });
+    atEnd(t, () => back.stop());
 
-  await until(async () => (await other.set("more", "1").catch(() => "")) === "OK", "the second leads");
-  await until(async () => (await one.get("data").catch(() => "")) === "1", "the first has the data again");
-});
+    await until(async () => (await other.set("more", "1").catch(() => "")) === "OK", "the second leads");
+    await until(async () => (await one.get("data").catch(() => "")) === "1", "the first has the data again");
+  },
+);
 
-longTest("a primary that was dead before anybody looked is replaced by one of its replicas", async (t) => {
-  const [primary] = await servers(t, [{}]);
-  const config = { replicaof: `127.0.0.1 ${primary.port}` };
-  const [one, two] = await servers(t, [{ config }, { config }]);
-  const both = [client(t, one), client(t, two)];
-  await client(t, primary).set("data", "1");
-  await until(
-    async () => (await Promise.all(both.map((each) => each.get("data")))).join() === "1,1",
-    "they follow",
-  );
-  await primary.kill("SIGKILL");
-
-  await startTier(t, [primary, one, two]);
-
-  const isTaken = (each: Redis): Promise<boolean> =>
-    each.set("after", "1").then(
-      () => true,
-      () => false,
+longTest(
+  "a primary that died before its first health check is replaced by one of its replicas",
+  async (t) => {
+    const [primary] = await servers(t, [{}]);
+    const config = { replicaof: `127.0.0.1 ${primary.port}` };
+    const [one, two] = await servers(t, [{ config }, { config }]);
+    const both = [client(t, one), client(t, two)];
+    await client(t, primary).set("data", "1");
+    await until(
+      async () => (await Promise.all(both.map((each) => each.get("data")))).join() === "1,1",
+      "they follow",
     );
-  await until(async () => (await Promise.all(both.map(isTaken))).includes(true), "one of them leads");
-});
+    await primary.kill("SIGKILL");
 
-longTest("where several have data of their own nobody is changed", async (t) => {
+    await startTier(t, [primary, one, two]);
+
+    const acceptsWrite = (each: Redis): Promise<boolean> =>
+      each.set("after", "1").then(
+        () => true,
+        () => false,
+      );
+    await until(async () => (await Promise.all(both.map(acceptsWrite))).includes(true), "one of them leads");
+  },
+);
+
+longTest("no server is reconfigured while several have their own data", async (t) => {
   const [one, two] = await servers(t, [{}, {}]);
   const [left, right] = [client(t, one), client(t, two)];
   await Promise.all([left.set("left", "1"), right.set("right", "1")]);
@@ -130,12 +138,12 @@ longTest("where several have data of their own nobody is changed", async (t) => 
   assert.equal(await right.get("right"), "1");
 });
 
-test("a replica of a stranger, and one of another replica, are named as what they are", async (t) => {
-  const [primary, stranger] = await servers(t, [{}, {}]);
+test("a replica of a server outside the cluster and a chained replica are both reported", async (t) => {
+  const [primary, outsider] = await servers(t, [{}, {}]);
   const of = ({ port }: RedisServer) => ({ config: { replicaof: `127.0.0.1 ${port}` } });
-  const [first, theirs] = await servers(t, [of(primary), of(stranger)]);
+  const [first, theirs] = await servers(t, [of(primary), of(outsider)]);
   const [second] = await servers(t, [of(first)]);
-  // One without a link is re-pointed.
+  // Wait for the links, because a replica with a broken link would be reconfigured.
   for (const each of [first, second, theirs].map((server) => client(t, server)))
     await until(async () => (await each.info("replication")).includes("master_link_status:up"), "it follows");
   const tier = await startTier(t, [primary, first, second, theirs]);
@@ -143,7 +151,7 @@ test("a replica of a stranger, and one of another replica, are named as what the
   await tier.eventually(
     ["nodes", "list"],
     ({ out }) =>
-      out.includes(`replica (of ${stranger.addr}, which is not in this cluster)`) &&
+      out.includes(`replica (of ${outsider.addr}, which is not in this cluster)`) &&
       out.includes(`replica (of ${first.addr}, which is a replica itself)`),
   );
   const { out } = await tier.duckctl("status");
@@ -154,7 +162,7 @@ test("a replica of a stranger, and one of another replica, are named as what the
 });
 
 longTest(
-  "passwords are rotated one server after the other, and nobody goes down or stops replicating",
+  "passwords are rotated one server at a time, and all nodes stay up and keep replicating",
   async (t) => {
     const config = { requirepass: "old" };
     const nodes = await servers(t, [{ config }, { config }, { config }]);
@@ -166,7 +174,7 @@ longTest(
       "they follow",
     );
     await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
-    // Until its first copy a replica is down.
+    // Ignore the events so far, because a replica is down until its first sync.
     const earlier = await succeed(tier, "events");
     const file = join(tier.folder, "next.yaml");
     await writeFile(file, clusterYaml(nodes, "password: [new, old], every: 100ms"));
@@ -226,11 +234,11 @@ clusters:
 }
 
 function client(t: TestContext, { port }: Pick<RedisServer, "port">, password?: string): Redis {
-  const made = new Redis(port, "127.0.0.1", {
+  const redis = new Redis(port, "127.0.0.1", {
     maxRetriesPerRequest: null,
     ...(password === undefined ? {} : { password }),
   });
-  made.on("error", () => undefined);
-  atEnd(t, () => made.disconnect());
-  return made;
+  redis.on("error", () => undefined);
+  atEnd(t, () => redis.disconnect());
+  return redis;
 }

@@ -1,4 +1,4 @@
-/** Every way of giving a configuration to the coordinators refuses two frontends on one address. */
+/** Two frontends on one address are refused, however the configuration is submitted. */
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";

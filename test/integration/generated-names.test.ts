@@ -99,7 +99,7 @@ test("an HAProxy frontend is renamed only if another section has its name", () =
   assert.match(textOf({ ...view, hasLegacySettings: true }), /^frontend web-in$/m);
 });
 
-test("nginx keeps the user's zones, upstreams, variables and named locations apart from ours", async (t) => {
+test("nginx keeps the user's zones, upstreams, variables and named locations apart from the generated ones", async (t) => {
   const [site] = await sitesOf(t, ["web"]);
   assert.ok(site !== undefined);
   const changes: Partial<BalancerConfig> = {
@@ -217,7 +217,7 @@ test("a cluster named like the bootstrap file's own is reached over xDS", async 
     await until(async () => (await request(port).catch(() => "")) === answer, "the node's response");
 });
 
-test("Envoy's files converge with names that are alike in its statistics, or too long for a file name", async (t) => {
+test("Envoy's file mode gets in sync with names that collide in its statistics or are too long for a file name", async (t) => {
   const sites = await sitesOf(t, ["a:b", "a_b", "a_b.", `a${":".repeat(99)}`]);
   const admin = `127.0.0.1:${await freePort()}`;
   const tier = await startTestTier({

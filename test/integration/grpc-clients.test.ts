@@ -1,4 +1,4 @@
-/** gRPC's own clients, which are told of nodes by coordinators and do without a proxy. */
+/** Proxyless gRPC: clients get their nodes from a coordinator over xDS. */
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -14,7 +14,7 @@ import { ask, startGrpcServer } from "../support/grpc-talk.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
-test("a gRPC client finds a cluster's nodes by itself, and follows what is decided of them", async (t) => {
+test("a gRPC client discovers a cluster's nodes over xDS, and follows changes of the rotation", async (t) => {
   const [first, second, third] = [
     await startGrpcServer(t),
     await startGrpcServer(t),
@@ -32,7 +32,7 @@ clusters:
 `,
   });
   atEnd(t, () => tier.stop());
-  const told = (...args: readonly string[]): Promise<string> => succeed(tier, ...args);
+  const duckctl = (...args: readonly string[]): Promise<string> => succeed(tier, ...args);
   process.env["GRPC_XDS_BOOTSTRAP_CONFIG"] = JSON.stringify({
     xds_servers: [
       {
@@ -58,21 +58,21 @@ clusters:
       .join();
   await until(async () => (await answers()) === portsOf(first, second), "calls at both nodes");
 
-  // It is no proxy, which somebody would have to wait for.
+  // The client is not listed as a proxy, so `wait balancers` does not wait for it.
   assert.doesNotMatch((await tier.duckctl("balancers", "list")).out, /app1/);
 
-  await told("nodes", "add", "rpc", addrOf(third));
+  await duckctl("nodes", "add", "rpc", addrOf(third));
   await until(async () => (await answers()) === portsOf(first, second, third), "calls at the new node");
-  await told("nodes", "drain", "rpc", addrOf(first), "--yes");
+  await duckctl("nodes", "drain", "rpc", addrOf(first), "--yes");
   await until(async () => (await answers()) === portsOf(second, third), "no more calls at the drained node");
-  await told("nodes", "remove", "rpc", addrOf(second), "--yes");
+  await duckctl("nodes", "remove", "rpc", addrOf(second), "--yes");
   await until(async () => (await answers()) === portsOf(third), "no more calls at the removed node");
   await tier.restart();
   assert.equal(await answers(), portsOf(third));
-  await told("nodes", "undrain", "rpc", addrOf(first));
+  await duckctl("nodes", "undrain", "rpc", addrOf(first));
   await until(async () => (await answers()) === portsOf(first, third), "calls at the node that is back");
 
-  // Nobody subscribes any more, and then somebody does again.
+  // The last subscriber leaves, then a new one subscribes.
   client.close();
   const next = new Client("xds:///rpc", credentials.createInsecure());
   atEnd(t, () => next.close());
@@ -82,7 +82,7 @@ clusters:
     without,
     `clusters: {other: {type: grpc, nodes: ["${addrOf(second)}"], balancers: [{type: envoy, name: edge}]}}`,
   );
-  await told("config", "apply", without, "--yes");
+  await duckctl("config", "apply", without, "--yes");
   await until(async () => {
     const error = await ask(next).then(
       () => null,

@@ -1,4 +1,6 @@
-/** HAProxy asks the agents beside the servers: what still works when nobody decides, and who has the last word when somebody does. */
+/**
+ * HAProxy's agent check: it removes dead servers without coordinators, and the coordinators' decision takes precedence.
+ */
 import assert from "node:assert/strict";
 import { fork } from "node:child_process";
 import { once } from "node:events";
@@ -25,7 +27,7 @@ import { until } from "../support/until.js";
 const signal = new AbortController().signal;
 
 longTest(
-  "a dead server leaves HAProxy within a second or so when all coordinators are dead, and comes back",
+  "without any coordinator, a dead server leaves HAProxy's rotation within seconds and returns when it recovers",
   async (t) => {
     const dir = await temporaryFolder(t, "duck-ac-");
     const [one = 0, other = 0, front = 0, grpc = 0, agentCheck = 0] = await freePorts(5);
@@ -72,7 +74,7 @@ coordinator: { id: c1, data_dir: data, listen: "127.0.0.1:${grpc}", http: false 
     const server = `127.0.0.1:${one}`;
     const becomes = (state: string) =>
       until(async () => (await statusOf(masterSocket, server)) === state, `${server} is "${state}"`);
-    await until(async () => (await agentWordOf(masterSocket, server)) === "L7OK", "the agent is asked");
+    await until(async () => (await agentStatusOf(masterSocket, server)) === "L7OK", "the agent is asked");
 
     await coordinator.kill();
     await dying.kill();
@@ -86,16 +88,16 @@ coordinator: { id: c1, data_dir: data, listen: "127.0.0.1:${grpc}", http: false 
     const again = await startWeb(t, one);
     await becomes("no check");
 
-    // An agent that goes takes nothing with it.
+    // Losing the agent does not take the server down.
     await agent.kill();
-    await until(async () => (await agentWordOf(masterSocket, server)) === "L4CON", "the agent is missed");
+    await until(async () => (await agentStatusOf(masterSocket, server)) === "L4CON", "the agent is missed");
     assert.equal(await statusOf(masterSocket, server), "no check");
 
-    // The tier decides again: what it takes out is in maintenance, which no agent's word ends.
-    const heir = runProgram("duck-agent", ["-c", agentFile]);
-    atEnd(t, () => heir.kill());
+    // With a coordinator running again, a dead server is put into maintenance, which an agent check cannot end.
+    const restartedAgent = runProgram("duck-agent", ["-c", agentFile]);
+    atEnd(t, () => restartedAgent.kill());
     startCoordinator();
-    await heir.event((line) => line.event === "stream.connected");
+    await restartedAgent.event((line) => line.event === "stream.connected");
     await again.kill();
     await becomes("MAINT");
     await startWeb(t, one);
@@ -103,45 +105,45 @@ coordinator: { id: c1, data_dir: data, listen: "127.0.0.1:${grpc}", http: false 
   },
 );
 
-test("an agent's word is no drift, and the tier's decision outlives an agent that said down", async (t) => {
-  let word: OwnWord = { kind: "up" };
-  const questions = new Set<string>();
+test("an agent check result is not drift, and the coordinators' decision overrides a stopped agent's last \"down\"", async (t) => {
+  let verdict: OwnWord = { kind: "up" };
+  const queries = new Set<string>();
   const agent = await serveAgentCheck({ host: "127.0.0.1", port: 0 }, (key) => {
-    questions.add(key);
-    return word;
+    queries.add(key);
+    return verdict;
   });
   atEnd(t, () => agent.close());
   const { applier, front, webs, masterSocket } = await serving(t, { webs: 1 });
   const [addr = ""] = webs.map((web) => web.addr);
-  const order = (place: "in" | "out" | "draining") =>
+  const bundleWith = (place: "in" | "out" | "draining") =>
     front([nodeSlice(addr, { place, attributes: { agent_inter: "50ms" } })], { agentCheckPort: agent.port });
   const status = () => statusOf(masterSocket, addr);
   const becomes = (wanted: string) => until(async () => (await status()) === wanted, `it is ${wanted}`);
-  const first = await applier.apply(order("in"), signal);
-  await until(() => questions.size > 0, "HAProxy asks");
+  const first = await applier.apply(bundleWith("in"), signal);
+  await until(() => queries.size > 0, "HAProxy asks");
 
-  word = { kind: "down", reason: "tcp: refused" };
+  verdict = { kind: "down", reason: "tcp: refused" };
   await becomes("DOWN (agent)");
   const observed = await applier.observe();
-  const again = await applier.apply(order("in"), signal);
-  assert.deepEqual([first.error, [...questions]], ["", [`web/${addr}`]]);
+  const again = await applier.apply(bundleWith("in"), signal);
+  assert.deepEqual([first.error, [...queries]], ["", [`web/${addr}`]]);
   assert.deepEqual([observed.error, observed.observedGeneration], ["", first.wantedGeneration]);
   assert.deepEqual([again.error, again.method], ["", "unchanged"]);
 
-  // "Up" ends what the agent said, not what the tier says.
-  await applier.apply(order("out"), signal);
-  word = { kind: "up" };
-  await until(async () => (await agentWordOf(masterSocket, addr)) === "L7OK", "the agent says up");
+  // The agent's "up" clears its own "down", but not the maintenance state that the coordinators set.
+  await applier.apply(bundleWith("out"), signal);
+  verdict = { kind: "up" };
+  await until(async () => (await agentStatusOf(masterSocket, addr)) === "L7OK", "the agent says up");
   assert.equal(await status(), "MAINT");
 
-  // And what it said last counts no more when it has gone.
-  await applier.apply(order("in"), signal);
-  word = { kind: "down", reason: "tcp: refused" };
+  // The last response of an agent that has stopped is overridden.
+  await applier.apply(bundleWith("in"), signal);
+  verdict = { kind: "down", reason: "tcp: refused" };
   await becomes("DOWN (agent)");
   await agent.close();
-  await until(async () => (await agentWordOf(masterSocket, addr)) === "L4CON", "the agent has gone");
+  await until(async () => (await agentStatusOf(masterSocket, addr)) === "L4CON", "the agent has gone");
   const missed = await applier.observe();
-  const back = await applier.apply(order("in"), signal);
+  const back = await applier.apply(bundleWith("in"), signal);
   assert.match(missed.error, /not applied: set server .* agent up/);
   assert.deepEqual([back.error, back.method], ["", "runtime"]);
   assert.equal(await status(), "no check");
@@ -149,7 +151,7 @@ test("an agent's word is no drift, and the tier's decision outlives an agent tha
 
 type Web = { readonly kill: () => Promise<void> };
 
-/** A process of its own, so that the agent can see it exit. */
+/** Starts the web server in its own process, so that the agent can see it exit. */
 async function startWeb(t: TestContext, port: number): Promise<Web> {
   const program = fileURLToPath(new URL("../../examples/first-run/web-server.mjs", import.meta.url));
   const child = fork(program, [String(port)], { execArgv: [] });
@@ -165,12 +167,12 @@ async function startWeb(t: TestContext, port: number): Promise<Web> {
 }
 
 const statusOf = (masterSocket: string, server: string) => statOf(masterSocket, server, "status");
-/** What became of the last question, in HAProxy's words. */
-const agentWordOf = async (masterSocket: string, server: string) =>
+/** HAProxy's status code for the last agent check. */
+const agentStatusOf = async (masterSocket: string, server: string) =>
   (await statOf(masterSocket, server, "agent_status")).replace("* ", "");
 
 async function statOf(masterSocket: string, server: string, column: string): Promise<string> {
-  // During a reload the master answers nobody.
+  // The master socket does not respond during a reload.
   const text = await ask(masterSocket, "@1 show stat web 4 -1").catch(() => "");
   const lines = text.split("\n").map((line) => line.split(","));
   const at = lines[0]?.indexOf(column) ?? -1;

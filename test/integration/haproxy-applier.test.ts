@@ -1,4 +1,4 @@
-/** The applier against a real HAProxy: every way of changing it, and every way it can go wrong. */
+/** Tests the applier against a real HAProxy: every apply method and every failure mode. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { chmod, readFile, stat, writeFile } from "node:fs/promises";
@@ -22,7 +22,7 @@ import { startWebServer, type WebServer } from "../support/web-server.js";
 
 const signal = new AbortController().signal;
 
-test("a state change reaches HAProxy without a reload, and the file says the same", async (t) => {
+test("a state change reaches HAProxy without a reload, and is also written to the file", async (t) => {
   const { applier, front, webs, haproxy, path } = await serving(t, { webs: 2 });
   const [first, second] = webs as [WebServer, WebServer];
   const worker = await workerOf(haproxy);
@@ -45,7 +45,7 @@ test("a state change reaches HAProxy without a reload, and the file says the sam
   });
 });
 
-test("whoever wants a reload gets one, also where nothing has changed", async (t) => {
+test("mustReload forces a reload even if nothing has changed", async (t) => {
   const { applier, front, webs, haproxy } = await serving(t, { webs: 1 });
   const worker = await workerOf(haproxy);
 
@@ -58,7 +58,7 @@ test("whoever wants a reload gets one, also where nothing has changed", async (t
   assert.notEqual(await workerOf(haproxy), worker);
 });
 
-test("a structural change reloads HAProxy and is proven by its marker", async (t) => {
+test("a structural change reloads HAProxy and is verified by its generation marker", async (t) => {
   const { applier, front, webs, haproxy } = await serving(t, { webs: 2 });
   const worker = await workerOf(haproxy);
   const third = await startWebServer();
@@ -84,7 +84,7 @@ test("the same bundle again changes nothing, also after the applier's restart", 
   assert.equal(await workerOf(haproxy), worker);
 });
 
-test("an older order is refused after a restart too", async (t) => {
+test("a bundle with an older fencing token is refused, also after a restart", async (t) => {
   const { front, make, path } = await serving(t, { webs: 1 });
   const before = await readFile(path, "utf8");
   const old = { ...front([nodeSlice("127.0.0.1:9")]), fencing: { term: 0, index: 1 } };
@@ -125,7 +125,7 @@ longTest("no request fails during 20 reloads under load", async (t) => {
   assert.deepEqual(result.failures, []);
 });
 
-test("a port in use is found before HAProxy is told, and the old file stays", async (t) => {
+test("a port in use is detected before the reload, and the old file stays", async (t) => {
   const { applier, front, webs, path, haproxy } = await serving(t, { webs: 1 });
   const before = await readFile(path, "utf8");
   const worker = await workerOf(haproxy);
@@ -151,7 +151,7 @@ test("a port in use is found before HAProxy is told, and the old file stays", as
   assert.equal(await workerOf(haproxy), worker);
 });
 
-test("a port moves from one address to all of them and back, although HAProxy itself listens there", async (t) => {
+test("a port moves from one address to the wildcard and back, although HAProxy itself holds it", async (t) => {
   const { applier, front, webs } = await serving(t, { webs: 1 });
   const nodes = webs.map((web) => nodeSlice(web.addr));
 
@@ -166,7 +166,7 @@ test("a port moves from one address to all of them and back, although HAProxy it
   }
 });
 
-test("a file that HAProxy refuses never replaces the old one, where states and servers still change", async (t) => {
+test("a file that HAProxy rejects never replaces the old one, but states and servers are still updated", async (t) => {
   const { applier, front, webs, path } = await serving(t, { webs: 2 });
   const [first, second] = webs as [WebServer, WebServer];
   const before = await readFile(path, "utf8");
@@ -180,7 +180,7 @@ test("a file that HAProxy refuses never replaces the old one, where states and s
 
   assert.match(outcome.error, /HAProxy rejected the configuration: .*nonsense/);
   assert.equal(outcome.method, "refused");
-  assert.equal(unmarked(await readFile(path, "utf8")), unmarked(withOut(before, first)));
+  assert.equal(withoutMarker(await readFile(path, "utf8")), withoutMarker(withServerDisabled(before, first)));
   assert.deepEqual(await answers(front.port, 6), new Set([String(second.port)]));
 
   const third = await startWebServer();
@@ -194,11 +194,11 @@ test("a file that HAProxy refuses never replaces the old one, where states and s
   assert.deepEqual(await answers(front.port, 6), new Set([String(third.port)]));
 });
 
-test("a reload that fails puts the last good file back, and what was decided still holds", async (t) => {
+test("a failed reload restores the last good file, and node states still apply", async (t) => {
   const { front, webs, path, haproxy, make } = await serving(t, { webs: 2 });
   const [first, second] = webs as [WebServer, WebServer];
   const before = await readFile(path, "utf8");
-  // Passes the validator, which is not HAProxy here, and fails in the reload.
+  // /bin/true as the validator accepts the file, so the failure happens in the reload.
   const applier = make({ program: "/bin/true" });
 
   const outcome = await applier.apply(
@@ -210,12 +210,12 @@ test("a reload that fails puts the last good file back, and what was decided sti
 
   assert.equal(outcome.method, "restored");
   assert.match(outcome.error, /failed to reload.* was restored/);
-  assert.equal(unmarked(await readFile(path, "utf8")), unmarked(withOut(before, first)));
+  assert.equal(withoutMarker(await readFile(path, "utf8")), withoutMarker(withServerDisabled(before, first)));
   assert.deepEqual(await answers(front.port, 6), new Set([String(second.port)]));
   assert.notEqual(await workerOf(haproxy), "none", "the master waits for a good file");
 });
 
-test("when HAProxy is killed the new file waits for its return", async (t) => {
+test("when HAProxy is killed, the new file is written and takes effect at its next start", async (t) => {
   const { applier, front, webs, path, haproxy, masterSocket } = await serving(t, { webs: 2 });
   const [first, second] = webs as [WebServer, WebServer];
   await haproxy.crash();
@@ -235,7 +235,7 @@ test("when HAProxy is killed the new file waits for its return", async (t) => {
   assert.deepEqual(await answers(front.port, 6), new Set([String(second.port)]));
 });
 
-test("a HAProxy that only its pid file tells of is missed when it was killed", async (t) => {
+test("a killed HAProxy is detected through its pid file alone", async (t) => {
   const { front, webs, path, haproxy, masterSocket, make } = await serving(t, { webs: 2 });
   const pidFile = `${path}.pid`;
   await writeFile(pidFile, `${haproxy.pid}\n`);
@@ -260,21 +260,21 @@ test("a HAProxy that only its pid file tells of is missed when it was killed", a
   assert.match(killed[1]?.error ?? "", /Cannot signal HAProxy master process/);
 });
 
-test("a person's command to HAProxy is seen as drift and mended", async (t) => {
+test("a manual command to HAProxy is detected as drift and reconciled", async (t) => {
   const { applier, front, webs, haproxy } = await serving(t, { webs: 2 });
   const [first] = webs as [WebServer, WebServer];
   await ask(haproxy.masterSocket, `@1 set server web/${first.addr} state maint`);
 
   const drifted = await applier.observe();
-  const mended = await applier.apply(front(webs.map((web) => nodeSlice(web.addr))), signal);
+  const reconciled = await applier.apply(front(webs.map((web) => nodeSlice(web.addr))), signal);
 
   assert.notEqual(drifted.observedGeneration, drifted.appliedGeneration);
   assert.match(drifted.error, /state ready/);
-  assert.equal(mended.method, "runtime");
+  assert.equal(reconciled.method, "runtime");
   assert.equal((await answers(front.port, 6)).size, 2);
 });
 
-test("the mode of the file stays", async (t) => {
+test("the file keeps its permissions", async (t) => {
   const { applier, front, webs, path } = await serving(t, { webs: 1 });
   await chmod(path, 0o604);
 
@@ -287,7 +287,7 @@ test("the mode of the file stays", async (t) => {
   assert.equal((await stat(path)).mode & 0o777, 0o604);
 });
 
-test("the stats socket and a reload command serve a marker block in the user's own file", async (t) => {
+test("a marker block in the user's own file is applied through the stats socket and a reload command", async (t) => {
   const dir = await temporaryFolder(t, "duck-ha-");
   const [first, second] = [await startWebServer(), await startWebServer()];
   atEnd(t, () => Promise.all([first.stop(), second.stop()]));
@@ -347,7 +347,7 @@ test("the stats socket and a reload command serve a marker block in the user's o
   );
   assert.ok(text.endsWith(`    #</servers>\n${after}`));
 
-  // A person breaks the file outside the block: it is not replaced, and states still change.
+  // The user breaks the file outside the block. The file is not replaced, and states still change.
   const broken = text.replace("# the end", "nonsense");
   await writeFile(path, broken);
   const kept = await applier.apply(
@@ -358,7 +358,7 @@ test("the stats socket and a reload command serve a marker block in the user's o
   assert.equal(await readFile(path, "utf8"), broken);
   assert.deepEqual(await answers(port, 6), new Set([String(first.port)]));
 
-  // A person edits inside the block.
+  // The user edits inside the block.
   const edited = text.replace(" disabled", "");
   await writeFile(path, edited);
   const refused = await applier.apply(bundle([nodeSlice(second.addr)]), signal);
@@ -417,20 +417,20 @@ test("with reload none the operator is told to reload, until HAProxy runs the fi
     { backendOptions: ["http-reuse safe"] },
   );
 
-  const told = await applier.apply(bundle, signal);
+  const unloaded = await applier.apply(bundle, signal);
   await ask(haproxy.masterSocket, "reload");
   const deadlineMs = performance.now() + 5_000;
   let after = await applier.apply(bundle, signal);
   while (after.error !== "" && performance.now() < deadlineMs) after = await applier.apply(bundle, signal);
 
   assert.match(
-    told.error,
+    unloaded.error,
     /HAProxy has not loaded it .*; reload HAProxy manually, because "reload" is set to none/,
   );
   assert.deepEqual([after.error, after.observedGeneration], ["", after.wantedGeneration]);
 });
 
-test("SIGUSR2 by pid file reloads, and an include file stands beside the user's own", async (t) => {
+test("an include file is loaded with the user's own file, and reloaded with SIGUSR2 through the pid file", async (t) => {
   const dir = await temporaryFolder(t, "duck-ha-");
   const web = await startWebServer();
   atEnd(t, () => web.stop());
@@ -488,16 +488,16 @@ test("SIGUSR2 by pid file reloads, and an include file stands beside the user's 
   assert.deepEqual(await answers(port, 2), new Set([String(web.port)]));
 });
 
-function withOut(text: string, { addr }: WebServer): string {
+function withServerDisabled(text: string, { addr }: WebServer): string {
   return text.replace(`server ${addr} ${addr}`, (line) => `${line} disabled`);
 }
 
-/** Every text has a marker of its own. */
-function unmarked(text: string): string {
+/** Removes the generation marker, which differs for every rendered text. */
+function withoutMarker(text: string): string {
   return text.replace(/setenv CD_GEN .*/, "");
 }
 
-/** Requests on fresh connections and on kept ones, one after the other on each, until `end`. */
+/** Sends sequential requests on new connections and on keep-alive connections, until `end` is called. */
 function startLoad(port: number): {
   end(): Promise<{ fresh: number; kept: number; failures: readonly string[] }>;
 } {
@@ -513,7 +513,7 @@ function startLoad(port: number): {
       } catch (thrown) {
         failures.push(`${kind}: ${String(thrown)}`);
       }
-      // Leaves the processor to HAProxy, which shares it.
+      // Yields the CPU to HAProxy, which runs on the same cores.
       await new Promise((resolve) => setTimeout(resolve, 2));
     }
   };

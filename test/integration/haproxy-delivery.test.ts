@@ -1,4 +1,4 @@
-/** From a committed cut to a real HAProxy: how soon traffic leaves a dead node, and what the ledger says. */
+/** Delivery of committed decisions to a real HAProxy: traffic leaves a dead node, and the result is recorded. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
@@ -24,7 +24,7 @@ import { haproxyConfig, proxyTarget } from "../support/haproxy-views.js";
 import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
 
-test("cuts reach HAProxy without a reload, ten times over", async (t) => {
+test("ten decisions in a row reach HAProxy without a reload", async (t) => {
   const webs = await Promise.all([startWebServer(), startWebServer()]);
   atEnd(t, () => Promise.all(webs.map((web) => web.stop())));
   const [first, second] = webs;
@@ -37,7 +37,7 @@ test("cuts reach HAProxy without a reload, ten times over", async (t) => {
 });
 
 for (const isReloaded of [false, true])
-  test(`a client of a Redis-like service leaves a node with the cut${isReloaded ? ", though it is at a worker that a reload has replaced" : ""}`, async (t) => {
+  test(`a TCP client is disconnected when its node is marked down${isReloaded ? ", even from an old worker after a reload" : ""}`, async (t) => {
     const sockets = new Set<Socket>();
     const server = createServer((socket) => {
       sockets.add(socket);
@@ -68,13 +68,13 @@ for (const isReloaded of [false, true])
     await closed;
   });
 
-test("a file edited by hand is put right, and the ledger told so", async (t) => {
+test("a manual edit of the file is recorded as drift and reverted", async (t) => {
   const web = await startWebServer();
   atEnd(t, () => web.stop());
   const { replica, delivery, path } = await deliver(t, {}, [web.addr], 20);
-  const right = await readFile(path, "utf8");
+  const original = await readFile(path, "utf8");
 
-  await writeFile(path, right.replace("retries 3", "retries 4"));
+  await writeFile(path, original.replace("retries 3", "retries 4"));
   await until(
     () =>
       replica.proposed.some(
@@ -84,10 +84,10 @@ test("a file edited by hand is put right, and the ledger told so", async (t) => 
   );
   await becomes(delivery, "converged");
 
-  assert.equal(await readFile(path, "utf8"), right);
+  assert.equal(await readFile(path, "utf8"), original);
 });
 
-longTest("a worker that stands still is replaced, and keeps no request waiting afterwards", async (t) => {
+longTest("a hung HAProxy worker is replaced, and no request waits for it afterwards", async (t) => {
   const web = await startWebServer();
   atEnd(t, () => web.stop());
   const { haproxy, port } = await deliver(t, {}, [web.addr], 100);
@@ -96,13 +96,13 @@ longTest("a worker that stands still is replaced, and keeps no request waiting a
   process.kill(frozen, "SIGSTOP");
   await until(async () => !(await childrenOf(haproxy.pid)).includes(frozen), "it could end");
 
-  const asked = Array.from({ length: 40 }, () =>
+  const requests = Array.from({ length: 40 }, () =>
     fetch(`http://127.0.0.1:${port}/`, {
       headers: { connection: "close" },
       signal: AbortSignal.timeout(10_000),
     }),
   );
-  const answers = await Promise.all(asked);
+  const answers = await Promise.all(requests);
   assert.deepEqual(new Set(answers.map(({ status }) => status)), new Set([200]));
 });
 
@@ -143,7 +143,7 @@ async function deliver(
     observeEveryMs,
   });
   atEnd(t, () => delivery.close());
-  // HAProxy is not there yet: its file is, and the retry finds it running.
+  // The first delivery writes the file but fails, because HAProxy is not running yet. The retry succeeds.
   await becomes(delivery, "failed");
   const haproxy = await startHaproxy({ files: [path], masterSocket });
   atEnd(t, () => haproxy.stop());

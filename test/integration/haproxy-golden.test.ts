@@ -1,4 +1,4 @@
-/** Every golden file is a configuration that the real HAProxy takes. */
+/** The real HAProxy accepts every golden file. */
 import assert from "node:assert/strict";
 import { readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import { temporaryFolder } from "../support/at-end.js";
 import { isOlderThanTwo } from "../support/haproxy.js";
 import { GOLDEN_DIRECTORY, goldenViews } from "../support/haproxy-golden.js";
 
-/** The user's own file beside an include file or around a marker block. */
+/** The user's own configuration, which an include file or a marker block needs. */
 const MAIN = [
   "defaults",
   "  mode http",
@@ -26,7 +26,7 @@ const MAIN = [
 for (const name of Object.keys(goldenViews)) {
   const skip =
     name === "http-attributes" && isOlderThanTwo(6) ? "HAProxy before 2.6 has no @system-ca" : false;
-  test(`HAProxy takes ${name}.cfg`, { skip }, async (t) => {
+  test(`HAProxy accepts ${name}.cfg`, { skip }, async (t) => {
     const dir = await temporaryFolder(t, "duck-golden-");
     const text = await readFile(join(GOLDEN_DIRECTORY, `${name}.cfg`), "utf8");
     const hasListener = text.includes("  bind ");
@@ -49,7 +49,7 @@ for (const name of Object.keys(goldenViews)) {
     });
 
     assert.equal(validation.kind, "valid", JSON.stringify(validation));
-    // "log global" without a log server, and nothing else.
+    // Only warnings about cookies and logging ("log global" without a log server) are expected.
     assert.deepEqual(
       validation.warnings.filter((warning) => !/cookie|log/.test(warning)),
       [],

@@ -1,4 +1,4 @@
-/** What an operator, or an accident, does to the places that delivery works in. */
+/** Delivery to HAProxy when its files, disk or program are broken or misconfigured. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
@@ -16,7 +16,7 @@ import { until } from "../support/until.js";
 
 const signal = new AbortController().signal;
 
-test("a directory in the file's place is named, and a server that died goes all the same", async (t) => {
+test("a directory at the file's path is reported, and a dead server is still taken out", async (t) => {
   const { applier, front, webs, path } = await serving(t, { webs: 2 });
   const [dead = "", alive = ""] = webs.map((web) => web.addr);
   await rm(path);
@@ -31,11 +31,11 @@ test("a directory in the file's place is named, and a server that died goes all 
   );
   assert.deepEqual(await answers(front.port, 4), new Set([String(webs[1]?.port)]));
   await rmdir(path);
-  const mended = await applier.apply(bundle, signal);
-  assert.deepEqual([mended.error, mended.observedGeneration], ["", bundle.generation]);
+  const recovered = await applier.apply(bundle, signal);
+  assert.deepEqual([recovered.error, recovered.observedGeneration], ["", bundle.generation]);
 });
 
-test("a full disk keeps no dead server in HAProxy, and the file catches up when there is room", async (t) => {
+test("a dead server is taken out although the disk is full, and the file is updated when space is available", async (t) => {
   if (process.getuid?.() !== 0) {
     t.skip("to mount a file system needs root");
     return;
@@ -53,22 +53,22 @@ test("a full disk keeps no dead server in HAProxy, and the file catches up when 
   const whileFull = await readFile(path, "utf8");
   const answered = await answers(front.port, 4);
   disk.free();
-  const mended = await applier.apply(bundle, signal);
+  const recovered = await applier.apply(bundle, signal);
 
   assert.match(refused.error, /Cannot write ".*haproxy\.cfg": ENOSPC.*free up disk space/);
   assert.equal(whileFull, before);
   assert.deepEqual(answered, new Set([String(webs[1]?.port)]));
-  assert.deepEqual([mended.error, mended.observedGeneration], ["", bundle.generation]);
+  assert.deepEqual([recovered.error, recovered.observedGeneration], ["", bundle.generation]);
 });
 
-test("a server with an attribute that HAProxy refuses is left out alone", async (t) => {
+test("only the servers with an attribute that HAProxy rejects are omitted", async (t) => {
   const { applier, front, webs, path } = await serving(t, { webs: 2 });
   const [good = "", other = ""] = webs.map((web) => web.addr);
   const missing = join(dirname(path), "missing.pem");
   const wrong = [
     nodeSlice("10.0.0.1:80", { attributes: { ssl: true, "ca-file": missing } }),
     nodeSlice("10.0.0.2:80", { attributes: { track: "nobody/x" }, place: "out" }),
-    // HAProxy names this one without its line.
+    // HAProxy reports this error without a line number.
     nodeSlice("10.0.0.3:80", { attributes: { resolvers: "nobody" } }),
   ];
 
@@ -90,7 +90,7 @@ test("a server with an attribute that HAProxy refuses is left out alone", async 
   assert.deepEqual(await answers(front.port, 4), new Set([String(webs[1]?.port)]));
 });
 
-test("a program that is not HAProxy is named with its last words, and the old file stays", async (t) => {
+test("a program that is not HAProxy is reported with its output, and the old file stays", async (t) => {
   const { front, webs, path, make } = await serving(t, { webs: 1 });
   const before = await readFile(path, "utf8");
   const program = join(dirname(path), "other");
@@ -112,7 +112,7 @@ test("a program that is not HAProxy is named with its last words, and the old fi
   assert.equal(await readFile(path, "utf8"), before);
 });
 
-test("of two that manage one file the second is refused, until the first has gone or given it up", async (t) => {
+test("a second applier for the same file is refused until the first one's claim has expired", async (t) => {
   const { front, webs, path, make } = await serving(t, { webs: 1 });
   const before = await readFile(path, "utf8");
   let wallMs = Date.now();
@@ -146,7 +146,7 @@ test("of two that manage one file the second is refused, until the first has gon
   assert.deepEqual(await answers(front.port, 2), new Set([String(webs[0]?.port)]));
 });
 
-test("a validator that hangs does not keep a later death from HAProxy", async (t) => {
+test("a hung validator does not block a later update that takes a dead server out", async (t) => {
   const { front, webs, path, make } = await serving(t, { webs: 2 });
   const [dead = "", alive = ""] = webs.map((web) => web.addr);
   const program = join(dirname(path), "hanging");
@@ -172,7 +172,7 @@ test("a validator that hangs does not keep a later death from HAProxy", async (t
   assert.ok(tookMs < 15_000, `the dead server left HAProxy after ${tookMs} ms`);
 });
 
-test("a file that is mounted by itself, as containers have it, is written, put back and mended like any other", async (t) => {
+test("a bind-mounted file, as used in containers, is written, restored and repaired like any other", async (t) => {
   if (process.getuid?.() !== 0) {
     t.skip("to mount a file needs root");
     return;
@@ -190,20 +190,20 @@ test("a file that is mounted by itself, as containers have it, is written, put b
 
   const longer = await applier.apply(bundle("http-reuse safe", "option httpchk GET /health"), signal);
   const good = await readFile(outside, "utf8");
-  // Passes the validator, which is not HAProxy here, and fails in the reload.
+  // /bin/true as the validator accepts the file, so the failure happens in the reload.
   const refused = await make({ program: "/bin/true" }).apply(bundle("nonsense"), signal);
   const putBack = await readFile(outside, "utf8");
-  // As when the power fails in the middle of a write.
+  // Simulates a power failure in the middle of a write.
   await writeFile(outside, good.slice(0, good.length / 2));
   const torn = await applier.observe();
-  const mended = await applier.apply(bundle("http-reuse safe", "option httpchk GET /health"), signal);
+  const recovered = await applier.apply(bundle("http-reuse safe", "option httpchk GET /health"), signal);
 
   assert.deepEqual([longer.error, longer.method], ["", "reload"]);
   assert.match(good, /http-reuse safe/);
   assert.equal(refused.method, "restored");
   assert.equal(putBack, good);
   assert.notEqual(torn.appliedGeneration, longer.wantedGeneration);
-  assert.deepEqual([mended.error, mended.observedGeneration], ["", longer.wantedGeneration]);
+  assert.deepEqual([recovered.error, recovered.observedGeneration], ["", longer.wantedGeneration]);
   assert.equal(await readFile(outside, "utf8"), good);
   assert.deepEqual(await answers(front.port, 2), new Set([String(webs[0]?.port)]));
 });

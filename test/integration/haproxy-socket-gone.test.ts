@@ -1,4 +1,4 @@
-/** HAProxy runs, but somebody has removed the socket that clusterduck asks it over. */
+/** HAProxy is running, but the stats socket that clusterduck uses has been deleted. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { readFile, rm, unlink } from "node:fs/promises";
@@ -20,7 +20,7 @@ import { startWebServer, type WebServer } from "../support/web-server.js";
 const signal = new AbortController().signal;
 const skip = isOlderThanTwo(5) ? "HAProxy 2.4 makes its stats socket anew at a reload" : false;
 
-test("the master socket takes the place of a stats socket that is gone", { skip }, async (t) => {
+test("the master socket is used when the stats socket has been deleted", { skip }, async (t) => {
   const { apply, applier, haproxy, answering, socket, webs } = await withStatsSocket(
     t,
     ({ masterSocket }) => ({
@@ -52,7 +52,7 @@ for (const [name, reload] of [
   ["SIGUSR2 by pid file", ({ pidFile }: Host) => ({ kind: "pidFile", path: pidFile })],
 ] as const satisfies readonly (readonly [string, (host: Host) => ReloadConfig])[]) {
   test(
-    `${name} goes on without the stats socket, and HAProxy's processes are the proof`,
+    `${name} reloads without the stats socket, and HAProxy's processes verify the reload`,
     { skip },
     async (t) => {
       const { apply, applier, haproxy, answering, path, socket, webs } = await withStatsSocket(t, reload);
@@ -73,58 +73,55 @@ for (const [name, reload] of [
       assert.equal(await workerOf(haproxy), worker);
       assert.equal((await applier.observe()).error, "");
 
-      // What the validator passes and HAProxy does not take is undone, without any socket too, and its servers still change.
+      // A file that passes validation but fails the reload is rolled back without a socket too, and its servers are
+      // still updated.
       const refused = await apply({ options: ["nonsense word"] }, { program: "/bin/true" });
       assert.equal(refused.method, "restored");
       assert.doesNotMatch(await readFile(path, "utf8"), /nonsense/);
       assert.equal((await answering()).size, webs.length);
 
-      // The remedy is the one that the warning names.
+      // Restart HAProxy, as the warning advises.
       await haproxy.crash();
       const restarted = await startHaproxy({ files: [path], masterSocket: haproxy.masterSocket });
       atEnd(t, () => restarted.stop());
-      const mended = await apply({ down: [1] });
-      assert.deepEqual([mended.error, mended.method, mended.warnings], ["", "runtime", []]);
+      const recovered = await apply({ down: [1] });
+      assert.deepEqual([recovered.error, recovered.method, recovered.warnings], ["", "runtime", []]);
       assert.deepEqual(await answering(), new Set([String(webs[0]?.port)]));
     },
   );
 }
 
-test(
-  "a reload that nothing can prove is told once, with what would help, and is not made again",
-  { skip },
-  async (t) => {
-    const { haproxy, path, make, bundle, socket } = await withStatsSocket(t, ({ pid }) => ({
-      kind: "command",
-      command: `kill -USR2 ${pid()}`,
-      timeoutMs: 5_000,
-    }));
-    await unlink(socket);
-    // Nothing is known of processes that were seen before.
-    await rm(join(dirname(path), "state", "haproxy"), { recursive: true });
-    const forgetful = make();
-    const former = await workerOf(haproxy);
+test("a reload that cannot be verified is reported with a hint, and is not repeated", { skip }, async (t) => {
+  const { haproxy, path, make, bundle, socket } = await withStatsSocket(t, ({ pid }) => ({
+    kind: "command",
+    command: `kill -USR2 ${pid()}`,
+    timeoutMs: 5_000,
+  }));
+  await unlink(socket);
+  // Delete the applier's record of the HAProxy processes it has seen.
+  await rm(join(dirname(path), "state", "haproxy"), { recursive: true });
+  const forgetful = make();
+  const former = await workerOf(haproxy);
 
-    const told = await forgetful.apply(bundle({ down: [0] }), signal);
-    const worker = await workerAfter(haproxy, former);
-    const again = await forgetful.apply(bundle({ down: [0] }), signal);
+  const unverified = await forgetful.apply(bundle({ down: [0] }), signal);
+  const worker = await workerAfter(haproxy, former);
+  const again = await forgetful.apply(bundle({ down: [0] }), signal);
 
-    assert.match(
-      told.error,
-      /cannot be verified; if HAProxy is running, restart HAProxy \(a reload does not/,
-    );
-    assert.equal(told.appliedGeneration, told.wantedGeneration);
-    assert.match(await readFile(path, "utf8"), / disabled/);
-    assert.equal(again.error, told.error);
-    assert.equal(await workerOf(haproxy), worker);
+  assert.match(
+    unverified.error,
+    /cannot be verified; if HAProxy is running, restart HAProxy \(a reload does not/,
+  );
+  assert.equal(unverified.appliedGeneration, unverified.wantedGeneration);
+  assert.match(await readFile(path, "utf8"), / disabled/);
+  assert.equal(again.error, unverified.error);
+  assert.equal(await workerOf(haproxy), worker);
 
-    await haproxy.crash();
-    const restarted = await startHaproxy({ files: [path], masterSocket: haproxy.masterSocket });
-    atEnd(t, () => restarted.stop());
-    const mended = await forgetful.apply(bundle({ down: [0] }), signal);
-    assert.deepEqual([mended.error, mended.observedGeneration], ["", mended.wantedGeneration]);
-  },
-);
+  await haproxy.crash();
+  const restarted = await startHaproxy({ files: [path], masterSocket: haproxy.masterSocket });
+  atEnd(t, () => restarted.stop());
+  const recovered = await forgetful.apply(bundle({ down: [0] }), signal);
+  assert.deepEqual([recovered.error, recovered.observedGeneration], ["", recovered.wantedGeneration]);
+});
 
 type Host = { readonly masterSocket: string; readonly pidFile: string; readonly pid: () => number };
 type Wanted = { readonly down?: readonly number[]; readonly options?: readonly string[] };
@@ -141,7 +138,7 @@ type WithStatsSocket = {
   readonly answering: () => Promise<ReadonlySet<string>>;
 };
 
-/** A HAProxy with two web servers that has converged over its stats socket. */
+/** Starts an HAProxy with two web servers, and waits until it is in sync over its stats socket. */
 async function withStatsSocket(
   t: TestContext,
   reloadOf: (host: Host) => ReloadConfig,
@@ -192,7 +189,7 @@ async function withStatsSocket(
   };
 }
 
-/** The newest worker, once the one of a reload that is still under way is there. */
+/** Waits for the new worker of a reload in progress, and returns it. */
 function workerAfter(haproxy: HaproxyServer, former: string): Promise<string> {
   return until(async () => {
     const worker = await workerOf(haproxy).catch(() => "none");

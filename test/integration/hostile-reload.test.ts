@@ -1,4 +1,4 @@
-/** SIGHUP with files that people really write: the last good state stays, and the log says what is wrong. */
+/** SIGHUP with typical mistakes in the file: the last good configuration stays, and the log says what is wrong. */
 import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
@@ -9,7 +9,7 @@ const NODES = ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3", "127.0.0.1:4"];
 const clusters = (nodes: readonly string[]) =>
   `clusters: {web: {type: http, nodes: ${JSON.stringify(nodes)}, health_checks: [{type: tcp}]}}`;
 
-test("a reload takes a valid file as a whole and any other not at all", async (context) => {
+test("a reload applies a valid file completely and an invalid file not at all", async (context) => {
   const { file, program, addrs } = await startCoordinatorProgram(context, coordinatorYaml(clusters(NODES)));
   const reload = async (text: string | null): Promise<LoggedEvent> => {
     const seen = program.events.length;
@@ -41,7 +41,7 @@ test("a reload takes a valid file as a whole and any other not at all", async (c
   assert.deepEqual(await addrs(), NODES.slice(0, 2));
 });
 
-test("a reload that changes settings of the process says that they need a restart", async (context) => {
+test("a reload that changes process settings logs that they need a restart", async (context) => {
   const { file, program } = await startCoordinatorProgram(context, coordinatorYaml(clusters(NODES)));
 
   writeFileSync(file, coordinatorYaml(clusters(NODES), 'listen: "127.0.0.1:0", http: off'));

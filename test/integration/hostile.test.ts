@@ -1,4 +1,4 @@
-/** What a coordinator meets that nobody wished for: strangers on its ports, rivals, pauses, sudden death. */
+/** A coordinator survives garbage on its ports, invalid input, a second instance and a long pause. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
@@ -16,7 +16,7 @@ import { runProgram } from "../support/program.js";
 const EMPTY = "clusters: {web: {type: http}}";
 const PAUSE_MS = 8_000;
 
-test("garbage, wrong protocols and a thousand half-open connections leave both ports answering", async (context) => {
+test("both ports still respond after garbage, wrong protocols and a thousand half-open connections", async (context) => {
   const { grpc, http, addrs } = await startCoordinatorProgram(context, coordinatorYaml(EMPTY));
   const sockets: Socket[] = [];
   atEnd(context, () => sockets.forEach((socket) => socket.destroy()));
@@ -44,7 +44,7 @@ test("garbage, wrong protocols and a thousand half-open connections leave both p
   assert.equal(await (await fetch(`http://${http}/livez`)).text(), "ok\n");
 });
 
-test("addresses and attributes that a file could not give are refused over gRPC as well, and nothing is added", async (context) => {
+test("addresses and attributes that are invalid in a file are also refused over gRPC, and nothing is added", async (context) => {
   const { control, addrs } = await startCoordinatorProgram(context, coordinatorYaml(EMPTY));
   const add = (addr: string, attributes = {}) =>
     control.addNode({ node: { cluster: "web", addr }, attributes });
@@ -68,7 +68,7 @@ test("addresses and attributes that a file could not give are refused over gRPC 
   assert.deepEqual(await addrs(), []);
 });
 
-test("a second coordinator on the same data or the same port ends with what is wrong, and the first goes on", async (context) => {
+test("a second coordinator on the same data directory or port exits with an error, and the first keeps running", async (context) => {
   const first = await startCoordinatorProgram(context, coordinatorYaml(EMPTY));
   const rival = async (yaml: string, folder: string) => {
     const file = join(folder, "rival.yaml");

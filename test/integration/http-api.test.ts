@@ -1,4 +1,4 @@
-/** What the HTTP port answers, held against its own description, and events that are resumed. */
+/** Validates the REST API's responses against its OpenAPI description, and resumes the event stream. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { z } from "zod";
@@ -40,25 +40,25 @@ clusters:
 `,
   });
   token = (await succeed(tier, "access", "create", "test", "--role", "admin")).trim();
-  description = (await (await ask("/openapi.json")).json()) as Description;
+  description = (await (await callApi("/openapi.json")).json()) as Description;
 });
 
 after(() => tier.stop());
 
-function ask(path: string, options: RequestInit = {}): Promise<Response> {
+function callApi(path: string, options: RequestInit = {}): Promise<Response> {
   const headers = { authorization: `Bearer ${token}`, accept: "application/json", ...options.headers };
   return fetch(`http://${tier.coordinator.httpAddress ?? ""}/api/v1${path}`, { ...options, headers });
 }
 
-function change(path: string, body: object, headers: Record<string, string> = {}): Promise<Response> {
-  return ask(path, {
+function post(path: string, body: object, headers: Record<string, string> = {}): Promise<Response> {
+  return callApi(path, {
     method: "POST",
     headers: { "content-type": "application/json", ...headers },
     body: JSON.stringify(body),
   });
 }
 
-/** @throws ZodError that names the place. */
+/** @throws ZodError with the path of the mismatch. */
 function assertIsDescribed(operation: Operation, status: "200" | "default", answer: unknown): void {
   const [content] = Object.values(operation.responses[status]?.content ?? {});
   const whole = { ...(content?.schema as object), $defs: description.components.schemas };
@@ -66,59 +66,59 @@ function assertIsDescribed(operation: Operation, status: "200" | "default", answ
   z.fromJSONSchema(JSON.parse(text) as Schema).parse(answer);
 }
 
-test("every answer is as the description says, of what is there and of what is not", async () => {
-  const places: Readonly<Record<string, string>> = { cluster: "web", addr: NODE };
+test("every GET response matches the OpenAPI description, for both success and error", async () => {
+  const pathParameters: Readonly<Record<string, string>> = { cluster: "web", addr: NODE };
   const reads = Object.entries(description.paths).flatMap(([path, { get }]) =>
     get === undefined ? [] : [{ path, get }],
   );
   assert.ok(reads.length > 15);
-  const { revision: first } = (await (await ask("/config")).json()) as { readonly revision: string };
+  const { revision: first } = (await (await callApi("/config")).json()) as { readonly revision: string };
   for (const { path, get } of reads) {
     const filled = path.replaceAll(/\{(\w+)\}/g, (_, name: string) =>
-      encodeURIComponent(places[name] ?? (path.startsWith("/balancers") ? "edge" : "web")),
+      encodeURIComponent(pathParameters[name] ?? (path.startsWith("/balancers") ? "edge" : "web")),
     );
-    // There is nothing from before the first one.
-    const found = await ask(path === "/config/diff" ? `${filled}?from=${first}` : filled);
+    // `from` is needed, because the first revision has no predecessor to compare with.
+    const found = await callApi(path === "/config/diff" ? `${filled}?from=${first}` : filled);
     assert.equal(found.status, 200, path);
-    // What a coordinator writes in its own log, and who asks, it knows itself.
+    // /log and /session return the coordinator's local data, so they have no Age header.
     if (path !== "/log" && path !== "/session") assert.match(found.headers.get("age") ?? "", /^\d$/, path);
     assertIsDescribed(get, "200", await found.json());
 
-    const strange = await ask(`${filled}?strange=1`);
-    assert.equal(strange.status, 400, path);
-    assert.match(strange.headers.get("content-type") ?? "", /^application\/problem\+json/);
-    assertIsDescribed(get, "default", await strange.json());
+    const invalid = await callApi(`${filled}?strange=1`);
+    assert.equal(invalid.status, 400, path);
+    assert.match(invalid.headers.get("content-type") ?? "", /^application\/problem\+json/);
+    assertIsDescribed(get, "default", await invalid.json());
   }
 });
 
-test("a node is named by its address, also where that is a path", async () => {
-  const response = await ask(`/nodes/web/${encodeURIComponent("unix:/run/a.sock")}`);
+test("a node is identified by its address, even if that is a socket path", async () => {
+  const response = await callApi(`/nodes/web/${encodeURIComponent("unix:/run/a.sock")}`);
 
   assert.equal(((await response.json()) as { addr: string }).addr, "unix:/run/a.sock");
-  assert.equal((await ask("/nodes/web/127.0.0.1:10")).status, 404);
+  assert.equal((await callApi("/nodes/web/127.0.0.1:10")).status, 404);
 });
 
-test("a configuration is applied on top of the revision that was read, and on no other", async () => {
+test("a configuration is applied only if If-Match names the current revision", async () => {
   const { headers, body } = {
-    headers: (await ask("/config")).headers,
-    body: await (await ask("/config")).json(),
+    headers: (await callApi("/config")).headers,
+    body: await (await callApi("/config")).json(),
   };
   const { yaml } = body as { yaml: string };
   const revision = headers.get("etag") ?? "";
   const next = yaml.replace("nodes: [", 'nodes: ["127.0.0.1:11", ');
 
-  assert.equal((await change("/config", { yaml: next }, { "if-match": revision })).status, 200);
-  const late = await change("/config", { yaml }, { "if-match": revision });
+  assert.equal((await post("/config", { yaml: next }, { "if-match": revision })).status, 200);
+  const late = await post("/config", { yaml }, { "if-match": revision });
 
   assert.equal(late.status, 412);
-  assert.notEqual((await ask("/config")).headers.get("etag"), revision);
+  assert.notEqual((await callApi("/config")).headers.get("etag"), revision);
 });
 
-test("only a configuration may be as long as a file", async () => {
+test("only the configuration endpoint accepts a large body", async () => {
   const long = "#".repeat(1024 * 1024);
 
-  const drained = await change(`/nodes/web/${NODE}/drain`, { reason: long });
-  const applied = await change("/config", { yaml: long }, { "if-match": '"0"' });
+  const drained = await post(`/nodes/web/${NODE}/drain`, { reason: long });
+  const applied = await post("/config", { yaml: long }, { "if-match": '"0"' });
 
   assert.equal(drained.status, 413);
   assert.notEqual(applied.status, 413);
@@ -127,35 +127,35 @@ test("only a configuration may be as long as a file", async () => {
 test("a configuration with a huge list is refused, as text and as JSON", async () => {
   const list = Array<number>(200_000).fill(1);
 
-  const asText = await change("/config", { yaml: `a: "\\""\nclusters: ${JSON.stringify(list)}` });
-  const asJson = await change("/config", { clusters: list });
+  const asText = await post("/config", { yaml: `a: "\\""\nclusters: ${JSON.stringify(list)}` });
+  const asJson = await post("/config", { clusters: list });
 
   assert.match(await asText.text(), /more than 100000 entries/);
   assert.equal(asJson.status, 400);
   assert.match(await asJson.text(), /outside of strings/);
 });
 
-test("whoever resumes after an index misses nothing and hears nothing twice, also after a restart", async () => {
-  const since = Number((await ask("/nodes")).headers.get("clusterduck-index"));
+test("a client that resumes after an index gets every event exactly once, also after a restart", async () => {
+  const since = Number((await callApi("/nodes")).headers.get("clusterduck-index"));
   const first = await follow(since);
-  await change(`/nodes/web/${NODE}/disable`, { reason: "test" });
+  await post(`/nodes/web/${NODE}/disable`, { reason: "test" });
   await first.until((seen) => seen.some(({ events }) => isOverlay(events, "disabled")));
   first.stop();
   const disabled = first.changes.find(({ events }) => isOverlay(events, "disabled"));
   assert.equal(disabled?.nodes.find(({ addr }) => addr === NODE)?.overlay, "disabled");
 
-  await change(`/nodes/web/${NODE}/enable`, {});
+  await post(`/nodes/web/${NODE}/enable`, {});
   await tier.restart();
   const second = await follow(first.lastIndex());
-  await change(`/nodes/web/${NODE}/drain`, {});
+  await post(`/nodes/web/${NODE}/drain`, {});
   await second.until((seen) => seen.some(({ events }) => isOverlay(events, "drain")));
   second.stop();
 
-  const heard = [...first.changes, ...second.changes].map(({ index }) => index);
-  const kept = (await (await ask(`/events?since=${since}`)).json()) as Change[];
+  const received = [...first.changes, ...second.changes].map(({ index }) => index);
+  const stored = (await (await callApi(`/events?since=${since}`)).json()) as Change[];
   assert.deepEqual(
-    heard,
-    kept.map(({ index }) => index).filter((index) => index <= (heard.at(-1) ?? 0)),
+    received,
+    stored.map(({ index }) => index).filter((index) => index <= (received.at(-1) ?? 0)),
   );
 });
 
@@ -169,10 +169,10 @@ function isOverlay(events: Change["events"], word: string): boolean {
   return events.some(({ type, data }) => type === "overlay" && data.message.startsWith(word));
 }
 
-/** Reads the stream of events from after an index on. */
+/** Reads the event stream, starting after the given index. */
 async function follow(since: number) {
   const end = new AbortController();
-  const response = await ask("/events", {
+  const response = await callApi("/events", {
     signal: end.signal,
     headers: { accept: "text/event-stream", "last-event-id": String(since) },
   });

@@ -53,7 +53,7 @@ function makeCheck(
 
 const ok = (_request: IncomingMessage, response: ServerResponse) => void response.end("ok");
 
-test("a 2xx answer passes, over one connection for all runs, with the node's address as Host", async (context) => {
+test("a 2xx response passes, all runs share one connection, and Host is the node's address", async (context) => {
   const hosts = new Set<string>();
   const { address, connections } = await serve(context, (request, response) => {
     hosts.add(request.headers.host ?? "");
@@ -103,7 +103,7 @@ test("method, headers, body and path arrive as configured, and the Host is the U
   });
 });
 
-test("a URL's port is where the node tells of its health, and its host only whom to ask for", async (context) => {
+test("the URL's port overrides the node's port, and its host only sets the Host header", async (context) => {
   const hosts: (string | undefined)[] = [];
   const health = await serve(context, ({ headers }, response) => {
     hosts.push(headers.host);
@@ -166,7 +166,7 @@ test("redirects are followed on the node only, and no further than allowed", asy
   assert.match(String((await run("/away", 5))["detail"]), /302 to "http:\/\/elsewhere\.example/);
 });
 
-test("no body holds up the process that looks for a pattern in it", async (context) => {
+test("a regular expression searches only the first 64 KiB of a body, so it cannot block the process", async (context) => {
   const { address } = await serve(context, (_request, response) => void response.end("a".repeat(1_000_000)));
 
   const found = gist(
@@ -177,7 +177,7 @@ test("no body holds up the process that looks for a pattern in it", async (conte
   assert.match(String(found["detail"]), /to match "\.\*\(ready\|ok\)\.\*" in its first 65536 characters$/);
 });
 
-test("bodies are judged as text, by regular expression and as JSON", async (context) => {
+test("a body can be matched as text, by regular expression and as JSON", async (context) => {
   const body = JSON.stringify({ state: "ready", queue: { depth: 7 }, shards: [{ id: "a" }] });
   const { address } = await serve(context, (_request, response) => void response.end(body));
   const run = async (expect_body: JsonObject | string) =>
@@ -206,7 +206,7 @@ test("bodies are judged as text, by regular expression and as JSON", async (cont
   assert.equal((await run("missing"))["reason"], "badBody");
 });
 
-test("an answer slower than `slow` is degraded", async (context) => {
+test("a response slower than `slow` is degraded", async (context) => {
   const { address } = await serve(context, (_request, response) => void setTimeout(() => response.end(), 30));
 
   const observation = await runOnce(makeCheck(context, address, { slow: "10ms" }));
@@ -231,7 +231,7 @@ test("garbage instead of headers is a protocol failure", async (context) => {
   assert.equal(observation.outcome === "failed" && observation.reason, "protocol");
 });
 
-test("endless headers are cut off", async (context) => {
+test("endless headers fail as too large", async (context) => {
   let sent = 0;
   const { address } = await serveRaw(context, (socket) => {
     socket.write("HTTP/1.1 200 OK\r\n");
@@ -256,7 +256,7 @@ for (const [what, start, detail] of [
     /timed out after \d+ bytes? of the response body/,
   ],
 ] as const) {
-  test(`${what} times out at the signal, and the connection goes with it`, async (context) => {
+  test(`${what} times out when the signal aborts, and the connection is closed`, async (context) => {
     const { address, sockets } = await serveRaw(context, (socket) => {
       socket.write(start);
       const timer = setInterval(() => {
@@ -277,7 +277,7 @@ for (const [what, start, detail] of [
   });
 }
 
-test("a TLS handshake that nobody answers times out at the signal", async (context) => {
+test("an unanswered TLS handshake times out when the signal aborts", async (context) => {
   const { address, sockets } = await serveRaw(context, () => undefined);
 
   const startMs = performance.now();
@@ -292,7 +292,7 @@ test("a TLS handshake that nobody answers times out at the signal", async (conte
   await until(() => sockets.size === 0, "the connection is closed");
 });
 
-test("a body of 100 MB is not read: irrelevant, it passes; expected, it is too large", async (context) => {
+test("a 100 MB body is read only up to max_body, and fails as too large only if the check needs all of it", async (context) => {
   let written = 0;
   const chunk = Buffer.alloc(65_536, "x");
   const { address, sockets } = await serve(context, (_request, response) => {
@@ -362,7 +362,7 @@ test("an idle connection that the server drops unannounced is reported, once, an
   assert.equal(losses, 1);
 });
 
-test("closing as announced is no loss: `Connection: close` and an announced idle time", async (context) => {
+test("an announced close (`Connection: close` or a keep-alive timeout) is not reported as a lost connection", async (context) => {
   let losses = 0;
   const { address, sockets, server } = await serve(context, (request, response) => {
     if (request.url === "/close") response.setHeader("connection", "close");
@@ -400,7 +400,7 @@ test("a server that closes exactly as the request is sent does not fail the run"
   const { address, connections } = await serveRaw(context, (socket) => {
     const requests = (seen.get(socket) ?? 0) + 1;
     seen.set(socket, requests);
-    // The second request of a connection meets a server that has just given it up.
+    // The server closes each connection just as its second request arrives.
     if (requests === 2) socket.resetAndDestroy();
     else socket.write("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok");
   });
@@ -411,7 +411,7 @@ test("a server that closes exactly as the request is sent does not fail the run"
   assert.equal(connections(), 6);
 });
 
-test("a new connection that is reset fails: nothing excuses it", async (context) => {
+test("a reset on a new connection fails without a retry", async (context) => {
   const { address, connections } = await serveRaw(context, (socket) => void socket.resetAndDestroy());
 
   const observation = await runOnce(makeCheck(context, address));
@@ -420,7 +420,7 @@ test("a new connection that is reset fails: nothing excuses it", async (context)
   assert.equal(connections(), 1);
 });
 
-test("now and then a new connection is tried; a closed listener fails the node though an old one answers", async (context) => {
+test("a new connection is tried periodically, so a closed listener fails the node although an old connection works", async (context) => {
   const { address, connections, server } = await serve(context, ok);
   const check = makeCheck(context, address, { fresh_every: 3 });
   for (let run = 0; run < 7; run++) assert.equal((await runOnce(check)).outcome, "passed");
@@ -437,7 +437,7 @@ test("now and then a new connection is tried; a closed listener fails the node t
   assert.equal(last.outcome === "failed" && last.reason, "refused");
 });
 
-test("a listener that comes back is believed again, and its refusals are told once", async (context) => {
+test("a listener that comes back passes again, and each failure mentions the refused connections only once", async (context) => {
   const { address, server } = await serve(context, ok);
   const check = makeCheck(context, address, { fresh_every: 3 });
   const runUntil = async (outcome: string): Promise<void> => {
@@ -462,7 +462,7 @@ test("a listener that comes back is believed again, and its refusals are told on
   for (let run = 0; run < 7; run++) assert.equal((await runOnce(check)).outcome, "passed");
 });
 
-test("a service that takes one connection at a time is left to its users, and that is told", async (context) => {
+test("a service that handles one connection at a time gets a warning, and the check stops holding its connection", async (context) => {
   // Each connection waits until the one before it has ended, as with Python's HTTPServer.
   let before: Promise<unknown> = Promise.resolve();
   const server = await startFakeServer((socket) => {
@@ -486,7 +486,7 @@ test("a service that takes one connection at a time is left to its users, and th
   for (let run = 0; run < 3; run++) assert.equal((await runOnce(check)).outcome, "passed");
 });
 
-test("a unix socket is asked as localhost", async (context) => {
+test("a request over a Unix socket uses localhost as Host", async (context) => {
   const directory = await temporaryFolder(context, "duck-http-");
   const server = createServer((request, response) => void response.end(request.headers.host));
   const { address } = await listening(context, server, join(directory, "s"));
@@ -522,7 +522,7 @@ test("over TLS the certificate must be for the URL's host, whatever the node's a
   );
 });
 
-test("a client certificate is shown to a server that asks for one", async (context) => {
+test("a client certificate is presented to a server that requests one", async (context) => {
   const server = createHttpsServer(
     { cert: leaf.cert, key: leaf.key, ca: authority.ca, requestCert: true },
     ok,
@@ -539,7 +539,7 @@ test("a client certificate is shown to a server that asks for one", async (conte
   assert.equal(shown.outcome, "passed");
 });
 
-test("a certificate that ends soon warns, or degrades when asked to", async (context) => {
+test("a certificate that expires soon is a warning, or degrades the node if configured", async (context) => {
   const ending = authority.issue(["IP:127.0.0.1"], { days: 5 });
   const { address } = await listening(context, createHttpsServer({ cert: ending.cert, key: ending.key }, ok));
   const tls = { ca_file: authority.caFile };
@@ -554,7 +554,7 @@ test("a certificate that ends soon warns, or degrades when asked to", async (con
   assert.equal(silent.outcome === "passed" && silent.warnings, undefined);
 });
 
-test("HTTP/2 is spoken over TLS, with prior knowledge without it, and by choice with auto", async (context) => {
+test("HTTP/2 works over TLS, over plain TCP with prior knowledge, and by negotiation with auto", async (context) => {
   const versions: string[] = [];
   const note = (request: { readonly httpVersion: string }) => versions.push(request.httpVersion);
   const secure = createSecureServer(
@@ -588,7 +588,7 @@ test("HTTP/2 is spoken over TLS, with prior knowledge without it, and by choice 
   assert.equal(secureAt.connections() + plainAt.connections(), 4);
 });
 
-test("HTTP/2 asked of a server without it is a protocol failure", async (context) => {
+test("requiring HTTP/2 from a server without it is a protocol failure", async (context) => {
   const plain = await serve(context, ok);
   const secure = await listening(
     context,
@@ -604,7 +604,7 @@ test("HTTP/2 asked of a server without it is a protocol failure", async (context
   assert.equal(overTls.outcome, "failed");
 });
 
-test("a bearer token is read from its file, again when it changes, and its absence is no verdict", async (context) => {
+test("a bearer token is read from its file, and a missing file is inconclusive until it exists", async (context) => {
   const directory = await temporaryFolder(context, "duck-token-");
   const file = join(directory, "token");
   const { address } = await serve(context, (request, response) => {

@@ -1,4 +1,4 @@
-/** Replica and log in a process that is killed with SIGKILL: nothing acknowledged is lost, nothing is half there. */
+/** Kills a process that runs the replica and the log with SIGKILL. No acknowledged change is lost or half applied. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -42,7 +42,7 @@ async function start(directory: string): Promise<RunningSubject> {
     stdio: ["pipe", "pipe", "inherit"],
   });
   const gone = once(child, "exit");
-  // Writing to a killed child fails; the kill is what the test is about.
+  // Writes to the killed child are expected to fail.
   child.stdin.on("error", () => undefined);
   const waiting = new Map<number, (reply: ChildReply) => void>();
   const ready = new Promise<void>((resolve) => {

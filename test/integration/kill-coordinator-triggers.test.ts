@@ -1,4 +1,4 @@
-/** The built duck-coordinator, killed with SIGKILL while a trigger's command is under way. */
+/** Kills the built duck-coordinator with SIGKILL while a trigger's command is running. */
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,9 +12,9 @@ import { coordinatorYaml, startCoordinatorProgram, temporaryFolder } from "../su
 import type { CoordinatorProgram } from "../support/coordinator-program.js";
 import { until } from "../support/until.js";
 
-const PATIENCE_MS = 30_000;
+const WAIT_MS = 30_000;
 
-/** A coordinator whose trigger's command has begun, with the pid of the command's shell. */
+/** Starts a coordinator and waits until its trigger's command is running. */
 async function startRun(t: TestContext, action: string) {
   const folder = temporaryFolder(t);
   const yaml = coordinatorYaml(
@@ -24,7 +24,7 @@ async function startRun(t: TestContext, action: string) {
   await started.control.addNode({ node: { cluster: "web", addr: "10.0.0.1:80" } });
   const begun = (): readonly string[] => linesOf(join(folder, "begun"));
   const isNoted = (): boolean => notesIn(folder).some(({ group }) => group !== null);
-  await until(() => begun().length > 0 && isNoted(), "the command begins", PATIENCE_MS);
+  await until(() => begun().length > 0 && isNoted(), "the command begins", WAIT_MS);
   return { started, begun, folder, again: () => startCoordinatorProgram(t, yaml, folder) };
 }
 
@@ -55,7 +55,7 @@ function notesIn(folder: string): readonly RunNote[] {
 }
 
 longTest(
-  "a command ends at its time limit as a group though its coordinator was killed and nobody came back",
+  "a command's process group is killed at its timeout, even if its coordinator was killed and never restarted",
   async (t) => {
     const { started, begun } = await startRun(
       t,
@@ -74,7 +74,7 @@ longTest(
   },
 );
 
-test("a coordinator that comes back waits for the command under way and records how it ended", async (t) => {
+test("a restarted coordinator waits for the running command and records its result", async (t) => {
   const { started, begun, again, folder } = await startRun(
     t,
     `timeout: 5m, commands: ['echo x >> begun; while [ ! -e go ]; do sleep 0.05; done; echo last words; exit 3']`,
@@ -86,7 +86,7 @@ test("a coordinator that comes back waits for the command under way and records 
   await next.control.removeNode({ node: { cluster: "web", addr: "10.0.0.1:80" } });
   const { runs } = await next.control.listRuns({ cluster: "web" });
   writeFileSync(join(folder, "go"), "");
-  await until(() => begun().length === 2, "the next run of the same trigger", PATIENCE_MS);
+  await until(() => begun().length === 2, "the next run of the same trigger", WAIT_MS);
   const after = await next.control.listRuns({ cluster: "web" });
 
   assert.equal(before.runs[0]?.outcome, "started");
@@ -102,7 +102,7 @@ test("a coordinator that comes back waits for the command under way and records 
 });
 
 longTest(
-  "what ended while no coordinator was there is recorded when one is back, and its note goes",
+  "a command that finished while the coordinator was down is recorded after the restart, and its note is removed",
   async (t) => {
     const { started, begun, again, folder } = await startRun(
       t,
@@ -111,11 +111,7 @@ longTest(
     const [note] = notesIn(folder);
 
     await started.program.kill();
-    await until(
-      () => identify(note?.keeper.pid ?? 0) === null,
-      "the keeper has nothing left to do",
-      PATIENCE_MS,
-    );
+    await until(() => identify(note?.keeper.pid ?? 0) === null, "the keeper has nothing left to do", WAIT_MS);
     const run = await endedRun(await again());
 
     assert.deepEqual(run, {
@@ -126,12 +122,12 @@ longTest(
       error: "",
     });
     assert.equal(begun().length, 1);
-    await until(() => notesIn(folder).length === 0, "its note is removed", PATIENCE_MS);
+    await until(() => notesIn(folder).length === 0, "its note is removed", WAIT_MS);
   },
 );
 
 longTest(
-  "an interrupted run with retries is tried again once its first command has ended, never beside it",
+  "an interrupted run is retried only after its first command has exited, never concurrently",
   async (t) => {
     const { started, begun, again, folder } = await startRun(
       t,
@@ -150,7 +146,7 @@ longTest(
 for (const retries of [0, 1]) {
   const title = retries === 0 ? "is failed and not repeated" : "is repeated once, as retries allow it";
   longTest(
-    `a run whose coordinator and keeper were both killed ${title}, and its command is ended`,
+    `a run whose coordinator and keeper were both killed ${title}, and its command is stopped`,
     async (t) => {
       const { started, begun, again, folder } = await startRun(
         t,
@@ -161,11 +157,11 @@ for (const retries of [0, 1]) {
 
       await started.program.kill();
       process.kill(note?.keeper.pid ?? 0, "SIGKILL");
-      await until(() => identify(note?.keeper.pid ?? 0) === null, "the keeper is gone", PATIENCE_MS);
+      await until(() => identify(note?.keeper.pid ?? 0) === null, "the keeper is gone", WAIT_MS);
       assert.ok(identify(shell) !== null, "nobody has ended the command yet");
       const run = await endedRun(await again());
 
-      await until(() => identify(shell) === null, "the command has ended", PATIENCE_MS);
+      await until(() => identify(shell) === null, "the command has ended", WAIT_MS);
       assert.equal(run.attempts, retries + 1);
       assert.equal(run.outcome, retries === 0 ? "failed" : "succeeded");
       assert.equal(begun().length, retries + 1);
@@ -174,7 +170,7 @@ for (const retries of [0, 1]) {
   );
 }
 
-longTest("a run of which no note is left is failed, with a word about it", async (t) => {
+longTest("a run whose note is lost fails with an explanation", async (t) => {
   const { started, begun, again, folder } = await startRun(t, `commands: ['echo $$ >> begun; sleep 600']`);
   const shell = Number(begun()[0]);
   t.after(() => identify(shell) !== null && process.kill(-shell, "SIGKILL"));
@@ -187,21 +183,21 @@ longTest("a run of which no note is left is failed, with a word about it", async
   assert.match(run.error, /stopped before it could record the result/);
 });
 
-test("a keeper that is killed under its coordinator fails the run, ends the command, and the next run works", async (t) => {
+test("killing only the keeper fails the run and stops the command, and the next run works", async (t) => {
   const { started, begun, folder } = await startRun(
     t,
     `commands: ['echo $$ >> begun; test "$(wc -l < begun)" -ge 2 || sleep 600']`,
   );
   const shell = Number(begun()[0]);
-  await until(() => (notesIn(folder)[0]?.group ?? null) !== null, "the command is noted", PATIENCE_MS);
+  await until(() => (notesIn(folder)[0]?.group ?? null) !== null, "the command is noted", WAIT_MS);
   const [note] = notesIn(folder);
 
   process.kill(note?.keeper.pid ?? 0, "SIGKILL");
   const run = await endedRun(started);
   await started.control.addNode({ node: { cluster: "web", addr: "10.0.0.2:80" } });
-  await until(() => begun().length === 2, "the next run", PATIENCE_MS);
+  await until(() => begun().length === 2, "the next run", WAIT_MS);
 
   assert.equal(run.outcome, "failed");
   assert.match(run.error, /was killed, so the command was stopped too/);
-  await until(() => identify(shell) === null, "the command is ended", PATIENCE_MS);
+  await until(() => identify(shell) === null, "the command is ended", WAIT_MS);
 });

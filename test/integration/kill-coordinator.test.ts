@@ -1,4 +1,7 @@
-/** The built duck-coordinator, killed with SIGKILL under changes over gRPC: none acknowledged is lost, none is half there. */
+/**
+ * Kills the built duck-coordinator with SIGKILL during changes over gRPC. No acknowledged change is lost or half
+ * applied.
+ */
 import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -35,7 +38,7 @@ test(`every change that duck-coordinator acknowledged survives ${ROUNDS} kills`,
   });
 
   context.diagnostic(JSON.stringify(report));
-  // However slow the machine: with less, the kills met nothing to lose.
+  // The minimum even on a slow machine. With fewer changes the kills would have had nothing to lose.
   assert.ok(report.acknowledged > ROUNDS, `only ${report.acknowledged} changes were acknowledged`);
   assert.deepEqual((await verifyLog(join(folder, "data"))).damages, []);
 });

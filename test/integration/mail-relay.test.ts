@@ -143,7 +143,7 @@ test("only a 5xx reply to the mail itself ends the retries", async (t) => {
   }
 });
 
-test("newer news in a waiting run go to every recipient again", async (t) => {
+test("a newer event in a waiting run is sent to every recipient again", async (t) => {
   const exim = await startExim(t, { acl: "defer local_parts = oncall" });
   const settings = { server: `smtp://127.0.0.1:${exim.port}`, to: ["ops@example.com", "oncall@example.com"] };
 

@@ -52,7 +52,7 @@ longTest(
   },
 );
 
-test("each recipient gets a mail once, a deferred one delays no other, and status names a refused one", async (t) => {
+test("each recipient gets a mail once, a deferred recipient delays no other, and the status names a refused one", async (t) => {
   const folder = await temporaryFolder(t);
   const [greylistOver, commandRan] = [join(folder, "greylist-over"), join(folder, "command-ran")];
   const exim = await startExim(t, {

@@ -1,4 +1,4 @@
-/** What Prometheus, its rules and Grafana make of our numbers. */
+/** Checks the metrics against Prometheus, the alerting rules and the Grafana dashboard. */
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -54,12 +54,12 @@ test("each alert links to its own section of the troubleshooting page, which giv
   assert.deepEqual(sections, alerts);
 });
 
-test("the rules fire for what they name, and for nothing else", async () => {
+test("each alerting rule fires in its test scenario and in no other", async () => {
   await promisify(execFile)("promtool", ["test", "rules", join(ROOT, "test/support/alerts.yaml")]);
 });
 
 longTest(
-  "Prometheus takes all numbers and rules, and every panel of the dashboard shows something",
+  "Prometheus accepts all metrics and rules, and every dashboard panel's query returns data",
   async (t) => {
     const server = await startWebServer();
     atEnd(t, () => server.stop());
@@ -88,26 +88,26 @@ clusters:
     await succeed(tier, "wait", "nodes", "cache");
     await succeed(tier, "nodes", "promote", "cache", replica.addr);
     const source = tier.coordinator.httpAddress ?? "";
-    const numbers = await (await fetch(`http://${source}/metrics`)).text();
+    const metrics = await (await fetch(`http://${source}/metrics`)).text();
     const checked = promisify(execFile)("promtool", ["check", "metrics"]);
-    checked.child.stdin?.end(numbers);
+    checked.child.stdin?.end(metrics);
     assert.equal((await checked).stderr, "");
 
-    const ask = await startPrometheus(t, source);
+    const callApi = await startPrometheus(t, source);
 
     const { panels } = JSON.parse(
       readFileSync(join(ROOT, "deploy/grafana/clusterduck.json"), "utf8"),
     ) as Dashboard;
-    const asked = panels.flatMap(({ title, targets = [] }) => targets.map(({ expr }) => ({ title, expr })));
-    assert.ok(asked.length > 10);
-    for (const { title, expr } of asked) {
+    const queries = panels.flatMap(({ title, targets = [] }) => targets.map(({ expr }) => ({ title, expr })));
+    assert.ok(queries.length > 10);
+    for (const { title, expr } of queries) {
       const query = expr.replaceAll("$cluster", ".*").replaceAll("$__rate_interval", "10s");
       await until(async () => {
-        const { result } = await ask<{ result: readonly unknown[] }>("query", { query });
+        const { result } = await callApi<{ result: readonly unknown[] }>("query", { query });
         return result.length > 0;
       }, `panel "${title}" shows something: ${query}`);
     }
-    const { groups } = await ask<{ groups: readonly { rules: readonly { health: string }[] }[] }>(
+    const { groups } = await callApi<{ groups: readonly { rules: readonly { health: string }[] }[] }>(
       "rules",
       {},
     );
@@ -115,7 +115,9 @@ clusters:
   },
 );
 
-/** Has a real Prometheus scrape a coordinator; resolves when the rules have been looked at, with how to ask it. */
+/**
+ * Starts a real Prometheus that scrapes a coordinator. Resolves with an API client once the rules have been evaluated.
+ */
 async function startPrometheus(t: TestContext, target: string) {
   const folder = await temporaryFolder(t);
   const file = join(folder, "prometheus.yml");
@@ -133,7 +135,10 @@ async function startPrometheus(t: TestContext, target: string) {
     server.kill("SIGKILL");
     await ended;
   });
-  const ask = async <Answer>(path: string, parameters: Readonly<Record<string, string>>): Promise<Answer> => {
+  const callApi = async <Answer>(
+    path: string,
+    parameters: Readonly<Record<string, string>>,
+  ): Promise<Answer> => {
     const answer = await fetch(
       `http://${address}/api/v1/${path}?${new URLSearchParams(parameters).toString()}`,
     );
@@ -142,12 +147,12 @@ async function startPrometheus(t: TestContext, target: string) {
     return data;
   };
   await until(async () => {
-    const { groups } = await ask<{ groups: readonly { lastEvaluation: string }[] }>("rules", {}).catch(
+    const { groups } = await callApi<{ groups: readonly { lastEvaluation: string }[] }>("rules", {}).catch(
       () => ({
         groups: [],
       }),
     );
     return groups.length > 0 && groups.every(({ lastEvaluation }) => !lastEvaluation.startsWith("0001"));
   }, "Prometheus looks at the rules");
-  return ask;
+  return callApi;
 }

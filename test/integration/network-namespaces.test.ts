@@ -47,7 +47,7 @@ test(
   },
 );
 
-test("a socket that another namespace has put in the place of ours is not used", { skip }, async (t) => {
+test("a socket that a coordinator in another namespace has replaced is not used", { skip }, async (t) => {
   const address = { kind: "tcp", host: "127.0.0.1", port: await freePort() } as const;
   const [path = ""] = socketPathsFor(address);
   rmSync(path, { force: true });
