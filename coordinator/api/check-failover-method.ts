@@ -1,11 +1,7 @@
-import type { ServiceHandlers } from "../../common/grpc/service.js";
-import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import type { ControlContext } from "./context.js";
+import type { ControlContext, ControlHandlers } from "./context.js";
 import { requireCluster } from "./lookup.js";
 
-export function checkFailoverMethod(
-  context: ControlContext,
-): ServiceHandlers<typeof ControlService>["checkFailover"] {
+export function checkFailoverMethod(context: ControlContext): ControlHandlers["checkFailover"] {
   return async (request) => {
     const { replica, readiness } = context;
     await replica.readBarrier();

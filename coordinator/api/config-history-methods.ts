@@ -4,13 +4,11 @@ import type { ConfigChange } from "../../common/config/diff.js";
 import type { JsonValue, ReplicatedConfig } from "../../common/config/model.js";
 import { ConfigError } from "../../common/config/problem.js";
 import { ClusterduckError } from "../../common/errors.js";
-import type { ServiceHandlers } from "../../common/grpc/service.js";
-import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { FormerConfig, StateView } from "../state/model.js";
-import type { ControlContext } from "./context.js";
+import type { ControlContext, ControlHandlers } from "./context.js";
 import { upToDate } from "./up-to-date.js";
 
-type HistoryMethods = Pick<ServiceHandlers<typeof ControlService>, "listConfigs" | "compareConfigs">;
+type HistoryMethods = ControlHandlers<"listConfigs" | "compareConfigs">;
 
 export function configHistoryMethods(context: ControlContext): HistoryMethods {
   const { replica } = context;

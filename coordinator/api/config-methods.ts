@@ -7,11 +7,9 @@ import { ConfigError, formatWarnings } from "../../common/config/problem.js";
 import type { ReplicatedConfig } from "../../common/config/model.js";
 import { withoutPassphrase } from "../../common/config/without-passphrase.js";
 import { ClusterduckError } from "../../common/errors.js";
-import type { ServiceHandlers } from "../../common/grpc/service.js";
 import type {
   ApplyConfigRequest,
   ApplyConfigResponseSchema,
-  ControlService,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { preview } from "../state/machine.js";
 import { listed } from "../state/state.js";
@@ -20,13 +18,13 @@ import { tierSecret } from "../members/tier-secret.js";
 import { admitModules } from "./admit-modules.js";
 import { balancerChanges } from "./balancer-changes.js";
 import { changeView, keptConfigs, requireConfig } from "./config-history-methods.js";
-import type { ControlContext } from "./context.js";
+import type { ControlContext, ControlHandlers } from "./context.js";
 import { actionsKnownToAll, knownToAll } from "./known-to-all.js";
 import { askerOf, once, proposeFor } from "./propose.js";
 import { readReason } from "./read-reason.js";
 import { upToDate } from "./up-to-date.js";
 
-type ConfigMethods = Pick<ServiceHandlers<typeof ControlService>, "getConfig" | "applyConfig">;
+type ConfigMethods = ControlHandlers<"getConfig" | "applyConfig">;
 
 export function configMethods(context: ControlContext): ConfigMethods {
   const { replica } = context;

@@ -2,10 +2,12 @@ import type { Asker } from "../state/requests.js";
 import type { LogTail } from "../../common/log-tail.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { ProblemSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import type { ControlService, ProblemSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Schedule } from "../../checks/schedule.js";
 import type { Clock } from "../../common/clock.js";
 import type { FileConfig } from "../../common/config/model.js";
+import type { ControlMethod } from "../../common/grpc/control-methods.js";
+import type { ServiceHandlers } from "../../common/grpc/service.js";
 import type { Ballot, BallotEvidence } from "../../common/model/cut.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
@@ -22,6 +24,12 @@ import type { Readiness } from "../readiness/readiness.js";
 import type { JoinTokenRecord } from "../state/model.js";
 import type { AlertResender } from "../triggers/alert-resender.js";
 import type { Sessions } from "./access/sessions.js";
+
+/** The handlers of the named control methods; by default, of all of them. */
+export type ControlHandlers<Names extends ControlMethod = ControlMethod> = Pick<
+  ServiceHandlers<typeof ControlService>,
+  Names
+>;
 
 /** What the control service reads and writes; the composition root gathers it. */
 export type ControlContext = {

@@ -5,7 +5,7 @@ import { readEventType } from "../../common/events/choose.js";
 import { readPlace } from "../../common/events/place.js";
 import type { EventPlace } from "../../common/events/place.js";
 import { bindService } from "../../common/grpc/service.js";
-import type { BoundService, ServiceHandlers } from "../../common/grpc/service.js";
+import type { BoundService } from "../../common/grpc/service.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { WatchEventsRequest } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { isRemovable } from "../state/agents.js";
@@ -13,7 +13,7 @@ import { accessMethods } from "./access/methods.js";
 import { checkFailoverMethod } from "./check-failover-method.js";
 import { configHistoryMethods } from "./config-history-methods.js";
 import { configMethods } from "./config-methods.js";
-import type { ControlContext } from "./context.js";
+import type { ControlContext, ControlHandlers } from "./context.js";
 import { hearsOf } from "./access/hears-of.js";
 import { assertReached, keptSinceMs } from "./event-places.js";
 import { eventStream } from "./event-stream.js";
@@ -44,7 +44,7 @@ const RUNS_LIMIT = 50;
 /** The service behind duckctl. Reads wait until everything acknowledged before them is applied here. */
 export function controlService(context: ControlContext): BoundService {
   const { replica } = context;
-  const handlers: ServiceHandlers<typeof ControlService> = {
+  const handlers: ControlHandlers = {
     ...nodeMethods(context),
     ...configMethods(context),
     ...configHistoryMethods(context),

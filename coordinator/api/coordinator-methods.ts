@@ -1,18 +1,16 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { ClusterduckError } from "../../common/errors.js";
-import type { ServiceHandlers } from "../../common/grpc/service.js";
-import type { ControlService, CreateJoinTokenRequest } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import type { CreateJoinTokenRequest } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { assertCoordinatorId } from "../members/identity.js";
-import type { ControlContext, Joiner, MadeToken } from "./context.js";
+import type { ControlContext, ControlHandlers, Joiner, MadeToken } from "./context.js";
 import { knownToAll } from "./known-to-all.js";
 import { askerOf, once } from "./propose.js";
 import { upToDate } from "./up-to-date.js";
 import { coordinatorViews } from "./views/coordinator.js";
 import { joinTokenView } from "./views/join-token.js";
 
-type CoordinatorMethods = Pick<
-  ServiceHandlers<typeof ControlService>,
+type CoordinatorMethods = ControlHandlers<
   | "listCoordinators"
   | "createJoinToken"
   | "listJoinTokens"

@@ -1,7 +1,5 @@
-import type { ServiceHandlers } from "../../common/grpc/service.js";
 import { timeWords } from "../../common/time-words.js";
-import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import type { ControlContext } from "./context.js";
+import type { ControlContext, ControlHandlers } from "./context.js";
 import { clusterNodes } from "../state/state.js";
 import { nodesInOrder, requireCluster } from "./lookup.js";
 import { heldProblems } from "./node-problems.js";
@@ -15,9 +13,7 @@ import { nodeView } from "./views/node.js";
 const EVENTS_SHOWN = 10;
 
 /** What a cluster's state is, who serves, what bends that, and what has changed lately. */
-export function explainClusterMethod(
-  context: ControlContext,
-): ServiceHandlers<typeof ControlService>["explainCluster"] {
+export function explainClusterMethod(context: ControlContext): ControlHandlers["explainCluster"] {
   const { replica } = context;
   return async (request) => {
     await upToDate(replica, request);

@@ -1,8 +1,6 @@
 import { formatDuration } from "../../common/duration.js";
-import type { ServiceHandlers } from "../../common/grpc/service.js";
 import { counted } from "../../common/plural.js";
 import { ballotToWire } from "../../common/wire/ballot.js";
-import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { MAX_CUTS_PER_NODE } from "../state/bounds.js";
 import { previousPrimary } from "../state/failover-report.js";
 import type { NodeRecord, StateView } from "../state/model.js";
@@ -10,7 +8,7 @@ import { allowedRemovals } from "../state/removal-budget.js";
 import { protectedNodes } from "../state/rotation.js";
 import { clusterNodes } from "../state/state.js";
 import { lateProxies } from "./consequences.js";
-import type { ControlContext } from "./context.js";
+import type { ControlContext, ControlHandlers } from "./context.js";
 import { readNodeRef, requireNode } from "./lookup.js";
 import { balancerViews } from "./views/balancer.js";
 import { checkViews } from "./views/check.js";
@@ -24,7 +22,7 @@ const RUNS_SHOWN = 10;
 const FAILOVERS_SHOWN = 3;
 
 /** Why a node is in the state it is in: evidence, rule, cut, and what followed from it. */
-export function explainMethod(context: ControlContext): ServiceHandlers<typeof ControlService>["explain"] {
+export function explainMethod(context: ControlContext): ControlHandlers["explain"] {
   const { replica, knowledge } = context;
   return async (request) => {
     await upToDate(replica, request);

@@ -1,20 +1,15 @@
 import { ClusterduckError } from "../../common/errors.js";
-import type { ServiceHandlers } from "../../common/grpc/service.js";
 import { Wakeup } from "../../common/wakeup.js";
-import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { FailoverRecord } from "../state/model.js";
-import type { ControlContext } from "./context.js";
+import type { ControlContext, ControlHandlers } from "./context.js";
 import { knownToAll } from "./known-to-all.js";
 import { readNodeRef, requireCluster, requireNode } from "./lookup.js";
 import { askerOf, once } from "./propose.js";
 import { upToDate } from "./up-to-date.js";
 import { failoverView } from "./views/failover.js";
 
-type FailoverMethods = Pick<
-  ServiceHandlers<typeof ControlService>,
-  "promoteNode" | "resyncNode" | "listFailovers"
->;
+type FailoverMethods = ControlHandlers<"promoteNode" | "resyncNode" | "listFailovers">;
 
 export function failoverMethods(context: ControlContext): FailoverMethods {
   const { replica, failovers } = context;

@@ -1,16 +1,14 @@
 import { ClusterduckError } from "../../common/errors.js";
-import type { ServiceHandlers } from "../../common/grpc/service.js";
-import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { lossWords, planDrain } from "../state/host-drains.js";
 import type { AgentRecord } from "../state/model.js";
 import { listed } from "../state/state.js";
-import type { ControlContext } from "./context.js";
+import type { ControlContext, ControlHandlers } from "./context.js";
 import { knownToAll } from "./known-to-all.js";
 import { askerOf, once, proposeFor } from "./propose.js";
 import { readEnd, readReason } from "./read-reason.js";
 import { viewOf } from "./views/host-drain.js";
 
-type DrainMethods = Pick<ServiceHandlers<typeof ControlService>, "drainAgent" | "undrainAgent">;
+type DrainMethods = ControlHandlers<"drainAgent" | "undrainAgent">;
 
 /** A host is emptied before maintenance, and given back. */
 export function hostDrainMethods(context: ControlContext): DrainMethods {

@@ -1,14 +1,13 @@
 import { ClusterduckError } from "../../common/errors.js";
-import type { CallContext, ServiceHandlers } from "../../common/grpc/service.js";
-import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import type { ControlContext } from "./context.js";
+import type { CallContext } from "../../common/grpc/service.js";
+import type { ControlContext, ControlHandlers } from "./context.js";
 import { knownToAll } from "./known-to-all.js";
 import { requireCluster } from "./lookup.js";
 import { askerOf, once, proposeFor } from "./propose.js";
 import { upToDate } from "./up-to-date.js";
 import { incidentView } from "./views/incident.js";
 
-type IncidentMethods = Pick<ServiceHandlers<typeof ControlService>, "listIncidents" | "acknowledgeIncident">;
+type IncidentMethods = ControlHandlers<"listIncidents" | "acknowledgeIncident">;
 
 /** Whoever looks after something for longer has forgotten it. Milliseconds. */
 const FOR_MAX_MS = 30 * 86_400_000;

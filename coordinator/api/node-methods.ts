@@ -2,12 +2,10 @@ import { ClusterduckError } from "../../common/errors.js";
 import { readNodeAttributes } from "../../common/config/node-attributes.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef, Overlay, OverlayKind } from "../../common/model/node.js";
-import type { ServiceHandlers } from "../../common/grpc/service.js";
-import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Command } from "../state/commands.js";
 import type { NodeRecord, RequestRecord } from "../state/model.js";
 import type { Asker } from "../state/requests.js";
-import type { ControlContext } from "./context.js";
+import type { ControlContext, ControlHandlers } from "./context.js";
 import { nodesOf, readNodeRef, requireCluster, requireNode } from "./lookup.js";
 import { nodeRemoval, removeAfterSwitchovers } from "./primary-removal.js";
 import { askerOf, once, proposeFor } from "./propose.js";
@@ -15,10 +13,7 @@ import { readEnd, readReason } from "./read-reason.js";
 import { nodeView } from "./views/node.js";
 import { foundInNewest, upToDate } from "./up-to-date.js";
 
-type NodeMethods = Pick<
-  ServiceHandlers<typeof ControlService>,
-  "listNodes" | "addNode" | "removeNode" | "setNodeIntent"
->;
+type NodeMethods = ControlHandlers<"listNodes" | "addNode" | "removeNode" | "setNodeIntent">;
 
 /** Overlays that an intent sets, and those that its opposite ends. */
 const INTENTS: Readonly<

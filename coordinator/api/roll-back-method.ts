@@ -1,15 +1,11 @@
 import { ClusterduckError } from "../../common/errors.js";
-import type { ServiceHandlers } from "../../common/grpc/service.js";
-import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { RolloutStep } from "../state/commands.js";
-import type { ControlContext } from "./context.js";
+import type { ControlContext, ControlHandlers } from "./context.js";
 import { requireBalancer } from "./lookup.js";
 import { askerOf, once, proposeFor } from "./propose.js";
 
 /** Takes a balancer's changed settings back, or (`isUndone`) lets its proxies have them, and watches them no more. */
-export function rollBackMethod(
-  context: ControlContext,
-): ServiceHandlers<typeof ControlService>["rollBackBalancer"] {
+export function rollBackMethod(context: ControlContext): ControlHandlers["rollBackBalancer"] {
   const { replica } = context;
   return async (request, call) => {
     const { name, isUndone } = request;

@@ -1,13 +1,11 @@
 import { ClusterduckError } from "../../common/errors.js";
-import type { ServiceHandlers } from "../../common/grpc/service.js";
 import { outcomeToWire } from "../../common/wire/observation.js";
-import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import type { ControlContext } from "./context.js";
+import type { ControlContext, ControlHandlers } from "./context.js";
 import { readNodeRef, requireCluster, requireNode } from "./lookup.js";
 import { upToDate } from "./up-to-date.js";
 
 /** Runs checks now, from this coordinator, on connections of their own; decides nothing. */
-export function runCheckMethod(context: ControlContext): ServiceHandlers<typeof ControlService>["runCheck"] {
+export function runCheckMethod(context: ControlContext): ControlHandlers["runCheck"] {
   const { replica, schedule } = context;
   return async (request) => {
     await upToDate(replica, request);

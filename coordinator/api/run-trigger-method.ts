@@ -3,14 +3,13 @@ import { ulid } from "ulid";
 
 import type { ActionConfig, JsonObject, TriggerConfig } from "../../common/config/model.js";
 import { ClusterduckError } from "../../common/errors.js";
-import type { ServiceHandlers } from "../../common/grpc/service.js";
-import type { ControlService, TriggerActionSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import type { TriggerActionSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { describeAction, describeCommand, isMessage } from "../../triggers/describe-action.js";
 import { hostsOf } from "../state/host-runs.js";
 import { preview } from "../state/machine.js";
 import type { RunRecord, StateView } from "../state/model.js";
 import { environmentOf, eventJson, eventVariables } from "../triggers/environment.js";
-import type { ControlContext } from "./context.js";
+import type { ControlContext, ControlHandlers } from "./context.js";
 import { headlineOf } from "./headline.js";
 import { knownToAll } from "./known-to-all.js";
 import { requireCluster, requireTrigger } from "./lookup.js";
@@ -23,9 +22,7 @@ const TEST_MAX_MS = 5_000;
 const TEST_WORDS = "This is a test, not a real event";
 
 /** Runs a trigger for whoever asks, tells what would run, or tries whether its messages arrive. */
-export function runTriggerMethod(
-  context: ControlContext,
-): ServiceHandlers<typeof ControlService>["runTrigger"] {
+export function runTriggerMethod(context: ControlContext): ControlHandlers["runTrigger"] {
   const { replica } = context;
   return async (request, call) => {
     const asker = askerOf(request, call);

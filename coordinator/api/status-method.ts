@@ -1,9 +1,7 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
-import type { ServiceHandlers } from "../../common/grpc/service.js";
-import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { seenBy } from "./access/seen-by.js";
-import type { ControlContext } from "./context.js";
+import type { ControlContext, ControlHandlers } from "./context.js";
 import { headlineOf } from "./headline.js";
 import { problemsOf } from "./problems.js";
 import { situationOf } from "./situation.js";
@@ -14,7 +12,7 @@ import { coordinatorViews } from "./views/coordinator.js";
 import { recentFailoverViews } from "./views/failover.js";
 
 /** Everything at a glance. Answers without a leader too: that is when people ask. */
-export function statusMethod(context: ControlContext): ServiceHandlers<typeof ControlService>["getStatus"] {
+export function statusMethod(context: ControlContext): ControlHandlers["getStatus"] {
   return async (_request, { who }) => {
     const { replica, log, coordinatorId, tier } = context;
     const { state } = replica;

@@ -3,23 +3,20 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { ROLES } from "../../../common/access.js";
 import type { Grant } from "../../../common/access.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import type { ServiceHandlers } from "../../../common/grpc/service.js";
 import { isTlsName } from "../../../common/tls/identity.js";
 import type {
   AccessTokenSchema,
-  ControlService,
   CreateAccessTokenRequest,
 } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { AccessTokenRecord, AuditRecord } from "../../state/model.js";
-import type { ControlContext } from "../context.js";
+import type { ControlContext, ControlHandlers } from "../context.js";
 import { knownToAll } from "../known-to-all.js";
 import { requireCluster } from "../lookup.js";
 import { askerOf, once, proposeFor } from "../propose.js";
 import { upToDate } from "../up-to-date.js";
 import { endOf, idOfHash } from "./tokens.js";
 
-type AccessMethods = Pick<
-  ServiceHandlers<typeof ControlService>,
+type AccessMethods = ControlHandlers<
   "createAccessToken" | "listAccessTokens" | "revokeAccess" | "createSignInCode" | "listAudit"
 >;
 

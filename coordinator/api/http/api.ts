@@ -9,17 +9,14 @@ import type { Caller, Grant } from "../../../common/access.js";
 import { CONFIG_LIMITS } from "../../../common/config/defaults.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { sliced } from "../../../common/grpc/answers.js";
-import type { BoundService, CallContext, ServiceHandlers } from "../../../common/grpc/service.js";
+import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import { toPlain } from "../../../common/wire/plain.js";
 import type { Plain } from "../../../common/wire/plain.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import { GetStatusRequestSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import type {
-  ControlService,
-  GetStatusResponseSchema,
-} from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import type { GetStatusResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Access } from "../access/access.js";
-import type { ControlContext } from "../context.js";
+import type { ControlContext, ControlHandlers } from "../context.js";
 import type { Doorkeeper } from "./doorkeeper.js";
 import type { FeedOptions } from "./event-feed.js";
 import { wantsStream } from "./event-stream.js";
@@ -105,7 +102,7 @@ async function statusOf(
   clusters: Grant["clusters"],
   { control }: ApiOptions,
 ): Promise<MessageInitShape<typeof GetStatusResponseSchema>> {
-  const { getStatus } = control.handlers as Pick<ServiceHandlers<typeof ControlService>, "getStatus">;
+  const { getStatus } = control.handlers as ControlHandlers<"getStatus">;
   const who = { ...EVERYTHING, clusters, name: "page", from: "" };
   const { signal } = new AbortController();
   return getStatus(create(GetStatusRequestSchema), { signal, caller: who.name, identity: null, who });
