@@ -1,3 +1,4 @@
+import { groupBy } from "../common/group-by.js";
 import { ClusterduckError } from "../common/errors.js";
 import { commaList } from "../common/text/name-list.js";
 import type { Plain, PlainObject } from "../common/wire/plain.js";
@@ -14,9 +15,9 @@ export async function entityTree(session: Session): Promise<PlainObject> {
     control.listChecks({}, call),
     control.listAgents({}, call),
   ]);
-  const nodesOf = groupByCluster(nodes.nodes);
-  const checksOf = groupByCluster(checks.checks);
-  const triggersOf = groupByCluster(triggers.triggers);
+  const nodesOf = groupBy(nodes.nodes, ({ cluster }) => cluster);
+  const checksOf = groupBy(checks.checks, ({ cluster }) => cluster);
+  const triggersOf = groupBy(triggers.triggers, ({ cluster }) => cluster);
   return {
     clusters: Object.fromEntries(
       clusters.clusters.map(({ name, type, balancers }) => [
@@ -37,18 +38,6 @@ export async function entityTree(session: Session): Promise<PlainObject> {
     ),
     agents: Object.fromEntries(agents.agents.map((agent) => [agent.id, agent.state])),
   };
-}
-
-function groupByCluster<Item extends { readonly cluster: string }>(
-  items: readonly Item[],
-): ReadonlyMap<string, readonly Item[]> {
-  const groups = new Map<string, Item[]>();
-  for (const item of items) {
-    const known = groups.get(item.cluster);
-    if (known === undefined) groups.set(item.cluster, [item]);
-    else known.push(item);
-  }
-  return groups;
 }
 
 /**

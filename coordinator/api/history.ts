@@ -1,5 +1,6 @@
+import { groupBy } from "../../common/group-by.js";
 import { nodeKey } from "../../common/model/node.js";
-import type { NodeKey, OverlayKind } from "../../common/model/node.js";
+import type { OverlayKind } from "../../common/model/node.js";
 import type { EventRecord, NodeRecord, StateView } from "../state/model.js";
 import { countUpTo } from "./event-places.js";
 import { nodesInOrder } from "./lookup.js";
@@ -28,14 +29,8 @@ export function lanesOf(
   state: Pick<StateView, "nodes" | "events">,
   { cluster, sinceMs }: { readonly cluster: string; readonly sinceMs: number },
 ): readonly Lane[] {
-  const events = new Map<NodeKey, EventRecord[]>();
-  for (const event of state.events) {
-    if (event.type !== "state" && event.type !== "overlay") continue;
-    const key = nodeKey(event);
-    const known = events.get(key);
-    if (known === undefined) events.set(key, [event]);
-    else known.push(event);
-  }
+  const changes = state.events.filter((event) => event.type === "state" || event.type === "overlay");
+  const events = groupBy(changes, nodeKey);
   return nodesInOrder(state, cluster).map((node) => {
     // Before its epoch another node had this address.
     const own = (events.get(nodeKey(node)) ?? []).filter(({ index }) => index >= node.epoch);

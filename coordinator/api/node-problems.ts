@@ -1,5 +1,6 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
+import { groupBy } from "../../common/group-by.js";
 import { causeWords } from "../../common/cause-words.js";
 import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/model.js";
@@ -25,9 +26,7 @@ const NAMED_MAX = 3;
 export function nodeProblems(context: ControlContext): Problem[] {
   const { config, nodes: all } = context.replica.state;
   // In one pass: there may be thousands of nodes in hundreds of clusters.
-  const groups = new Map(
-    grouped([...all.values()], ({ cluster }) => cluster).map((group) => [group[0].cluster, group]),
-  );
+  const groups = groupBy(all.values(), ({ cluster }) => cluster);
   // Where a balancer has no node at all, it says so itself.
   const needed = new Set(
     Object.values(config.value.balancers)
@@ -126,7 +125,8 @@ export function heldProblems(nodes: readonly NodeRecord[], context: ControlConte
   const held = nodes.filter(({ rotation, state }) => isHeld(rotation) && state !== "unknown");
   const isServed = nodes.some((node) => isActive(node) && heldStateOf(node) === "healthy");
   const total = nodeCounts(nodes).nodes;
-  return grouped(held, ({ rotation, state }) => `${rotation.rule} ${state}`).map((group) => {
+  const groups = groupBy(held, ({ rotation, state }) => `${rotation.rule} ${state}`);
+  return [...groups.values()].map((group) => {
     const [{ cluster, state, rotation }] = group;
     const isServing = rotation.place === "in";
     const isOne = group.length === 1;
@@ -147,7 +147,8 @@ function stateProblems(nodes: readonly NodeRecord[], context: ControlContext): P
   // "connect ECONNREFUSED 10.0.0.1:80" is the same trouble at another address.
   const shared = (node: NodeRecord): string =>
     causeOf(node, context).text.replaceAll(node.addr, "its address");
-  return grouped(bad, (node) => `${node.state} ${shared(node)}`).map((group) => {
+  const groups = groupBy(bad, (node) => `${node.state} ${shared(node)}`);
+  return [...groups.values()].map((group) => {
     const [first] = group;
     const { text, isRefused } = causeOf(first, context);
     const severity = first.state === "down" || isRefused ? "error" : "warning";
@@ -198,7 +199,8 @@ function unjudgedProblems(nodes: readonly NodeRecord[], { knowledge }: ControlCo
 /** The same word on several nodes is one line, as with their states. */
 function warnings(nodes: readonly NodeRecord[], { knowledge }: ControlContext): Problem[] {
   const warned = nodes.flatMap((node) => knowledge.warningsOf(node).map((message) => ({ node, message })));
-  return grouped(warned, ({ message }) => message).map((group) => {
+  const groups = groupBy(warned, ({ message }) => message);
+  return [...groups.values()].map((group) => {
     const [{ node, message }] = group;
     const { cluster, addr } = node;
     const hint = `duckctl explain ${cluster} ${addr}`;
@@ -206,20 +208,6 @@ function warnings(nodes: readonly NodeRecord[], { knowledge }: ControlContext): 
     const who = named(group.map((each) => each.node));
     return { severity: "warning", subject: `cluster ${cluster}`, message: `${message} (${who})`, hint };
   });
-}
-
-function grouped<Item>(
-  items: readonly Item[],
-  by: (item: Item) => string,
-): readonly (readonly [Item, ...Item[]])[] {
-  const groups = new Map<string, [Item, ...Item[]]>();
-  for (const item of items) {
-    const key = by(item);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [item]);
-    else group.push(item);
-  }
-  return [...groups.values()];
 }
 
 function named(nodes: readonly NodeRecord[]): string {

@@ -1,6 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import type { DescMessage, MessageInitShape } from "@bufbuild/protobuf";
 
+import { groupBy } from "../../../common/group-by.js";
 import type { Grant } from "../../../common/access.js";
 import { isTypeOf } from "../../../common/events/choose.js";
 import type { NodeRef } from "../../../common/model/node.js";
@@ -45,12 +46,7 @@ export function changesOf(
       hearsOf(wish, event, context.replica.state) &&
       (types.length === 0 || types.some((type) => isTypeOf(event.type, type))),
   );
-  const byIndex = new Map<number, EventRecord[]>();
-  for (const event of wanted) {
-    const known = byIndex.get(event.index);
-    if (known === undefined) byIndex.set(event.index, [event]);
-    else known.push(event);
-  }
+  const byIndex = groupBy(wanted, ({ index }) => index);
   return [...byIndex].map(([index, all]) => changeOf(index, all, wish, context));
 }
 
