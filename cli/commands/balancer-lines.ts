@@ -1,16 +1,14 @@
+import { APPLY_METHOD_TEXT } from "../../common/text/apply-method.js";
 import type { Balancer } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
 import { generationWord } from "../listings.js";
 import { paintState } from "../output/paint.js";
 
-/** The other methods, such as `unchanged`, apply nothing. */
-const METHODS: Readonly<Record<string, string>> = { runtime: "through the runtime API", reload: "by reload" };
-
 /** What each proxy of a balancer runs, a line each. */
 export function balancerLines(balancer: Balancer, io: CliIo): readonly string[] {
   return balancer.proxies.map((proxy) => {
     // How an Envoy took it knows only the coordinator that it asks.
-    const method = METHODS[proxy.method];
+    const method = APPLY_METHOD_TEXT[proxy.method];
     const how = method === undefined ? "" : `, applied ${method} in ${proxy.durationMs.toFixed(0)} ms`;
     const generation = proxy.acknowledged === "" ? "" : `, generation ${generationWord(proxy.acknowledged)}`;
     const error = proxy.error === "" ? "" : `: ${proxy.error}`;

@@ -1,4 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
+import { APPLY_METHOD_TEXT } from "../../common/text/apply-method.js";
 import { counted } from "../../common/plural.js";
 
 import { ask } from "../live/ask.js";
@@ -68,7 +69,6 @@ const STATES: Readonly<Record<string, string>> = {
   drifted: "has drifted from the applied configuration",
   unreachable: "is unreachable",
 };
-const METHODS: Readonly<Record<string, string>> = { runtime: "through the runtime API", reload: "by reload" };
 
 function BalancerPart({
   balancer: { name, type, clusters, proxies, warnings },
@@ -88,7 +88,7 @@ function BalancerPart({
               <p>
                 <b>{target}</b>{" "}
                 {state === "converged"
-                  ? `is in sync${METHODS[method] === undefined ? "" : `, applied ${METHODS[method]} in ${duration(durationMs)}`}`
+                  ? `is in sync${APPLY_METHOD_TEXT[method] === undefined ? "" : `, applied ${APPLY_METHOD_TEXT[method]} in ${duration(durationMs)}`}`
                   : (STATES[state] ?? state)}
                 <span class="quiet">
                   {behindSince === null
