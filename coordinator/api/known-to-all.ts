@@ -1,4 +1,9 @@
-import type { ActionConfig, ProxyTargetConfig, ReplicatedConfig } from "../../common/config/model.js";
+import type {
+  ActionConfig,
+  CheckConfig,
+  ProxyTargetConfig,
+  ReplicatedConfig,
+} from "../../common/config/model.js";
 import { usesRelaySettings } from "../../common/config/schema/mail.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { ELECTION_PATIENCE_MS } from "../members/with-leader.js";
@@ -9,42 +14,60 @@ import type { ControlContext } from "./context.js";
 
 const LOOK_AGAIN_MS = 50;
 
-/** An older coordinator would record as failed what it does not know. @throws as `knownToAll`. */
+type GatedSetting = readonly [feature: Feature, isUsed: boolean, description: string];
+
+/**
+ * Refuses a configuration with settings that an older coordinator would ignore, or record as failed.
+ * @throws as `knownToAll`.
+ */
 export async function actionsKnownToAll(
   context: Pick<ControlContext, "replica" | "clock">,
-  { clusters, notifications, balancers }: ReplicatedConfig,
+  config: ReplicatedConfig,
 ): Promise<void> {
-  if (Object.values(clusters).some(({ pool }) => pool?.startTimeoutMs !== undefined))
-    await knownToAll(context, "processTimeouts", "pool.start_timeout");
-  if (Object.values(balancers).some(({ target }) => target !== null && hasNewTimeout(target)))
-    await knownToAll(
-      context,
+  for (const [feature, isUsed, description] of gatedSettings(config))
+    if (isUsed) await knownToAll(context, feature, description);
+}
+
+/** The settings that need a feature level, in the order in which they are reported. */
+function gatedSettings(config: ReplicatedConfig): readonly GatedSetting[] {
+  const clusters = Object.values(config.clusters);
+  const targets = Object.values(config.balancers).flatMap(({ target }) => target ?? []);
+  const checks = clusters.flatMap((cluster) => cluster.checks);
+  const triggers = clusters.flatMap((cluster) => cluster.triggers);
+  const actions = triggers.flatMap((trigger) => trigger.actions);
+  const receivers = [...Object.values(config.notifications ?? {}), ...actions];
+  const hasNotifications = [config, ...clusters].some(({ notifications }) => notifications !== undefined);
+  const triggerKeys = new Set<string>(actions.map(({ type }) => type).filter((type) => type !== "shell"));
+  if (triggers.some(({ runOn }) => runOn !== undefined)) triggerKeys.add("run_on");
+  return [
+    [
       "processTimeouts",
+      clusters.some(({ pool }) => pool?.startTimeoutMs !== undefined),
+      "pool.start_timeout",
+    ],
+    [
+      "processTimeouts",
+      targets.some(hasNewTimeout),
       "validate_timeout, health_timeout, or reload.timeout without a command",
-    );
-  if (notifications !== undefined || Object.values(clusters).some((each) => each.notifications !== undefined))
-    await knownToAll(context, "sharedNotifications", "the notifications key");
-  const triggers = Object.values(clusters).flatMap((cluster) => cluster.triggers);
-  const receivers = [...Object.values(notifications ?? {}), ...triggers.flatMap(({ actions }) => actions)];
-  if (receivers.some((each) => each.type === "notify" && each.via === "mail" && usesRelaySettings(each)))
-    await knownToAll(
-      context,
+    ],
+    ["sharedNotifications", hasNotifications, "the notifications key"],
+    [
       "mailRelays",
+      receivers.some(hasRelaySettings),
       "tls, helo, allow_insecure_auth or local users in a mail receiver",
-    );
-  if (receivers.some(hasRequestOptions))
-    await knownToAll(context, "receiverHeaders", "headers, headers_file or tls in a receiver");
-  const checks = Object.values(clusters).flatMap((cluster) => cluster.checks);
-  if (
-    checks.some(
-      ({ type, options }) => ["basic", "info", "grpc"].includes(type) && "certificate_expiry_days" in options,
-    )
-  )
-    await knownToAll(context, "nodeCertificates", "certificate_expiry_days in a Redis or gRPC check");
-  const types = new Set<string>(triggers.flatMap(({ actions }) => actions.map(({ type }) => type)));
-  if (triggers.some(({ runOn }) => runOn !== undefined)) types.add("run_on");
-  types.delete("shell");
-  if (types.size > 0) await knownToAll(context, "triggerActions", `triggers with ${[...types].join(", ")}`);
+    ],
+    ["receiverHeaders", receivers.some(hasRequestOptions), "headers, headers_file or tls in a receiver"],
+    ["nodeCertificates", checks.some(hasExpiryDays), "certificate_expiry_days in a Redis or gRPC check"],
+    ["triggerActions", triggerKeys.size > 0, `triggers with ${[...triggerKeys].join(", ")}`],
+  ];
+}
+
+function hasRelaySettings(action: ActionConfig): boolean {
+  return action.type === "notify" && action.via === "mail" && usesRelaySettings(action);
+}
+
+function hasExpiryDays({ type, options }: CheckConfig): boolean {
+  return ["basic", "info", "grpc"].includes(type) && "certificate_expiry_days" in options;
 }
 
 function hasNewTimeout({ validateTimeoutMs, healthTimeoutMs, reload }: ProxyTargetConfig): boolean {
