@@ -8,9 +8,9 @@ import type { FormerConfig, StateView } from "../state/model.js";
 import type { ControlContext, ControlHandlers } from "./context.js";
 import { upToDate } from "./up-to-date.js";
 
-type HistoryMethods = ControlHandlers<"listConfigs" | "compareConfigs">;
-
-export function configHistoryMethods(context: ControlContext): HistoryMethods {
+export function configHistoryMethods(
+  context: ControlContext,
+): ControlHandlers<"listConfigs" | "compareConfigs"> {
   const { replica } = context;
   // Texts are read one after the other: comparisons wait here, so that a viewer's thousands keep no admin from applying.
   let compared: Promise<unknown> = Promise.resolve();

@@ -24,9 +24,7 @@ import { askerOf, once, proposeFor } from "./propose.js";
 import { readReason } from "./read-reason.js";
 import { upToDate } from "./up-to-date.js";
 
-type ConfigMethods = ControlHandlers<"getConfig" | "applyConfig">;
-
-export function configMethods(context: ControlContext): ConfigMethods {
+export function configMethods(context: ControlContext): ControlHandlers<"getConfig" | "applyConfig"> {
   const { replica } = context;
   return {
     getConfig: async (request) => {

@@ -8,10 +8,8 @@ import { askerOf, once, proposeFor } from "./propose.js";
 import { readEnd, readReason } from "./read-reason.js";
 import { viewOf } from "./views/host-drain.js";
 
-type DrainMethods = ControlHandlers<"drainAgent" | "undrainAgent">;
-
 /** A host is emptied before maintenance, and given back. */
-export function hostDrainMethods(context: ControlContext): DrainMethods {
+export function hostDrainMethods(context: ControlContext): ControlHandlers<"drainAgent" | "undrainAgent"> {
   const { replica, clock } = context;
   return {
     drainAgent: async (request, call) => {

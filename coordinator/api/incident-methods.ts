@@ -7,12 +7,12 @@ import { askerOf, once, proposeFor } from "./propose.js";
 import { upToDate } from "./up-to-date.js";
 import { incidentView } from "./views/incident.js";
 
-type IncidentMethods = ControlHandlers<"listIncidents" | "acknowledgeIncident">;
-
 /** Whoever looks after something for longer has forgotten it. Milliseconds. */
 const FOR_MAX_MS = 30 * 86_400_000;
 
-export function incidentMethods(context: ControlContext): IncidentMethods {
+export function incidentMethods(
+  context: ControlContext,
+): ControlHandlers<"listIncidents" | "acknowledgeIncident"> {
   const { replica, clock } = context;
   const answerTo = (id: string, { who }: CallContext) => {
     const record = replica.state.incidents.get(id);

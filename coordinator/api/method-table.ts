@@ -74,6 +74,7 @@ const leaderQuery = entryOfKind("leaderQuery");
 const change = entryOfKind("change");
 
 const NODE = { cluster: "node.cluster", addr: "node.addr" };
+const BALANCERS = { unwrap: "balancers", aliases: { config: "withConfig" } };
 
 /** The OpenAPI document lists the routes in this order. */
 export const METHOD_TABLE: MethodTable = {
@@ -117,15 +118,8 @@ export const METHOD_TABLE: MethodTable = {
     get("/agents", "List agents", { unwrap: "agents" }),
   ]),
   listBalancers: leaderQuery({ role: "guest", scope: "visible", audit: "none" }, [
-    get("/balancers", "List load balancers and their proxies", {
-      unwrap: "balancers",
-      aliases: { config: "withConfig" },
-    }),
-    get("/balancers/{name}", "Get a load balancer", {
-      unwrap: "balancers",
-      aliases: { config: "withConfig" },
-      isSingle: true,
-    }),
+    get("/balancers", "List load balancers and their proxies", BALANCERS),
+    get("/balancers/{name}", "Get a load balancer", { ...BALANCERS, isSingle: true }),
   ]),
   listCoordinators: leaderQuery({ role: "guest", scope: "visible", audit: "none" }, [
     get("/coordinators", "List coordinators", { unwrap: "coordinators" }),

@@ -12,11 +12,6 @@ export function isNoted(method: ControlMethod, request: object): boolean {
   return (typeof audit === "function" ? audit(request) : audit) === "call";
 }
 
-/** Whether it is about what all clusters have in common, whatever its request says. */
-export function isAboutTier(method: ControlMethod): boolean {
-  return METHOD_TABLE[method].scope === "tier";
-}
-
 /** The cluster that a request is about; empty: the whole tier; null: whatever the caller may see. */
 export function clusterOf(method: ControlMethod, request: unknown): string | null {
   const { scope, role } = METHOD_TABLE[method] as MethodEntry<unknown>;

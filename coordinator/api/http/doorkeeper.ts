@@ -3,7 +3,7 @@ import type { IncomingMessage } from "node:http";
 import type { Caller } from "../../../common/access.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import type { Access } from "../access/access.js";
-import { isAboutTier } from "../access/needs.js";
+import { METHOD_TABLE } from "../method-table.js";
 
 /** Who may do what over HTTP. */
 export interface Doorkeeper {
@@ -23,7 +23,7 @@ export function doorkeeper(access: Pick<Access, "callerOf" | "refusalOf" | "note
     callerOf: (request) => access.callerOf(request),
     assertMay: (request, method, subject, cluster = "") => {
       const who = access.callerOf(request);
-      const about = isAboutTier(method) || cluster !== "" ? cluster : null;
+      const about = METHOD_TABLE[method].scope === "tier" || cluster !== "" ? cluster : null;
       const refusal = access.refusalOf(who, method, about);
       if (refusal === null) return who;
       const what = subject === "" ? method : `${method} ${subject}`;
