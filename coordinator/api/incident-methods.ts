@@ -3,7 +3,7 @@ import type { CallContext } from "../../common/grpc/service.js";
 import type { ControlContext, ControlHandlers } from "./context.js";
 import { knownToAll } from "./known-to-all.js";
 import { requireCluster } from "./lookup.js";
-import { askerOf, once, proposeFor } from "./propose.js";
+import { askerOf, proposeOnce } from "./propose.js";
 import { upToDate } from "./up-to-date.js";
 import { incidentView } from "./views/incident.js";
 
@@ -42,15 +42,8 @@ export function incidentMethods(
       }
       await knownToAll(context, "incidents", "incidents");
       const untilMs = forMs === undefined ? null : Math.round(clock.wallMs() + forMs);
-      const command = { type: "acknowledgeIncident", id, untilMs } as const;
-      return once(
-        replica,
-        { ...asker, type: command.type },
-        async () => {
-          await proposeFor(context, asker, command);
-          return answerTo(id, call);
-        },
-        () => answerTo(id, call),
+      return proposeOnce(context, asker, { type: "acknowledgeIncident", id, untilMs }, () =>
+        answerTo(id, call),
       );
     },
   };

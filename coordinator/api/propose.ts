@@ -63,3 +63,14 @@ export async function once<Answer>(
     return late;
   }
 }
+
+/** Commits a command once per request ID. `respond` builds the response, for the first request and for a repeat. */
+export function proposeOnce<Response>(
+  context: { readonly replica: Replica },
+  asker: Asker,
+  command: Command,
+  respond: () => Response,
+): Promise<Response> {
+  const propose = () => proposeFor(context, asker, command).then(respond);
+  return once(context.replica, { ...asker, type: command.type }, propose, respond);
+}

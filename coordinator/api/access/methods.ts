@@ -12,7 +12,7 @@ import type { AccessTokenRecord, AuditRecord } from "../../state/model.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { knownToAll } from "../known-to-all.js";
 import { requireCluster } from "../lookup.js";
-import { askerOf, once, proposeFor } from "../propose.js";
+import { askerOf, proposeFor, proposeOnce } from "../propose.js";
 import { upToDate } from "../up-to-date.js";
 import { endOf, idOfHash } from "./tokens.js";
 
@@ -43,15 +43,7 @@ export function accessMethods(context: ControlContext): AccessMethods {
       };
       const expiresAtMs = Math.round(clock.wallMs() + validMs);
       const command = { type: "addAccessToken", token: { id, name, hash, expiresAtMs, ...grant } } as const;
-      return once(
-        replica,
-        { ...asker, type: command.type },
-        async () => {
-          await proposeFor(context, asker, command);
-          return answer();
-        },
-        answer,
-      );
+      return proposeOnce(context, asker, command, answer);
     },
 
     listAccessTokens: async (request) => {
