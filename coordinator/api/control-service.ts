@@ -19,7 +19,7 @@ import { assertReached, keptSinceMs } from "./event-places.js";
 import { eventStream } from "./event-stream.js";
 import { explainClusterMethod } from "./explain-cluster-method.js";
 import { explainMethod } from "./explain-method.js";
-import { nodesOf, requireBalancer, requireCluster, requireTrigger } from "./lookup.js";
+import { clusterFilter, nodesOf, requireBalancer, requireCluster, requireTrigger } from "./lookup.js";
 import { nodeMethods } from "./node-methods.js";
 import { coordinatorMethods } from "./coordinator-methods.js";
 import { agentRemoval, removeAfterSwitchovers } from "./primary-removal.js";
@@ -70,23 +70,19 @@ export function controlService(context: ControlContext): BoundService {
 
     listTriggers: async (request) => {
       await upToDate(replica, request);
-      if (request.cluster !== "") requireCluster(replica.state, request.cluster);
-      const clusters = Object.values(replica.state.config.value.clusters).filter(
-        (cluster) => request.cluster === "" || cluster.name === request.cluster,
+      const isWanted = clusterFilter(replica.state, request.cluster);
+      const clusters = Object.values(replica.state.config.value.clusters).filter(({ name }) =>
+        isWanted(name),
       );
-      return {
-        triggers: triggerViews(clusters, replica.state),
-      };
+      return { triggers: triggerViews(clusters, replica.state) };
     },
 
     listRuns: async (request) => {
       await upToDate(replica, request);
-      if (request.cluster !== "") requireCluster(replica.state, request.cluster);
+      const isWanted = clusterFilter(replica.state, request.cluster);
       if (request.trigger !== "") requireTrigger(replica.state, request.cluster, request.trigger);
       const runs = [...replica.state.runs.values()].filter(
-        (run) =>
-          (request.cluster === "" || run.cluster === request.cluster) &&
-          (request.trigger === "" || run.trigger === request.trigger),
+        (run) => isWanted(run.cluster) && (request.trigger === "" || run.trigger === request.trigger),
       );
       const newest = runs.reverse().slice(0, request.limit === 0 ? RUNS_LIMIT : request.limit);
       return { runs: newest.map((run) => runView(run, replica.state)) };

@@ -4,7 +4,7 @@ import type { Replica } from "../log/replica/replica.js";
 import type { FailoverRecord } from "../state/model.js";
 import type { ControlContext, ControlHandlers } from "./context.js";
 import { knownToAll } from "./known-to-all.js";
-import { readNodeRef, requireCluster, requireNode } from "./lookup.js";
+import { clusterFilter, readNodeRef, requireNode } from "./lookup.js";
 import { askerOf, once } from "./propose.js";
 import { upToDate } from "./up-to-date.js";
 import { failoverView } from "./views/failover.js";
@@ -74,11 +74,8 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
 
     listFailovers: async (request) => {
       await upToDate(replica, request);
-      const { cluster } = request;
-      if (cluster !== "") requireCluster(replica.state, cluster);
-      const wanted = [...replica.state.failovers.values()].filter(
-        (each) => cluster === "" || each.cluster === cluster,
-      );
+      const isWanted = clusterFilter(replica.state, request.cluster);
+      const wanted = [...replica.state.failovers.values()].filter(({ cluster }) => isWanted(cluster));
       return { failovers: wanted.reverse().map((record) => failoverView(record, context)) };
     },
   };

@@ -22,6 +22,12 @@ export function requireCluster(state: StateView, name: string): ClusterConfig {
   );
 }
 
+/** The filter of a list request: an empty name matches every cluster. @throws as `requireCluster`. */
+export function clusterFilter(state: StateView, name: string): (cluster: string) => boolean {
+  if (name !== "") requireCluster(state, name);
+  return (cluster) => name === "" || cluster === name;
+}
+
 /**
  * Reads a node's name as a request gives it.
  * @throws ClusterduckError INVALID_ARGUMENT for a missing part or an address that cannot be one.
