@@ -126,15 +126,14 @@ function operationOf(route: Route, schemas: Map<string, JsonObject>): JsonObject
   };
 }
 
+const ERROR_RESPONSE: JsonObject = {
+  description: "An error (RFC 9457) with a code and a hint",
+  content: { "application/problem+json": { schema: { $ref: "#/components/schemas/Refusal" } } },
+};
+
 function responsesOf(schema: JsonObject): JsonObject {
-  const refusal = { "application/problem+json": { schema: { $ref: "#/components/schemas/Refusal" } } };
-  return {
-    200: {
-      description: "The same JSON as duckctl prints with -o json",
-      content: { "application/json": { schema } },
-    },
-    default: { description: "An error (RFC 9457) with a code and a hint", content: refusal },
-  };
+  const description = "The same JSON as duckctl prints with -o json";
+  return { 200: { description, content: { "application/json": { schema } } }, default: ERROR_RESPONSE };
 }
 
 /** As `toPlain` writes a message. */
@@ -223,13 +222,12 @@ const CLOUD_EVENT: JsonObject = {
 };
 
 function eventsOperation(schemas: Map<string, JsonObject>): JsonObject {
-  const [events, nodes] = [refTo(EventSchema, schemas), refTo(NodeSchema, schemas)];
   const change = objectOf({
-    ...{ index: INDEX, at: TIME, events: { type: "array", items: events } },
-    ...{
-      nodes: { type: "array", items: nodes },
-      removed: { type: "array", items: objectOf(NODE_REF) },
-    },
+    index: INDEX,
+    at: TIME,
+    events: { type: "array", items: refTo(EventSchema, schemas) },
+    nodes: { type: "array", items: refTo(NodeSchema, schemas) },
+    removed: { type: "array", items: objectOf(NODE_REF) },
   });
   return {
     operationId: "getEvents",
@@ -290,7 +288,7 @@ function sessionOperations(): JsonObject {
       summary: "Sign out",
       responses: {
         204: { description: "The session is revoked on all coordinators" },
-        default: (responsesOf(who)["default"] ?? {}) as JsonObject,
+        default: ERROR_RESPONSE,
       },
     },
   };
@@ -298,12 +296,9 @@ function sessionOperations(): JsonObject {
 
 /** One by one as a stream, or as a list. */
 function streamedResponsesOf(item: JsonObject, description: string): JsonObject {
-  const { 200: ok, default: refused = {} } = responsesOf({ type: "array", items: item });
-  const content = {
-    ...((ok as JsonObject)["content"] as JsonObject),
-    "text/event-stream": { schema: EVENT },
-  };
-  return { 200: { description, content }, default: refused };
+  const schema = { type: "array", items: item };
+  const content = { "application/json": { schema }, "text/event-stream": { schema: EVENT } };
+  return { 200: { description, content }, default: ERROR_RESPONSE };
 }
 
 function historyOperation(): JsonObject {
