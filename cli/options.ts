@@ -3,6 +3,7 @@ import type { Command } from "commander";
 
 import { bareNumberAdvice, parseDuration } from "../common/duration.js";
 import { messageOf } from "../common/errors.js";
+import { isTlsName } from "../common/tls/identity.js";
 
 /** The embedded form and a coordinator beside us listen here. */
 export const DEFAULT_SERVER = "127.0.0.1:7400";
@@ -30,6 +31,12 @@ export function optionWarnings(command: Command | null): readonly string[] {
     ...optionWarnings(command.parent),
     ...command.options.flatMap((option) => warnings.get(option) ?? []),
   ];
+}
+
+/** Parses an argument that becomes the name in a certificate. */
+export function parseTlsName(text: string): string {
+  if (isTlsName(text)) return text;
+  throw new InvalidArgumentError("expected up to 128 letters, digits or any of _ . : @ -");
 }
 
 /** An option that takes a whole number from `min` on. */

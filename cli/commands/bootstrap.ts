@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
 import type { Command } from "commander";
-import { InvalidArgumentError, Option } from "commander";
+import { Option } from "commander";
 
 import { ClusterduckError } from "../../common/errors.js";
 import { formatAddress, parseAddress } from "../../common/model/address.js";
@@ -8,10 +8,10 @@ import type { Address } from "../../common/model/address.js";
 import { socketInsteadOf } from "../../common/net/local-socket.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { DEFAULT_TLS_FOLDER } from "../../common/tls/folder.js";
-import { isTlsName } from "../../common/tls/identity.js";
 import { contextOf, tlsOf } from "../connection.js";
 import { envoyBootstrap } from "../envoy-bootstrap.js";
 import type { GlobalOptions } from "../session.js";
+import { parseTlsName } from "../options.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
@@ -24,7 +24,7 @@ export function defineBootstrap(bootstrap: Command, context: CommandContext): vo
     .addOption(
       new Option("--id <proxy>", "the proxy name of this Envoy")
         .default(hostname(), "this host's name")
-        .argParser(parseProxy),
+        .argParser(parseTlsName),
     )
     .option(
       "--tls <directory>",
@@ -75,9 +75,4 @@ export function defineBootstrap(bootstrap: Command, context: CommandContext): vo
 function placeOnThisHost(place: Address): string {
   const path = socketInsteadOf(place);
   return path === null ? formatAddress(place) : `unix:${path}`;
-}
-
-function parseProxy(text: string): string {
-  if (isTlsName(text)) return text;
-  throw new InvalidArgumentError("expected up to 128 letters, digits or any of _ . : @ -");
 }

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { Argument, InvalidArgumentError, Option } from "commander";
 
 import { DEFAULT_TLS_FOLDER, listCertificates, readCertificateFile } from "../../common/tls/folder.js";
-import { TLS_ROLES, isTlsName, isTierName } from "../../common/tls/identity.js";
+import { TLS_ROLES, isTierName } from "../../common/tls/identity.js";
 import type { TlsRole } from "../../common/tls/identity.js";
 import { describeFound, printCertificates } from "../certificate-listing.js";
 import { initCertificates, issueOne, renewCertificates } from "../certificates.js";
@@ -13,7 +13,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { clusterOption, roleOption } from "../grant-options.js";
 import type { GrantOptions } from "../grant-options.js";
 import { isHostName } from "../../common/net/host-name.js";
-import { durationOption } from "../options.js";
+import { durationOption, parseTlsName } from "../options.js";
 import type { GlobalOptions } from "../session.js";
 import type { CommandContext } from "./command.js";
 
@@ -26,7 +26,7 @@ export function addTlsCommands(tls: Command, context: CommandContext): void {
     .addArgument(new Argument("<role>").choices(TLS_ROLES))
     .addArgument(
       new Argument("<name>", "the ID of the coordinator or agent, or the name of the user").argParser(
-        parseName,
+        parseTlsName,
       ),
     )
     .addOption(hostOption())
@@ -124,12 +124,7 @@ function hostOption(): Option {
 }
 
 function nameOption(flags: string, description: string): Option {
-  return new Option(flags, description).argParser(parseName);
-}
-
-function parseName(text: string): string {
-  if (isTlsName(text)) return text;
-  throw new InvalidArgumentError("expected up to 128 letters, digits or any of _ . : @ -");
+  return new Option(flags, description).argParser(parseTlsName);
 }
 
 function parseTier(text: string): string {
