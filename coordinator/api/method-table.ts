@@ -157,27 +157,17 @@ export const METHOD_TABLE: MethodTable = {
     post("/nodes", "Add a node", { aliases: NODE, required: ["cluster", "addr"] }),
   ]),
   removeNode: change({ role: "operator", scope: nodeCluster, audit: "removeNode" }, [
-    post("/nodes/{cluster}/{addr}/remove", "Remove a node", { aliases: NODE }),
+    nodeAction("remove", "Remove a node"),
   ]),
   runCheck: local({ role: "operator", scope: nodeCluster, audit: "call" }, [
-    post("/nodes/{cluster}/{addr}/check", "Run a node's health checks now", {
-      aliases: NODE,
-      unwrap: "observations",
-    }),
+    nodeAction("check", "Run a node's health checks now", { unwrap: "observations" }),
   ]),
   promoteNode: change({ role: "operator", scope: nodeCluster, audit: "beginFailover" }, [
-    post("/nodes/{cluster}/{addr}/promote", "Promote a Redis replica to primary", {
-      aliases: NODE,
-      unwrap: "failover",
-    }),
+    nodeAction("promote", "Promote a Redis replica to primary", { unwrap: "failover" }),
   ]),
   resyncNode: change(
     { role: "operator", scope: nodeCluster, audit: ({ isDryRun }) => (isDryRun ? "none" : "call") },
-    [
-      post("/nodes/{cluster}/{addr}/resync", "Discard a Redis node's data and make it a replica", {
-        aliases: NODE,
-      }),
-    ],
+    [nodeAction("resync", "Discard a Redis node's data and make it a replica")],
   ),
   setNodeIntent: change({ role: "operator", scope: nodeCluster, audit: "setOverlay" }, [
     intent("enable", "Clear a node's override"),
@@ -271,6 +261,10 @@ function post(path: string, summary: string, options: RouteOptions = {}): RestRo
   return { verb: "POST", path, summary, ...options };
 }
 
+function nodeAction(name: string, summary: string, options: RouteOptions = {}): RestRoute {
+  return post(`/nodes/{cluster}/{addr}/${name}`, summary, { aliases: NODE, ...options });
+}
+
 function intent(name: string, summary: string): RestRoute {
-  return post(`/nodes/{cluster}/{addr}/${name}`, summary, { aliases: NODE, fixed: { intent: name } });
+  return nodeAction(name, summary, { fixed: { intent: name } });
 }
