@@ -1,4 +1,4 @@
-/** The applier against a real nginx: every way of changing it, and every way it can go wrong. */
+/** Tests the applier against a real nginx: every apply method and every failure mode. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
@@ -27,7 +27,7 @@ import type { WebServer } from "../support/web-server.js";
 
 const signal = new AbortController().signal;
 
-test("a change reaches nginx by a reload, which its new workers prove; the same again changes nothing", async (t) => {
+test("a change reloads nginx and is verified by its new workers, and the same bundle again changes nothing", async (t) => {
   const { apply, make, nginx, answering, webs } = await serving(t);
   const workers = await nginx.workers();
 
@@ -48,21 +48,21 @@ test("a change reaches nginx by a reload, which its new workers prove; the same 
   });
 });
 
-test("an nginx that stands still is silent until it goes on", async (t) => {
+test("a paused nginx is reported as unresponsive until it resumes", async (t) => {
   const { make, nginx } = await serving(t);
   const applier = make();
   assert.equal((await applier.health()).silentSinceMs, null);
   const workers = (await nginx.workers()).map(Number);
 
   for (const pid of workers) process.kill(pid, "SIGSTOP");
-  // The system stops them when it comes to it.
+  // The kernel delivers SIGSTOP asynchronously.
   await until(async () => (await applier.health()).silentSinceMs !== null, "its silence is seen");
 
   for (const pid of workers) process.kill(pid, "SIGCONT");
   assert.equal((await applier.health()).silentSinceMs, null);
 });
 
-test("what nginx refuses, and a port in use, change nothing", async (t) => {
+test("a configuration that nginx rejects, or a port in use, changes nothing", async (t) => {
   const { apply, nginx, path, port, webs, answering } = await serving(t);
   const before = [await readFile(path, "utf8"), await nginx.workers()];
   const taken = createServer().listen(0, "127.0.0.1");
@@ -87,8 +87,8 @@ test("what nginx refuses, and a port in use, change nothing", async (t) => {
   assert.equal((await answering()).size, webs.length);
 });
 
-test("an nginx that takes another program's place finds its file before that one has stopped", async (t) => {
-  const { path, port, make, webs, answering, start } = await places(t);
+test("the file for a new nginx is written while the program it replaces still holds the port", async (t) => {
+  const { path, port, make, webs, answering, start } = await createFixture(t);
   const former = createServer().listen(port, "127.0.0.1");
   await once(former, "listening");
   atEnd(t, () => former.close());
@@ -108,7 +108,7 @@ test("an nginx that takes another program's place finds its file before that one
   assert.equal((await answering()).size, webs.length);
 });
 
-test("a file that nginx refuses keeps no server in service that is out", async (t) => {
+test("a server leaves the rotation even if nginx rejects the rest of the configuration", async (t) => {
   const { apply, make, path, answering, webs, nginx } = await serving(t);
   const changes = { backendOptions: ["nonsense word;"] };
 
@@ -117,10 +117,10 @@ test("a file that nginx refuses keeps no server in service that is out", async (
   const workers = await nginx.workers();
   const again = await apply({ out: [0], changes });
   const sameWorkers = await nginx.workers();
-  // Passes the validator, which is not nginx here, and fails in the reload.
+  // /bin/true as the validator accepts the file, so the failure happens in the reload.
   const restored = await apply({ out: [1], changes }, make({ program: "/bin/true" }));
   const afterRestoring = await answering();
-  const mended = await apply({ out: [1] });
+  const fixed = await apply({ out: [1] });
 
   assert.match(
     refused.error,
@@ -130,12 +130,12 @@ test("a file that nginx refuses keeps no server in service that is out", async (
   assert.deepEqual([again.error, sameWorkers], [refused.error, workers]);
   assert.match(restored.error, /was restored; until this is fixed, .* only its servers are updated/);
   assert.deepEqual(afterRestoring, new Set([String(webs[0]?.port)]));
-  assert.deepEqual([mended.error, mended.observedGeneration], ["", mended.wantedGeneration]);
+  assert.deepEqual([fixed.error, fixed.observedGeneration], ["", fixed.wantedGeneration]);
   assert.doesNotMatch(await readFile(path, "utf8"), /nonsense/);
 });
 
 test("servers are updated in the first file too, which nginx read at its start and never reloaded", async (t) => {
-  const { make, port, webs, start, answering } = await places(t);
+  const { make, port, webs, start, answering } = await createFixture(t);
   const nodes = (out: number) =>
     webs.map((web, at) => nodeSlice(web.addr, { place: at === out ? "out" : "in" }));
   await make().apply(bundleOf(configOn(port), nodes(1)), signal);
@@ -149,7 +149,7 @@ test("servers are updated in the first file too, which nginx read at its start a
 });
 
 test("an nginx without proxy_half_close gets its TCP frontends without that directive", async (t) => {
-  const { make, path, port, webs, start, answering } = await places(t);
+  const { make, path, port, webs, start, answering } = await createFixture(t);
   // Rejects the directive as nginx 1.21.3 does.
   const program = `${path}.old`;
   const script = `#!/bin/sh
@@ -189,10 +189,10 @@ test("a validation that takes longer than validate_timeout is rejected, and the 
   assert.match(outcome.error, /timed out after 100ms \(the limit is set by validate_timeout\)/);
 });
 
-test("a reload that fails puts the last good file back", async (t) => {
+test("a failed reload restores the last good file", async (t) => {
   const { apply, make, path, answering, webs } = await serving(t);
   const before = await readFile(path, "utf8");
-  // Passes the validator, which is not nginx here, and fails in the reload.
+  // /bin/true as the validator accepts the file, so the failure happens in the reload.
   const applier = make({ program: "/bin/true" });
 
   const outcome = await apply({ changes: { backendOptions: ["nonsense word;"] } }, applier);
@@ -203,22 +203,22 @@ test("a reload that fails puts the last good file back", async (t) => {
   assert.equal((await answering()).size, webs.length);
 });
 
-test("who was killed between writing and reloading owes the reload, and makes it up", async (t) => {
+test("an applier that was killed between writing and reloading performs the reload after its restart", async (t) => {
   const { apply, make, path, answering, webs } = await serving(t);
   const before = await readFile(path, "utf8");
 
   const written = await apply({ out: [0] }, make({ reload: { kind: "none" } }));
   const stillBoth = await answering();
-  const made = await apply({ out: [0] }, make());
+  const reloaded = await apply({ out: [0] }, make());
 
   assert.match(written.error, /was written, but nginx has not loaded it/);
   assert.notEqual(await readFile(path, "utf8"), before);
   assert.equal(stillBoth.size, webs.length);
-  assert.deepEqual([made.error, made.method], ["", "reload"]);
+  assert.deepEqual([reloaded.error, reloaded.method], ["", "reload"]);
   assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
 });
 
-test("when nginx is killed the new file waits for its return", async (t) => {
+test("when nginx is killed, the new file is written and takes effect at its next start", async (t) => {
   const { apply, nginx, path, pidFile, answering, webs } = await serving(t);
   await nginx.crash();
 
@@ -233,7 +233,7 @@ test("when nginx is killed the new file waits for its return", async (t) => {
   assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
 });
 
-test("whichever step of a change meets a full disk, nginx serves, and the outcome says why", async (t) => {
+test("a full disk at any step of a change leaves nginx serving, and the error names the cause", async (t) => {
   if (process.getuid?.() !== 0) {
     t.skip("to mount a file system needs root");
     return;
@@ -245,7 +245,7 @@ test("whichever step of a change meets a full disk, nginx serves, and the outcom
   const [both, second] = [webs.map(({ port }) => String(port)), [String(webs[1]?.port)]];
   const errors: string[] = [];
 
-  // Each time a page more is free, until there is room for all.
+  // Each round frees one more page, until the whole change fits.
   for (let pages = 0; errors.at(-1) !== ""; pages++) {
     const before = await apply({});
     assert.equal(before.error, "");
@@ -266,7 +266,7 @@ test("whichever step of a change meets a full disk, nginx serves, and the outcom
   for (const error of errors.slice(0, -1)) assert.match(error, /ENOSPC.*free up disk space/);
 });
 
-test("a validator that hangs keeps no later change from nginx", async (t) => {
+test("a hung validator does not block a later change", async (t) => {
   const { apply, make, folder, answering, webs } = await serving(t);
   const program = join(folder, "hanging-once");
   await writeFile(
@@ -288,7 +288,7 @@ test("a validator that hangs keeps no later change from nginx", async (t) => {
   assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
 });
 
-test("an nginx that is killed during its reload comes back with a file that serves", async (t) => {
+test("an nginx that is killed during a reload restarts with a working file", async (t) => {
   const { apply, nginx, path, pidFile, answering, webs } = await serving(t);
   const before = await readFile(path, "utf8");
 
@@ -305,8 +305,8 @@ test("an nginx that is killed during its reload comes back with a file that serv
   assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
 });
 
-test("lines between markers in the user's own file are ours, unless a person edits them", async (t) => {
-  const { path, pidFile, port, make, webs, answering, start } = await places(t);
+test("the lines between the markers in the user's own file are managed, unless the user has edited them", async (t) => {
+  const { path, pidFile, port, make, webs, answering, start } = await createFixture(t);
   const [first = "", second = ""] = webs.map((web) => web.addr);
   const original = [
     `pid ${pidFile};`,
@@ -343,7 +343,7 @@ test("lines between markers in the user's own file are ours, unless a person edi
 });
 
 test("bytes outside the markers and the file's ACL survive an update and a rollback, in any encoding", async (t) => {
-  const { path, pidFile, port, make, webs, start } = await places(t);
+  const { path, pidFile, port, make, webs, start } = await createFixture(t);
   const [first = "", second = ""] = webs.map((web) => web.addr);
   // Latin-1, UTF-8, a truncated UTF-8 sequence and a byte order mark, with Windows line endings.
   const head = `# \xe4 \xc3\xa4 \xe2\x82 \xef\xbb\xbf\r\npid ${pidFile};\r\nerror_log stderr;\r\nevents {}\r\nhttp {\r\naccess_log off;\r\nupstream web {\r\n#<servers>\r\n`;
@@ -365,8 +365,8 @@ test("bytes outside the markers and the file's ACL survive an update and a rollb
   assert.equal((await fetch(`http://127.0.0.1:${port}/men%FC`)).status, 204);
 });
 
-test("an include file is checked where it stands, and one that nginx does not read is named", async (t) => {
-  const { folder, pidFile, port, make, webs, answering, start } = await places(t);
+test("an include file is validated in place, and is reported if nginx does not include it", async (t) => {
+  const { folder, pidFile, port, make, webs, answering, start } = await createFixture(t);
   const [first = "", second = ""] = webs.map((web) => web.addr);
   const main = join(folder, "main.conf");
   const path = join(folder, "upstreams.conf");
@@ -396,8 +396,8 @@ test("an include file is checked where it stands, and one that nginx does not re
   assert.doesNotMatch(await readFile(path, "utf8"), /nonsense/);
 });
 
-test("an nginx that runs another file is named", async (t) => {
-  const { folder, path, pidFile, port, make, webs, start } = await places(t);
+test("an nginx that was started with another file is reported", async (t) => {
+  const { folder, path, pidFile, port, make, webs, start } = await createFixture(t);
   const main = join(folder, "main.conf");
   await writeFile(main, `pid ${pidFile};\nerror_log stderr;\nevents {}\n`);
   await start(main);
@@ -417,7 +417,7 @@ test("an nginx that runs another file is named", async (t) => {
   assert.equal(outcome.observedGeneration, "");
 });
 
-test("a server whose name nobody knows takes no other down, and is told of until it is known", async (t) => {
+test("a server with an unresolvable name is omitted and reported, and the other servers keep working", async (t) => {
   const { port, webs, make, answering } = await serving(t);
   const nodes = ["nowhere.invalid:80", webs[0]?.addr ?? ""].map((addr) => nodeSlice(addr));
   const bundle = bundleOf(configOn(port), nodes);
@@ -435,21 +435,21 @@ test("a server whose name nobody knows takes no other down, and is told of until
   assert.deepEqual(await answering(), new Set([String(webs[0]?.port)]));
 });
 
-type Places = {
+type Fixture = {
   readonly folder: string;
   readonly path: string;
   readonly pidFile: string;
   readonly port: number;
   readonly webs: readonly WebServer[];
-  /** Another applier over the same state, as after a restart. */
+  /** Creates another applier with the same state directory, as after a restart. */
   readonly make: (target?: Partial<ProxyTargetConfig>, mode?: BalancerConfig["mode"]) => Applier;
   readonly start: (file?: string) => Promise<NginxServer>;
-  /** The different answers that nginx gives now. */
+  /** Returns the distinct responses that nginx currently gives. */
   readonly answering: () => Promise<ReadonlySet<string>>;
 };
 
-/** @param home where clusterduck writes, when that is not the folder of all else. */
-async function places(t: TestContext, home?: string): Promise<Places> {
+/** @param home The folder that clusterduck writes to. Defaults to the test's temporary folder. */
+async function createFixture(t: TestContext, home?: string): Promise<Fixture> {
   const folder = await temporaryFolder(t, "duck-nginx-");
   const webs = await Promise.all([startWebServer(), startWebServer()]);
   atEnd(t, () => Promise.all(webs.map((web) => web.stop())));
@@ -483,7 +483,7 @@ async function places(t: TestContext, home?: string): Promise<Places> {
       return nginx;
     },
     answering: async () => {
-      // The first old worker that leaves proves a reload; the other one may need a moment.
+      // A reload counts as verified when the first old worker exits. The other one may take a moment longer.
       await until(async () => ((await running?.workers())?.length ?? 0) <= 2, "the old workers take no more");
       return answers(port, 12);
     },
@@ -495,10 +495,10 @@ function configOn(port: number, changes: Partial<BalancerConfig> = {}): Balancer
   return nginxConfig({ frontends, globalOptions: ["worker_processes 2;"], ...changes });
 }
 
-/** An nginx that serves a whole file of ours. */
+/** Starts an nginx that serves a fully generated file. */
 async function serving(t: TestContext, home?: string) {
-  const found = await places(t, home);
-  const { port, webs, make, start } = found;
+  const fixture = await createFixture(t, home);
+  const { port, webs, make, start } = fixture;
   const applier = make();
   const apply = (
     {
@@ -510,17 +510,17 @@ async function serving(t: TestContext, home?: string) {
     const nodes = webs.map((web, at) => nodeSlice(web.addr, { place: out.includes(at) ? "out" : "in" }));
     return by.apply(bundleOf(configOn(port, changes), nodes), signal);
   };
-  // nginx is not there yet: the file is written, and the first start reads it.
+  // nginx is not running yet. The file is written, and nginx reads it when it starts.
   const early = await apply({});
   assert.match(early.error, /nginx is not running: no nginx process matches pid file/);
   const nginx = await start();
   const outcome = await apply({});
-  // One that was forked just now does not call itself a worker yet.
+  // A newly forked process has not yet set its title to "worker process".
   await until(async () => (await nginx.workers()).length === 2, "nginx has its workers");
   assert.deepEqual(
     [outcome.error, outcome.observedGeneration],
     ["", outcome.wantedGeneration],
     nginx.output(),
   );
-  return { ...found, apply, nginx };
+  return { ...fixture, apply, nginx };
 }

@@ -1,4 +1,4 @@
-/** Every golden file is a configuration that the real nginx takes. */
+/** The real nginx accepts every golden file. */
 import assert from "node:assert/strict";
 import { readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { NGINX_GOLDEN_DIRECTORY, nginxGoldenViews } from "../support/nginx-golde
 const MODULES = "include /etc/nginx/modules-enabled/*.conf;\n";
 
 for (const name of Object.keys(nginxGoldenViews)) {
-  test(`nginx takes ${name}.conf`, async (t) => {
+  test(`nginx accepts ${name}.conf`, async (t) => {
     const folder = await temporaryFolder(t, "duck-golden-");
     const authority = createAuthority();
     atEnd(t, () => authority.remove());
@@ -22,7 +22,7 @@ for (const name of Object.keys(nginxGoldenViews)) {
       .replaceAll(/\/etc\/nginx\/\w+\.pem/g, join(folder, "site.pem"))
       .replaceAll("/run/nginx/", `${folder}/`);
     const path = join(folder, "golden.conf");
-    await writeFile(path, `pid ${folder}/pid;\n${around(golden)}`);
+    await writeFile(path, `pid ${folder}/pid;\n${withMainConfig(golden)}`);
 
     const validation = await checkAlone(
       { program: "nginx", path, extraFiles: [], reload: { kind: "none" } },
@@ -34,8 +34,8 @@ for (const name of Object.keys(nginxGoldenViews)) {
   });
 }
 
-/** The user's own file around an include file or a marker block. */
-function around(text: string): string {
+/** Wraps an include file or a marker block in a minimal main configuration. */
+function withMainConfig(text: string): string {
   if (text.includes("#<servers")) {
     const upstreams = text.replaceAll(/#<servers (\w+)>/g, "upstream $1 {").replaceAll("#</servers>", "}");
     return `events {}\nhttp {\n${upstreams}}\n`;

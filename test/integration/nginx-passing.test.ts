@@ -1,4 +1,4 @@
-/** What a whole file of ours makes the real nginx do with requests, sessions and nodes that refuse them. */
+/** How the real nginx, with a fully generated file, handles requests, sessions and nodes that refuse connections. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
@@ -17,16 +17,16 @@ import { clusterSlice, nodeSlice, viewOf } from "../support/haproxy-views.js";
 import { startNginx } from "../support/nginx.js";
 import { nginxConfig } from "../support/nginx-golden.js";
 
-test("requests of every method arrive whole and once, also when a node refuses them; WebSockets pass", async (t) => {
+test("requests of every method arrive complete and at most once, even when a node refuses connections, and WebSockets work", async (t) => {
   const seen: string[] = [];
-  const server = createServer((asked, response) => {
+  const server = createServer((message, response) => {
     const chunks: Buffer[] = [];
-    asked.on("data", (chunk: Buffer) => chunks.push(chunk));
-    asked.on("end", () => {
+    message.on("data", (chunk: Buffer) => chunks.push(chunk));
+    message.on("end", () => {
       const body = Buffer.concat(chunks);
-      seen.push(`${asked.method} ${asked.url} ${asked.headers.host} ${body.length}`);
-      // Dies with the request in its hands.
-      if (asked.url === "/cut") asked.socket.destroy();
+      seen.push(`${message.method} ${message.url} ${message.headers.host} ${body.length}`);
+      // Simulates a server that dies after it has received the request.
+      if (message.url === "/cut") message.socket.destroy();
       else response.end("well");
     });
   });
@@ -42,25 +42,25 @@ test("requests of every method arrive whole and once, also when a node refuses t
     t,
     viewOf(nginxConfig({ frontends }), [clusterSlice(nodes.map((addr) => nodeSlice(addr)))]),
   );
-  const ask = (method: string, path: string, body = ""): Promise<number> =>
+  const send = (method: string, path: string, body = ""): Promise<number> =>
     new Promise((resolve, reject) => {
       const headers = { host: "shop.example", ...(body === "" ? {} : { expect: "100-continue" }) };
-      const asked = request({ port, method, path, headers, agent: false }, (response) => {
+      const message = request({ port, method, path, headers, agent: false }, (response) => {
         response.resume().on("end", () => resolve(response.statusCode ?? 0));
       });
-      asked.on("error", reject);
-      asked.on("continue", () => asked.end(body));
-      if (body === "") asked.end();
-      else asked.flushHeaders();
+      message.on("error", reject);
+      message.on("continue", () => message.end(body));
+      if (body === "") message.end();
+      else message.flushHeaders();
     });
 
   const large = "x".repeat(3_000_000);
   const statuses = [
-    ...[await ask("GET", "/a%2Fb?c"), await ask("GET", "/a"), await ask("POST", "/b", large)],
-    ...[await ask("POST", "/b", large), await ask("HEAD", "/h")],
+    ...[await send("GET", "/a%2Fb?c"), await send("GET", "/a"), await send("POST", "/b", large)],
+    ...[await send("POST", "/b", large), await send("HEAD", "/h")],
   ];
-  const puts = [await ask("PUT", "/p", large), await ask("PUT", "/p", large)];
-  for (const method of ["PUT", "PUT", "DELETE", "DELETE", "POST", "POST"]) await ask(method, "/cut");
+  const puts = [await send("PUT", "/p", large), await send("PUT", "/p", large)];
+  for (const method of ["PUT", "PUT", "DELETE", "DELETE", "POST", "POST"]) await send(method, "/cut");
   const socket = new WebSocket(`ws://127.0.0.1:${port}/live`);
   atEnd(t, () => socket.terminate());
   await once(socket, "open");
@@ -68,7 +68,8 @@ test("requests of every method arrive whole and once, also when a node refuses t
   const [echo] = (await once(socket, "message")) as [Buffer];
 
   assert.deepEqual(statuses, [200, 200, 200, 200, 200]);
-  // One of two went to the node that refuses: it is not tried elsewhere, because nginx cannot tell that from a cut.
+  // One of the two went to the refusing node. It is not retried, because nginx cannot tell that from a dropped
+  // connection.
   assert.deepEqual(puts.sort(), [200, 502]);
   assert.deepEqual(seen.slice(0, 3), [
     "GET /a%2Fb?c shop.example 0",
@@ -81,7 +82,7 @@ test("requests of every method arrive whole and once, also when a node refuses t
   assert.equal(echo.toString(), "hello");
 });
 
-test("a session of Redis ends soon after a reload that takes its node out, and the next one goes elsewhere", async (t) => {
+test("a Redis session closes soon after a reload takes its node out, and the next session goes to another node", async (t) => {
   const servers = ["old", "new"].map((name) =>
     createTcpServer((socket) => socket.on("error", () => {}).write(name)),
   );

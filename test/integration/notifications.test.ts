@@ -1,4 +1,4 @@
-/** People are told of an incident: here by a real Alertmanager, which they ask. */
+/** Incident notifications reach a real Alertmanager and shared receivers. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
 
-test("Alertmanager has one alert from the first failure until all is well, and nobody sees where it is", async (t) => {
+test("Alertmanager has one alert from the first failure until the recovery, and config show masks its URL", async (t) => {
   const { url: alertmanager, alerts, stop, start } = await startAlertmanager(t);
   const [one, two] = [await startWebServer(), await startWebServer()];
   atEnd(t, () => Promise.all([one.stop(), two.stop()]));

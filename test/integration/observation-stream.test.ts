@@ -1,4 +1,4 @@
-/** Both ends of an agent's stream of observations, without the network between them. */
+/** Tests the encoder and reader of an agent's observation stream together, without a network. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
@@ -18,7 +18,7 @@ const complaint = fc.constantFrom(
   { reason: "refused" as const, detail: "connect ECONNREFUSED" },
   { reason: "timedOut" as const, detail: "no answer within 100 ms" },
 );
-/** Milliseconds that a float of 32 bits holds exactly. */
+/** Millisecond values that a 32-bit float represents exactly. */
 const millis = fc.nat({ max: 40_000 }).map((value) => value / 4);
 const observation: fc.Arbitrary<Observation> = fc.oneof(
   fc.tuple(facts, warnings, millis).map(([seen, remarks, latencyMs]) => ({
@@ -58,14 +58,14 @@ function send(encoder: BatchEncoder, batch: Batch): ObservationBatch {
   );
 }
 
-/** What each check said, in its order: the order between checks is free. */
+/** Groups reports by check. Order is only guaranteed within one check. */
 function byCheck(reports: readonly ObservationReport[]): Record<string, readonly ObservationReport[]> {
   const found: Record<string, ObservationReport[]> = {};
   for (const each of reports) (found[`${each.node.addr}#${each.check}`] ??= []).push(each);
   return found;
 }
 
-test("whatever checks see, in whatever batches, arrives in the order of each check", () => {
+test("any observations, in any batches, arrive in order for each check", () => {
   fc.assert(
     fc.property(fc.array(fc.array(report, { maxLength: 12 }), { maxLength: 6 }), (batches) => {
       const encoder = new BatchEncoder();
@@ -80,7 +80,7 @@ test("whatever checks see, in whatever batches, arrives in the order of each che
   );
 });
 
-test("a check that sees the same again costs sixteen bytes, and the times are those of the repeat", () => {
+test("a repeated observation costs at most sixteen bytes, and keeps its own times", () => {
   const encoder = new BatchEncoder();
   const reader = new ObservationReader();
   const seen = (consecutive: number, latencyMs: number): ObservationReport => ({
@@ -105,7 +105,7 @@ test("a check that sees the same again costs sixteen bytes, and the times are th
   assert.deepEqual(reader.read(batch, NOW_MS), many);
 });
 
-test("nodes that come and go on one stream are forgotten at both ends, and their numbers used again", () => {
+test("both ends of a stream forget nodes that are gone, and reuse their numbers", () => {
   const encoder = new BatchEncoder();
   const reader = new ObservationReader();
   const numbers = new Set<number>();
@@ -122,7 +122,7 @@ test("nodes that come and go on one stream are forgotten at both ends, and their
   assert.ok(numbers.size <= 12, `${numbers.size} numbers`);
 });
 
-test("an observation with a number beyond what a stream may have is refused", () => {
+test("an observation number above the stream's limit is refused", () => {
   const batch = new BatchEncoder().encode(
     { sequence: 1, reports: [reportOf("10.0.0.1:80", NOW_MS)] },
     0,
@@ -136,7 +136,7 @@ test("an observation with a number beyond what a stream may have is refused", ()
   );
 });
 
-test("what one stream says in numbers is kept up to a measure, and no fact beyond what an agent sends", () => {
+test("the reader limits the total size of a stream's numbered observations, and truncates oversized facts", () => {
   const batch = new BatchEncoder().encode(
     { sequence: 1, reports: [reportOf("10.0.0.1:80", NOW_MS)] },
     0,
@@ -169,7 +169,7 @@ function reportOf(addr: string, takenAtMs: number): ObservationReport {
   };
 }
 
-test("a repeat of what was never said, or of lists that do not match, is refused and names it", () => {
+test("a repeat of an unknown observation, or with lists of unequal length, is refused with the reason", () => {
   const reader = new ObservationReader();
   const read = (numbers: number[], ageMs: number[]) => {
     const repeats = { numbers, latencyMs: [1], ageMs, consecutive: [1] };

@@ -1,4 +1,4 @@
-/** One cluster behind each kind of proxy: the same configuration, the same service, and no request lost over changes. */
+/** The same cluster configuration works behind each kind of proxy, and no request is lost during changes. */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
@@ -15,9 +15,9 @@ import { asked, isLeftAlone, startWebServer } from "../support/web-server.js";
 const CHANGES = effort("ROUNDS", { usual: 5, all: 20 });
 
 for (const [kind, proxy] of Object.entries(SERVED_PROXIES)) {
-  const trial = kind === "haproxy" ? test : longTest;
-  trial(
-    `${kind}: kill, return, drain, weight, ${CHANGES} nodes that come and go, and a restart lose no request`,
+  const proxyTest = kind === "haproxy" ? test : longTest;
+  proxyTest(
+    `${kind}: a drain, a weight, ${CHANGES} node changes and a restart lose no request, and a killed server only those in flight`,
     async (t) => {
       const servers = await Promise.all([startWebServer(), startWebServer(), startWebServer()]);
       const [first, second, third] = servers;
@@ -25,45 +25,45 @@ for (const [kind, proxy] of Object.entries(SERVED_PROXIES)) {
       atEnd(t, () => Promise.all(started.map((server) => server.stop())));
       const port = await freePort();
       const tier = await startTier(t, { proxy, port, nodes: [first.addr, second.addr] });
-      const told = (...args: readonly string[]): Promise<string> => succeed(tier, ...args);
+      const duckctl = (...args: readonly string[]): Promise<string> => succeed(tier, ...args);
       const load = startSteadyLoad(port);
       atEnd(t, () => load.stop());
 
-      await told("nodes", "drain", "web", first.addr, "--yes");
-      await told("wait", "balancers", "edge", "--timeout", "1m");
+      await duckctl("nodes", "drain", "web", first.addr, "--yes");
+      await duckctl("wait", "balancers", "edge", "--timeout", "1m");
       await isLeftAlone(first, second);
-      await told("nodes", "undrain", "web", first.addr);
+      await duckctl("nodes", "undrain", "web", first.addr);
       await asked(first, 1);
 
-      await told("nodes", "add", "web", third.addr, "weight=10");
+      await duckctl("nodes", "add", "web", third.addr, "weight=10");
       await asked(third, 1);
       const before = [first, second, third].map((server) => server.requests());
       await asked(third, 300);
       const [one = 0, two = 0, ten = 0] = [first, second, third].map(
         (server, at) => server.requests() - (before[at] ?? 0),
       );
-      // Kept connections of before a reload stay with nginx's old worker, which knows the first two only.
+      // Keep-alive connections from before a reload stay on nginx's old worker, which has only the first two servers.
       assert.ok(ten > 2 * Math.max(one, two), `weights 1, 1 and 10 gave ${one}, ${two} and ${ten} requests`);
-      await told("nodes", "remove", "web", third.addr, "--yes");
-      await told("wait", "balancers", "edge", "--timeout", "1m");
+      await duckctl("nodes", "remove", "web", third.addr, "--yes");
+      await duckctl("wait", "balancers", "edge", "--timeout", "1m");
 
       for (let change = 0; change < CHANGES; change++) {
-        await told("nodes", "add", "web", third.addr);
-        await told("wait", "nodes", "web", third.addr, "--timeout", "1m");
-        await told("nodes", "remove", "web", third.addr, "--yes");
+        await duckctl("nodes", "add", "web", third.addr);
+        await duckctl("wait", "nodes", "web", third.addr, "--timeout", "1m");
+        await duckctl("nodes", "remove", "web", third.addr, "--yes");
       }
-      await told("wait", "balancers", "edge", "--timeout", "1m");
+      await duckctl("wait", "balancers", "edge", "--timeout", "1m");
       await tier.restart();
-      await told("wait", "balancers", "edge", "--timeout", "1m");
+      await duckctl("wait", "balancers", "edge", "--timeout", "1m");
 
       assert.deepEqual(load.fresh.failures, []);
       if (proxy.keepsConnections) assert.deepEqual(load.kept.failures, []);
       const lostBefore = load.fresh.failures.length + load.kept.failures.length;
 
       await first.stop();
-      await told("wait", "nodes", "web", first.addr, "--for", "out", "--timeout", "1m");
-      await told("wait", "balancers", "edge", "--timeout", "1m");
-      // What was on its way at the moment of its death, and nothing after: each client has one request at a time.
+      await duckctl("wait", "nodes", "web", first.addr, "--for", "out", "--timeout", "1m");
+      await duckctl("wait", "balancers", "edge", "--timeout", "1m");
+      // Only requests in flight when the server died may fail, and each client has one request in flight.
       const lost = load.fresh.failures.length + load.kept.failures.length - lostBefore;
       assert.ok(lost <= 8, `${lost} requests failed when a server died`);
       const back = await startWebServer(first.port);
@@ -105,7 +105,7 @@ clusters:
   });
   atEnd(t, () => tier.stop());
   await succeed(tier, "wait", "nodes", "web", "--timeout", "1m");
-  // Its file may be there, and nobody to take it.
+  // Wait until the proxy's file is written. That delivery may fail, because the proxy is not running yet.
   await tier.eventually(
     ["balancers", "list", "edge"],
     ({ out }) => proxy.file === "" || / (failed|in sync) /.test(out),

@@ -41,7 +41,10 @@ async function silentPeer(t: TestContext, server: Server = createServer(), path?
   return { port, addr: `127.0.0.1:${port}`, reached: once(server, "connection") };
 }
 
-/** Stalls for an hour. Asserts that `request` then gets 90% of its timeout and no more than all; resolves to how it ends. */
+/**
+ * Stalls for an hour, then asserts that `request` still gets between 90% and 100% of its timeout. Resolves to its
+ * outcome.
+ */
 async function outcomeAfterStall(
   clock: VirtualClock,
   timeoutMs: number,
@@ -60,7 +63,7 @@ async function outcomeAfterStall(
   return until(() => outcome, "the timeout");
 }
 
-test("a gRPC call and its connection attempt", async (t) => {
+test("a stall does not expire a gRPC call or its connection attempt", async (t) => {
   const clock = useVirtualTime(t);
   const { addr } = await silentPeer(t);
   const client = createGrpcClient(ControlService, addr, { connectMs: 2_000 });
@@ -75,7 +78,7 @@ test("a gRPC call and its connection attempt", async (t) => {
   assert.match(await outcomeAfterStall(clock, 2_000, other.call.removeNode({})), /no connection within/);
 });
 
-test("a TLS client's first message", async (t) => {
+test("a stall does not expire the wait for a TLS ClientHello", async (t) => {
   const clock = useVirtualTime(t);
   const { port, reached } = await silentPeer(t);
   const client = connect(port, "127.0.0.1");
@@ -87,7 +90,7 @@ test("a TLS client's first message", async (t) => {
   await outcomeAfterStall(clock, 1_000, once(socket, "close"));
 });
 
-test("a single health check", async () => {
+test("a stall does not expire a single health check", async () => {
   const clock = new VirtualClock();
   const openCheck = () => ({ run: () => new Promise<never>(() => undefined), close: () => undefined });
 
@@ -96,7 +99,7 @@ test("a single health check", async () => {
   assert.match(await outcomeAfterStall(clock, 1_000, observation), /timedOut/);
 });
 
-test("a request to HAProxy", async (t) => {
+test("a stall does not expire a request to HAProxy", async (t) => {
   const path = join(temporaryFolder(t), "haproxy.sock");
   await silentPeer(t, createServer({ allowHalfOpen: true }), path);
   const clock = useVirtualTime(t);
@@ -104,14 +107,14 @@ test("a request to HAProxy", async (t) => {
   assert.match(await outcomeAfterStall(clock, 5_000, ask(path, "show info")), /did not respond within 5 s/);
 });
 
-test("a request to Envoy", async (t) => {
+test("a stall does not expire a request to Envoy", async (t) => {
   const clock = useVirtualTime(t);
   const { addr } = await silentPeer(t, createHttpServer());
 
   assert.match(await outcomeAfterStall(clock, 2_000, askEnvoy(addr)), /no response within 2000 ms/);
 });
 
-test("a webhook", async (t) => {
+test("a stall does not expire a webhook", async (t) => {
   const clock = new VirtualClock();
   const { addr, reached } = await silentPeer(t);
   const message = { url: `http://${addr}/`, headers: {}, body: "{}", timeoutMs: 1_000 };
@@ -122,7 +125,7 @@ test("a webhook", async (t) => {
   assert.match(await outcomeAfterStall(clock, 1_000, sent), /did not respond within the timeout/);
 });
 
-test("a child command", async (t) => {
+test("a stall does not expire a child command", async (t) => {
   const clock = useVirtualTime(t);
   const signalled = t.mock.method(process, "kill");
   const command = runCommand({
@@ -141,7 +144,7 @@ test("a child command", async (t) => {
   assert.equal((await command).kind, "timedOut");
 });
 
-test("a wait for the Raft log, and a proposal to etcd", async () => {
+test("a stall does not expire a wait for the Raft log or a proposal to etcd", async () => {
   const clock = new VirtualClock();
   const appender = new Appender({
     clock,
@@ -160,7 +163,7 @@ test("a wait for the Raft log, and a proposal to etcd", async () => {
   assert.match(await outcomeAfterStall(clock, 1_000, appender.add(new Uint8Array(1))), /no leader/);
 });
 
-test("the time that duckctl shares between the attempts of a call", async (t) => {
+test("a stall does not use up the timeout that duckctl shares between the attempts of a call", async (t) => {
   const clock = useVirtualTime(t);
   const { left, cancel } = timeLeft({ timeoutMs: 1_000 });
   t.after(cancel);
@@ -189,7 +192,7 @@ test("an agent gives up on a silent coordinator, also when each of its own heart
   assert.match(String(session.signal.reason), /No message from the coordinator/);
 });
 
-/** A driver whose server replies when the test says so. */
+/** Creates a driver with a fake server that replies when the test calls `reply`. */
 function redisDriver(clock: VirtualClock) {
   const pending: PendingReply[] = [];
   const line = {
@@ -210,7 +213,7 @@ function redisDriver(clock: VirtualClock) {
 
 type PendingReply = { readonly resolve: (reply: string) => void; readonly reject: (why: unknown) => void };
 
-test("a Redis status, which is requested again when its reply has waited out the stall", async () => {
+test("a stall does not expire a Redis status request, and a reply from before the stall is requested again", async () => {
   const clock = new VirtualClock();
   const { driver, reply } = redisDriver(clock);
   assert.match(await outcomeAfterStall(clock, 1_000, driver.status()), /no response within 1000 ms/);
@@ -224,7 +227,7 @@ test("a Redis status, which is requested again when its reply has waited out the
   assert.equal((await status).offset, 2);
 });
 
-test("a failover probe, whose cycle is repeated after the stall", async () => {
+test("a failover probe repeats its cycle after a stall instead of failing", async () => {
   const clock = new VirtualClock();
   const { driver, reply } = redisDriver(clock);
   const probe = new Probe(driver, clock, () => assert.fail("the server was taken for silent"));

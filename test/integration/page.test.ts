@@ -1,4 +1,4 @@
-/** The page in a real browser, before a real coordinator, servers and HAProxy. */
+/** Tests the web UI in a real browser, against a real coordinator, servers and HAProxy. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -24,7 +24,7 @@ import type { WebServer } from "../support/web-server.js";
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 
-test("a server dies, a proxy stands still, the coordinator ends: each is on the page, with who saw it", async (t) => {
+test("the web UI shows a dead server with its votes, a paused proxy and a stopped coordinator", async (t) => {
   const { tier, servers, haproxy, address } = await startSmallTier(t);
   const [first] = servers;
   const browser = await startBrowser(t);
@@ -68,7 +68,7 @@ test("a server dies, a proxy stands still, the coordinator ends: each is on the 
   assert.deepEqual(page.complaints, []);
 });
 
-longTest("without a majority every page says until when it knows, and that nothing is decided", async (t) => {
+longTest("without a quorum, every page shows the age of its data and that there is no leader", async (t) => {
   const server = await startWebServer();
   atEnd(t, () => server.stop());
   const tier = await startCoordinatorTier(t, {
@@ -87,65 +87,68 @@ longTest("without a majority every page says until when it knows, and that nothi
   await server.stop();
 
   const title = page.getByRole("heading", { level: 1 });
-  const nothing = /^No leader since .* c2 and c3 are unreachable\./;
-  await title.getByText(nothing).waitFor();
+  const noLeader = /^No leader since .* c2 and c3 are unreachable\./;
+  await title.getByText(noLeader).waitFor();
   await page.getByText("no leader", { exact: true }).waitFor();
   await page.goto(`${address}/web`);
   await title.getByText(/^As of \d\d:\d\d:\d\d: The only node of web is healthy/).waitFor();
-  await page.getByRole("alert").getByText(nothing).waitFor();
+  await page.getByRole("alert").getByText(noLeader).waitFor();
   await page.goto(`${address}/web/${server.addr}`);
   await title.getByText(/^As of \d\d:\d\d:\d\d: .* is healthy/).waitFor();
-  await page.getByRole("alert").getByText(nothing).waitFor();
+  await page.getByRole("alert").getByText(noLeader).waitFor();
   await page.goto(`${address}/coordinators`);
-  await title.getByText(nothing).waitFor();
+  await title.getByText(noLeader).waitFor();
   await page.getByText("is unreachable, last seen").first().waitFor();
   await page.getByText("Start the unreachable coordinators").waitFor();
   assert.deepEqual(page.complaints, []);
 });
 
-longTest("nobody is kept out by colours, sizes or missing names", async (t) => {
-  const { tier, servers, address } = await startSmallTier(t);
-  const [first] = servers;
-  await tier.duckctl("nodes", "add", "web", "ip-10-20-30-40.eu-west-1.compute.internal:8443");
-  await first.stop();
-  const browser = await startBrowser(t);
-  // Each with what is there last.
-  const places = {
-    "/": "ul.problems li",
-    "/web": "ul.rows li",
-    [`/web/${first.addr}`]: "article dd",
-    "/proxies": "ul.problems li",
-    "/coordinators": "ul.problems li",
-  };
-  for (const look of [{ scheme: "light" }, { width: 700 }, { scheme: "dark", width: 360 }] as const) {
-    for (const [place, last] of Object.entries(places)) {
-      const page = await openPage(browser, `${address}${place}`, look);
-      await page.locator(last).first().waitFor();
-      assert.deepEqual(await complaintsOfAxe(page), [], `${place} ${JSON.stringify(look)}`);
-      const [wide, seen] = await page.evaluate<readonly number[]>(
-        "[document.documentElement.scrollWidth, innerWidth]",
-      );
-      assert.equal(wide, seen, `${place} scrolls sideways`);
-      // What only readers of screens get has no room by design.
-      const squeezed = `[...document.querySelectorAll("main span, main p:not(.heard)")]
+longTest(
+  "every page passes the accessibility and layout checks, in both colour schemes and at three widths",
+  async (t) => {
+    const { tier, servers, address } = await startSmallTier(t);
+    const [first] = servers;
+    await tier.duckctl("nodes", "add", "web", "ip-10-20-30-40.eu-west-1.compute.internal:8443");
+    await first.stop();
+    const browser = await startBrowser(t);
+    // Each page, with a selector for the element that is rendered last.
+    const pages = {
+      "/": "ul.problems li",
+      "/web": "ul.rows li",
+      [`/web/${first.addr}`]: "article dd",
+      "/proxies": "ul.problems li",
+      "/coordinators": "ul.problems li",
+    };
+    for (const display of [{ scheme: "light" }, { width: 700 }, { scheme: "dark", width: 360 }] as const) {
+      for (const [path, last] of Object.entries(pages)) {
+        const page = await openPage(browser, `${address}${path}`, display);
+        await page.locator(last).first().waitFor();
+        assert.deepEqual(await axeViolations(page), [], `${path} ${JSON.stringify(display)}`);
+        const [wide, seen] = await page.evaluate<readonly number[]>(
+          "[document.documentElement.scrollWidth, innerWidth]",
+        );
+        assert.equal(wide, seen, `${path} scrolls sideways`);
+        // Text for screen readers only (.heard) is meant to take no space.
+        const squeezed = `[...document.querySelectorAll("main span, main p:not(.heard)")]
         .filter((each) => each.checkVisibility() && each.textContent !== "")
         .filter(({ offsetWidth, textContent }) => offsetWidth === 0 || (textContent.length > 40 && offsetWidth < 160))
         .map((each) => each.textContent)`;
-      assert.deepEqual(await page.evaluate(squeezed), [], `${place} has no room for these`);
-      // Of decisions that were seconds apart, as those on a node that was found and lost at once.
-      const covered = `[...document.querySelectorAll(".strip")].flatMap((strip) => {
+        assert.deepEqual(await page.evaluate(squeezed), [], `${path} has no room for these`);
+        // Timeline labels must not overlap, even for decisions that were only seconds apart.
+        const covered = `[...document.querySelectorAll(".strip")].flatMap((strip) => {
         const labels = [...strip.querySelectorAll("text")].map((each) => each.getBoundingClientRect());
         return labels.filter(({ left }, at) => at > 0 && left < labels[at - 1].right);
       }).length`;
-      assert.equal(await page.evaluate(covered), 0, `${place} has labels on top of each other`);
-      assert.deepEqual(page.complaints, []);
-      await page.close();
+        assert.equal(await page.evaluate(covered), 0, `${path} has labels on top of each other`);
+        assert.deepEqual(page.complaints, []);
+        await page.close();
+      }
     }
-  }
-});
+  },
+);
 
 longTest(
-  "whoever has signed in works on a node from its page, and reads the coordinator's log",
+  "a signed-in operator can act on a node from its page, and read the coordinator's log",
   async (t) => {
     const { tier, servers, address } = await startSmallTier(t);
     const [{ addr }] = servers;
@@ -184,20 +187,20 @@ longTest(
 
     await page.getByText("Log of coordinator").click();
 
-    // Whoever has signed out elsewhere is a guest here, too.
+    // Ending the session outside the page signs the page out too.
     await page.evaluate('fetch("/api/v1/session", { method: "DELETE" })');
     await page.getByText("Log of coordinator").waitFor({ state: "detached" });
-    // Until it hears that the node is gone, or the session over, it may ask once more; the browser notes each refusal.
-    const isOvertaken = (line: string): boolean => /of 404 .*\/explain$|of 40[13] /.test(line);
+    // The page may send one more request before it learns of the removal or sign-out, and the browser logs that error.
+    const isExpectedError = (line: string): boolean => /of 404 .*\/explain$|of 40[13] /.test(line);
     assert.deepEqual(
-      page.complaints.filter((line) => !isOvertaken(line)),
+      page.complaints.filter((line) => !isExpectedError(line)),
       [],
     );
   },
 );
 
 longTest(
-  "over TLS one signs in with a token, and another coordinator's page is a click away when this one is gone",
+  "over TLS a user signs in with a token, and the page links to another coordinator when its own is down",
   async (t) => {
     const tls = await createTlsTier();
     t.after(() => tls.remove());
@@ -207,14 +210,14 @@ longTest(
       hasOpenPages: true,
     });
     await tier.settled();
-    // Each knows where the others' pages are once it has heard of them through the log.
+    // Each coordinator learns the others' HTTP addresses through the log.
     await eventually("all pages are known", async () => {
       const { out } = await tier.duckctl("coordinators", "list", "-o", "json");
       const rows = JSON.parse(out || "[]") as { httpAddress: string }[];
       return rows.length > 0 && rows.every(({ httpAddress }) => httpAddress !== "");
     });
     const token = (await succeed(tier, "access", "create", "phone", "--role", "viewer")).trim();
-    // It answers once it knows all that was acknowledged, the token too.
+    // This read makes c1 apply all committed entries, including the token.
     await tier.ask("c1", "access", "list");
     const browser = await startBrowser(t);
     const page = await openPage(browser, `https://${tier.of("c1").http}`, { width: 360 });
@@ -238,8 +241,8 @@ function portOf({ http }: TierProcess): string {
   return new URL(`http://${http}`).port;
 }
 
-async function complaintsOfAxe(page: Page): Promise<readonly string[]> {
-  // As the page itself may not: its policy forbids what is not its own.
+async function axeViolations(page: Page): Promise<readonly string[]> {
+  // Injected with evaluate, because the page's content security policy forbids foreign scripts.
   await page.evaluate(AXE);
   return page.evaluate(async () => {
     type Axe = { run(): Promise<{ violations: { id: string; nodes: { html: string }[] }[] }> };

@@ -1,4 +1,7 @@
-/** A check and a proxy have to mean the same place, and where a proxy gets to elsewhere somebody has to say so. */
+/**
+ * Checks and proxies must reach the same server despite host names, chroots and working directories. A mismatch is
+ * reported.
+ */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
@@ -29,8 +32,8 @@ import { longTest } from "../support/effort.js";
 const signal = new AbortController().signal;
 const needsRoot = process.getuid?.() === 0 ? false : "needs root, for names and folders of its own";
 
-/** Answers with a word, at a port of a host or at a path. */
-async function say(t: TestContext, word: string, where: { host: string; port: number } | string) {
+/** Starts an HTTP server that responds with `word`, on a TCP address or a socket path. */
+async function serveText(t: TestContext, word: string, where: { host: string; port: number } | string) {
   const server = createServer((_request, response) => response.end(word));
   server.listen(where);
   await once(server, "listening");
@@ -42,25 +45,29 @@ async function say(t: TestContext, word: string, where: { host: string; port: nu
   return { port: (server.address() as AddressInfo).port, stop };
 }
 
-/** What `shop.test` leads to for a program, which is started with `before`; nobody else knows the name. */
-async function ownNames(folder: string, ...ips: readonly string[]) {
+/**
+ * Gives a program its own /etc/hosts, in which `shop.test` resolves to `ips`. `before` is the command prefix to start
+ * it with.
+ */
+async function privateHostsFile(folder: string, ...ips: readonly string[]) {
   const hosts = join(folder, "hosts");
   const resolver = join(folder, "resolv.conf");
-  const lead = (...to: readonly string[]) => writeFile(hosts, to.map((ip) => `${ip} shop.test\n`).join(""));
-  await lead(...ips);
-  // Nobody answers there: "try again", not "no such name".
+  const resolveTo = (...to: readonly string[]) =>
+    writeFile(hosts, to.map((ip) => `${ip} shop.test\n`).join(""));
+  await resolveTo(...ips);
+  // No DNS server listens there, so lookups fail with "try again" rather than "no such name".
   await writeFile(resolver, "nameserver 127.0.0.1\n");
   const own = `mount --bind ${hosts} /etc/hosts && mount --bind ${resolver} /etc/resolv.conf && exec "$0" "$@"`;
-  return { lead, before: ["unshare", "-m", "sh", "-c", own] };
+  return { lead: resolveTo, before: ["unshare", "-m", "sh", "-c", own] };
 }
 
 test(
-  "HAProxy follows a service that comes back under its name elsewhere, also when no resolver answers",
+  "HAProxy follows a host name to its new address, and keeps the last address when resolution fails",
   { skip: needsRoot },
   async (t) => {
     const folder = await temporaryFolder(t, "duck-pl-");
-    const { lead, before: withNames } = await ownNames(folder, "127.0.0.11");
-    const before = await say(t, "before", { host: "127.0.0.11", port: 0 });
+    const { lead: resolveTo, before: withNames } = await privateHostsFile(folder, "127.0.0.11");
+    const before = await serveText(t, "before", { host: "127.0.0.11", port: 0 });
     const port = await freePort();
     const path = join(folder, "haproxy.cfg");
     const masterSocket = join(folder, "m.sock");
@@ -80,7 +87,7 @@ test(
       async () => (await control.listBalancers({})).balancers[0]?.proxies[0]?.state === "failed",
       "a file",
     );
-    // It knows no such name, and needs to know none.
+    // HAProxy cannot resolve the name, and does not need to.
     const haproxy = await startHaproxy({ files: [path], masterSocket });
     atEnd(t, () => haproxy.stop());
     assert.equal(await fetchText(port), "before");
@@ -91,12 +98,12 @@ test(
     const worker = await workerOf(haproxy);
 
     before.stop();
-    await say(t, "after", { host: "127.0.0.12", port: before.port });
-    await lead("127.0.0.12");
+    await serveText(t, "after", { host: "127.0.0.12", port: before.port });
+    await resolveTo("127.0.0.12");
     await until(async () => (await fetchText(port).catch(() => "")) === "after", "the new address");
     assert.equal(await workerOf(haproxy), worker, "no reload is needed");
 
-    await lead();
+    await resolveTo();
     await control.addNode({ node: { cluster: "web", addr: "127.0.0.1:9" } });
     await until(
       async () => (await workerOf(haproxy).catch(() => worker)) !== worker,
@@ -111,13 +118,13 @@ test(
 );
 
 test(
-  "haproxy/haproxy 508, NginxProxyManager/nginx-proxy-manager 1021: proxies get where the service is, not to its IPv6 address that leads nowhere, nor where its container was",
+  "haproxy/haproxy 508, NginxProxyManager/nginx-proxy-manager 1021: proxies use the address that works, not an unreachable IPv6 address or a container's old one",
   { skip: needsRoot },
   async (t) => {
     const folder = await temporaryFolder(t, "duck-pl-");
-    const nowhere = "2001:db8::1";
-    const { lead, before: withNames } = await ownNames(folder, nowhere, "127.0.0.11");
-    const first = await say(t, "first", { host: "127.0.0.11", port: 0 });
+    const unreachable = "2001:db8::1";
+    const { lead: resolveTo, before: withNames } = await privateHostsFile(folder, unreachable, "127.0.0.11");
+    const first = await serveText(t, "first", { host: "127.0.0.11", port: 0 });
     const ports = { haproxy: await freePort(), nginx: await freePort() };
     const path = (name: string) => join(folder, name);
     const balancer = (type: keyof typeof ports, reload: string) =>
@@ -140,14 +147,14 @@ coordinator: {id: c1, data_dir: data, listen: "127.0.0.1:0", http: "127.0.0.1:0"
     atEnd(t, () => nginx.stop());
     const reaches = (word: string) =>
       until(async () => {
-        const heard = Object.values(ports).map((port) => fetchText(port).catch(() => ""));
-        return (await Promise.all(heard)).every((text) => text === word);
+        const responses = Object.values(ports).map((port) => fetchText(port).catch(() => ""));
+        return (await Promise.all(responses)).every((text) => text === word);
       }, `both get "${word}"`);
     await reaches("first");
 
     first.stop();
-    await say(t, "second", { host: "127.0.0.12", port: first.port });
-    await lead(nowhere, "127.0.0.12");
+    await serveText(t, "second", { host: "127.0.0.12", port: first.port });
+    await resolveTo(unreachable, "127.0.0.12");
 
     await reaches("second");
     const written = ["--balancer", "two", `127.0.0.12:${first.port}`];
@@ -158,7 +165,7 @@ coordinator: {id: c1, data_dir: data, listen: "127.0.0.1:0", http: "127.0.0.1:0"
   },
 );
 
-longTest("a server from which HAProxy gets nothing is named until it answers", async (t) => {
+longTest("a server that does not respond to HAProxy is reported until it responds", async (t) => {
   const { applier, front, webs } = await serving(t, { webs: 1 });
   const [web] = webs;
   assert.ok(web !== undefined);
@@ -176,7 +183,7 @@ longTest("a server from which HAProxy gets nothing is named until it answers", a
 });
 
 test(
-  "a HAProxy in a chroot reaches unix sockets outside it and within, also when they are made anew",
+  "an HAProxy in a chroot reaches Unix sockets inside and outside it, also after they are recreated",
   { skip: needsRoot },
   async (t) => {
     const folder = await temporaryFolder(t, "duck-pl-");
@@ -198,14 +205,14 @@ test(
     atEnd(t, () => haproxy.stop());
 
     for (const socket of sockets) {
-      const app = await say(t, "first", socket);
+      const app = await serveText(t, "first", socket);
       const outcome = await applier.apply(bundle(socket), signal);
       assert.equal(outcome.error, "");
       await applier.observe();
       assert.equal(await fetchText(port), "first", socket);
 
       app.stop();
-      await say(t, "second", socket);
+      await serveText(t, "second", socket);
       await applier.observe();
       assert.equal(await fetchText(port), "second", socket);
     }
@@ -213,7 +220,7 @@ test(
 );
 
 longTest(
-  "a file is checked in the folder and with the variables that HAProxy was started with",
+  "a file is validated with the working directory and environment that HAProxy was started with",
   async (t) => {
     const folder = await temporaryFolder(t, "duck-pl-");
     const web = await startWebServer();
@@ -223,7 +230,7 @@ longTest(
     const masterSocket = join(folder, "m.sock");
     await mkdir(join(folder, "maps"));
     await writeFile(join(folder, "maps", "hosts.map"), "shop.example web\n");
-    // Only a HAProxy with a master takes such a section, and only 2.x has it.
+    // A "program" section is only valid in master-worker mode, and only in HAProxy 2.x.
     const program = isOlderThanTwo(10) ? "program exporter\n  command sleep 60\n" : "";
     const text = `global
 ${program}defaults
@@ -261,7 +268,7 @@ backend web
   },
 );
 
-test("a chroot that is not there is found before HAProxy is told, whose own check passes over it", async (t) => {
+test("a missing chroot directory, which HAProxy's own check ignores, is detected before the reload", async (t) => {
   const { applier, front, webs } = await serving(t, { webs: 1 });
   const nodes = webs.map((web) => nodeSlice(web.addr));
 
@@ -271,7 +278,7 @@ test("a chroot that is not there is found before HAProxy is told, whose own chec
   assert.equal(await fetchText(front.port), String(webs[0]?.port));
 });
 
-test("nginx's files are checked with the prefix that it was started with", async (t) => {
+test("nginx's files are validated with the prefix that it was started with", async (t) => {
   const folder = await temporaryFolder(t, "duck-pl-");
   const web = await startWebServer();
   atEnd(t, () => web.stop());

@@ -1,4 +1,4 @@
-/** A pool of Redis servers that agents start, with a primary that clusterduck chooses, over a coordinator's restart. */
+/** Agents start a pool of Redis servers and clusterduck chooses its primary, across a coordinator restart. */
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,7 +17,7 @@ import { until } from "../support/until.js";
 const CHECK = "health_checks: [{type: info, require_role: primary, every: 200ms}]";
 
 longTest(
-  "a pool goes on under the next coordinator, has one primary, and keeps its data when that dies",
+  "a pool fills up across a coordinator restart, has one primary, and keeps its data when the primary dies",
   async (t) => {
     const folder = temporaryFolder(t);
     const [grpcPort = 0, first = 0, second = 0] = await freePorts(3);
@@ -56,9 +56,9 @@ longTest(
     const { control } = await startCoordinatorProgram(t, yaml, folder);
     const primary = async (): Promise<string | null> => {
       const { nodes } = await control.listNodes({ cluster: "cache" });
-      const isWhole = nodes.length === 3 && nodes.every(({ state }) => state === NodeState.HEALTHY);
-      const leading = nodes.filter(({ role }) => role === "primary").map(({ addr }) => addr);
-      return isWhole && leading.length === 1 ? (leading[0] ?? null) : null;
+      const isComplete = nodes.length === 3 && nodes.every(({ state }) => state === NodeState.HEALTHY);
+      const primaries = nodes.filter(({ role }) => role === "primary").map(({ addr }) => addr);
+      return isComplete && primaries.length === 1 ? (primaries[0] ?? null) : null;
     };
     const former = await until(primary, "it has one primary and two replicas");
     assert.equal(servers().filter(isRunning).length, 3);
@@ -78,12 +78,12 @@ longTest(
     }, "another one leads, and the former one follows it");
     assert.equal(await client(next).get("a"), "1");
 
-    const ask = async (...args: readonly string[]) =>
+    const duckctl = async (...args: readonly string[]) =>
       (await runDuckctl(args, { env: { DUCK_SERVER: grpc } })).out;
     await control.applyConfig({ yaml: yaml.replace("min_active_nodes: 3", "min_active_nodes: 5") });
     await until(
       async () =>
-        /The pool has 4 of 5 required nodes: max_per_agent \(2\) is reached/.test(await ask("status")),
+        /The pool has 4 of 5 required nodes: max_per_agent \(2\) is reached/.test(await duckctl("status")),
       "it says why there are no more",
     );
   },

@@ -22,8 +22,8 @@ const SLOW_TIMERS = "quiet: 10m, quiet_max: 10m, reload_every: 10m";
 const CHECK = "health_checks: [{type: info, every: 200ms}]";
 
 for (const kind of ["haproxy", "nginx", "envoy"] as const) {
-  const trial = kind === "haproxy" ? test : longTest;
-  trial(
+  const proxyTest = kind === "haproxy" ? test : longTest;
+  proxyTest(
     `${kind}: clients of a silent primary are disconnected, and no timer delays the new primary`,
     async (t) => {
       const first = await redis(t);
@@ -144,11 +144,11 @@ function connectTo(t: TestContext, port: number, server: RedisServer, password?:
   }, `the frontend routes to ${server.addr}`);
 }
 
-/** It never reconnects. */
+/** Creates a client that never reconnects. */
 function client(t: TestContext, port: number, password?: string): Redis {
-  const made = new Redis({ host: "127.0.0.1", port, password, retryStrategy: () => null });
-  atEnd(t, () => made.disconnect());
-  return made.on("error", () => undefined);
+  const connection = new Redis({ host: "127.0.0.1", port, password, retryStrategy: () => null });
+  atEnd(t, () => connection.disconnect());
+  return connection.on("error", () => undefined);
 }
 
 async function redis(t: TestContext, options: RedisServerOptions = {}): Promise<RedisServer> {
@@ -160,9 +160,9 @@ async function redis(t: TestContext, options: RedisServerOptions = {}): Promise<
 /** Resolves when the first sync is complete. */
 async function replicaOf(t: TestContext, primary: RedisServer): Promise<RedisServer> {
   const replica = await redis(t, { config: { replicaof: `127.0.0.1 ${primary.port}` } });
-  const asking = client(t, replica.port);
+  const replicaClient = client(t, replica.port);
   await until(
-    async () => (await asking.info("replication")).includes("link_status:up"),
+    async () => (await replicaClient.info("replication")).includes("link_status:up"),
     "the replica is in sync",
   );
   return replica;

@@ -1,4 +1,7 @@
-/** Another Redis becomes the primary: no acknowledged write is lost, proxies follow, and whoever comes back harms nobody. */
+/**
+ * Promoting a Redis replica loses no acknowledged write, updates the proxies, and demotes a former primary that
+ * returns.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -14,7 +17,7 @@ import { SERVED_PROXIES } from "../support/served-proxies.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
-test("the primary moves from node to node under a stream of writes, and none that was acknowledged is missing", async (t) => {
+test("repeated switchovers under continuous writes lose no acknowledged write", async (t) => {
   const servers = await startReplicated(t);
   const port = await freePort();
   const tier = await startTestTier({
@@ -63,13 +66,13 @@ balancers:
   assert.equal(out.match(/ done /g)?.length, 3, out);
 });
 
-test("a dead primary is replaced by whom somebody names, and follows when it is back; who lacks writes is refused", async (t) => {
+test("an operator replaces a dead primary, which rejoins as a replica; a replica that lacks writes is refused", async (t) => {
   const [old, ahead, behind] = await startReplicated(t);
   const tier = await startTestTier({ yaml: clusterYaml([old, ahead, behind]) });
   atEnd(t, () => tier.stop());
   await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
   const [one, two] = [client(t, ahead), client(t, behind)];
-  // It goes on following, and gets nothing more.
+  // It stays a replica, but receives no more writes.
   await two.replicaof("127.0.0.1", 1);
   await client(t, old).set("late", "1");
   await until(async () => (await one.get("late")) === "1", "one replica has the newest write");
@@ -95,7 +98,7 @@ test("a dead primary is replaced by whom somebody names, and follows when it is 
   );
 });
 
-test("with failover: auto a primary that died is replaced by whoever has most of its data, and by nobody else's word", async (t) => {
+test("with failover: auto, a dead primary is replaced by the most up-to-date replica without an operator", async (t) => {
   const servers = await startReplicated(t);
   const [old, first, second] = servers;
   const tier = await startTestTier({ yaml: clusterYaml(servers, "failover: auto") });
@@ -103,7 +106,7 @@ test("with failover: auto a primary that died is replaced by whoever has most of
   await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
   const [one, two] = [client(t, first), client(t, second)];
   const primary = client(t, old);
-  // It loses its link while it cannot make another one.
+  // The second replica loses its link while it is paused and cannot reconnect.
   await second.kill("SIGSTOP");
   await primary.call("CLIENT", "KILL", "TYPE", "replica");
   await primary.set("late", "1");
@@ -146,13 +149,16 @@ clusters:
 }
 
 function client(t: TestContext, { port }: Pick<RedisServer, "port">): Redis {
-  const made = new Redis(port, "127.0.0.1", { maxRetriesPerRequest: null });
-  made.on("error", () => undefined);
-  atEnd(t, () => made.disconnect());
-  return made;
+  const redis = new Redis(port, "127.0.0.1", { maxRetriesPerRequest: null });
+  redis.on("error", () => undefined);
+  atEnd(t, () => redis.disconnect());
+  return redis;
 }
 
-/** As an application behind a proxy: one write after the other, and again from the next number on after an error. */
+/**
+ * Simulates an application behind a proxy: it writes sequentially, and after an error reconnects and continues with the
+ * next key.
+ */
 function startWriter(port: number) {
   const acknowledged: number[] = [];
   let isStopped = false;
@@ -183,13 +189,13 @@ function startWriter(port: number) {
 }
 
 function open(port: number): Redis {
-  const made = new Redis(port, "127.0.0.1", {
+  const redis = new Redis(port, "127.0.0.1", {
     maxRetriesPerRequest: 0,
     retryStrategy: () => null,
     commandTimeout: 5_000,
   });
-  made.on("error", () => undefined);
-  return made;
+  redis.on("error", () => undefined);
+  return redis;
 }
 
 async function missingOf(primary: Redis, numbers: readonly number[]): Promise<readonly number[]> {

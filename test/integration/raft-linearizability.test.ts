@@ -1,7 +1,7 @@
 /**
- * Three members in processes of their own, which are killed (SIGKILL) and stopped (SIGSTOP) again and again
- * while clients write and read. What the clients saw must be linearizable. SECONDS=600 goes on for longer;
- * HISTORY=FILE keeps the history, as lines of JSON for other checkers.
+ * Three Raft member processes are repeatedly killed (SIGKILL) and paused (SIGSTOP) while clients write and read. The
+ * clients' history must be linearizable. SECONDS=600 runs longer. HISTORY=FILE saves the history as JSON lines for
+ * other checkers.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,7 +13,7 @@ import { assertLinearizable, MemberProcess } from "../support/member-processes.j
 
 const SECONDS = effort("SECONDS", { usual: 6, all: 15 });
 
-test("what clients of three killed and stopped members saw is linearizable", async (context) => {
+test("the clients' history is linearizable while three members are killed and paused", async (context) => {
   const directory = mkdtempSync(join(tmpdir(), "duck-tier-"));
   const ports = await freePorts(3);
   const founding = ports.map((port, at) => ({

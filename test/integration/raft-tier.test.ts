@@ -1,4 +1,4 @@
-/** Three members as processes of their own, over real gRPC and real disks, and what happens to them. */
+/** Fault tests with three Raft member processes, real gRPC and real disks. */
 import assert from "node:assert/strict";
 import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import type { TierMember } from "../support/raft-tier.js";
 import { until } from "../support/until.js";
 
 const TIMING = { heartbeatMs: 50, electionMs: 500 };
-/** A member starts several times as fast as from its source, and these tests start fifty. */
+/** A bundled member starts several times faster than from source, and these tests start about fifty. */
 const program = await buildProgram("test/support/raft-member-program.ts");
 
 test("nothing acknowledged is lost when leaders are killed under load", async (context) => {
@@ -30,45 +30,39 @@ test("nothing acknowledged is lost when leaders are killed under load", async (c
   for (const member of tier.members.slice(0, 3)) await load.check(member);
 });
 
-longTest(
-  "a leader that is stopped for a while is replaced, and catches up when it goes on",
-  async (context) => {
-    const tier = await startTier(context);
-    const load = new Load(tier, 8);
-    const old = await tier.leader();
-    await load.acknowledgedMore(50);
-    const { term } = await statusOf(old);
+longTest("a paused leader is replaced, and catches up when it resumes", async (context) => {
+  const tier = await startTier(context);
+  const load = new Load(tier, 8);
+  const old = await tier.leader();
+  await load.acknowledgedMore(50);
+  const { term } = await statusOf(old);
 
-    old.signal("SIGSTOP");
-    await load.acknowledgedMore(100);
-    old.signal("SIGCONT");
-    await load.acknowledgedMore(50);
-    await load.end();
+  old.signal("SIGSTOP");
+  await load.acknowledgedMore(100);
+  old.signal("SIGCONT");
+  await load.acknowledgedMore(50);
+  await load.end();
 
-    for (const member of tier.members.slice(0, 3)) await load.check(member);
-    assert.ok((await statusOf(old)).term > term);
-  },
-);
+  for (const member of tier.members.slice(0, 3)) await load.check(member);
+  assert.ok((await statusOf(old)).term > term);
+});
 
-longTest(
-  "a tier of which all members are killed and started again has what was acknowledged",
-  async (context) => {
-    const tier = await startTier(context);
-    const load = new Load(tier, 8);
-    await load.acknowledgedMore(200);
+longTest("acknowledged writes survive when all members are killed and restarted", async (context) => {
+  const tier = await startTier(context);
+  const load = new Load(tier, 8);
+  await load.acknowledgedMore(200);
 
-    const members = tier.members.slice(0, 3);
-    await Promise.all(members.map((member) => member.kill("SIGKILL")));
-    await Promise.all(members.map((member) => member.start()));
-    await load.acknowledgedMore(50);
-    await load.end();
+  const members = tier.members.slice(0, 3);
+  await Promise.all(members.map((member) => member.kill("SIGKILL")));
+  await Promise.all(members.map((member) => member.start()));
+  await load.acknowledgedMore(50);
+  await load.end();
 
-    for (const member of members) await load.check(member);
-  },
-);
+  for (const member of members) await load.check(member);
+});
 
 longTest(
-  "a member whose disk was wiped stays without a vote, and joins under another id by a snapshot",
+  "a member whose disk was wiped does not vote, and its replacement joins under a new ID from a snapshot",
   async (context) => {
     const tier = await startTier(context, { snapshotEntries: 50 });
     const load = new Load(tier, 8);
@@ -103,7 +97,7 @@ longTest(
 );
 
 longTest(
-  "a log with a flipped bit is refused with file, offset and a way out, and the others go on",
+  "a log with a flipped bit is refused with its file, offset and recovery steps, and the other members continue",
   async (context) => {
     const tier = await startTier(context);
     const load = new Load(tier, 8);
@@ -111,7 +105,7 @@ longTest(
     const leader = await tier.leader();
     const [damaged] = tier.members.slice(0, 3).filter((member) => member !== leader);
     assert.ok(damaged !== undefined);
-    // A majority may have done without it: it answers once it has caught up.
+    // The quorum may not have included this member. The read returns once it has caught up.
     await damaged.values();
     await damaged.kill("SIGKILL");
 
@@ -125,7 +119,8 @@ longTest(
     await load.end();
 
     assert.match(refusal, /at offset \d+ of .*\.wal.{1,4} found /);
-    // A snapshot would let it forget its votes while the others go on.
+    // The advice must not be to restore a snapshot, which would make the member forget its votes while the others
+    // continue.
     assert.match(refusal, /duckctl coordinators remove c\d, .* a new coordinator\.id/);
   },
 );
@@ -172,7 +167,7 @@ function statusOf(member: TierMember) {
   return until(() => member.status(), `${member.id} tells its status`);
 }
 
-/** At whoever leads by then. */
+/** Retries a membership change at the current leader until it succeeds. */
 async function changeAtLeader(tier: RaftTier, change: MembershipChange): Promise<void> {
   let refusal = "";
   await until(
@@ -196,7 +191,7 @@ async function flipBit(path: string, offset: number): Promise<void> {
   await handle.close();
 }
 
-/** Clients that write, each its own keys with growing numbers, to whichever member answers. */
+/** Clients that each write increasing numbers to their own key, through any member that responds. */
 class Load {
   readonly #tier: RaftTier;
   readonly #acknowledged = new Map<string, number>();
@@ -224,7 +219,7 @@ class Load {
     await Promise.all(this.#clients);
   }
 
-  /** A write whose answer was lost may have happened, so a value may be ahead, never behind. */
+  /** A write whose response was lost may have been applied, so a value may be ahead but never behind. */
   async check(member: TierMember): Promise<void> {
     const values = await member.values();
     for (const [key, number] of this.#acknowledged) {

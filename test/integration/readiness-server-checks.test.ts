@@ -56,7 +56,7 @@ for (const multi of ["+multi", "-multi"]) {
   });
 }
 
-test("a user that may run everything but MULTI changes nothing with its probes", async (t) => {
+test("probes change nothing on the server when the user may run everything except MULTI", async (t) => {
   const server = await start(t, user("+@all ~* -multi"));
 
   const { inspection } = await check([server], DUCK);

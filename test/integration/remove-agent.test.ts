@@ -7,7 +7,7 @@ import { longTest } from "../support/effort.js";
 import { startTestAgent } from "../support/test-agent.js";
 import { startTestTier } from "../support/test-tier.js";
 
-test("duckctl forgets a lost agent with the nodes it declared, but not a connected one", async (t) => {
+test("duckctl removes a lost agent with the nodes it declared, but refuses a connected one", async (t) => {
   const tier = await startTestTier({ yaml: "clusters: {web: {type: tcp, pass_without_checks: true}}" });
   atEnd(t, () => tier.stop());
   const text = "agent: {id: old, nodes: [{cluster: web, addr: 127.0.0.1:9}]}";
@@ -28,17 +28,20 @@ test("duckctl forgets a lost agent with the nodes it declared, but not a connect
   assert.equal((await tier.duckctl("nodes", "list", "-o", "name")).out, "");
 });
 
-longTest("status and the web UI blame a lost agent, not its host, where the leader still runs", async (t) => {
-  const tier = await startTestTier({ yaml: "clusters: {}" });
-  atEnd(t, () => tier.stop());
-  const stop = startTestAgent(t, tier, "agent: {id: old}");
-  await tier.eventually(["agents", "list", "-o", "name"], ({ out }) => out.includes("old"));
+longTest(
+  "the status and the web UI report a lost agent, not a lost host, if the leader still runs on that host",
+  async (t) => {
+    const tier = await startTestTier({ yaml: "clusters: {}" });
+    atEnd(t, () => tier.stop());
+    const stop = startTestAgent(t, tier, "agent: {id: old}");
+    await tier.eventually(["agents", "list", "-o", "name"], ({ out }) => out.includes("old"));
 
-  await stop();
+    await stop();
 
-  await tier.eventually(["status"], ({ out }) =>
-    /agent old: The agent on host \S+ is disconnected/.test(out),
-  );
-  const page = await openPage(await startBrowser(t), `http://${tier.coordinator.httpAddress}/coordinators`);
-  await page.getByText(/^old on \S+ has been disconnected/).waitFor();
-});
+    await tier.eventually(["status"], ({ out }) =>
+      /agent old: The agent on host \S+ is disconnected/.test(out),
+    );
+    const page = await openPage(await startBrowser(t), `http://${tier.coordinator.httpAddress}/coordinators`);
+    await page.getByText(/^old on \S+ has been disconnected/).waitFor();
+  },
+);

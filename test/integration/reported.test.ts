@@ -1,6 +1,6 @@
 /**
- * Situations that users of other tools have reported, each with the project and number of the report, played with
- * real servers. Answers alone are in `answers-of-the-world.test.ts`.
+ * Scenarios that users of other tools have reported, each with its project and issue number, reproduced with real
+ * servers. Cases that only involve an unusual response are in `known-false-alarms.test.ts`.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -35,7 +35,7 @@ import { longTest } from "../support/effort.js";
 
 const { signal } = new AbortController();
 
-test("Xabaril/AspNetCore.Diagnostics.HealthChecks 732: a Redis Cluster that is down, while its nodes answer PING", async (t) => {
+test("Xabaril/AspNetCore.Diagnostics.HealthChecks 732: a node of a Redis Cluster that is down is degraded although it answers PING", async (t) => {
   const server = await startRedis({ config: { "cluster-enabled": "yes" } });
   atEnd(t, () => server.stop());
   const admin = new Redis(server.port, "127.0.0.1");
@@ -53,7 +53,7 @@ test("Xabaril/AspNetCore.Diagnostics.HealthChecks 732: a Redis Cluster that is d
 });
 
 test(
-  "nginx-proxy/docker-gen 629: a proxy whose container has the file mounted by itself sees it change",
+  "nginx-proxy/docker-gen 629: a proxy sees changes of a file that is bind-mounted into its container",
   { skip: process.getuid?.() === 0 ? false : "to mount a file needs root" },
   async (t) => {
     const folder = await temporaryFolder(t, "duck-re-");
@@ -83,7 +83,7 @@ test(
 );
 
 longTest(
-  "haproxytech/dataplaneapi 318, 374: HAProxy reads a folder, where one file builds on another's named defaults",
+  "haproxytech/dataplaneapi 318, 374: a file in HAProxy's configuration folder can use named defaults from another file",
   async (t) => {
     const folder = await temporaryFolder(t, "duck-re-");
     const [parts, masterSocket] = [join(folder, "conf.d"), join(folder, "m.sock")];
@@ -113,7 +113,7 @@ longTest(
 );
 
 longTest(
-  "kubernetes/ingress-nginx 1537: a service that has lost its last server keeps no other one from nginx",
+  "kubernetes/ingress-nginx 1537: a service without servers does not block nginx updates for other services",
   async (t) => {
     const webs = [await startWebServer(), await startWebServer()];
     atEnd(t, () => Promise.all(webs.map((web) => web.stop())));
@@ -151,8 +151,8 @@ for (const { hidden, isPossible } of [
   { hidden: ["SLAVEOF", "CONFIG"], isPossible: true },
   { hidden: ["SLAVEOF", "CONFIG", "REPLICAOF"], isPossible: false },
 ]) {
-  const what = isPossible ? "a replica takes over" : "promotion says why it cannot be, and writes go on";
-  test(`redis/redis 2067: ${hidden.join(" and ")} have other names, and ${what}`, async (t) => {
+  const what = isPossible ? "a replica takes over" : "promotion fails with the reason, and writes continue";
+  test(`redis/redis 2067: when ${hidden.join(" and ")} are renamed, ${what}`, async (t) => {
     const names = { "rename-command": hidden.map((name) => `${name} hidden-${name}`) };
     const primary = await startRedis({ config: names });
     const replica = await startRedis({
@@ -178,7 +178,7 @@ for (const { hidden, isPossible } of [
   });
 }
 
-test("telekom/gateway-jumper 131: a hardened Redis refuses all dangerous commands, INFO and ROLE among them", async (t) => {
+test("telekom/gateway-jumper 131: a hardened Redis that denies INFO and ROLE still passes as primary", async (t) => {
   const server = await startRedis({ config: { user: "default on nopass ~* &* +@all -@dangerous" } });
   atEnd(t, () => server.stop());
   const address = parseAddress(server.addr);
@@ -189,7 +189,7 @@ test("telekom/gateway-jumper 131: a hardened Redis refuses all dangerous command
   assert.deepEqual([summary(seen), seen.facts?.role], ["passed", "primary"]);
 });
 
-test("hashicorp/nomad 1216: a broker tells of its health on another port, over HTTP", async (t) => {
+test("hashicorp/nomad 1216: a broker's health can be checked over HTTP on another port", async (t) => {
   const broker = await startFakeServer((socket) => socket.end("mqtt"));
   const health = await startWebServer();
   atEnd(t, () => Promise.all([broker.stop(), health.stop()]));
@@ -204,7 +204,7 @@ test("hashicorp/nomad 1216: a broker tells of its health on another port, over H
   assert.equal(broker.accepted(), 0, "the broker itself is left alone");
 });
 
-test("home-assistant/core 149494: a device that serves one client at a time has time for others between two looks", async (t) => {
+test("home-assistant/core 149494: a device that serves one client at a time is free for other clients between checks", async (t) => {
   const waiting: Socket[] = [];
   const serveNext = (): void => {
     waiting[0]?.once("data", () => waiting[0]?.write("reading"));
@@ -216,7 +216,7 @@ test("home-assistant/core 149494: a device that serves one client at a time has 
   const address = parseAddress(device.addr);
   const check = makeCheck(t, createCheck, { type: "tcp", options, address });
 
-  for (let look = 0; look < 3; look++) {
+  for (let run = 0; run < 3; run++) {
     assert.equal(summary(await runOnce(check)), "passed");
     const client = connect(device.port, "127.0.0.1", () => client.write("read"));
     const answer = await once(client, "data", { signal: AbortSignal.timeout(10_000) });
@@ -225,12 +225,12 @@ test("home-assistant/core 149494: a device that serves one client at a time has 
   }
 });
 
-test("yaoweibin/nginx_upstream_check_module 171: a service may finish its answer before the check hangs up", async (t) => {
+test("yaoweibin/nginx_upstream_check_module 171: the check lets a service finish its response before closing", async (t) => {
   const ends: string[] = [];
   const server = createServer((_request, response) => {
     response.on("close", () => ends.push(response.writableFinished ? "finished" : "cut off"));
     response.flushHeaders();
-    // Whoever has read enough by now hangs up here.
+    // A client that only needed the headers would close the connection here.
     setTimeout(() => response.end("x".repeat(500_000)), 50);
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -239,7 +239,7 @@ test("yaoweibin/nginx_upstream_check_module 171: a service may finish its answer
   const address = parseAddress(`127.0.0.1:${port}`);
   const check = makeCheck(t, createCheck, { type: "http", options: { fresh_every: 1 }, address });
 
-  for (let look = 0; look < 3; look++) assert.equal(summary(await runOnce(check)), "passed");
+  for (let run = 0; run < 3; run++) assert.equal(summary(await runOnce(check)), "passed");
 
   await until(() => ends.length === 3, "three answers are over");
   assert.deepEqual(new Set(ends), new Set(["finished"]));

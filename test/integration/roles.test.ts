@@ -1,4 +1,4 @@
-/** One port for writes and one for reads, behind each kind of proxy, over a change of the primary. */
+/** Each kind of proxy routes one port to the primary and one to a replica, across a switchover. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
@@ -13,9 +13,9 @@ import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
 for (const kind of ["haproxy", "nginx", "envoy"] as const) {
-  const trial = kind === "haproxy" ? test : longTest;
-  trial(
-    `${kind}: writes find the primary and reads a replica, before and after they change places`,
+  const proxyTest = kind === "haproxy" ? test : longTest;
+  proxyTest(
+    `${kind}: writes go to the primary and reads to a replica, before and after a switchover`,
     async (t) => {
       const first = await startRedis();
       atEnd(t, () => first.stop());
@@ -60,18 +60,18 @@ balancers:
           client.disconnect();
         }
       };
-      const areAt = (primary: number, replica: number) =>
+      const untilRouted = (primary: number, replica: number) =>
         until(
           async () =>
             (await roleAt(writes)) === `master port ${primary}` &&
             (await roleAt(reads)) === `slave port ${replica}`,
           `writes at ${primary} and reads at ${replica}`,
         );
-      await areAt(first.port, second.port);
+      await untilRouted(first.port, second.port);
 
       await succeed(tier, "nodes", "promote", "cache", second.addr);
 
-      await areAt(second.port, first.port);
+      await untilRouted(second.port, first.port);
       await first.kill("SIGKILL");
       await until(
         async () => (await roleAt(reads)) === `master port ${second.port}`,

@@ -1,4 +1,4 @@
-/** Changed settings at real proxies: taken back where a proxy does not bear them, and kept from the others. */
+/** Canary rollout and automatic rollback of changed settings, with real proxies. */
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { createServer } from "node:net";
@@ -18,7 +18,7 @@ import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
 import type { WebServer } from "../support/web-server.js";
 
-test("settings under which most requests fail are taken back, the nodes are followed all the same, and people have the last word", async (t) => {
+test("settings that fail most requests are rolled back, node changes still apply, and an operator can override the rollback", async (t) => {
   const port = await freePort();
   const [first, second] = await startWebServers(t);
   const yaml = (options: string): string =>
@@ -43,25 +43,25 @@ test("settings under which most requests fail are taken back, the nodes are foll
   );
   assert.match(out, /edge +haproxy +local +failed .*requests failed after the change/);
   assert.ok(load.fresh.failures.length > 0);
-  await isServing(load);
+  await untilServing(load);
   assert.match(
     (await tier.duckctl("events", "--type", "rollout")).out,
     /"edge": rolling back proxy "local@c1" to the settings from before revision \d+: \d+ of \d+ requests failed/,
   );
 
   await succeed(tier, "nodes", "drain", "web", first.addr, "--yes");
-  await until(async () => leavesAlone(first, second), `no more requests at ${first.addr}`);
+  await until(async () => getsNoTraffic(first, second), `no more requests at ${first.addr}`);
 
   await succeed(tier, "balancers", "rollback", "edge", "--undo");
   await until(() => load.fresh.failures.at(-1)?.includes("503") === true, "the wanted 503");
   await succeed(tier, "wait", "balancers", "--timeout", "1m");
   await succeed(tier, "balancers", "rollback", "edge");
   await succeed(tier, "wait", "balancers", "--timeout", "1m");
-  await isServing(load);
+  await untilServing(load);
   assert.match((await tier.duckctl("status")).out, /An operator rolled back the settings of revision \d+/);
 });
 
-test("with a canary, what the first proxy refuses reaches no other, and what it bears reaches all", async (t) => {
+test("settings that the canary rejects reach no other proxy, and settings that it accepts reach all", async (t) => {
   const [port, next] = [await freePort(), await freePort()];
   const [first, second] = await startWebServers(t);
   const yaml = (bind: number): string =>
@@ -90,7 +90,7 @@ test("with a canary, what the first proxy refuses reaches no other, and what it 
   await succeed(tier, "wait", "balancers", "--timeout", "1m");
   assert.equal(await statusOf(next), 200);
 
-  // Only what comes after it has begun to tell is told.
+  // Only requests after Envoy has started reporting statistics are counted.
   await until(async () => {
     await statusOf(next);
     return /edge +e[12] +- +[1-9]\d* +0$/m.test((await tier.duckctl("balancers", "stats")).out);
@@ -106,7 +106,7 @@ test("with a canary, what the first proxy refuses reaches no other, and what it 
   assert.equal(await statusOf(port), 200);
 });
 
-test("settings after which the user's own command finds the program unwell are taken back", async (t) => {
+test("settings are rolled back when the user's health command fails after them", async (t) => {
   const yaml = (greeting: string): string => `
 clusters:
   web: {type: http, nodes: ["127.0.0.1:1"], pass_without_checks: true}
@@ -157,7 +157,7 @@ async function apply(tier: TestTier, yaml: string): Promise<void> {
   await succeed(tier, "config", "apply", file);
 }
 
-async function isServing(load: ReturnType<typeof startSteadyLoad>): Promise<void> {
+async function untilServing(load: ReturnType<typeof startSteadyLoad>): Promise<void> {
   await until(async () => {
     const before = { requests: load.fresh.requests, failures: load.fresh.failures.length };
     await until(() => load.fresh.requests > before.requests + 50, "more requests");
@@ -165,7 +165,7 @@ async function isServing(load: ReturnType<typeof startSteadyLoad>): Promise<void
   }, "fifty requests in a row that succeed");
 }
 
-async function leavesAlone(server: WebServer, other: WebServer): Promise<boolean> {
+async function getsNoTraffic(server: WebServer, other: WebServer): Promise<boolean> {
   const [before, elsewhere] = [server.requests(), other.requests()];
   await until(() => other.requests() > elsewhere + 50, `more requests at ${other.addr}`);
   return server.requests() === before;
