@@ -1,4 +1,4 @@
-import type { RolloutStep } from "../state/commands.js";
+import type { RolloutStep } from "../state/rollouts.js";
 import type { RolloutRecord } from "../state/model.js";
 import { holdOf } from "../state/rollouts.js";
 import type { DeliveryState } from "./ledger.js";

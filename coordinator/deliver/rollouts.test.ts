@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { silentLogger } from "../../common/logger.js";
 import { VirtualClock } from "../../common/virtual-clock.js";
-import type { RolloutStep } from "../state/commands.js";
+import type { RolloutStep } from "../state/rollouts.js";
 import { Rollouts } from "./rollouts.js";
 import type { RolloutsOptions } from "./rollouts.js";
 

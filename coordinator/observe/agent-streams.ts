@@ -27,6 +27,7 @@ import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js"
 import { decodeEnd } from "../../triggers/order.js";
 import type { RunOrder } from "../../triggers/order.js";
 import type { Replica } from "../log/replica/replica.js";
+import { definitionOf } from "../state/commands.js";
 import { isWanted } from "../state/pool-servers.js";
 import { listed } from "../state/state.js";
 import { AgentDoor, assertMayConnect } from "./admit-agent.js";
@@ -94,8 +95,6 @@ export function createFleet(options: FleetOptions): FleetServer {
   return new StreamFleet(options);
 }
 
-const CHANGE_POOLS: ReadonlySet<string> = new Set(["startServer", "stopServer", "endServer"]);
-
 class StreamFleet implements FleetServer {
   readonly serve: ServeAgent = (...call) => this.#serve(...call);
   readonly service = bindService(AgentService, { connect: this.serve }, ["agent"]);
@@ -154,7 +153,7 @@ class StreamFleet implements FleetServer {
         }
         this.#reassign(this.#plan.follow(applied));
         const { command, result } = applied;
-        if (result.isAccepted && command !== null && CHANGE_POOLS.has(command.type))
+        if (result.isAccepted && command !== null && definitionOf(command).updates.pools)
           this.#news.poolOrders.send();
         if (result.isAccepted && (command?.type === "setMember" || command?.type === "removeMember")) {
           this.#news.members.send();

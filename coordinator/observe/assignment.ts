@@ -10,6 +10,7 @@ import { canonicalHost } from "./agent-place.js";
 import type { ShownPlace } from "./agent-place.js";
 import { mayKnow } from "./may-declare.js";
 import type { AppliedEntry } from "../log/replica/replica.js";
+import { definitionOf } from "../state/commands.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { primaryRecord } from "../state/primary.js";
@@ -70,7 +71,7 @@ export class Plan {
   /** The state has changed by an entry; null: by a snapshot. Returns those whose work may have changed. */
   follow(applied: Pick<AppliedEntry, "command" | "events"> | null): readonly string[] | "all" {
     const { command, events = [] } = applied ?? {};
-    if (command != null && LEAVE_WORK.has(command.type)) return [];
+    if (command != null && !definitionOf(command).updates.observers) return [];
     if (command?.type === "beginFailover" && allows(this.#replica.state, "keptPrimaries")) return [];
     if (command?.type === "agentFound" || command?.type === "agentLost") {
       this.#noteLoss(command.type === "agentFound" ? command.agent.id : command.agentId);
@@ -175,20 +176,6 @@ export class Plan {
       .flatMap((cluster) => clusterNodes(state, cluster).flatMap((record) => this.#beside(record) ?? []));
   }
 }
-
-/** Frequent entries that cannot change who checks what. */
-const LEAVE_WORK: ReadonlySet<NonNullable<AppliedEntry["command"]>["type"]> = new Set([
-  "setOverlay",
-  "rotate",
-  "certifyAgent",
-  "startRun",
-  "finishRun",
-  "runTrigger",
-  "recordDelivery",
-  "noteFailover",
-  "noteAccess",
-  "noteCondition",
-]);
 
 function undeclaredByHost(nodes: PlanState["nodes"]): Map<string, NodeKey[]> {
   const byHost = new Map<string, NodeKey[]>();

@@ -5,6 +5,7 @@ import type { ClusterConfig } from "../../common/config/model.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Command } from "../state/commands.js";
+import { definitionOf } from "../state/commands.js";
 import { clusterConfig } from "../state/state.js";
 import type { Checklist } from "./checklist.js";
 import { ClusterMonitor } from "./cluster-monitor.js";
@@ -78,7 +79,7 @@ export class Readiness {
       notify([state.failovers.get(command.id)?.cluster ?? ""], "nodes");
     else if (command.type === "addNode" || command.type === "removeNode" || command.type === "setOverlay")
       notify([command.node.cluster], "nodes");
-    else if (AGENT_COMMANDS.has(command.type)) notify(all, "agents");
+    else if (definitionOf(command).updates.agents) notify(all, "agents");
   }
 
   /** Keeps one monitor per cluster with `failover: auto` on the leader, and none elsewhere. */
@@ -99,12 +100,3 @@ export class Readiness {
     }
   }
 }
-
-const AGENT_COMMANDS: ReadonlySet<Command["type"]> = new Set([
-  "agentFound",
-  "agentLost",
-  "removeAgent",
-  "declareNodes",
-  "drainAgent",
-  "undrainAgent",
-]);

@@ -1,5 +1,4 @@
 import { makeRoom } from "./bounds.js";
-import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { allows } from "./features.js";
@@ -12,10 +11,13 @@ export const SESSION_MAX_MS = 30 * 86_400_000;
 const TOKENS_MAX = 1_000;
 const REVOKED_SESSIONS_MAX = 10_000;
 
-export function addAccessToken(
-  context: Context,
-  { token }: Extract<Command, { type: "addAccessToken" }>,
-): CommandResult {
+/** The entry's author is recorded as the token's creator. */
+type AddAccessTokenCommand = {
+  readonly type: "addAccessToken";
+  readonly token: Omit<AccessTokenRecord, "by" | "madeAtMs" | "revokedAtMs">;
+};
+
+export function addAccessToken(context: Context, { token }: AddAccessTokenCommand): CommandResult {
   const { state, atMs, by } = context;
   const { accessTokens } = state;
   for (const { id, expiresAtMs } of accessTokens.values())
@@ -37,11 +39,11 @@ export function addAccessToken(
   return ACCEPTED;
 }
 
+/** `id` identifies a token or a session. */
+type RevokeAccessCommand = { readonly type: "revokeAccess"; readonly id: string };
+
 /** Idempotent. Sessions are known to those who have them only: one that is revoked is remembered until it would have ended. */
-export function revokeAccess(
-  context: Context,
-  { id }: Extract<Command, { type: "revokeAccess" }>,
-): CommandResult {
+export function revokeAccess(context: Context, { id }: RevokeAccessCommand): CommandResult {
   const { state, atMs, by } = context;
   const { accessTokens, revokedSessions } = state;
   const token = accessTokens.get(id);

@@ -1,8 +1,7 @@
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
-import type { Command } from "./commands.js";
 import { forgetCertificateOf } from "./conditions.js";
-import type { CommandResult, StateView } from "./model.js";
+import type { AgentRecord, CommandResult, StateView } from "./model.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { listed } from "./state.js";
@@ -13,11 +12,13 @@ export function recordedGuard(state: Pick<StateView, "agents">, node: NodeRef): 
   return [...state.agents.values()].find(({ guards }) => guards?.includes(key) === true)?.id;
 }
 
+type AgentFoundCommand = {
+  readonly type: "agentFound";
+  readonly agent: Omit<AgentRecord, "state" | "sinceMs" | "drain">;
+};
+
 /** An agent has connected, or tells something new about itself. */
-export function agentFound(
-  context: Context,
-  { agent }: Extract<Command, { type: "agentFound" }>,
-): CommandResult {
+export function agentFound(context: Context, { agent }: AgentFoundCommand): CommandResult {
   const known = context.state.agents.get(agent.id);
   const isNews = known === undefined || known.state === "lost" || known.bootId !== agent.bootId;
   const sinceMs = isNews ? context.atMs : known.sinceMs;
@@ -45,8 +46,17 @@ export function agentFound(
   return ACCEPTED;
 }
 
+type AgentLostCommand = {
+  readonly type: "agentLost";
+  readonly agentId: string;
+  readonly bootId: string;
+  readonly cause: string;
+  /** The agent has exited, as opposed to being unreachable. */
+  readonly hasEnded?: true;
+};
+
 /** Says nothing about the nodes beside the agent: they keep their states. */
-export function agentLost(context: Context, command: Extract<Command, { type: "agentLost" }>): CommandResult {
+export function agentLost(context: Context, command: AgentLostCommand): CommandResult {
   const { agentId, bootId, cause, hasEnded } = command;
   const known = context.state.agents.get(agentId);
   if (known === undefined) return unknownAgent(context, agentId);
@@ -67,19 +77,26 @@ export function agentLost(context: Context, command: Extract<Command, { type: "a
   return ACCEPTED;
 }
 
+/** Removes a lost agent that will not return, and the nodes that it declared. */
+type RemoveAgentCommand = {
+  readonly type: "removeAgent";
+  readonly agentId: string;
+  /** An operator requested it: this frees the name and revokes the agent's self-signed certificate. */
+  readonly isForGood?: true;
+  /** Also remove the agent while it is connected, if it has such a certificate. */
+  readonly isConnectedToo?: true;
+};
+
 /** A connected agent cannot be removed, unless that also revokes its certificate: it would reconnect immediately. */
 export function isRemovable(
   state: Pick<StateView, "agents" | "joinedAgents">,
-  { agentId, isForGood, isConnectedToo }: Extract<Command, { type: "removeAgent" }>,
+  { agentId, isForGood, isConnectedToo }: RemoveAgentCommand,
 ): boolean {
   if (state.agents.get(agentId)?.state !== "connected") return true;
   return isForGood === true && isConnectedToo === true && state.joinedAgents.has(agentId);
 }
 
-export function removeAgent(
-  context: Context,
-  command: Extract<Command, { type: "removeAgent" }>,
-): CommandResult {
+export function removeAgent(context: Context, command: RemoveAgentCommand): CommandResult {
   const { agentId, isForGood } = command;
   const known = context.state.agents.get(agentId);
   const hasJoined = isForGood === true && context.state.joinedAgents.has(agentId);

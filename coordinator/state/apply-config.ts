@@ -1,7 +1,6 @@
 import { nodeKey } from "../../common/model/node.js";
 import type { ClusterConfig, NodeConfig, ReplicatedConfig } from "../../common/config/model.js";
 import { counted } from "../../common/plural.js";
-import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { differenceOf, keepFormer, wordsOf } from "./config-history.js";
@@ -20,15 +19,25 @@ import { beginRollouts } from "./rollouts.js";
 import { cancelOrphanedRuns } from "./runs.js";
 import { clusterConfig, clusterNodes, heldStateOf, stableJson } from "./state.js";
 
+type ApplyConfigCommand = {
+  readonly type: "applyConfig";
+  readonly config: ReplicatedConfig;
+  readonly yaml: string;
+  readonly source: "file" | "api";
+  /** Hash of the file's text if the source is "file", else empty. */
+  readonly fileHash: string;
+  /** Reject the command unless this is the current revision. */
+  readonly ifRevision: number | null;
+  /** Absent: the operator gave no reason. */
+  readonly reason?: string;
+};
+
 /**
  * Makes a configuration the tier's. Nodes follow the *difference* between the old text and the new one:
  * a node that the API removed stays away as long as its own line is unchanged, and nodes that the API or
  * an agent added stay whatever the text says (docs/decisions/file-and-api-nodes.md).
  */
-export function applyConfig(
-  context: Context,
-  command: Extract<Command, { type: "applyConfig" }>,
-): CommandResult {
+export function applyConfig(context: Context, command: ApplyConfigCommand): CommandResult {
   const { state } = context;
   const before = state.config;
   if (command.ifRevision !== null && command.ifRevision !== before.revision) {

@@ -1,7 +1,5 @@
 /** The audit log: who changed what, and which requests were rejected. */
-import { describeChange } from "./audited-commands.js";
 import { MAX_AUDIT, MAX_REFUSALS, keepLast, keepShares } from "./bounds.js";
-import type { Command } from "./commands.js";
 import { ACCEPTED } from "./context.js";
 import type { Context } from "./context.js";
 import { allows } from "./features.js";
@@ -13,20 +11,28 @@ export const JOINED_MS = 60_000;
 /** Where it is among so many newest lines: each refusal is looked for. */
 const JOINED_AMONG = 100;
 
+type NoteAccessCommand = {
+  readonly type: "noteAccess";
+  readonly notes: readonly Omit<AuditRecord, "index" | "atMs">[];
+};
+
 /** What did not go through the log as a change of its own: refusals, sign-ins, and what proxies or the log itself were told. */
-export function noteAccess(
-  { state, index, atMs }: Context,
-  { notes }: Extract<Command, { type: "noteAccess" }>,
-): CommandResult {
+export function noteAccess({ state, index, atMs }: Context, { notes }: NoteAccessCommand): CommandResult {
   for (const note of notes) (note.isRefused ? state.refusals : state.audit).push({ ...note, index, atMs });
   boundTrail(state);
   return ACCEPTED;
 }
 
+export type AuditedChange = { readonly what: string; readonly why?: string };
+
 /** Records a command that a user requested, whether it was accepted or rejected. */
-export function audit({ state, index, atMs, by }: Context, command: Command, result: CommandResult): void {
+export function audit(
+  { state, index, atMs, by }: Context,
+  describe: () => AuditedChange | null,
+  result: CommandResult,
+): void {
   if (!by.startsWith(ASKED) || !allows(state, "access")) return;
-  const change = describeChange(command, state);
+  const change = describe();
   if (change === null) return;
   const { what, why = "" } = change;
   const isRefused = !result.isAccepted;

@@ -1,54 +1,10 @@
 import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { isCommandType } from "./commands.js";
 import type { Command, StampedCommand } from "./commands.js";
-import { migrateCommand } from "./migrate.js";
+import { migrateConfig } from "./migrate.js";
 
 /** Of the entry around a command. What a command may be, and from when on, is told by features.ts. */
 const VERSION = 1;
-
-const KNOWN = {
-  initialise: true,
-  applyConfig: true,
-  addNode: true,
-  removeNode: true,
-  declareNodes: true,
-  setOverlay: true,
-  cut: true,
-  rotate: true,
-  agentFound: true,
-  agentLost: true,
-  removeAgent: true,
-  drainAgent: true,
-  noteHandOver: true,
-  undrainAgent: true,
-  startRun: true,
-  finishRun: true,
-  runTrigger: true,
-  recordDelivery: true,
-  moveRollout: true,
-  beginFailover: true,
-  endFailover: true,
-  noteFailover: true,
-  startServer: true,
-  noteServer: true,
-  missServer: true,
-  stopServer: true,
-  endServer: true,
-  setMember: true,
-  removeMember: true,
-  setJoinSecret: true,
-  addJoinToken: true,
-  revokeJoinToken: true,
-  certifyAgent: true,
-  addAccessToken: true,
-  revokeAccess: true,
-  noteAccess: true,
-  closeRequest: true,
-  raiseFeatureLevel: true,
-  noteLeader: true,
-  noteOutage: true,
-  acknowledgeIncident: true,
-  noteCondition: true,
-} satisfies Record<Command["type"], true>;
 
 export function encodeCommand(command: StampedCommand): Uint8Array {
   return new TextEncoder().encode(JSON.stringify({ v: VERSION, ...command }));
@@ -73,7 +29,7 @@ export function decodeCommand(payload: Uint8Array, index: number): StampedComman
       `has format ${JSON.stringify(decoded.v)}, but this version supports format ${VERSION}`,
     );
   }
-  if (typeof type !== "string" || !Object.hasOwn(KNOWN, type)) {
+  if (!isCommandType(type)) {
     throw unsupported(
       index,
       `has the command type ${JSON.stringify(type)}, which this version does not support`,
@@ -90,6 +46,11 @@ export function decodeCommand(payload: Uint8Array, index: number): StampedComman
   }
   const stored = decoded as StampedCommand;
   return { ...stored, command: migrateCommand(stored.command) };
+}
+
+/** Fills in the fields that an older version did not write. See migrate.ts. */
+function migrateCommand(stored: Command): Command {
+  return stored.type === "applyConfig" ? { ...stored, config: migrateConfig(stored.config) } : stored;
 }
 
 function unsupported(index: number, problem: string): ClusterduckError {

@@ -1,275 +1,366 @@
-import type { ReplicatedConfig } from "../../common/config/model.js";
-import type { Transition } from "../../common/model/cut.js";
-import type { NodeAttributes, NodeRef, Overlay } from "../../common/model/node.js";
-import type { RecipientResult } from "../../common/model/recipient.js";
-import type {
-  AccessTokenRecord,
-  AgentCertificate,
-  AgentRecord,
-  AuditRecord,
-  ConditionRecord,
-  DatasetBackup,
-  DeliveryRecord,
-  FailoverEnd,
-  FailoverStep,
-  JoinTokenRecord,
-  MemberRecord,
-  ReplicationEvidence,
-} from "./model.js";
+/**
+ * The table of all commands that the replicated log can hold. To add one, write its type and its apply function in
+ * the file of its subject, and add a row here. Stored logs must stay readable: a command's fields are only ever added,
+ * and a new command may be proposed only from its feature level on (features.ts).
+ */
+import { nodeKey } from "../../common/model/node.js";
+import { addAccessToken, revokeAccess } from "./access.js";
+import { agentFound, agentLost, removeAgent } from "./agents.js";
+import { applyConfig } from "./apply-config.js";
+import { noteAccess } from "./audit.js";
+import type { AuditedChange } from "./audit.js";
+import { noteCondition } from "./conditions.js";
+import { ACCEPTED } from "./context.js";
+import type { Context } from "./context.js";
+import { applyCut, rotate } from "./cuts.js";
+import { recordDelivery } from "./deliveries.js";
+import { beginFailover, endFailover, noteFailover } from "./failovers.js";
+import { allows } from "./features.js";
+import { drainAgent, noteHandOver, undrainAgent } from "./host-drains.js";
+import { acknowledgeIncident } from "./incidents.js";
+import { addJoinToken, describeJoiner, revokeJoinToken, setJoinSecret } from "./join-tokens.js";
+import { certifyAgent } from "./joined-agents.js";
+import { noteLeader, noteOutage } from "./leaders.js";
+import { initialise, removeMember, setMember } from "./members.js";
+import type { CommandResult, StateView } from "./model.js";
+import { addNode, declareNodes, removeNode, setOverlay } from "./nodes.js";
+import { endServer, missServer, noteServer, startServer, stopServer } from "./pool-servers.js";
+import { raiseFeatureLevel } from "./raise-level.js";
+import { moveRollout } from "./rollouts.js";
+import { finishRun, startRun } from "./runs.js";
+import { runTrigger } from "./triggers.js";
 
-/** What can be put into the log. A new kind needs a new `type`; fields are only ever added. */
-export type Command =
-  | { readonly type: "initialise"; readonly clusterId: string }
-  | {
-      readonly type: "applyConfig";
-      readonly config: ReplicatedConfig;
-      readonly yaml: string;
-      readonly source: "file" | "api";
-      /** Hash of the file's text with source "file", else empty. */
-      readonly fileHash: string;
-      /** Refuse unless the revision is this one. */
-      readonly ifRevision: number | null;
-      /** Left out: nobody has said. */
-      readonly reason?: string;
-    }
-  | {
-      readonly type: "addNode";
-      readonly node: NodeRef;
-      readonly attributes: NodeAttributes;
-      /** Succeed when it is there already with the same attributes. */
-      readonly isIdempotent: boolean;
-    }
-  | { readonly type: "removeNode"; readonly node: NodeRef; readonly reason: string }
-  /** All nodes that one agent declares: those it no longer declares leave. */
-  | {
-      readonly type: "declareNodes";
-      readonly agentId: string;
-      readonly nodes: readonly (NodeRef & { readonly attributes: NodeAttributes })[];
-    }
-  | {
-      readonly type: "setOverlay";
-      readonly node: NodeRef;
-      readonly overlay: Overlay | null;
-      /** Refuse unless the node's overlay ends at this time: for whoever ends what has run out. */
-      readonly ifUntilMs?: number;
-    }
-  | {
-      readonly type: "cut";
-      readonly transitions: readonly Transition[];
-      /** The term whose votes led to it: in another one it is refused. */
-      readonly term?: number;
-    }
-  /** Time has passed that kept nodes of these clusters in rotation, or out of it, or that their incidents waited for. */
-  | { readonly type: "rotate"; readonly clusters: readonly string[] }
-  | { readonly type: "agentFound"; readonly agent: Omit<AgentRecord, "state" | "sinceMs" | "drain"> }
-  | {
-      readonly type: "agentLost";
-      readonly agentId: string;
-      readonly bootId: string;
-      readonly cause: string;
-      /** It does not run any more, rather than being cut off. */
-      readonly hasEnded?: true;
-    }
-  /** A lost agent that will not come back, with the nodes that it declared. */
-  | {
-      readonly type: "removeAgent";
-      readonly agentId: string;
-      /** Somebody says so: its name is free, and a certificate of its own making lets nobody in any more. */
-      readonly isForGood?: true;
-      /** Also when it is connected, if it has such a certificate. */
-      readonly isConnectedToo?: true;
-    }
-  /** An agent is to be known by a certificate that it has made itself. */
-  | {
-      readonly type: "certifyAgent";
-      readonly agentId: string;
-      readonly certificate: AgentCertificate;
-      /** What speaks for it: the id of a join token, or the fingerprint of the certificate that it has so far. */
-      readonly shown: { readonly token: string } | { readonly certificate: string };
-    }
-  /** Takes the nodes beside an agent out before maintenance. */
-  | {
-      readonly type: "drainAgent";
-      readonly agentId: string;
-      readonly nodes: readonly NodeRef[];
-      readonly reason: string;
-      /** Unix milliseconds; null: until somebody ends it. */
-      readonly untilMs: number | null;
-      /** Also the last nodes of clusters. */
-      readonly isForced: boolean;
-    }
-  /** One of them that led has handed over, or is kept from it: `problem`, in words. */
-  | {
-      readonly type: "noteHandOver";
-      readonly agentId: string;
-      readonly node: NodeRef;
-      readonly problem: string;
-    }
-  | {
-      readonly type: "undrainAgent";
-      readonly agentId: string;
-      /** Refuse unless it was to last until then: for whoever ends what has run out. */
-      readonly ifUntilMs?: number;
-    }
-  /** Somebody wants it to run, though nothing has happened. */
-  | { readonly type: "runTrigger"; readonly cluster: string; readonly trigger: string }
-  | {
-      readonly type: "startRun";
-      readonly runId: string;
-      /** Its commands have ended after this long, milliseconds, whatever becomes of who started them. */
-      readonly limitMs?: number;
-    }
-  | {
-      readonly type: "finishRun";
-      readonly runId: string;
-      /** Refuse when another attempt is under way by now. */
-      readonly attempt?: number;
-      readonly exitCode: number | null;
-      readonly signal: string | null;
-      readonly outputTail: string;
-      readonly error: string;
-      readonly isSuccess: boolean;
-      /** Try again at this time (Unix milliseconds); null: this was the last attempt. */
-      readonly retryAtMs: number | null;
-      /** For the next attempt. Absent: unchanged. */
-      readonly recipients?: readonly RecipientResult[];
-    }
-  | { readonly type: "recordDelivery"; readonly delivery: Omit<DeliveryRecord, "atMs"> }
-  | {
-      readonly type: "moveRollout";
-      readonly balancer: string;
-      /** Refuse when it is about other settings by now. */
-      readonly revision: number;
-      readonly step: RolloutStep;
-    }
-  /** One at a time in a cluster. */
-  | {
-      readonly type: "beginFailover";
-      readonly cluster: string;
-      readonly from: string | null;
-      readonly to: string;
-      readonly reason?: string;
-    }
-  | ({ readonly type: "endFailover"; readonly id: string; readonly replication?: ReplicationEvidence } & Omit<
-      FailoverEnd,
-      "atMs"
-    >)
-  /** Adds to what is known of one: its steps, or what it cost. */
-  | {
-      readonly type: "noteFailover";
-      readonly id: string;
-      readonly steps: readonly FailoverStep[];
-      readonly lostBytes?: number;
-      readonly backup?: DatasetBackup;
-      readonly replication?: ReplicationEvidence;
-    }
-  /** Its maker, who asked, looks after it. `untilMs`: Unix milliseconds; null: until it is over. */
-  | { readonly type: "acknowledgeIncident"; readonly id: string; readonly untilMs: number | null }
-  /** An agent starts a server, so that a cluster has enough nodes. Its id is the entry's index. */
-  | {
-      readonly type: "startServer";
-      readonly cluster: string;
-      readonly command: string;
-      readonly agentId: string;
-      readonly isSpare: boolean;
-      readonly reason: string;
-      /** Refuse unless these are all that the cluster has, by their ids. */
-      readonly besides: readonly string[];
-    }
-  /** It answers, for the first time or again. */
-  | { readonly type: "noteServer"; readonly id: string; readonly addr: string }
-  /** It does not serve, though it may run: another one may take its place. */
-  | { readonly type: "missServer"; readonly id: string; readonly reason: string }
-  | {
-      readonly type: "stopServer";
-      readonly id: string;
-      readonly reason: string;
-      /** The next start waits a while. */
-      readonly isFailure: boolean;
-    }
-  /** Its agent runs it no more. An empty error: as it was told. */
-  | { readonly type: "endServer"; readonly id: string; readonly error: string }
-  /** A coordinator joins the tier, or tells something new about itself. */
-  | {
-      readonly type: "setMember";
-      readonly member: Omit<MemberRecord, "sinceMs" | "removedAtMs">;
-      /** The leader tells of itself: it has the log, so its disk may be another than it was (a snapshot was restored). */
-      readonly isLeader?: true;
-      /** It joins with this token, which works once. */
-      readonly token?: Pick<JoinTokenRecord, "id">;
-    }
-  /** It is no member any more, and its id is not used again. */
-  | { readonly type: "removeMember"; readonly memberId: string }
-  /** The first one counts. */
-  | { readonly type: "setJoinSecret"; readonly secret: string }
-  /** Its maker is who asked. */
-  | {
-      readonly type: "addJoinToken";
-      readonly token: Pick<JoinTokenRecord, "id" | "coordinatorId" | "expiresAtMs" | "agents">;
-    }
-  /** It works no more, if it still did. */
-  | { readonly type: "revokeJoinToken"; readonly tokenId: string }
-  /** Its maker is who asked. */
-  | {
-      readonly type: "addAccessToken";
-      readonly token: Omit<AccessTokenRecord, "by" | "madeAtMs" | "revokedAtMs">;
-    }
-  /** Of a token or a session. */
-  | { readonly type: "revokeAccess"; readonly id: string }
-  | { readonly type: "noteAccess"; readonly notes: readonly Omit<AuditRecord, "index" | "atMs">[] }
-  /**
-   * Changes nothing, but takes the id of the request that it carries: an attempt of that request which is still under
-   * way somewhere comes too late then.
-   */
-  | { readonly type: "closeRequest" }
-  /** All members know this level by now. */
-  | {
-      readonly type: "raiseFeatureLevel";
-      readonly level: number;
-      /** Of the program that proposes it. */
-      readonly version: string;
-    }
-  /** The leader of this term tells that it leads. */
-  | {
-      readonly type: "noteLeader";
-      readonly leaderId: string;
-      readonly term: number;
-      /** Unix milliseconds. */
-      readonly sinceMs: number;
-      /** What it knows of why the one before leads no more, in words; empty: nothing. */
-      readonly reason: string;
-    }
-  /** A coordinator that was there tells who was not, while nobody could lead. */
-  | {
-      readonly type: "noteOutage";
-      /** In which somebody leads again. */
-      readonly term: number;
-      /** When it lost its last leader, Unix milliseconds. */
-      readonly fromMs: number;
-      readonly missing: readonly Absence[];
-    }
-  /** A coordinator sees that something has begun, or is over. */
-  | { readonly type: "noteCondition"; readonly condition: ConditionRecord; readonly isOver: boolean };
+type Definition<Each, Audit = Describe<Each> | null> = {
+  /** Changes the state. Must be deterministic. */
+  readonly apply: (context: Context, command: Each) => CommandResult;
+  /** Describes the command for the audit log. Null: only coordinators propose it, never on behalf of a user. */
+  readonly audit: Audit;
+  /** The clusters to render again, in addition to those that the command's events name (removed or drained nodes). */
+  readonly touches: (command: Each) => readonly string[] | "all";
+  /** What is recomputed after the command. Choose true if the command can change the result; false saves the work. */
+  readonly updates: {
+    /** Which agent checks which node. */
+    readonly observers: boolean;
+    /** The decision loop. False for what follows from decisions and changes none: most entries of a busy log. */
+    readonly decider: boolean;
+    /** The hosts that triggers run on. The result is replicated state, so changing this needs a feature level. */
+    readonly runHosts: boolean;
+    /** The orders to agents to start and stop pool servers. */
+    readonly pools: boolean;
+    /** The findings about agents in the failover readiness checklist. */
+    readonly agents: boolean;
+  };
+};
 
-/** Where changed settings of a balancer go next. */
-export type RolloutStep =
-  | { readonly kind: "canary"; readonly proxy: string }
-  | { readonly kind: "everywhere" }
-  /** They stay, and are watched no more. */
-  | { readonly kind: "settled" }
-  /** `proxy` null: from everywhere. An empty reason: somebody asked for it. */
-  | { readonly kind: "returned"; readonly proxy: string | null; readonly reason: string };
+/** Returns null if this particular command is not recorded. */
+type Describe<Each> = (command: Each, state: Pick<StateView, "featureLevel">) => AuditedChange | null;
 
-/** Unix milliseconds. `untilMs` null: it is still missing. */
-export type Absence = { readonly id: string; readonly fromMs: number; readonly untilMs: number | null };
+/** Infers a row's command type from its apply function. */
+function define<Each, Audit extends Describe<Each> | null>(
+  row: Definition<Each, Audit>,
+): Definition<Each, Audit> {
+  return row;
+}
 
-/** A command with what its proposer stamps on it. */
+const ALL = (): "all" => "all";
+const NONE = (): readonly string[] => [];
+
+const COMMANDS = {
+  initialise: define({
+    apply: initialise,
+    audit: null,
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  applyConfig: define({
+    apply: applyConfig,
+    audit: ({ reason = "" }) => ({ what: "apply configuration", why: reason }),
+    touches: ALL,
+    updates: { observers: true, decider: true, runHosts: true, pools: false, agents: false },
+  }),
+  addNode: define({
+    apply: addNode,
+    audit: ({ node }) => ({ what: `add node ${nodeKey(node)}` }),
+    touches: ({ node }) => [node.cluster],
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  removeNode: define({
+    apply: removeNode,
+    audit: ({ node, reason }) => ({ what: `remove node ${nodeKey(node)}`, why: reason }),
+    touches: ({ node }) => [node.cluster],
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  declareNodes: define({
+    apply: declareNodes,
+    audit: null,
+    touches: ({ nodes }) => nodes.map(({ cluster }) => cluster),
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: true },
+  }),
+  setOverlay: define({
+    apply: setOverlay,
+    audit: ({ node, overlay }) =>
+      overlay === null
+        ? { what: `enable node ${nodeKey(node)}` }
+        : { what: `set node ${nodeKey(node)} to ${overlay.kind}`, why: overlay.reason },
+    touches: ({ node }) => [node.cluster],
+    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  cut: define({
+    apply: applyCut,
+    audit: null,
+    touches: ({ transitions }) => transitions.map(({ node }) => node.cluster),
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  rotate: define({
+    apply: rotate,
+    audit: null,
+    touches: ({ clusters }) => clusters,
+    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  agentFound: define({
+    apply: agentFound,
+    audit: null,
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: true, pools: false, agents: true },
+  }),
+  agentLost: define({
+    apply: agentLost,
+    audit: null,
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: true },
+  }),
+  removeAgent: define({
+    apply: removeAgent,
+    audit: ({ agentId }) => ({ what: `remove agent ${agentId}` }),
+    touches: ALL,
+    updates: { observers: true, decider: true, runHosts: true, pools: false, agents: true },
+  }),
+  drainAgent: define({
+    apply: drainAgent,
+    audit: ({ agentId, reason }) => ({ what: `drain the host of agent ${agentId}`, why: reason }),
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: true },
+  }),
+  noteHandOver: define({
+    apply: noteHandOver,
+    audit: null,
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  undrainAgent: define({
+    apply: undrainAgent,
+    audit: ({ agentId }) => ({ what: `undrain the host of agent ${agentId}` }),
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: true },
+  }),
+  runTrigger: define({
+    apply: runTrigger,
+    audit: ({ cluster, trigger }) => ({ what: `run trigger ${cluster}/${trigger}` }),
+    touches: NONE,
+    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  startRun: define({
+    apply: startRun,
+    audit: null,
+    touches: NONE,
+    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
+  }),
+  finishRun: define({
+    apply: finishRun,
+    audit: null,
+    touches: NONE,
+    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
+  }),
+  recordDelivery: define({
+    apply: recordDelivery,
+    audit: null,
+    touches: NONE,
+    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
+  }),
+  moveRollout: define({
+    apply: moveRollout,
+    audit: ({ balancer, step }, state) => {
+      const isUndo = step.kind === "settled" && allows(state, "auditedUndo");
+      return { what: `${isUndo ? "undo the rollback of" : "roll back"} balancer ${balancer}` };
+    },
+    touches: ALL,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  beginFailover: define({
+    apply: beginFailover,
+    audit: ({ cluster, to }) => ({ what: `promote node ${nodeKey({ cluster, addr: to })}` }),
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  endFailover: define({
+    apply: endFailover,
+    audit: null,
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  noteFailover: define({
+    apply: noteFailover,
+    audit: null,
+    touches: NONE,
+    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  acknowledgeIncident: define({
+    apply: acknowledgeIncident,
+    audit: ({ id, untilMs }, state) => {
+      if (!allows(state, "auditedAcknowledgements")) return null;
+      const until = untilMs === null ? "" : ` until ${new Date(untilMs).toISOString()}`;
+      return { what: `acknowledge incident ${id}${until}` };
+    },
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  startServer: define({
+    apply: startServer,
+    audit: null,
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: true, agents: false },
+  }),
+  noteServer: define({
+    apply: noteServer,
+    audit: null,
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  missServer: define({
+    apply: missServer,
+    audit: null,
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  stopServer: define({
+    apply: stopServer,
+    audit: null,
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: true, agents: false },
+  }),
+  endServer: define({
+    apply: endServer,
+    audit: null,
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: true, agents: false },
+  }),
+  setMember: define({
+    apply: setMember,
+    audit: null,
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: true, pools: false, agents: false },
+  }),
+  removeMember: define({
+    apply: removeMember,
+    audit: ({ memberId }) => ({ what: `remove coordinator ${memberId}` }),
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: true, pools: false, agents: false },
+  }),
+  setJoinSecret: define({
+    apply: setJoinSecret,
+    audit: null,
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  addJoinToken: define({
+    apply: addJoinToken,
+    audit: ({ token }) => ({
+      what: `make a join token for ${token.agents === undefined ? `coordinator ${token.coordinatorId}` : describeJoiner(token)}`,
+    }),
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  revokeJoinToken: define({
+    apply: revokeJoinToken,
+    audit: ({ tokenId }) => ({ what: `revoke join token ${tokenId}` }),
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  certifyAgent: define({
+    apply: certifyAgent,
+    // Agents renew their certificates automatically. Only a join is recorded.
+    audit: ({ agentId, shown }) =>
+      "token" in shown ? { what: `join as agent ${agentId} with token ${shown.token}` } : null,
+    touches: NONE,
+    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  addAccessToken: define({
+    apply: addAccessToken,
+    audit: ({ token }) => ({ what: `make access token ${token.id} ("${token.name}", ${token.role})` }),
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  revokeAccess: define({
+    apply: revokeAccess,
+    audit: ({ id }) => ({ what: `revoke access ${id}` }),
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  noteAccess: define({
+    apply: noteAccess,
+    audit: null,
+    touches: NONE,
+    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  raiseFeatureLevel: define({
+    apply: raiseFeatureLevel,
+    audit: null,
+    touches: ALL,
+    updates: { observers: true, decider: true, runHosts: true, pools: false, agents: false },
+  }),
+  noteLeader: define({
+    apply: noteLeader,
+    audit: null,
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  noteOutage: define({
+    apply: noteOutage,
+    audit: null,
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  noteCondition: define({
+    apply: noteCondition,
+    audit: null,
+    touches: NONE,
+    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  /** Only claims the entry's request ID, so that an attempt of that request that is still in flight is rejected. */
+  closeRequest: define({
+    apply: (_context, _command: { readonly type: "closeRequest" }) => ACCEPTED,
+    audit: null,
+    touches: NONE,
+    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+};
+
+type Table = typeof COMMANDS;
+
+export type Command = Parameters<Table[keyof Table]["apply"]>[1];
+
+/** The types of the commands that leave a record in the audit log. */
+export type AuditedCommand = {
+  [Type in keyof Table]: Table[Type]["audit"] extends null ? never : Type;
+}[keyof Table];
+
+/** A command with the metadata that its proposer adds. */
 export type StampedCommand = {
   /** The leader's wall clock, Unix milliseconds. The state machine never lets time run backwards. */
   readonly atMs: number;
-  /** Who asked, for the audit trail: "leader", "file", "api:...". */
+  /** The author, for the audit log: "leader", "file", "api:...". */
   readonly by: string;
   readonly command: Command;
-  /** Of whoever asked: with an id that was applied already, this changes nothing and is answered as that one was. */
+  /** The client's request ID. A command with an ID that was already applied changes nothing and gets the first result. */
   readonly requestId?: string;
 };
+
+export function isCommandType(type: unknown): type is Command["type"] {
+  return typeof type === "string" && Object.hasOwn(COMMANDS, type);
+}
+
+export function definitionOf({ type }: Command): Definition<Command> {
+  // The annotation checks that each row's key is the `type` of its command.
+  const table: { readonly [Each in Command as Each["type"]]: Definition<Each> } = COMMANDS;
+  return table[type] as Definition<Command>;
+}

@@ -3,18 +3,20 @@ import { formatSpan } from "../../common/duration.js";
 import { expiryDay } from "../../common/model/node-certificate.js";
 import type { CertificateReport } from "../../common/model/node-certificate.js";
 import { timeWords } from "../../common/time-words.js";
-import type { Command } from "./commands.js";
 import { ACCEPTED } from "./context.js";
 import type { Context } from "./context.js";
 import type { CommandResult, ConditionRecord, NodeCertificateCondition } from "./model.js";
 import type { State } from "./state.js";
 import { createCertificateRuns } from "./triggers.js";
 
+type NoteConditionCommand = {
+  readonly type: "noteCondition";
+  readonly condition: ConditionRecord;
+  readonly isOver: boolean;
+};
+
 /** Told once when it begins, and once when it is over, whoever sees it and however often. */
-export function noteCondition(
-  context: Context,
-  { condition, isOver }: Extract<Command, { type: "noteCondition" }>,
-): CommandResult {
+export function noteCondition(context: Context, { condition, isOver }: NoteConditionCommand): CommandResult {
   const { conditions } = context.state;
   const key = conditionKey(condition);
   const known = conditions.get(key);

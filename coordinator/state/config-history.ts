@@ -1,5 +1,5 @@
+import type { ReplicatedConfig } from "../../common/config/model.js";
 import { keepLast, MAX_FORMER_CONFIGS, MAX_FORMER_CONFIGS_SIZE } from "./bounds.js";
-import type { Command } from "./commands.js";
 import type { Context } from "./context.js";
 import { allows } from "./features.js";
 import { configAtLevel } from "./migrate.js";
@@ -9,7 +9,7 @@ import { listed, stableJson } from "./state.js";
 /** Puts the present configuration among the former ones; returns what is to be remembered of the one that follows it. */
 export function keepFormer(
   { state, atMs, by }: Context,
-  { config, reason = "" }: Extract<Command, { type: "applyConfig" }>,
+  { config, reason = "" }: { readonly config: ReplicatedConfig; readonly reason?: string },
 ): Pick<ConfigRecord, "origin"> {
   if (!allows(state, "configHistory")) return {};
   const { fileHash: _hash, value, ...former } = state.config;

@@ -3,7 +3,6 @@ import { nodeKey } from "../../common/model/node.js";
 import type { Transition } from "../../common/model/cut.js";
 import { counted } from "../../common/plural.js";
 import { keepLast, MAX_CUTS, MAX_CUTS_PER_NODE } from "./bounds.js";
-import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { dampingAfter } from "./damping.js";
@@ -11,11 +10,18 @@ import { allows } from "./features.js";
 import type { CommandResult, NodeRecord } from "./model.js";
 import { heldStateOf } from "./state.js";
 
+type CutCommand = {
+  readonly type: "cut";
+  readonly transitions: readonly Transition[];
+  /** The term in which the votes were counted. The command is rejected in any other term. */
+  readonly term?: number;
+};
+
 /**
  * Applies the transitions that still fit: those whose node is the one that was judged (its epoch) and in
  * the state it was judged in. The others were overtaken and are left out of the record.
  */
-export function applyCut(context: Context, command: Extract<Command, { type: "cut" }>): CommandResult {
+export function applyCut(context: Context, command: CutCommand): CommandResult {
   const { index, term, atMs } = context;
   if (command.term !== undefined && command.term !== term) {
     return refused(
@@ -115,4 +121,12 @@ function changeWords(node: NodeRecord, transition: Transition, role: NodeRecord[
   const { ip = node.ip } = transition;
   if (ip !== undefined && ip !== node.ip) return `${to}, now resolves to ${ip}`;
   return role === null ? `${to}${words}` : `${to}, now ${role}${words}`;
+}
+
+type RotateCommand = { readonly type: "rotate"; readonly clusters: readonly string[] };
+
+/** Evaluates clusters again after a delay has expired that held nodes in or out of rotation, or held back an incident. */
+export function rotate(context: Context, { clusters }: RotateCommand): CommandResult {
+  for (const cluster of clusters) context.touch(cluster);
+  return ACCEPTED;
 }

@@ -1,5 +1,4 @@
-import type { Command } from "./commands.js";
-import type { CommandResult } from "./model.js";
+import type { CommandResult, DeliveryRecord } from "./model.js";
 import { ACCEPTED } from "./context.js";
 import type { Context } from "./context.js";
 import { allows } from "./features.js";
@@ -12,11 +11,13 @@ export const NOT_CONNECTED = "It is connected to no coordinator";
 /** A proxy that is nowhere for this long was taken away, and nobody is to wait for it. Milliseconds. */
 export const FORGOTTEN_MS = 3_600_000;
 
+type RecordDeliveryCommand = {
+  readonly type: "recordDelivery";
+  readonly delivery: Omit<DeliveryRecord, "atMs">;
+};
+
 /** Notes how a balancer's target stands; an event only when that is news. */
-export function recordDelivery(
-  context: Context,
-  { delivery }: Extract<Command, { type: "recordDelivery" }>,
-): CommandResult {
+export function recordDelivery(context: Context, { delivery }: RecordDeliveryCommand): CommandResult {
   const { balancer, target, wantedGeneration, appliedGeneration, error } = delivery;
   const key = `${balancer}@${target}`;
   const before = context.state.deliveries.get(key);

@@ -1,11 +1,19 @@
 import { nodeKey } from "../../common/model/node.js";
 import { MAX_FAILOVERS, MAX_FAILOVER_STEPS } from "./bounds.js";
-import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { reportBegin, reportEnd, reportLoss } from "./failover-events.js";
 import { allows } from "./features.js";
-import type { CommandResult, FailoverRecord, NodeRecord, StateView } from "./model.js";
+import type {
+  CommandResult,
+  DatasetBackup,
+  FailoverEnd,
+  FailoverRecord,
+  FailoverStep,
+  NodeRecord,
+  ReplicationEvidence,
+  StateView,
+} from "./model.js";
 import { currentPrimary, primaryRecord } from "./primary.js";
 import { clusterConfig } from "./state.js";
 
@@ -25,9 +33,18 @@ export function isStranger(
   return allows(state, "formation") && (primaryRecord(state, cluster)?.to ?? addr) !== addr;
 }
 
+/** A cluster has at most one failover in progress. */
+type BeginFailoverCommand = {
+  readonly type: "beginFailover";
+  readonly cluster: string;
+  readonly from: string | null;
+  readonly to: string;
+  readonly reason?: string;
+};
+
 export function beginFailover(
   context: Context,
-  { cluster, from, to, reason }: Extract<Command, { type: "beginFailover" }>,
+  { cluster, from, to, reason }: BeginFailoverCommand,
 ): CommandResult {
   const { state, index, atMs, by } = context;
   if (!state.nodes.has(nodeKey({ cluster, addr: to })))
@@ -67,9 +84,15 @@ function forgetOldest(state: Context["state"]): void {
   for (const { id } of history.slice(0, -MAX_FAILOVERS)) state.failovers.delete(id);
 }
 
+type EndFailoverCommand = Omit<FailoverEnd, "atMs"> & {
+  readonly type: "endFailover";
+  readonly id: string;
+  readonly replication?: ReplicationEvidence;
+};
+
 export function endFailover(
   context: Context,
-  { type: _type, id, replication, ...end }: Extract<Command, { type: "endFailover" }>,
+  { type: _type, id, replication, ...end }: EndFailoverCommand,
 ): CommandResult {
   const { state, atMs, index } = context;
   const known = state.failovers.get(id);
@@ -91,9 +114,19 @@ export function endFailover(
   return ACCEPTED;
 }
 
+/** Adds steps or the measured data loss to a failover's record. */
+type NoteFailoverCommand = {
+  readonly type: "noteFailover";
+  readonly id: string;
+  readonly steps: readonly FailoverStep[];
+  readonly lostBytes?: number;
+  readonly backup?: DatasetBackup;
+  readonly replication?: ReplicationEvidence;
+};
+
 export function noteFailover(
   context: Context,
-  { id, steps, lostBytes, backup, replication }: Extract<Command, { type: "noteFailover" }>,
+  { id, steps, lostBytes, backup, replication }: NoteFailoverCommand,
 ): CommandResult {
   const { state } = context;
   const known = state.failovers.get(id);

@@ -1,7 +1,6 @@
 import { managesRoles } from "../../common/config/cluster-types.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
-import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import type { CommandResult, HostDrain, NodeRecord, StateView } from "./model.js";
@@ -77,10 +76,22 @@ function canServe(state: DrainState, node: NodeRecord): boolean {
   return isWell(node) && (node.overlay === null || isSpare);
 }
 
+/** Takes the nodes on an agent's host out of rotation for maintenance. */
+type DrainAgentCommand = {
+  readonly type: "drainAgent";
+  readonly agentId: string;
+  readonly nodes: readonly NodeRef[];
+  readonly reason: string;
+  /** Unix milliseconds. Null: until an operator undrains the host. */
+  readonly untilMs: number | null;
+  /** Also drain the last nodes of a cluster. */
+  readonly isForced: boolean;
+};
+
 /** Takes what stands beside an agent; again, for what has come since. */
 export function drainAgent(
   context: Context,
-  { agentId, nodes, reason, untilMs, isForced }: Extract<Command, { type: "drainAgent" }>,
+  { agentId, nodes, reason, untilMs, isForced }: DrainAgentCommand,
 ): CommandResult {
   const { state, atMs, by } = context;
   const agent = state.agents.get(agentId);
@@ -108,10 +119,18 @@ export function lossWords(agentId: string, losses: readonly string[]): string {
   return `Cannot drain agent "${agentId}": ${losses.join("; ")}`;
 }
 
+type NoteHandOverCommand = {
+  readonly type: "noteHandOver";
+  readonly agentId: string;
+  readonly node: NodeRef;
+  /** What prevents the switchover from this primary. Empty: it succeeded. */
+  readonly problem: string;
+};
+
 /** A node that led has handed over, or is kept from it. */
 export function noteHandOver(
   context: Context,
-  { agentId, node, problem }: Extract<Command, { type: "noteHandOver" }>,
+  { agentId, node, problem }: NoteHandOverCommand,
 ): CommandResult {
   const { state } = context;
   const key = nodeKey(node);
@@ -129,11 +148,15 @@ export function noteHandOver(
   return ACCEPTED;
 }
 
+type UndrainAgentCommand = {
+  readonly type: "undrainAgent";
+  readonly agentId: string;
+  /** Reject the command unless the drain expires at this time. Used to remove expired drains. */
+  readonly ifUntilMs?: number;
+};
+
 /** Gives back what was taken. */
-export function undrainAgent(
-  context: Context,
-  { agentId, ifUntilMs }: Extract<Command, { type: "undrainAgent" }>,
-): CommandResult {
+export function undrainAgent(context: Context, { agentId, ifUntilMs }: UndrainAgentCommand): CommandResult {
   const { state, by } = context;
   const agent = state.agents.get(agentId);
   if (agent?.drain === undefined) return refused("CONFLICT", `The host of agent "${agentId}" is not drained`);

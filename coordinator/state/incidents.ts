@@ -7,7 +7,6 @@ import type { IncidentTimes, TriggerConfig } from "../../common/config/model.js"
 import type { Casualty, IncidentNews, IncidentPhase } from "../../common/model/incident.js";
 import { toldWords } from "../../common/incident-words.js";
 import { MAX_INCIDENTS, MAX_INCIDENT_NEWS } from "./bounds.js";
-import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { allows } from "./features.js";
@@ -56,9 +55,17 @@ export function clustersOfDueIncidents(state: IncidentState, nowMs: number): rea
   );
 }
 
+/** The entry's author acknowledges the incident. */
+type AcknowledgeIncidentCommand = {
+  readonly type: "acknowledgeIncident";
+  readonly id: string;
+  /** Unix milliseconds. Null: until the incident is resolved. */
+  readonly untilMs: number | null;
+};
+
 export function acknowledgeIncident(
   context: Context,
-  { id, untilMs }: Extract<Command, { type: "acknowledgeIncident" }>,
+  { id, untilMs }: AcknowledgeIncidentCommand,
 ): CommandResult {
   const { state, atMs, by } = context;
   const incident = state.incidents.get(id);

@@ -1,6 +1,5 @@
 import { counted } from "../../common/plural.js";
 import { makeRoom } from "./bounds.js";
-import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { allows } from "./features.js";
@@ -21,18 +20,21 @@ export function describeJoiner({
     : `up to ${counted(agents.uses, "agent")} named "${agents.names}"`;
 }
 
-export function setJoinSecret(
-  context: Context,
-  { secret }: Extract<Command, { type: "setJoinSecret" }>,
-): CommandResult {
+/** Only the first secret takes effect. */
+type SetJoinSecretCommand = { readonly type: "setJoinSecret"; readonly secret: string };
+
+export function setJoinSecret(context: Context, { secret }: SetJoinSecretCommand): CommandResult {
   if (context.state.joinSecret === "") context.state.joinSecret = secret;
   return ACCEPTED;
 }
 
-export function addJoinToken(
-  context: Context,
-  { token }: Extract<Command, { type: "addJoinToken" }>,
-): CommandResult {
+/** The entry's author is recorded as the token's creator. */
+type AddJoinTokenCommand = {
+  readonly type: "addJoinToken";
+  readonly token: Pick<JoinTokenRecord, "id" | "coordinatorId" | "expiresAtMs" | "agents">;
+};
+
+export function addJoinToken(context: Context, { token }: AddJoinTokenCommand): CommandResult {
   const { state, atMs, by } = context;
   for (const { id, expiresAtMs } of state.joinTokens.values())
     if (expiresAtMs + KEPT_MS <= atMs) state.joinTokens.delete(id);
@@ -55,11 +57,10 @@ export function addJoinToken(
   return ACCEPTED;
 }
 
+type RevokeJoinTokenCommand = { readonly type: "revokeJoinToken"; readonly tokenId: string };
+
 /** Idempotent, but for one that was used: whoever joined with it is a member, and revoking would not change that. */
-export function revokeJoinToken(
-  context: Context,
-  { tokenId }: Extract<Command, { type: "revokeJoinToken" }>,
-): CommandResult {
+export function revokeJoinToken(context: Context, { tokenId }: RevokeJoinTokenCommand): CommandResult {
   const { state, atMs, by } = context;
   const token = state.joinTokens.get(tokenId);
   if (token === undefined) return refused("NOT_FOUND", `Join token "${tokenId}" not found`);

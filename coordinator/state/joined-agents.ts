@@ -1,6 +1,5 @@
 import { matchesName } from "../../common/name-pattern.js";
 import { counted } from "../../common/plural.js";
-import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import type { AgentCertificate, CommandResult, JoinTokenRecord, StateView } from "./model.js";
@@ -15,7 +14,14 @@ const HINT = "create a new join token with duckctl agents add";
 /** At most: nobody fills the log with certificates. Milliseconds. */
 const RENEWED_EVERY_MS = 86_400_000;
 
-export type CertifyAgent = Extract<Command, { type: "certifyAgent" }>;
+/** Registers the self-signed certificate that identifies an agent. */
+export type CertifyAgent = {
+  readonly type: "certifyAgent";
+  readonly agentId: string;
+  readonly certificate: AgentCertificate;
+  /** The agent's credential: the ID of a join token, or the fingerprint of its current certificate. */
+  readonly shown: { readonly token: string } | { readonly certificate: string };
+};
 
 /** An agent is known by this certificate, because of a token or of the certificate that it has so far. */
 export function certifyAgent(context: Context, command: CertifyAgent): CommandResult {

@@ -1,5 +1,4 @@
 import { timeWords } from "../../common/time-words.js";
-import type { Absence, Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import type { CommandResult, StateView } from "./model.js";
@@ -9,10 +8,20 @@ const OUTAGE_MIN_MS = 5_000;
 /** What was under way when the last leader was heard may have been committed after that. Milliseconds. */
 const LAST_WORDS_MS = 2_000;
 
+type NoteLeaderCommand = {
+  readonly type: "noteLeader";
+  readonly leaderId: string;
+  readonly term: number;
+  /** Unix milliseconds. */
+  readonly sinceMs: number;
+  /** Why the previous leader lost leadership, as text. Empty: unknown. */
+  readonly reason: string;
+};
+
 /** Who leads, from when on, and what became of the one before. */
 export function noteLeader(
   context: Context,
-  { leaderId, term, sinceMs, reason }: Extract<Command, { type: "noteLeader" }>,
+  { leaderId, term, sinceMs, reason }: NoteLeaderCommand,
 ): CommandResult {
   const { state } = context;
   if (term !== context.term) return overtaken(context, term);
@@ -30,14 +39,24 @@ export function noteLeader(
   return ACCEPTED;
 }
 
+/** A coordinator that stayed up reports which members were unreachable while there was no leader. */
+type NoteOutageCommand = {
+  readonly type: "noteOutage";
+  /** The term in which there is a leader again. */
+  readonly term: number;
+  /** When the reporting coordinator lost its last leader, Unix milliseconds. */
+  readonly fromMs: number;
+  readonly missing: readonly Absence[];
+};
+
+/** Unix milliseconds. `untilMs` null: the member is still unreachable. */
+type Absence = { readonly id: string; readonly fromMs: number; readonly untilMs: number | null };
+
 /**
  * What one that was there all the time knows of a time without a leader. The first word counts: others tell the same.
  * One that was only cut off itself knows of no such time: somebody led meanwhile, and things went on happening.
  */
-export function noteOutage(
-  context: Context,
-  { term, fromMs, missing }: Extract<Command, { type: "noteOutage" }>,
-): CommandResult {
+export function noteOutage(context: Context, { term, fromMs, missing }: NoteOutageCommand): CommandResult {
   const { state, atMs } = context;
   const { leader } = state;
   if (term !== context.term || leader?.term !== term) return overtaken(context, term);

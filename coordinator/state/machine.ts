@@ -1,50 +1,23 @@
 import type { LogEntry, LogPosition, Pieces } from "../log/replicated-log.js";
-import { assertNever } from "../../common/errors.js";
-import { addAccessToken, revokeAccess } from "./access.js";
-import { audit, noteAccess } from "./audit.js";
-import { agentFound, agentLost, removeAgent } from "./agents.js";
-import { applyConfig } from "./apply-config.js";
+import { audit } from "./audit.js";
 import { decodeCommand, encodeCommand } from "./codec.js";
+import { definitionOf } from "./commands.js";
 import type { Command } from "./commands.js";
-import { noteCondition } from "./conditions.js";
-import { ACCEPTED, Context, refused } from "./context.js";
-import { applyCut, forgetEvidence } from "./cuts.js";
-import { recordDelivery } from "./deliveries.js";
-import { beginFailover, endFailover, noteFailover } from "./failovers.js";
+import { ACCEPTED, Context } from "./context.js";
+import { forgetEvidence } from "./cuts.js";
 import { assertKnown } from "./features.js";
-import { drainAgent, noteHandOver, undrainAgent } from "./host-drains.js";
 import { placesOf, settlePlaces } from "./host-runs.js";
-import { acknowledgeIncident } from "./incidents.js";
-import { certifyAgent } from "./joined-agents.js";
-import { addJoinToken, revokeJoinToken, setJoinSecret } from "./join-tokens.js";
-import { noteLeader, noteOutage } from "./leaders.js";
-import { removeMember, setMember } from "./members.js";
 import type { CommandResult, EventRecord, StateView } from "./model.js";
-import { raiseFeatureLevel } from "./raise-level.js";
 import { NodeRecords } from "./node-records.js";
-import { addNode, declareNodes, removeNode, setOverlay } from "./nodes.js";
-import { endServer, missServer, noteServer, startServer, stopServer } from "./pool-servers.js";
 import { answerOfRepeat, rememberRequest } from "./requests.js";
-import { moveRollout } from "./rollouts.js";
 import { RunRecords } from "./run-records.js";
-import { dropRunsOfGone, finishRun, startRun } from "./runs.js";
+import { dropRunsOfGone } from "./runs.js";
 import { settle } from "./settle.js";
 import { encodeState, StateDecoder } from "./snapshot.js";
 import { emptyState } from "./state.js";
 import type { State } from "./state.js";
-import { runTrigger } from "./triggers.js";
 
 const HOUR_MS = 3_600_000;
-
-/** What can change the hosts that triggers run on. */
-const MOVES_RUNS: ReadonlySet<Command["type"]> = new Set([
-  "applyConfig",
-  "agentFound",
-  "removeAgent",
-  "setMember",
-  "removeMember",
-  "raiseFeatureLevel",
-]);
 
 /** What applying one entry did; the same on every member. */
 export type Applied = {
@@ -95,17 +68,18 @@ export class StateMachine {
     const repeated = requestId === undefined ? null : answerOfRepeat(state, requestId, command.type);
     if (repeated !== null) return { position, command: null, result: repeated, events: [] };
     const context = new Context(state, { index, term, atMs, by });
+    const { apply, audit: describe, updates } = definitionOf(command);
     const configured = state.config.value.clusters;
     // Thousands of agents may come at once, and each moves only its own.
     const agentId = command.type === "agentFound" ? command.agent.id : undefined;
-    const places = MOVES_RUNS.has(command.type) ? placesOf(state, agentId) : null;
-    const result = execute(context, command);
+    const places = updates.runHosts ? placesOf(state, agentId) : null;
+    const result = apply(context, command);
     // Where nothing happens, nothing grows either.
     if (isNewHour) {
       dropRunsOfGone(context);
       forgetEvidence(context);
     }
-    audit(context, command, result);
+    if (describe !== null) audit(context, () => describe(command, state), result);
     const newClusters = Object.keys(state.config.value.clusters).filter(
       (name) => !Object.hasOwn(configured, name),
     );
@@ -171,108 +145,4 @@ function copyOf(state: StateView): State {
     requests: new Map(requests),
     conditions: new Map(conditions),
   };
-}
-
-function execute(context: Context, command: Command): CommandResult {
-  switch (command.type) {
-    case "initialise":
-      return initialise(context, command.clusterId);
-    case "applyConfig":
-      return applyConfig(context, command);
-    case "addNode":
-      return addNode(context, command);
-    case "removeNode":
-      return removeNode(context, command);
-    case "declareNodes":
-      return declareNodes(context, command);
-    case "setOverlay":
-      return setOverlay(context, command);
-    case "cut":
-      return applyCut(context, command);
-    case "rotate":
-      for (const cluster of command.clusters) context.touch(cluster);
-      return ACCEPTED;
-    case "agentFound":
-      return agentFound(context, command);
-    case "agentLost":
-      return agentLost(context, command);
-    case "removeAgent":
-      return removeAgent(context, command);
-    case "drainAgent":
-      return drainAgent(context, command);
-    case "noteHandOver":
-      return noteHandOver(context, command);
-    case "undrainAgent":
-      return undrainAgent(context, command);
-    case "startRun":
-      return startRun(context, command);
-    case "finishRun":
-      return finishRun(context, command);
-    case "runTrigger":
-      return runTrigger(context, command);
-    case "recordDelivery":
-      return recordDelivery(context, command);
-    case "moveRollout":
-      return moveRollout(context, command);
-    case "beginFailover":
-      return beginFailover(context, command);
-    case "endFailover":
-      return endFailover(context, command);
-    case "noteFailover":
-      return noteFailover(context, command);
-    case "acknowledgeIncident":
-      return acknowledgeIncident(context, command);
-    case "startServer":
-      return startServer(context, command);
-    case "noteServer":
-      return noteServer(context, command);
-    case "missServer":
-      return missServer(context, command);
-    case "stopServer":
-      return stopServer(context, command);
-    case "endServer":
-      return endServer(context, command);
-    case "setMember":
-      return setMember(context, command);
-    case "removeMember":
-      return removeMember(context, command);
-    case "setJoinSecret":
-      return setJoinSecret(context, command);
-    case "addJoinToken":
-      return addJoinToken(context, command);
-    case "revokeJoinToken":
-      return revokeJoinToken(context, command);
-    case "certifyAgent":
-      return certifyAgent(context, command);
-    case "addAccessToken":
-      return addAccessToken(context, command);
-    case "revokeAccess":
-      return revokeAccess(context, command);
-    case "noteAccess":
-      return noteAccess(context, command);
-    case "closeRequest":
-      return ACCEPTED;
-    case "noteLeader":
-      return noteLeader(context, command);
-    case "noteOutage":
-      return noteOutage(context, command);
-    case "noteCondition":
-      return noteCondition(context, command);
-    case "raiseFeatureLevel":
-      return raiseFeatureLevel(context, command);
-    default:
-      return assertNever(command);
-  }
-}
-
-function initialise(context: Context, clusterId: string): CommandResult {
-  const { state } = context;
-  if (state.clusterId !== "" && state.clusterId !== clusterId) {
-    return refused(
-      "CONFLICT",
-      `Cannot initialize the coordinators with ID ${clusterId}: they already have ID ${state.clusterId}`,
-    );
-  }
-  state.clusterId = clusterId;
-  return ACCEPTED;
 }

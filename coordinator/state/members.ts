@@ -1,20 +1,26 @@
-import type { Command } from "./commands.js";
 import { forgetConditionsOf } from "./conditions.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { levelRefusal } from "./features.js";
 import { spend, tokenRefusal } from "./join-tokens.js";
-import type { CommandResult, MemberRecord } from "./model.js";
+import type { CommandResult, JoinTokenRecord, MemberRecord } from "./model.js";
 import { listed } from "./state.js";
+
+/** A coordinator joins, or updates its record. */
+type SetMemberCommand = {
+  readonly type: "setMember";
+  readonly member: Omit<MemberRecord, "sinceMs" | "removedAtMs">;
+  /** The leader updates its own record. It has the log, so its disk may have changed (a restored snapshot). */
+  readonly isLeader?: true;
+  /** The single-use token that the coordinator joins with. */
+  readonly token?: Pick<JoinTokenRecord, "id">;
+};
 
 /**
  * A coordinator joins, or tells something new about itself. One that comes back under its id with an empty
  * disk has forgotten which votes it gave: it is refused, or two leaders of one term could be elected.
  */
-export function setMember(
-  context: Context,
-  { member, token, isLeader }: Extract<Command, { type: "setMember" }>,
-): CommandResult {
+export function setMember(context: Context, { member, token, isLeader }: SetMemberCommand): CommandResult {
   const { state, atMs } = context;
   const known = state.members.get(member.id);
   const refusal =
@@ -34,11 +40,11 @@ export function setMember(
   return ACCEPTED;
 }
 
+/** The ID of a removed coordinator is never used again. */
+type RemoveMemberCommand = { readonly type: "removeMember"; readonly memberId: string };
+
 /** Idempotent, as whoever leads makes sure of it. */
-export function removeMember(
-  context: Context,
-  { memberId }: Extract<Command, { type: "removeMember" }>,
-): CommandResult {
+export function removeMember(context: Context, { memberId }: RemoveMemberCommand): CommandResult {
   const { state, atMs } = context;
   const known = state.members.get(memberId);
   if (known === undefined) {
@@ -77,4 +83,18 @@ function currentIds({ state }: Context): readonly string[] {
     .filter((member) => member.removedAtMs === null)
     .map(({ id }) => id)
     .sort();
+}
+
+type InitialiseCommand = { readonly type: "initialise"; readonly clusterId: string };
+
+export function initialise(context: Context, { clusterId }: InitialiseCommand): CommandResult {
+  const { state } = context;
+  if (state.clusterId !== "" && state.clusterId !== clusterId) {
+    return refused(
+      "CONFLICT",
+      `Cannot initialize the coordinators with ID ${clusterId}: they already have ID ${state.clusterId}`,
+    );
+  }
+  state.clusterId = clusterId;
+  return ACCEPTED;
 }

@@ -4,7 +4,6 @@
  * backup, etcd or the leader. The rules are in docs/decisions/mixed-versions.md.
  */
 import type { BalancerConfig, ProxyTargetConfig, ReplicatedConfig } from "../../common/config/model.js";
-import type { Command } from "./commands.js";
 import type { NodeRecord, RequestRecord, RolloutRecord } from "./model.js";
 import { firstRotation, placeOfOverlay } from "./rotation.js";
 import { stableJson } from "./state.js";
@@ -32,10 +31,6 @@ const ADDED_CONFIG_FIELDS: readonly AddedFields[] = [
 
 /** Maps a migrated value to the value that was stored. */
 const storedForms = new WeakMap<object, object>();
-
-export function migrateCommand(stored: Command): Command {
-  return stored.type === "applyConfig" ? { ...stored, config: migrateConfig(stored.config) } : stored;
-}
 
 export function migrateConfig(stored: ReplicatedConfig): ReplicatedConfig {
   return configAtLevel(stored, Infinity);

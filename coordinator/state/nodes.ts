@@ -3,15 +3,12 @@ import type { ClusterConfig, NodeConfig } from "../../common/config/model.js";
 import { messageOf } from "../../common/errors.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeAttributes, NodeRef, NodeSource, Overlay } from "../../common/model/node.js";
-import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import type { AgentRecord, CommandResult, NodeRecord } from "./model.js";
 import { firstRotation } from "./rotation.js";
 import { clusterConfig, declaredNodes, listed, stableJson } from "./state.js";
 import type { State } from "./state.js";
-
-type Of<T extends Command["type"]> = Extract<Command, { type: T }>;
 
 export type NewNode = {
   readonly cluster: ClusterConfig;
@@ -71,7 +68,15 @@ export function readWish(given: NodeAttributes, where: string): Pick<NewNode, "a
   return { attributes, overlay: kind === null ? null : { kind, reason: `${kind} ${where}`, untilMs: null } };
 }
 
-export function addNode(context: Context, command: Of<"addNode">): CommandResult {
+type AddNodeCommand = {
+  readonly type: "addNode";
+  readonly node: NodeRef;
+  readonly attributes: NodeAttributes;
+  /** Succeed if the node already exists with the same attributes. */
+  readonly isIdempotent: boolean;
+};
+
+export function addNode(context: Context, command: AddNodeCommand): CommandResult {
   const { state } = context;
   const { node } = command;
   const { attributes, overlay } = readWish(command.attributes, "when it was added");
@@ -98,17 +103,26 @@ export function addNode(context: Context, command: Of<"addNode">): CommandResult
   return ACCEPTED;
 }
 
-export function removeNode(context: Context, { node }: Of<"removeNode">): CommandResult {
+type RemoveNodeCommand = { readonly type: "removeNode"; readonly node: NodeRef; readonly reason: string };
+
+export function removeNode(context: Context, { node }: RemoveNodeCommand): CommandResult {
   if (!context.state.nodes.has(nodeKey(node))) return unknownNode(context.state, "remove", node);
   context.removeNode(node);
   return ACCEPTED;
 }
 
+/** The complete list of an agent's nodes. Nodes that it declared earlier and omits now are removed. */
+type DeclareNodesCommand = {
+  readonly type: "declareNodes";
+  readonly agentId: string;
+  readonly nodes: readonly (NodeRef & { readonly attributes: NodeAttributes })[];
+};
+
 /**
  * Nodes of clusters that are not configured are skipped, and an event says so: the rest of the agent's
  * nodes must not wait for them.
  */
-export function declareNodes(context: Context, command: Of<"declareNodes">): CommandResult {
+export function declareNodes(context: Context, command: DeclareNodesCommand): CommandResult {
   const { state } = context;
   const { agentId } = command;
   for (const { addr } of command.nodes) {
@@ -160,7 +174,15 @@ export function changeAttributes(context: Context, node: NodeRecord, attributes:
   context.replaceNode({ ...node, attributes });
 }
 
-export function setOverlay(context: Context, command: Of<"setOverlay">): CommandResult {
+type SetOverlayCommand = {
+  readonly type: "setOverlay";
+  readonly node: NodeRef;
+  readonly overlay: Overlay | null;
+  /** Reject the command unless the node's overlay expires at this time. Used to remove expired overlays. */
+  readonly ifUntilMs?: number;
+};
+
+export function setOverlay(context: Context, command: SetOverlayCommand): CommandResult {
   const { node, overlay, ifUntilMs } = command;
   const existing = context.state.nodes.get(nodeKey(node));
   if (existing === undefined) return unknownNode(context.state, "change", node);

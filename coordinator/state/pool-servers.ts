@@ -1,12 +1,9 @@
 import type { ClusterConfig } from "../../common/config/model.js";
 import { matchesName } from "../../common/name-pattern.js";
-import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import type { CommandResult, NodeRecord, PoolServerRecord, StateView } from "./model.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "./state.js";
-
-type Of<T extends Command["type"]> = Extract<Command, { type: T }>;
 
 /** Starts that failed, of each cluster: later ones push them out. */
 const MAX_FAILED = 8;
@@ -99,8 +96,20 @@ function isCounted(node: NodeRecord): boolean {
   return !isSetAside(node) && (heldStateOf(node) === "healthy" || isNew);
 }
 
+/** Orders an agent to start a server, so that a cluster has enough nodes. Its ID is the entry's index. */
+type StartServerCommand = {
+  readonly type: "startServer";
+  readonly cluster: string;
+  readonly command: string;
+  readonly agentId: string;
+  readonly isSpare: boolean;
+  readonly reason: string;
+  /** Reject the command unless these are the IDs of all the cluster's servers. */
+  readonly besides: readonly string[];
+};
+
 /** Who decided on it has to have seen the same servers: of two leaders that see one gap, one fills it. */
-export function startServer(context: Context, command: Of<"startServer">): CommandResult {
+export function startServer(context: Context, command: StartServerCommand): CommandResult {
   const { state, index, atMs } = context;
   const { cluster, agentId, isSpare, reason, besides } = command;
   if (clusterConfig(state, cluster) === undefined)
@@ -116,7 +125,10 @@ export function startServer(context: Context, command: Of<"startServer">): Comma
   return ACCEPTED;
 }
 
-export function noteServer(context: Context, { id, addr }: Of<"noteServer">): CommandResult {
+/** The server responds, for the first time or again. */
+type NoteServerCommand = { readonly type: "noteServer"; readonly id: string; readonly addr: string };
+
+export function noteServer(context: Context, { id, addr }: NoteServerCommand): CommandResult {
   const known = context.state.poolServers.get(id);
   if (known === undefined || !isWanted(known)) return notWanted(id);
   const server = { ...known, addr, phase: "serving", sinceMs: context.atMs } as const;
@@ -125,7 +137,10 @@ export function noteServer(context: Context, { id, addr }: Of<"noteServer">): Co
   return ACCEPTED;
 }
 
-export function missServer(context: Context, { id, reason }: Of<"missServer">): CommandResult {
+/** The server is not serving, though it may still run. Another server may replace it. */
+type MissServerCommand = { readonly type: "missServer"; readonly id: string; readonly reason: string };
+
+export function missServer(context: Context, { id, reason }: MissServerCommand): CommandResult {
   const known = context.state.poolServers.get(id);
   if (known?.phase !== "serving") return notWanted(id);
   const server = { ...known, phase: "missing", sinceMs: context.atMs } as const;
@@ -134,7 +149,15 @@ export function missServer(context: Context, { id, reason }: Of<"missServer">): 
   return ACCEPTED;
 }
 
-export function stopServer(context: Context, { id, reason, isFailure }: Of<"stopServer">): CommandResult {
+type StopServerCommand = {
+  readonly type: "stopServer";
+  readonly id: string;
+  readonly reason: string;
+  /** Delays the next start. */
+  readonly isFailure: boolean;
+};
+
+export function stopServer(context: Context, { id, reason, isFailure }: StopServerCommand): CommandResult {
   const known = context.state.poolServers.get(id);
   if (known === undefined || !isWanted(known)) return notWanted(id);
   const error = isFailure ? reason : "";
@@ -153,8 +176,11 @@ function notWanted(id: string): CommandResult {
   return refused("CONFLICT", `Server ${id} is no longer needed`);
 }
 
+/** The server has exited. An empty `error` means that it was stopped as ordered. */
+type EndServerCommand = { readonly type: "endServer"; readonly id: string; readonly error: string };
+
 /** What failed is remembered until it ends once more, so that the next start waits. */
-export function endServer(context: Context, { id, error }: Of<"endServer">): CommandResult {
+export function endServer(context: Context, { id, error }: EndServerCommand): CommandResult {
   const { poolServers } = context.state;
   const known = poolServers.get(id);
   if (known === undefined) return refused("CONFLICT", `Server ${id} has already stopped`);

@@ -1,5 +1,4 @@
 import { nodeKey } from "../../common/model/node.js";
-import type { Command } from "./commands.js";
 import { beginHistory } from "./config-history.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
@@ -8,10 +7,18 @@ import type { CommandResult } from "./model.js";
 import { firstRotation } from "./rotation.js";
 import { listed } from "./state.js";
 
+type RaiseFeatureLevelCommand = {
+  readonly type: "raiseFeatureLevel";
+  /** A level that all members support. */
+  readonly level: number;
+  /** The version of the coordinator that proposes the command. */
+  readonly version: string;
+};
+
 /** Never lowers it. What a member has told counts, so that whoever proposes it may look at older records than these. */
 export function raiseFeatureLevel(
   context: Context,
-  { level, version }: Extract<Command, { type: "raiseFeatureLevel" }>,
+  { level, version }: RaiseFeatureLevelCommand,
 ): CommandResult {
   const { state } = context;
   if (level <= state.featureLevel.level) return ACCEPTED;

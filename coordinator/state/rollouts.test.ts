@@ -6,9 +6,10 @@ import { clusterOf } from "../../test/support/cluster-config.js";
 import { haproxyConfig } from "../../test/support/haproxy-views.js";
 import { restore, snapshotOf } from "../../test/support/snapshots.js";
 import { encodeCommand } from "./codec.js";
-import type { Command, RolloutStep } from "./commands.js";
+import type { Command } from "./commands.js";
 import { StateMachine } from "./machine.js";
 import { holdOf } from "./rollouts.js";
+import type { RolloutStep } from "./rollouts.js";
 
 const FIRST = haproxyConfig();
 const SECOND = haproxyConfig({ algorithm: "leastconn" });

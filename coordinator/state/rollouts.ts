@@ -1,5 +1,4 @@
 import type { BalancerConfig, ReplicatedConfig } from "../../common/config/model.js";
-import type { Command, RolloutStep } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { allows } from "./features.js";
@@ -56,9 +55,26 @@ export function beginRollouts(context: Context, former: ReplicatedConfig["balanc
   }
 }
 
+type MoveRolloutCommand = {
+  readonly type: "moveRollout";
+  readonly balancer: string;
+  /** Reject the command if the rollout is for another revision by now. */
+  readonly revision: number;
+  readonly step: RolloutStep;
+};
+
+/** The next stage in the rollout of a load balancer's changed settings. */
+export type RolloutStep =
+  | { readonly kind: "canary"; readonly proxy: string }
+  | { readonly kind: "everywhere" }
+  /** The settings are final and no longer monitored. */
+  | { readonly kind: "settled" }
+  /** A rollback. `proxy` null: from all proxies. An empty reason: an operator requested it. */
+  | { readonly kind: "returned"; readonly proxy: string | null; readonly reason: string };
+
 export function moveRollout(
   context: Context,
-  { balancer, revision, step }: Extract<Command, { type: "moveRollout" }>,
+  { balancer, revision, step }: MoveRolloutCommand,
 ): CommandResult {
   const { state, atMs } = context;
   const known = state.rollouts.get(balancer);

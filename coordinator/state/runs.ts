@@ -1,10 +1,10 @@
+import type { RecipientResult } from "../../common/model/recipient.js";
 import {
   MAX_FINISHED_RUNS_PER_CLUSTER,
   MAX_FINISHED_RUNS_SIZE_PER_CLUSTER,
   MAX_OUTPUT_TAIL,
   RUNS_OF_GONE_KEPT_MS,
 } from "./bounds.js";
-import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { allows } from "./features.js";
@@ -12,11 +12,15 @@ import type { CommandResult, RunRecord } from "./model.js";
 import { hostName } from "./run-records.js";
 import { clusterConfig } from "./state.js";
 
+type StartRunCommand = {
+  readonly type: "startRun";
+  readonly runId: string;
+  /** The run's commands end within this many milliseconds, even if the process that started them dies. */
+  readonly limitMs?: number;
+};
+
 /** The fence of a run: of all who want to start it, one gets "accepted". */
-export function startRun(
-  context: Context,
-  { runId, limitMs }: Extract<Command, { type: "startRun" }>,
-): CommandResult {
+export function startRun(context: Context, { runId, limitMs }: StartRunCommand): CommandResult {
   const run = context.state.runs.get(runId);
   if (run === undefined) return unknownRun(runId);
   if (run.outcome !== "pending")
@@ -33,7 +37,23 @@ export function startRun(
   return ACCEPTED;
 }
 
-export function finishRun(context: Context, command: Extract<Command, { type: "finishRun" }>): CommandResult {
+type FinishRunCommand = {
+  readonly type: "finishRun";
+  readonly runId: string;
+  /** Reject the command if another attempt has started since. */
+  readonly attempt?: number;
+  readonly exitCode: number | null;
+  readonly signal: string | null;
+  readonly outputTail: string;
+  readonly error: string;
+  readonly isSuccess: boolean;
+  /** When to retry, Unix milliseconds. Null: this was the last attempt. */
+  readonly retryAtMs: number | null;
+  /** For the next attempt. Absent: unchanged. */
+  readonly recipients?: readonly RecipientResult[];
+};
+
+export function finishRun(context: Context, command: FinishRunCommand): CommandResult {
   const run = context.state.runs.get(command.runId);
   if (run === undefined) return unknownRun(command.runId);
   if (run.outcome !== "started") {

@@ -5,7 +5,6 @@ import type { CertificateReport } from "../../common/model/node-certificate.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { MAX_WAITING_RUNS } from "./bounds.js";
-import type { Command } from "./commands.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { allows } from "./features.js";
@@ -59,11 +58,10 @@ export function createRuns(context: Context, firings: readonly Firing[]): void {
   }
 }
 
+type RunTriggerCommand = { readonly type: "runTrigger"; readonly cluster: string; readonly trigger: string };
+
 /** Makes a run of its own for whoever asks, or one on each host, with the state as it is for an event. */
-export function runTrigger(
-  context: Context,
-  { cluster, trigger: id }: Extract<Command, { type: "runTrigger" }>,
-): CommandResult {
+export function runTrigger(context: Context, { cluster, trigger: id }: RunTriggerCommand): CommandResult {
   const { state } = context;
   const trigger = clusterConfig(state, cluster)?.triggers.find((each) => each.id === id);
   if (trigger === undefined) {

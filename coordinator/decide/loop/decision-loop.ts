@@ -29,7 +29,7 @@ import { ownObserver } from "../world.js";
 import type { MemberVote, Now } from "../world.js";
 import type { Leadership, ReplicatedLog } from "../../log/replicated-log.js";
 import type { Replica } from "../../log/replica/replica.js";
-import type { Command } from "../../state/commands.js";
+import { definitionOf } from "../../state/commands.js";
 
 export type DecisionLoopOptions = {
   readonly coordinatorId: string;
@@ -92,8 +92,6 @@ const FIRST_MEETING_MS = 60_000;
 const NODE_CHORES_MS = 1_000;
 /** While nothing is committed and no agent comes or goes, or all come at once, chores rest so many times as long. */
 const CALM_RESTS = 4;
-/** What follows from decisions, and changes none: most entries of a busy tier. */
-const AFTERMATH: ReadonlySet<Command["type"]> = new Set(["startRun", "finishRun", "recordDelivery"]);
 
 export function startDecisionLoop(options: DecisionLoopOptions): DecisionLoop {
   return new RunningLoop(options);
@@ -252,7 +250,7 @@ class RunningLoop implements DecisionLoop {
         this.#reassign();
       }),
       replica.onApplied(({ command, result }) => {
-        if (command !== null && AFTERMATH.has(command.type)) return;
+        if (command !== null && !definitionOf(command).updates.decider) return;
         if (result.isAccepted) this.#decider.committed(command);
         if (command?.type === "removeAgent" && result.isAccepted) this.#lostAtMs.delete(command.agentId);
         this.#reassign();
