@@ -100,6 +100,19 @@ test("pure folders run nothing but pure code", () => {
   );
 });
 
+test("appliers/file/ names no proxy type and imports no driver", () => {
+  const isShared = (file: string): boolean => file.startsWith("appliers/file/") && !isTest(file);
+  const proxyType = /haproxy|nginx|envoy|"template"|\/template\//i;
+
+  const wrong = sources.filter(isShared).flatMap((file) =>
+    readFileSync(join(ROOT, file), "utf8")
+      .split("\n")
+      .flatMap((line, index) => (proxyType.test(line) ? [`${file}:${index + 1}: ${line.trim()}`] : [])),
+  );
+
+  assert.deepEqual(wrong, []);
+});
+
 test("files do not import each other in circles", () => {
   assert.deepEqual(findCycles(imports), []);
 });

@@ -1,6 +1,5 @@
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Applier, ApplierOptions, ApplyOutcome, Bundle } from "../applier.js";
-import { blindnessOf } from "./blind.js";
 import { checksumOf, compose, readDisk } from "./desired.js";
 import { canAsk } from "./driver.js";
 import type { ProxyDriver } from "./driver.js";
@@ -130,9 +129,9 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
       }
       if (sight.kind === "unseen") {
         // A change has told of it already, as a warning; nothing else is wrong as long as the proxy runs.
-        const blind = await blindnessOf(sight, target.reload, memory);
+        const outage = await proxy.processes?.outageOf(sight, memory.loaded?.master ?? null);
         const isTold = memory.loaded?.checksum === checksumOf(onDisk) && memory.loaded.worker === null;
-        const error = isTold && blind !== null && blind.master !== null ? disk.error : sight.problem;
+        const error = isTold && outage?.master != null ? disk.error : sight.problem;
         return { appliedGeneration, observedGeneration: "", error };
       }
       const structure = runningStructure(sight.running, {

@@ -4,8 +4,8 @@ import { formatAddress } from "../../common/model/address.js";
 import type { Endpoint } from "./driver.js";
 
 /*
- * Validators pass a port that somebody else uses, and the reload then fails: for two seconds HAProxy 2.6 and
- * nginx try to bind while the master answers nobody. So a port that is new in the file is tried first.
+ * Validators accept a port that another process uses. The reload then fails, and the master does not respond for about two
+ * seconds while it tries to bind. So a port that is new in the file is probed first.
  */
 
 /**

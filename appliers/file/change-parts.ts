@@ -1,12 +1,10 @@
 import type { Clock } from "../../common/clock.js";
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import type { ApplyOutcome, Bundle } from "../applier.js";
-import type { Blind } from "./blind.js";
 import type { Desired } from "./desired.js";
-import type { ProxyDriver, Sight } from "./driver.js";
+import type { ProxyDriver, Sight, SocketOutage } from "./driver.js";
 import type { ManagedFiles } from "./managed-files.js";
 import type { ApplierMemory, MemoryStore } from "./memory.js";
-import { masterOf } from "./process-table.js";
 
 /* What writing the file and loading it share: what they work with, what they remember and what they answer. */
 
@@ -36,13 +34,8 @@ export type Change = {
   readonly signal: AbortSignal;
 };
 
-/**
- * Of a file that was not there. Secrets may stand in a proxy's, which reads it as root or as the group of its
- * directory; who reads what a template makes nobody knows.
- */
-export function newFileMode({ kind }: Pick<ProxyDriver, "kind">): number {
-  return kind === "template" ? 0o644 : 0o640;
-}
+/** The file may contain secrets, and a proxy reads it as root or through the group of its directory. */
+export const NEW_FILE_MODE = 0o640;
 
 /** Keeps that the proxy took this content, and from whom we know. */
 export async function remember(
@@ -50,13 +43,13 @@ export async function remember(
   change: Change,
   validated: string,
   sight: Sight,
-  blind: Blind | null = null,
+  outage: SocketOutage | null = null,
 ): Promise<void> {
   const { memory, bundle, desired } = change;
   const loaded = {
     checksum: desired.checksum,
     structure: desired.facts.structure,
-    ...(await processesOf(tools, sight, blind)),
+    ...(await processesOf(tools, sight, outage)),
   };
   const next = { ...memory, fencing: bundle.fencing, validated, loaded, adopted: adoptedOf(change) };
   if (JSON.stringify(next) !== JSON.stringify(memory)) await tools.store.save(next);
@@ -66,15 +59,15 @@ export function adoptedOf({ desired, memory }: Change): string[] | null {
   return desired.adopted === null ? memory.adopted : [...desired.adopted];
 }
 
-/** The worker that was seen; its master too where nothing but HAProxy's own answer would tell of it. */
+/** The worker and master to store with the loaded file. */
 export async function processesOf(
-  { target }: ChangeTools,
+  { proxy }: ChangeTools,
   sight: Sight,
-  blind: Blind | null,
+  outage: SocketOutage | null,
 ): Promise<Pick<NonNullable<ApplierMemory["loaded"]>, "worker" | "master">> {
-  if (sight.kind === "unseen") return { worker: null, master: blind?.master ?? null };
+  if (sight.kind === "unseen") return { worker: null, master: outage?.master ?? null };
   const { worker } = sight.running;
-  return { worker, master: target.reload.kind === "command" ? await masterOf(worker) : null };
+  return { worker, master: (await proxy.processes?.masterToStore(worker)) ?? null };
 }
 
 export function done(

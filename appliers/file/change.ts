@@ -5,13 +5,11 @@ import type { ProxyTargetConfig } from "../../common/config/model.js";
 import { counted } from "../../common/plural.js";
 import { underEither } from "../../common/under-either.js";
 import { probeNewBinds } from "./bind-probe.js";
-import { blindnessOf, blindWarning, unprovenError } from "./blind.js";
-import type { Blind } from "./blind.js";
-import { adoptedOf, done, newFileMode, nothing, remember } from "./change-parts.js";
+import { NEW_FILE_MODE, adoptedOf, done, nothing, remember } from "./change-parts.js";
 import type { Change, ChangeTools, Result } from "./change-parts.js";
 import { checksumOf, readDisk } from "./desired.js";
 import { canAsk } from "./driver.js";
-import type { OwnedServer, ProxyDriver, Sight, Validation } from "./driver.js";
+import type { OwnedServer, ProxyDriver, Sight, SocketOutage, Validation } from "./driver.js";
 import { load } from "./load.js";
 import { runningStructure } from "./running-structure.js";
 
@@ -35,9 +33,9 @@ export async function changeProxy(tools: ChangeTools, change: Change): Promise<R
     await remember(tools, change, change.memory.validated, sight);
     return done(bundle, didCommand ? "runtime" : "unchanged", sight, isCurrent, []);
   }
-  const blind = await blindnessOf(sight, target.reload, change.memory);
-  if (isSame && hasLoaded && blind !== null) {
-    const known = await loadedBefore(tools, change, sight, blind);
+  const outage = (await proxy.processes?.outageOf(sight, change.memory.loaded?.master ?? null)) ?? null;
+  if (isSame && hasLoaded && outage !== null) {
+    const known = await loadedBefore(tools, change, sight, outage);
     if (known !== null) return known;
   }
 
@@ -55,26 +53,26 @@ export async function changeProxy(tools: ChangeTools, change: Change): Promise<R
     await Promise.all([remember(tools, change, validated, sight), store.saveLastGood(desired.text)]);
     return done(bundle, "runtime", sight, true, warnings);
   }
-  return load(tools, change, { validated, warnings, sight, before, blind });
+  return load(tools, change, { validated, warnings, sight, before, outage });
 }
 
-/** The file was loaded while the proxy could be asked, or blindly: no second reload. Null when it has ended since. */
+/** The file was loaded while the proxy could be asked, or during the outage: no second reload. Null when it has ended since. */
 async function loadedBefore(
   tools: ChangeTools,
   change: Change,
   sight: Sight,
-  blind: Blind,
+  outage: SocketOutage,
 ): Promise<Result | null> {
   const { bundle, memory } = change;
   const unchanged = done(bundle, "unchanged", sight, false, []);
-  if (blind.master !== null) {
-    await remember(tools, change, memory.validated, sight, blind);
-    return { ...unchanged, warnings: [blindWarning(blind)] };
+  if (outage.master !== null) {
+    await remember(tools, change, memory.validated, sight, outage);
+    return { ...unchanged, warnings: [outage.warning] };
   }
   const isUnproven = memory.loaded?.worker === null && memory.loaded.master === null;
   if (!isUnproven || tools.target.reload.kind !== "command") return null;
-  await remember(tools, change, memory.validated, sight, blind);
-  return { ...unchanged, error: unprovenError(blind) };
+  await remember(tools, change, memory.validated, sight, outage);
+  return { ...unchanged, error: outage.unverifiedError };
 }
 
 function factsOf(
@@ -108,7 +106,7 @@ async function write(tools: ChangeTools, change: Change, needsNoReload: boolean)
   const { target, files, store } = tools;
   const { desired, memory, bundle, onDisk } = change;
   const key = await validationKey(desired.facts.structure, target);
-  const staged = await files.stage(desired.text, newFileMode(tools.proxy));
+  const staged = await files.stage(desired.text, tools.proxy.newFileMode ?? NEW_FILE_MODE);
   const warnings = [...staged.warnings];
   try {
     // Weight and `disabled` of our own lines are typed values: a structure that has passed needs no second look.

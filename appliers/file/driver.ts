@@ -1,5 +1,6 @@
 import type { Clock } from "../../common/clock.js";
 import type { ProxyKind } from "../../common/config/model.js";
+import type { ProcessId } from "../../common/daemon/processes.js";
 import type { LeavingServers, ProxyTraffic } from "../../common/model/delivery.js";
 
 /*
@@ -10,6 +11,9 @@ import type { LeavingServers, ProxyTraffic } from "../../common/model/delivery.j
 export type ProxyDriver = {
   readonly kind: ProxyKind;
   readonly link: ProxyLink;
+  readonly processes?: ProxyProcesses;
+  /** Permissions of a new file. Default: `NEW_FILE_MODE`. */
+  readonly newFileMode?: number;
   /** `markers`: only lines between the markers are ours. */
   readonly read: (text: string, owned: "all" | "markers") => ConfigurationFacts;
   /** Adds what only this host can know to what was rendered for many. */
@@ -34,7 +38,7 @@ export type ProxyDriver = {
   /** As in `ProxyHealth`; null, or left out: it cannot be asked. @throws as `traffic`. */
   readonly leaving?: (() => Promise<LeavingServers>) | null;
   /** Makes the proxy take the new file, and waits until that is proven where it can be. */
-  readonly reload: (context: ReloadContext) => Promise<ReloadOutcome>;
+  readonly reload: (context: ReloadContext, outage: SocketOutage | null) => Promise<ReloadOutcome>;
 };
 
 /** A server line of ours, split into what can be changed in the running proxy and what cannot. */
@@ -89,6 +93,26 @@ export interface ProxyLink {
   worker(): Promise<string | null>;
 }
 
+/** For a proxy with a control socket whose processes can also be found in this host's process table. */
+export interface ProxyProcesses {
+  /** The master to store in case the socket disappears later; null if it is unknown or not needed. */
+  masterToStore(worker: string | null): Promise<ProcessId | null>;
+  /** Null unless the proxy could not be queried because its socket is gone. */
+  outageOf(sight: Sight, storedMaster: ProcessId | null): Promise<SocketOutage | null>;
+  /** Resumes suspended workers that `worker` has replaced. Returns a warning for each one that it may not signal. */
+  resumeOldWorkers(worker: string | null): Promise<readonly string[]>;
+}
+
+/** The control socket is gone, but the proxy may still run. Updates continue, and its processes verify each reload. */
+export type SocketOutage = {
+  /** Null if no running master is known. */
+  readonly master: ProcessId | null;
+  /** Reported when the proxy has loaded the file despite the outage. */
+  readonly warning: string;
+  /** Reported when a reload cannot be verified. */
+  readonly unverifiedError: string;
+};
+
 export type Sight =
   | {
       readonly kind: "seen";
@@ -138,6 +162,6 @@ export type ReloadContext = {
   readonly signal: AbortSignal;
   /** Identity of the worker that runs now; null when it cannot be known. */
   readonly worker: () => Promise<string | null>;
-  /** How long a new worker must last to be a proof. Milliseconds; 0 for one that answers. */
-  readonly settleMs: number;
+  /** How long a new worker must last to be a proof. Milliseconds. Default: 0. */
+  readonly settleMs?: number;
 };

@@ -59,7 +59,7 @@ test("an old worker that still answers after the reload is not taken for the new
       preemption: new AbortController().signal,
     },
     { bundle, memory, onDisk: null, desired, signal: new AbortController().signal },
-    { validated: "", warnings: [], sight: old, before: [], blind: null },
+    { validated: "", warnings: [], sight: old, before: [], outage: null },
   );
 
   assert.deepEqual([result.error, result.method, result.observedGeneration], ["", "reload", generation]);

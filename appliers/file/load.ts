@@ -1,18 +1,13 @@
 import { PROXY_RULES } from "../../common/config/proxy-kinds.js";
 import { markerOf } from "../../common/model/generation.js";
 import { underEither } from "../../common/under-either.js";
-import { blindWarning, unprovenError } from "./blind.js";
-import type { Blind } from "./blind.js";
-import { adoptedOf, done, newFileMode, nothing, processesOf, remember } from "./change-parts.js";
+import { NEW_FILE_MODE, adoptedOf, done, nothing, processesOf, remember } from "./change-parts.js";
 import type { Change, ChangeTools, Result } from "./change-parts.js";
 import { checksumOf, readDisk } from "./desired.js";
 import { canAsk } from "./driver.js";
-import type { OwnedServer, ReloadOutcome, Sight } from "./driver.js";
-import { newestWorkerOf, wakeReplaced } from "./process-table.js";
+import type { OwnedServer, ReloadOutcome, Sight, SocketOutage } from "./driver.js";
 
-/** HAProxy from 3.1 on forks its new worker before that has read the file: one that fails ends within moments. */
-const SETTLE_MS = 500;
-/** How long an old worker may still answer on the stats socket after the new one has; and how often to ask again. */
+/** How long an old worker may still answer on the control socket after the new one has; and how often to ask again. */
 const TOGETHER_MS = 2_000;
 const TOGETHER_POLL_MS = 10;
 
@@ -21,10 +16,10 @@ export type Loading = {
   readonly warnings: readonly string[];
   readonly sight: Sight;
   readonly before: readonly OwnedServer[];
-  readonly blind: Blind | null;
+  readonly outage: SocketOutage | null;
 };
 
-/** Reloads, proves it, and puts the last good file back when HAProxy refuses. */
+/** Reloads, proves it, and puts the last good file back when the proxy rejects the new one. */
 export async function load(tools: ChangeTools, change: Change, loading: Loading): Promise<Result> {
   const { target, proxy, store } = tools;
   const { bundle, desired } = change;
@@ -33,7 +28,7 @@ export async function load(tools: ChangeTools, change: Change, loading: Loading)
     const problem = "The reload was skipped because a newer update arrived or clusterduck is stopping";
     return { ...nothing(problem), appliedGeneration: bundle.generation, warnings: loading.warnings };
   }
-  const outcome = await reloadNow(tools, change.signal, loading.blind);
+  const outcome = await reloadNow(tools, change.signal, loading.outage);
   if (outcome.kind === "skipped") {
     const result = done(bundle, "unchanged", loading.sight, false, loading.warnings);
     return canAsk(loading.sight) ? { ...result, error: notYetLoaded(title, loading.sight, target) } : result;
@@ -50,8 +45,8 @@ export async function load(tools: ChangeTools, change: Change, loading: Loading)
 
   // A server state file, or a command given before, may differ from what the file says.
   const sight = await bringNewWorker(tools, change, loading.sight);
-  if (sight.kind === "unseen" && loading.blind !== null) {
-    return loadedBlindly(tools, change, { ...loading, blind: loading.blind }, outcome.isProven);
+  if (sight.kind === "unseen" && loading.outage !== null) {
+    return loadedDuringOutage(tools, change, { ...loading, outage: loading.outage }, outcome.isProven);
   }
   if (sight.kind === "unseen" && canAsk(sight)) {
     return restore(tools, change, loading, `${title} does not respond after the reload: ${sight.problem}`);
@@ -65,7 +60,9 @@ export async function load(tools: ChangeTools, change: Change, loading: Loading)
   if (isCurrent || !canAsk(sight)) {
     await Promise.all([remember(tools, change, loading.validated, sight), store.saveLastGood(desired.text)]);
   }
-  const warnings = [...loading.warnings, ...(await endStandstill(title, sight))];
+  const suspended =
+    sight.kind === "seen" ? await proxy.processes?.resumeOldWorkers(sight.running.worker) : [];
+  const warnings = [...loading.warnings, ...(suspended ?? [])];
   const result = done(bundle, "reload", sight, isCurrent, warnings);
   if (!isOurs) {
     const error = `${title} reloaded, but did not load this file; check that it was started with "-f ${target.path}". In a container, mount the directory instead of the file`;
@@ -88,16 +85,7 @@ export async function load(tools: ChangeTools, change: Change, loading: Loading)
       };
 }
 
-/** What an operator has to end himself. */
-async function endStandstill(title: string, sight: Sight): Promise<readonly string[]> {
-  const stuck = sight.kind === "seen" ? await wakeReplaced(sight.running.worker) : [];
-  return stuck.map(
-    (pid) =>
-      `Old ${title} process ${pid} is suspended and still holds its ports, so some connections hang; resume it with: kill -CONT ${pid}`,
-  );
-}
-
-/** Old and new worker share the stats socket for a moment, and either may answer. */
+/** Old and new worker share the control socket for a moment, and either may answer. */
 async function bringNewWorker(
   { proxy: { link }, clock }: ChangeTools,
   { desired }: Change,
@@ -120,17 +108,17 @@ function notYetLoaded(title: string, sight: Sight, { path }: ChangeTools["target
 }
 
 /** Neither before the reload nor after it could the proxy be asked: its processes are the proof, or there is none. */
-async function loadedBlindly(
+async function loadedDuringOutage(
   tools: ChangeTools,
   change: Change,
-  { validated, warnings, sight, blind }: Loading & { readonly blind: Blind },
+  { validated, warnings, sight, outage }: Loading & { readonly outage: SocketOutage },
   isProven: boolean,
 ): Promise<Result> {
-  await remember(tools, change, validated, sight, blind);
+  await remember(tools, change, validated, sight, outage);
   const result = done(change.bundle, "reload", sight, false, warnings);
-  if (!isProven) return { ...result, error: unprovenError(blind) };
+  if (!isProven) return { ...result, error: outage.unverifiedError };
   await tools.store.saveLastGood(change.desired.text);
-  return { ...result, warnings: [...warnings, blindWarning(blind)] };
+  return { ...result, warnings: [...warnings, outage.warning] };
 }
 
 /** Keeps to the rate; false when a newer bundle has come meanwhile, which then reloads for both. */
@@ -148,16 +136,10 @@ async function waitForTurn(
 async function reloadNow(
   { proxy, clock, reloads }: ChangeTools,
   signal: AbortSignal,
-  blind: Blind | null,
+  outage: SocketOutage | null,
 ): Promise<ReloadOutcome> {
   reloads.lastMs = clock.monotonicMs();
-  const master = blind?.master ?? null;
-  return proxy.reload({
-    clock,
-    signal,
-    worker: () => (master === null ? proxy.link.worker() : newestWorkerOf(master)),
-    settleMs: master === null ? 0 : SETTLE_MS,
-  });
+  return proxy.reload({ clock, signal, worker: () => proxy.link.worker() }, outage);
 }
 
 async function restore(
@@ -174,10 +156,10 @@ async function restore(
     const error = `${problem}; there is no previous file to restore`;
     return { ...nothing(error), appliedGeneration: change.bundle.generation, method: "reload", warnings };
   }
-  const staged = await files.stage(good, newFileMode(tools.proxy));
+  const staged = await files.stage(good, tools.proxy.newFileMode ?? NEW_FILE_MODE);
   await staged.commit();
   // The master waits with a dead configuration until it gets a good one.
-  const outcome = await reloadNow(tools, change.signal, loading.blind);
+  const outcome = await reloadNow(tools, change.signal, loading.outage);
   // The old file knows nothing of what was decided since: what can be had without a reload still holds.
   const sight = await proxy.link.bring(desired.facts.servers, loading.before);
   const facts = proxy.read(good, desired.owned);
@@ -186,7 +168,7 @@ async function restore(
       ? {
           checksum: checksumOf(good),
           structure: facts.structure,
-          ...(await processesOf(tools, sight, loading.blind)),
+          ...(await processesOf(tools, sight, loading.outage)),
         }
       : memory.loaded;
   // Adopted lines may stand in the file again, so what was known of them stays known.

@@ -88,7 +88,7 @@ async function proveByWorker(
   title: string,
   before: string | null,
   timeoutMs: number,
-  context: ReloadContext,
+  { settleMs = 0, ...context }: ReloadContext,
 ): Promise<ReloadOutcome> {
   if (before === null) {
     const isThere = (await context.worker()) !== null;
@@ -98,9 +98,8 @@ async function proveByWorker(
     while (!expired.aborted) {
       const now = await context.worker();
       if (now !== null && now !== before) {
-        if (context.settleMs > 0) await context.clock.sleep(context.settleMs);
-        if (context.settleMs === 0 || (await context.worker()) === now)
-          return { kind: "reloaded", isProven: true };
+        if (settleMs > 0) await context.clock.sleep(settleMs);
+        if (settleMs === 0 || (await context.worker()) === now) return { kind: "reloaded", isProven: true };
       }
       await context.clock.sleep(POLL_MS);
     }

@@ -44,25 +44,3 @@ export async function changeProxyOrServers(tools: ChangeTools, change: Change): 
     warnings: servers.warnings,
   };
 }
-
-const SERVER_LINES = /^[ \t]*server[ \t].*\n/gm;
-
-/**
- * The text with the server lines of `wanted`, in the blocks that both have. Pure.
- * @param block Finds the blocks with a cluster's server lines, whole lines each; the first group is its name.
- */
-export function withServerLines(text: string, wanted: string, block: RegExp): string {
-  const lines = new Map(
-    [...wanted.matchAll(block)].map(([found, name = ""]) => [name, found.match(SERVER_LINES)?.join("")]),
-  );
-  return text.replaceAll(block, (found: string, name: string) => {
-    let rest = lines.get(name);
-    if (rest === undefined) return found;
-    // All of them where the first one stood: nginx minds what comes before its servers and what after.
-    return found.replaceAll(SERVER_LINES, () => {
-      const here = rest ?? "";
-      rest = "";
-      return here;
-    });
-  });
-}

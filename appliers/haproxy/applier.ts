@@ -1,12 +1,13 @@
 import { createFileApplier } from "../file/applier.js";
 import type { ProxyDriver } from "../file/driver.js";
 import { reloadByProcess } from "../file/reload.js";
-import { withServerLines } from "../file/servers-only.js";
+import { replaceServerLines } from "../replace-server-lines.js";
 import type { Applier, ApplierOptions } from "../applier.js";
 import { channelTo } from "./cli.js";
 import { endpointsOf } from "./endpoints.js";
 import { leavingWatch } from "./leaving.js";
 import { reloadByMaster } from "./master-reload.js";
+import { haproxyProcesses, newestWorkerOf } from "./processes.js";
 import { createProxyLink } from "./proxy-link.js";
 import { RefusedServers, withRefused } from "./refused-servers.js";
 import { readConfiguration } from "./server-lines.js";
@@ -17,6 +18,9 @@ import { validateConfiguration } from "./validate.js";
 
 /** Ends where the next section begins. */
 const BACKEND = /^(?:backend|listen)[ \t]+(\S+)(?:[ \t].*)?\n(?:(?![a-z]|[ \t]*(?:backend|listen)\b).*\n)*/gm;
+
+/** From 3.1 on, HAProxy forks the new worker before it reads the file. A worker that fails exits within this time. */
+const SETTLE_MS = 500;
 
 /** Applies bundles to one HAProxy: what its runtime API can change needs no reload. */
 export function createHaproxyApplier(options: ApplierOptions): Applier {
@@ -42,20 +46,25 @@ export function driverOf(
   return {
     kind: "haproxy",
     link,
+    processes: haproxyProcesses(reload),
     read: readConfiguration,
     forHost: (text) => withStatsSocket(refused.without(text), target.statsSocket),
     asRendered: (text) => withoutHostLine(withRefused(text)),
     mayGoFurther: () => refused.hasNews,
-    withServers: (good, wanted) => withServerLines(good, wanted, BACKEND),
+    withServers: (good, wanted) => replaceServerLines(good, wanted, BACKEND),
     validate: async (temporaryPath, signal) =>
       validateConfiguration({ ...target, temporaryPath, refused, worker: await link.worker(), signal }),
     endpoints: endpointsOf,
     traffic: channel === null ? null : () => askTraffic(channel),
     unanswered: channel === null ? null : unansweredWatch(channel, clock),
     leaving: channel === null ? null : leavingWatch(channel, target, clock),
-    reload: (context) =>
-      reload.kind === "master"
-        ? reloadByMaster(reload.socket, context, reload.timeoutMs)
-        : reloadByProcess("haproxy", reload, context),
+    reload: (context, outage) => {
+      if (reload.kind === "master") return reloadByMaster(reload.socket, context, reload.timeoutMs);
+      const master = outage?.master ?? null;
+      if (master === null) return reloadByProcess("haproxy", reload, context);
+      // The runtime API is unreachable, so a new worker in the process table verifies the reload.
+      const worker = (): Promise<string | null> => newestWorkerOf(master);
+      return reloadByProcess("haproxy", reload, { ...context, worker, settleMs: SETTLE_MS });
+    },
   };
 }

@@ -2,7 +2,7 @@ import { link, lstat, mkdir, readlink, stat, symlink, unlink } from "node:fs/pro
 import { dirname, join } from "node:path";
 
 import type { OwnedServer } from "../file/driver.js";
-import { processOf } from "../file/process-table.js";
+import { processOf } from "./processes.js";
 
 const SOCKET = "unix@";
 

@@ -4,7 +4,6 @@ import { readFile } from "node:fs/promises";
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import { identify } from "../../common/daemon/processes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import { SOCKET_REMEDY } from "../file/blind.js";
 import { serverKey } from "../file/driver.js";
 import type { OwnedServer, ProxyLink, Sight } from "../file/driver.js";
 import { pidIn } from "../file/process-table.js";
@@ -12,6 +11,7 @@ import { ask, masterChannel, statsChannel } from "./cli.js";
 import type { RuntimeChannel } from "./cli.js";
 import { offerSockets } from "./chroot.js";
 import { oldWorkersIn } from "./master-reload.js";
+import { SOCKET_REMEDY } from "./processes.js";
 import { inspect, planRuntime } from "./runtime.js";
 import type { RunningProxy } from "./runtime.js";
 

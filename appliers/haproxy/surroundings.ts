@@ -1,7 +1,7 @@
 import { readdir, readFile, readlink, realpath } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 
-import { masterOf, processOf } from "../file/process-table.js";
+import { masterOf, processOf } from "./processes.js";
 
 type Surroundings = {
   readonly folder: string;

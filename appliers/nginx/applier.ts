@@ -13,7 +13,7 @@ import type {
 import { encodeFile } from "../file/file-bytes.js";
 import { isHeaderLine } from "../file/marker-block.js";
 import { reloadByProcess } from "../file/reload.js";
-import { withServerLines } from "../file/servers-only.js";
+import { replaceServerLines } from "../replace-server-lines.js";
 import { checkAlone, checkInPlace } from "./check.js";
 import { HalfClose } from "./half-close.js";
 import { hostLines } from "./host-lines.js";
@@ -52,7 +52,7 @@ function driverOf(options: ApplierOptions, unknown: () => ReadonlySet<string>): 
     forHost: (text) => lines.forHost(halfClose.forHost(withoutNames(text, unknown()))),
     asRendered: (text) => lines.asRendered(halfClose.asRendered(withNames(text))),
     mayGoFurther: () => halfClose.needsRetry,
-    withServers: (good, wanted) => withServerLines(good, wanted, UPSTREAM),
+    withServers: (good, wanted) => replaceServerLines(good, wanted, UPSTREAM),
     validate: async (temporaryPath, signal) => {
       const validation = await checkAlone(target, temporaryPath, signal);
       halfClose.learnFrom(validation);

@@ -20,6 +20,8 @@ export function createTemplateApplier(options: ApplierOptions): Applier {
   const applier = createFileApplier(
     {
       kind: "template",
+      // The program that reads the file may run as any user.
+      newFileMode: 0o644,
       link: { look: async () => UNSEEN, bring: async () => UNSEEN, worker: async () => null },
       read: (text) => ({ servers: [], structure: createHash("sha256").update(text).digest("hex") }),
       forHost: (text) => text,

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
-import { proxyTarget } from "../../test/support/haproxy-views.js";
-import { driverOf } from "../haproxy/applier.js";
+import { systemClock } from "../common/clock.js";
+import { proxyTarget } from "../test/support/haproxy-views.js";
+import { driverOf } from "./haproxy/applier.js";
 
 const { withServers } = driverOf({ target: proxyTarget({ path: "/haproxy.cfg" }), clock: systemClock });
 

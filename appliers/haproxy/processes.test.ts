@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { processOf } from "./process-table.js";
+import { processOf } from "./processes.js";
 
 test("a worker is known by when its master began to load, however long that took; a stranger with its number is not", async () => {
   const startSec = Math.floor(performance.timeOrigin / 1_000);

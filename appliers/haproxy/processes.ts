@@ -1,0 +1,89 @@
+/*
+ * Finds HAProxy's master and workers in this host's process table. A worker ID is `pid@start` as the runtime API reports
+ * it, with the start in Unix seconds.
+ */
+import type { ReloadConfig } from "../../common/config/model.js";
+import { identify, isRunning } from "../../common/daemon/processes.js";
+import type { ProcessId } from "../../common/daemon/processes.js";
+import type { ProxyProcesses } from "../file/driver.js";
+import { TICKS_PER_SEC, childrenOf, pidIn, readOrEmpty, readStat } from "../file/process-table.js";
+import type { ProcessStat } from "../file/process-table.js";
+
+/** HAProxy passes its stats socket from worker to worker, so a deleted socket stays missing after a reload. */
+export const SOCKET_REMEDY = "restart HAProxy (a reload does not recreate the stats socket)";
+
+/** Both start times are rounded to seconds. */
+const START_TOLERANCE_SEC = 2;
+/**
+ * A worker reports when its master began to load the file, but is forked only afterwards. Loading 10,000 servers takes
+ * 2.5 s, and a hung worker delays it by another second.
+ */
+const LOADING_MAX_SEC = 30;
+
+export function haproxyProcesses(reload: ReloadConfig): ProxyProcesses {
+  return {
+    // With a pid file or a master socket, the master can be found at any time.
+    masterToStore: async (worker) => (reload.kind === "command" ? masterOf(worker) : null),
+    outageOf: async (sight, storedMaster) => {
+      if (sight.kind === "seen" || sight.why !== "socketGone") return null;
+      const master =
+        reload.kind === "pidFile" ? identify(pidIn(await readOrEmpty(reload.path))) : storedMaster;
+      return {
+        master: master !== null && isRunning(master) ? master : null,
+        warning: `${sight.problem}; HAProxy is running, but every change needs a reload until you ${SOCKET_REMEDY}`,
+        unverifiedError: `${sight.problem}; the reload was requested but cannot be verified; if HAProxy is running, ${SOCKET_REMEDY}`,
+      };
+    },
+    resumeOldWorkers,
+  };
+}
+
+/** Null if the worker is not a process of this host: HAProxy in a container has its own process IDs. */
+export async function processOf(worker: string | null): Promise<ProcessId | null> {
+  const found = await findWorker(worker);
+  return found === null ? null : identify(found.pid);
+}
+
+/** Null if the worker is not a process of this host, or has no master. */
+export async function masterOf(worker: string | null): Promise<ProcessId | null> {
+  const found = await findWorker(worker);
+  const master = found === null ? null : await readStat(found.parent);
+  // Without master-worker mode the parent is the init process, or a shell.
+  return master === null || master.name !== found?.name ? null : identify(master.pid);
+}
+
+/** Identifies a master's newest worker without the runtime API; null if it has none. */
+export async function newestWorkerOf(master: ProcessId): Promise<string | null> {
+  const own = await readStat(master.pid);
+  const [newest] = (await Promise.all((await childrenOf(master.pid)).map(readStat)))
+    .filter((child) => child !== null)
+    .filter((child) => child.name === own?.name && !child.isEnding)
+    .sort((left, right) => right.startTicks - left.startTicks);
+  return newest === undefined ? null : `process ${newest.pid} ${newest.startTicks}`;
+}
+
+/** A worker that is suspended during a reload misses the signal to exit. It keeps its ports, and connections to it hang. */
+async function resumeOldWorkers(worker: string | null): Promise<readonly string[]> {
+  const newest = await findWorker(worker);
+  if (newest === null) return [];
+  const siblings = await Promise.all((await childrenOf(newest.parent)).map(readStat));
+  return siblings.flatMap((other) => {
+    const isOldWorker = other?.name === newest.name && other.pid !== newest.pid;
+    if (!isOldWorker || !other.isStopped) return [];
+    try {
+      process.kill(other.pid, "SIGCONT");
+      return [];
+    } catch {
+      return `Old HAProxy process ${other.pid} is suspended and still holds its ports, so some connections hang; resume it with: kill -CONT ${other.pid}`;
+    }
+  });
+}
+
+async function findWorker(worker: string | null): Promise<ProcessStat | null> {
+  const [pid = "", startSec = ""] = worker?.split("@") ?? [];
+  const found = await readStat(Number(pid));
+  if (found === null || startSec === "") return null;
+  const bootSec = Number(/^btime (\d+)$/m.exec(await readOrEmpty("/proc/stat"))?.[1]);
+  const laterSec = bootSec + found.startTicks / TICKS_PER_SEC - Number(startSec);
+  return laterSec >= -START_TOLERANCE_SEC && laterSec <= LOADING_MAX_SEC ? found : null;
+}

@@ -1,0 +1,21 @@
+const SERVER_LINES = /^[ \t]*server[ \t].*\n/gm;
+
+/**
+ * Returns `text` with the `server` lines of `wanted`, in the blocks that both contain. For HAProxy and nginx files.
+ * @param block Matches the whole lines of one backend or upstream; the first group is its name.
+ */
+export function replaceServerLines(text: string, wanted: string, block: RegExp): string {
+  const lines = new Map(
+    [...wanted.matchAll(block)].map(([found, name = ""]) => [name, found.match(SERVER_LINES)?.join("")]),
+  );
+  return text.replaceAll(block, (found: string, name: string) => {
+    let rest = lines.get(name);
+    if (rest === undefined) return found;
+    // All servers go where the first one was, because nginx requires some directives before them and others after.
+    return found.replaceAll(SERVER_LINES, () => {
+      const here = rest ?? "";
+      rest = "";
+      return here;
+    });
+  });
+}
