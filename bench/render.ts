@@ -2,7 +2,7 @@
  * What rendering costs, all servers at first and then after each change of one: `node --import tsx bench/render.ts [SERVERS...]`.
  * Target: 10,000 servers under 50 ms. Processor time, so that a busy machine counts less; tsx adds to it what a bundle does not have.
  */
-import { readConfiguration } from "../appliers/haproxy/server-lines.js";
+import { readConfiguration } from "../appliers/haproxy/config-parser.js";
 import type { BalancerConfig } from "../common/config/model.js";
 import { nodeKey } from "../common/model/node.js";
 import { snapshotOf } from "../coordinator/deliver/envoy/snapshot.js";

@@ -10,7 +10,7 @@ import { memoryBase, memoryStore } from "./memory.js";
 import type { ApplierMemory } from "./memory.js";
 import { isOlder, newestWins } from "./newest-wins.js";
 import type { Result } from "./change-parts.js";
-import { runningStructure } from "./running-structure.js";
+import { runningStructure } from "./disk-state.js";
 import { changeProxyOrServers } from "./servers-only.js";
 
 /** A check names all that is wrong at once, or in a few steps. */

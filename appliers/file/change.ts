@@ -11,7 +11,7 @@ import { checksumOf, readDisk } from "./desired.js";
 import { canAsk } from "./driver.js";
 import type { OwnedServer, ProxyDriver, Sight, SocketOutage, Validation } from "./driver.js";
 import { load } from "./load.js";
-import { runningStructure } from "./running-structure.js";
+import { runningStructure } from "./disk-state.js";
 
 /** Longer than the largest file takes that is known to us (10,000 servers: 1.1 s). */
 const VALIDATION_PATIENCE_MS = 5_000;

@@ -1,6 +1,6 @@
 import { createFileApplier } from "../file/applier.js";
 import type { ProxyDriver } from "../file/driver.js";
-import { reloadByProcess } from "../file/reload.js";
+import { reloadByProcess } from "../reload-by-process.js";
 import { replaceServerLines } from "../replace-server-lines.js";
 import type { Applier, ApplierOptions } from "../applier.js";
 import { channelTo } from "./cli.js";
@@ -10,7 +10,7 @@ import { reloadByMaster } from "./master-reload.js";
 import { haproxyProcesses, newestWorkerOf } from "./processes.js";
 import { createProxyLink } from "./proxy-link.js";
 import { RefusedServers, withRefused } from "./refused-servers.js";
-import { readConfiguration } from "./server-lines.js";
+import { readConfiguration } from "./config-parser.js";
 import { withoutHostLine, withStatsSocket } from "./stats-socket.js";
 import { askTraffic } from "./traffic.js";
 import { unansweredWatch } from "./unanswered.js";

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
 import { proxyTarget } from "../../test/support/haproxy-views.js";
 import { createProxyLink } from "./proxy-link.js";
-import { readConfiguration } from "./server-lines.js";
+import { readConfiguration } from "./config-parser.js";
 
 test("servers that are to get nothing more are taken out before anybody looks at thousands of others", async (t) => {
   const folder = await temporaryFolder(t);

@@ -12,8 +12,8 @@ import type { RuntimeChannel } from "./cli.js";
 import { offerSockets } from "./chroot.js";
 import { oldWorkersIn } from "./master-reload.js";
 import { SOCKET_REMEDY } from "./processes.js";
-import { inspect, planRuntime } from "./runtime.js";
-import type { RunningProxy } from "./runtime.js";
+import { inspect, planRuntime } from "./runtime-state.js";
+import type { RunningProxy } from "./runtime-state.js";
 
 export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
   const { statsSocket, reload } = target;

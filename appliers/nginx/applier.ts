@@ -12,7 +12,7 @@ import type {
 } from "../file/driver.js";
 import { encodeFile } from "../file/file-bytes.js";
 import { isHeaderLine } from "../file/marker-block.js";
-import { reloadByProcess } from "../file/reload.js";
+import { reloadByProcess } from "../reload-by-process.js";
 import { replaceServerLines } from "../replace-server-lines.js";
 import { checkAlone, checkInPlace } from "./check.js";
 import { HalfClose } from "./half-close.js";

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import type { Applier, ApplierOptions } from "../applier.js";
 import { createFileApplier } from "../file/applier.js";
 import type { Sight, Validation } from "../file/driver.js";
-import { reloadByProcess } from "../file/reload.js";
+import { reloadByProcess } from "../reload-by-process.js";
 import { complaintOf, validateTimeoutOf } from "../file/user-command.js";
 import { writtenByModule } from "./written-by-module.js";
 

@@ -1,4 +1,4 @@
-import { readConfiguration } from "../../appliers/haproxy/server-lines.js";
+import { readConfiguration } from "../../appliers/haproxy/config-parser.js";
 import type { BalancerConfig } from "../../common/config/model.js";
 import type { Rendering } from "../render/rendering.js";
 

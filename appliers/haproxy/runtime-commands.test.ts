@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { parseOrphans, parseServersState, planRuntime } from "./runtime.js";
-import { readConfiguration } from "./server-lines.js";
+import { parseOrphans, parseServersState, planRuntime } from "./runtime-state.js";
+import { readConfiguration } from "./config-parser.js";
 
 const HEADER =
   "1\n# be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state srv_uweight srv_iweight srv_time_since_last_change srv_check_status srv_check_result srv_check_health srv_check_state srv_agent_state bk_f_forced_id srv_f_forced_id srv_fqdn srv_port srvrecord srv_use_ssl srv_check_port srv_check_addr srv_agent_addr srv_agent_port";
