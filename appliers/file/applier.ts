@@ -1,6 +1,7 @@
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Applier, ApplierOptions, ApplyOutcome, Bundle } from "../applier.js";
-import { checksumOf, compose, readDisk } from "./desired.js";
+import { changeProxy } from "./change.js";
+import { compose } from "./desired.js";
 import { canAsk } from "./driver.js";
 import type { ProxyDriver } from "./driver.js";
 import { healthWatch } from "./health.js";
@@ -10,8 +11,8 @@ import { memoryBase, memoryStore } from "./memory.js";
 import type { ApplierMemory } from "./memory.js";
 import { isOlder, newestWins } from "./newest-wins.js";
 import type { Result } from "./change-parts.js";
-import { runningStructure } from "./disk-state.js";
-import { changeProxyOrServers } from "./servers-only.js";
+import { isRunningStructure, parseDiskState } from "./disk-state.js";
+import { updateServersOnly } from "./servers-only.js";
 
 /** A check names all that is wrong at once, or in a few steps. */
 const TRIES_MAX = 5;
@@ -81,19 +82,21 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
     });
     const desired = compose(bundle, onDisk, target.path, memory, proxy);
     if (desired.kind === "refused") throw new ClusterduckError("CONFLICT", desired.problem);
-    return changeProxyOrServers(
-      {
-        target,
-        files,
-        store,
-        proxy,
-        clock,
-        reloads,
-        hasNewer: () => queue.hasNewer(),
-        preemption: queue.preemption(),
-      },
-      { bundle, memory, onDisk, desired, signal },
-    );
+    const preemption = queue.preemption();
+    const tools = {
+      target,
+      files,
+      store,
+      proxy,
+      clock,
+      reloads,
+      preemption,
+      hasNewer: () => queue.hasNewer(),
+    };
+    const change = { bundle, memory, onDisk, desired, signal };
+    const result = await changeProxy(tools, change);
+    const isRejected = result.method === "refused" || result.method === "restored";
+    return isRejected ? updateServersOnly(tools, change, result) : result;
   }
 
   /** Whatever is wrong with the file: a server that died gets no traffic. Lines within a user's file need that file. */
@@ -103,25 +106,20 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
     if (desired.kind === "composed") await proxy.link.bring(desired.facts.servers, []);
   }
 
-  async function observe(): Promise<{
-    appliedGeneration: string;
-    observedGeneration: string;
-    error: string;
-  }> {
+  async function observe(): ReturnType<Applier["observe"]> {
     try {
       for (const owner of owners) await owner.renew();
       const memory = await store.load();
       const onDisk = await files.read(memory.files);
       const owned = options.mode === "marker" || memory.adopted !== null ? "markers" : "all";
-      const disk = readDisk(onDisk, owned, memory, proxy);
-      const appliedGeneration = disk.generation;
-      if (onDisk === null) return { appliedGeneration, observedGeneration: "", error: disk.error };
+      if (onDisk === null) return { appliedGeneration: "", observedGeneration: "", error: "" };
 
-      const facts = proxy.read(onDisk, owned);
-      const sight = await proxy.link.look(facts.servers);
+      const disk = parseDiskState(onDisk, owned, memory, proxy);
+      const appliedGeneration = disk.generation;
+      const sight = await proxy.link.look(disk.servers);
       if (!canAsk(sight)) {
         // It cannot be asked, so what we know of it counts: we may have been ended between writing and reloading.
-        const isOwed = target.reload.kind !== "none" && memory.loaded?.checksum !== checksumOf(onDisk);
+        const isOwed = target.reload.kind !== "none" && memory.loaded?.checksum !== disk.checksum;
         const error =
           disk.error ||
           (isOwed ? `"${target.path}" was written, but the proxy has not been reloaded yet` : "");
@@ -130,16 +128,11 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
       if (sight.kind === "unseen") {
         // A change has told of it already, as a warning; nothing else is wrong as long as the proxy runs.
         const outage = await proxy.processes?.outageOf(sight, memory.loaded?.master ?? null);
-        const isTold = memory.loaded?.checksum === checksumOf(onDisk) && memory.loaded.worker === null;
+        const isTold = memory.loaded?.checksum === disk.checksum && memory.loaded.worker === null;
         const error = isTold && outage?.master != null ? disk.error : sight.problem;
         return { appliedGeneration, observedGeneration: "", error };
       }
-      const structure = runningStructure(sight.running, {
-        memory,
-        owned,
-        disk: { checksum: checksumOf(onDisk), structure: facts.structure, generation: appliedGeneration },
-      });
-      const isCurrent = sight.isMatched && structure === facts.structure;
+      const isCurrent = isRunningStructure(disk.structure, sight, memory, disk);
       return {
         appliedGeneration,
         observedGeneration: isCurrent ? appliedGeneration : (sight.running.marker ?? ""),
@@ -152,7 +145,11 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
 
   const queue = newestWins({ clock, quietMs: target.quietMs, quietMaxMs: target.quietMaxMs, execute });
   return {
-    apply: (bundle, signal) => queue.submit(bundle, signal),
+    apply: async (bundle, signal) => {
+      proxy.beginUpdate?.();
+      const outcome = await queue.submit(bundle, signal);
+      return { ...outcome, warnings: [...(proxy.warnings?.() ?? []), ...outcome.warnings] };
+    },
     observe: () => queue.whenIdle(observe),
     health: healthWatch(proxy, options),
   };

@@ -7,11 +7,10 @@ import { underEither } from "../../common/under-either.js";
 import { probeNewBinds } from "./bind-probe.js";
 import { NEW_FILE_MODE, adoptedOf, done, nothing, remember } from "./change-parts.js";
 import type { Change, ChangeTools, Result } from "./change-parts.js";
-import { checksumOf, readDisk } from "./desired.js";
+import { isRunningStructure, parseDiskState } from "./disk-state.js";
 import { canAsk } from "./driver.js";
-import type { OwnedServer, ProxyDriver, Sight, SocketOutage, Validation } from "./driver.js";
+import type { Sight, SocketOutage, Validation } from "./driver.js";
 import { load } from "./load.js";
-import { runningStructure } from "./disk-state.js";
 
 /** Longer than the largest file takes that is known to us (10,000 servers: 1.1 s). */
 const VALIDATION_PATIENCE_MS = 5_000;
@@ -20,32 +19,36 @@ const NEWER_POLL_MS = 50;
 /** Makes one change, from the sockets to the file to the reload. @throws ClusterduckError DISK_FAILED. */
 export async function changeProxy(tools: ChangeTools, change: Change): Promise<Result> {
   const { proxy, target, store } = tools;
-  const { bundle, onDisk, desired } = change;
-  const disk = onDisk === null ? null : factsOf(onDisk, change, proxy);
+  const { bundle, memory, onDisk, desired } = change;
+  const disk = onDisk === null ? null : parseDiskState(onDisk, desired.owned, memory, proxy);
   const before = disk?.servers ?? [];
 
   const sight = await proxy.link.bring(desired.facts.servers, before);
-  const isCurrent = isLoaded(sight, change, disk) && bundle.mustReload !== true;
+  const isCurrent =
+    isRunningStructure(desired.facts.structure, sight, memory, disk) && bundle.mustReload !== true;
   const isSame = onDisk === desired.text;
-  const hasLoaded = change.memory.loaded?.checksum === desired.checksum && bundle.mustReload !== true;
+  const hasLoaded = memory.loaded?.checksum === desired.checksum && bundle.mustReload !== true;
   if (isSame && (isCurrent || (!canAsk(sight) && (hasLoaded || target.reload.kind === "none")))) {
     const didCommand = sight.kind === "seen" && sight.commands > 0;
-    await remember(tools, change, change.memory.validated, sight);
+    await remember(tools, change, memory.validated, sight);
     return done(bundle, didCommand ? "runtime" : "unchanged", sight, isCurrent, []);
   }
-  const outage = (await proxy.processes?.outageOf(sight, change.memory.loaded?.master ?? null)) ?? null;
+  const outage = (await proxy.processes?.outageOf(sight, memory.loaded?.master ?? null)) ?? null;
   if (isSame && hasLoaded && outage !== null) {
     const known = await loadedBefore(tools, change, sight, outage);
     if (known !== null) return known;
   }
 
   let warnings: readonly string[] = [];
-  let validated = change.memory.validated;
+  let validated = memory.validated;
   if (!isSame) {
     const written = await write(tools, change, isCurrent);
     if (written.kind === "refused") {
-      const applied = readDisk(onDisk, desired.owned, change.memory, proxy).generation;
-      return { ...nothing(written.problem), appliedGeneration: applied, warnings: fenceNote(sight) };
+      return {
+        ...nothing(written.problem),
+        appliedGeneration: disk?.generation ?? "",
+        warnings: fenceNote(sight),
+      };
     }
     ({ warnings, validated } = written);
   }
@@ -73,28 +76,6 @@ async function loadedBefore(
   if (!isUnproven || tools.target.reload.kind !== "command") return null;
   await remember(tools, change, memory.validated, sight, outage);
   return { ...unchanged, error: outage.unverifiedError };
-}
-
-function factsOf(
-  text: string,
-  { desired, memory }: Change,
-  proxy: ProxyDriver,
-): { checksum: string; structure: string; generation: string; servers: readonly OwnedServer[] } {
-  const facts = proxy.read(text, desired.owned);
-  return {
-    ...facts,
-    checksum: checksumOf(text),
-    generation: readDisk(text, desired.owned, memory, proxy).generation,
-  };
-}
-
-function isLoaded(
-  sight: Sight,
-  { memory, desired }: Change,
-  disk: ReturnType<typeof factsOf> | null,
-): boolean {
-  if (sight.kind === "unseen" || !sight.isMatched) return false;
-  return runningStructure(sight.running, { memory, owned: desired.owned, disk }) === desired.facts.structure;
 }
 
 type Written =

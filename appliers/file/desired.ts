@@ -6,7 +6,7 @@ import { textOf } from "../../common/model/file-texts.js";
 import { generationOf } from "../../common/model/generation.js";
 import type { ConfigurationFacts, ProxyDriver } from "./driver.js";
 import { encodeFile } from "./file-bytes.js";
-import { editOf, findBlocks, readBundleBlocks, replaceBlocks } from "./marker-block.js";
+import { readBundleBlocks, replaceBlocks } from "./marker-block.js";
 import type { ApplierMemory } from "./memory.js";
 
 /** The file that a bundle asks for. */
@@ -24,7 +24,7 @@ export type Desired =
 // Everything below blank except tab, newline and carriage return: no configuration needs it.
 const CONTROL = /[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f]/;
 
-type Reader = Pick<ProxyDriver, "kind" | "read" | "forHost" | "asRendered">;
+type Reader = Pick<ProxyDriver, "kind" | "read" | "forHost">;
 
 /** Composes the new content from a bundle and what stands on disk (null: no file). Pure. */
 export function compose(
@@ -84,31 +84,4 @@ function refused(problem: string): Desired {
 
 export function checksumOf(text: string): string {
   return createHash("sha256").update(encodeFile(text)).digest("hex");
-}
-
-export type DiskFacts = {
-  /** Empty when the file is not a whole work of ours. */
-  readonly generation: string;
-  readonly error: string;
-};
-
-/** Which generation a file on disk holds. */
-export function readDisk(
-  text: string | null,
-  owned: "all" | "markers",
-  memory: ApplierMemory,
-  proxy: Reader,
-): DiskFacts {
-  if (text === null) return { generation: "", error: "" };
-  if (owned === "all") return { generation: generationOf(proxy.asRendered(text)), error: "" };
-  const search = findBlocks(text);
-  if (search.kind === "broken") return { generation: "", error: search.problem };
-  const generations = new Set<string>();
-  for (const block of search.blocks) {
-    const edit = editOf(block, memory.adopted);
-    if (edit !== null) return { generation: "", error: edit };
-    generations.add(block.header?.generation ?? "");
-  }
-  const [generation] = generations;
-  return { generation: generations.size === 1 ? (generation ?? "") : "", error: "" };
 }

@@ -1,31 +1,66 @@
-import { markerOf } from "../../common/model/generation.js";
-import type { Sight } from "./driver.js";
+/* What the file on disk contains, and whether the running proxy has loaded it. */
+import { generationOf, markerOf } from "../../common/model/generation.js";
+import { checksumOf } from "./desired.js";
+import type { ConfigurationFacts, ProxyDriver, Sight } from "./driver.js";
+import { editOf, findBlocks } from "./marker-block.js";
 import type { ApplierMemory } from "./memory.js";
 
-/**
- * Which structure the running worker has loaded; null when nobody can tell. The proofs, the strongest first: we saw
- * this very worker load it; its generation marker is the file's; it began after the file was written; or the file is
- * unchanged since we last saw it loaded, so whoever started this worker started it with the same file.
- */
-export function runningStructure(
-  running: Extract<Sight, { kind: "seen" }>["running"],
-  known: {
-    readonly memory: ApplierMemory;
-    readonly owned: "all" | "markers";
-    /** The file on disk; null: none. */
-    readonly disk: {
-      readonly checksum: string;
-      readonly structure: string;
-      readonly generation: string;
-    } | null;
-  },
-): string | null {
-  const { memory, owned, disk } = known;
-  const { loaded } = memory;
-  if (loaded !== null && loaded.worker !== null && loaded.worker === running.worker) return loaded.structure;
-  if (disk === null) return null;
-  if (owned === "all" && running.marker !== null)
-    return running.marker !== "" && running.marker === markerOf(disk.generation) ? disk.structure : null;
-  if (running.isYoungerThanFile) return disk.structure;
-  return loaded !== null && loaded.checksum === disk.checksum ? loaded.structure : null;
+export type DiskState = ConfigurationFacts & {
+  readonly owned: "all" | "markers";
+  readonly checksum: string;
+  /** Empty unless all marker blocks are intact and of the same generation. */
+  readonly generation: string;
+  /** Why a marker block is broken; empty if none is. */
+  readonly error: string;
+};
+
+export function parseDiskState(
+  text: string,
+  owned: DiskState["owned"],
+  memory: ApplierMemory,
+  proxy: ProxyDriver,
+): DiskState {
+  const version =
+    owned === "all"
+      ? { generation: generationOf(proxy.asRendered(text)), error: "" }
+      : generationOfBlocks(text, memory);
+  return { ...proxy.read(text, owned), ...version, owned, checksum: checksumOf(text) };
+}
+
+function generationOfBlocks(
+  text: string,
+  { adopted }: ApplierMemory,
+): Pick<DiskState, "generation" | "error"> {
+  const search = findBlocks(text);
+  if (search.kind === "broken") return { generation: "", error: search.problem };
+  const generations = new Set<string>();
+  for (const block of search.blocks) {
+    const edit = editOf(block, adopted);
+    if (edit !== null) return { generation: "", error: edit };
+    generations.add(block.header?.generation ?? "");
+  }
+  const [generation = ""] = generations;
+  return { generation: generations.size === 1 ? generation : "", error: "" };
+}
+
+/** Whether the proxy runs `structure` with the wanted servers, so that it needs no reload. `disk` is null without a file. */
+export function isRunningStructure(
+  structure: string,
+  sight: Sight,
+  { loaded }: ApplierMemory,
+  disk: DiskState | null,
+): boolean {
+  if (sight.kind === "unseen" || !sight.isMatched) return false;
+  const { worker, marker, isYoungerThanFile } = sight.running;
+  // The evidence, strongest first. This applier saw the same worker load a file:
+  if (loaded !== null && loaded.worker !== null && loaded.worker === worker)
+    return loaded.structure === structure;
+  if (disk === null) return false;
+  // The worker reports the generation that it loaded:
+  if (disk.owned === "all" && marker !== null)
+    return marker === markerOf(disk.generation) && disk.structure === structure;
+  // The worker started after the file was written:
+  if (isYoungerThanFile) return disk.structure === structure;
+  // The file is unchanged since an earlier worker loaded it:
+  return loaded?.checksum === disk.checksum && loaded.structure === structure;
 }

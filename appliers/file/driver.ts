@@ -22,6 +22,10 @@ export type ProxyDriver = {
   readonly asRendered: (text: string) => string;
   /** Whether the last check found what `forHost` leaves out from now on, so that another try gets further. Left out: never. */
   readonly mayGoFurther?: () => boolean;
+  /** Called when a bundle arrives, before it is queued. */
+  readonly beginUpdate?: () => void;
+  /** What `forHost` has left out, for the outcome of the update. */
+  readonly warnings?: () => readonly string[];
   /** The text `good` with the servers of `wanted` and nothing else of it. Null: nobody knows them. */
   readonly withServers: ((good: string, wanted: string) => string) | null;
   /** Lets the proxy's own program judge a file before it replaces the old one. */
@@ -52,10 +56,6 @@ export type OwnedServer = {
   /** Its clients stay with it until it is marked down; absent: each request may go elsewhere. */
   readonly isBound?: true;
 };
-
-export function serverKey(server: Pick<OwnedServer, "backend" | "name">): string {
-  return `${server.backend}/${server.name}`;
-}
 
 export type ConfigurationFacts = {
   /** Empty where nothing can be changed but by a reload. */

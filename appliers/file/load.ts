@@ -3,7 +3,8 @@ import { markerOf } from "../../common/model/generation.js";
 import { underEither } from "../../common/under-either.js";
 import { NEW_FILE_MODE, adoptedOf, done, nothing, processesOf, remember } from "./change-parts.js";
 import type { Change, ChangeTools, Result } from "./change-parts.js";
-import { checksumOf, readDisk } from "./desired.js";
+import { checksumOf } from "./desired.js";
+import { parseDiskState } from "./disk-state.js";
 import { canAsk } from "./driver.js";
 import type { OwnedServer, ReloadOutcome, Sight, SocketOutage } from "./driver.js";
 
@@ -162,14 +163,10 @@ async function restore(
   const outcome = await reloadNow(tools, change.signal, loading.outage);
   // The old file knows nothing of what was decided since: what can be had without a reload still holds.
   const sight = await proxy.link.bring(desired.facts.servers, loading.before);
-  const facts = proxy.read(good, desired.owned);
+  const { checksum, structure, generation } = parseDiskState(good, desired.owned, memory, proxy);
   const loaded =
     outcome.kind === "reloaded"
-      ? {
-          checksum: checksumOf(good),
-          structure: facts.structure,
-          ...(await processesOf(tools, sight, loading.outage)),
-        }
+      ? { checksum, structure, ...(await processesOf(tools, sight, loading.outage)) }
       : memory.loaded;
   // Adopted lines may stand in the file again, so what was known of them stays known.
   await store.save({
@@ -179,11 +176,10 @@ async function restore(
     loaded,
     adopted: adoptedOf(change),
   });
-  const applied = readDisk(good, desired.owned, memory, proxy).generation;
   const what = good === onDisk ? "the previous file" : "the last working file";
   return {
     ...nothing(`${problem}; ${what} was restored`),
-    appliedGeneration: applied,
+    appliedGeneration: generation,
     method: "restored",
     warnings,
   };

@@ -3,19 +3,15 @@ import type { Change, ChangeTools, Result } from "./change-parts.js";
 import { changeProxy } from "./change.js";
 import { checksumOf, composed } from "./desired.js";
 
-/*
- * One wrong option must not cut a proxy off from failover. When it refuses a file, the wanted servers go into the last
- * one that it took.
+/**
+ * The fallback after the proxy has rejected a file: puts the wanted servers into the last file that it accepted, so that
+ * one wrong option does not block failover. The rejection in `result` remains the error.
  */
-
-/** Makes a change; of one that the proxy refuses, the servers alone. The refusal stays the result's error. */
-export async function changeProxyOrServers(tools: ChangeTools, change: Change): Promise<Result> {
-  const result = await changeProxy(tools, change);
-  const isRefused = result.method === "refused" || result.method === "restored";
+export async function updateServersOnly(tools: ChangeTools, change: Change, result: Result): Promise<Result> {
   const { files, store, proxy } = tools;
   const { withServers } = proxy;
   // Lines within a user's file have no other structure to go into, and a newer change brings newer servers.
-  if (!isRefused || withServers === null || change.desired.owned === "markers") return result;
+  if (withServers === null || change.desired.owned === "markers") return result;
   if (change.signal.aborted || tools.hasNewer() || proxy.mayGoFurther?.() === true) return result;
 
   const [memory, onDisk] = await Promise.all([store.load(), files.read(change.memory.files)]);

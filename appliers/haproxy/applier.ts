@@ -4,13 +4,12 @@ import { reloadByProcess } from "../reload-by-process.js";
 import { replaceServerLines } from "../replace-server-lines.js";
 import type { Applier, ApplierOptions } from "../applier.js";
 import { channelTo } from "./cli.js";
-import { endpointsOf } from "./endpoints.js";
+import { endpointsOf, readConfiguration } from "./config-parser.js";
 import { leavingWatch } from "./leaving.js";
 import { reloadByMaster } from "./master-reload.js";
 import { haproxyProcesses, newestWorkerOf } from "./processes.js";
 import { createProxyLink } from "./proxy-link.js";
 import { RefusedServers, withRefused } from "./refused-servers.js";
-import { readConfiguration } from "./config-parser.js";
 import { withoutHostLine, withStatsSocket } from "./stats-socket.js";
 import { askTraffic } from "./traffic.js";
 import { unansweredWatch } from "./unanswered.js";
@@ -24,22 +23,11 @@ const SETTLE_MS = 500;
 
 /** Applies bundles to one HAProxy: what its runtime API can change needs no reload. */
 export function createHaproxyApplier(options: ApplierOptions): Applier {
-  const refused = new RefusedServers(options.clock);
-  const applier = createFileApplier(driverOf(options, refused), options);
-  return {
-    ...applier,
-    apply: async (bundle, signal) => {
-      refused.begin();
-      const outcome = await applier.apply(bundle, signal);
-      return { ...outcome, warnings: [...refused.warnings, ...outcome.warnings] };
-    },
-  };
+  return createFileApplier(driverOf(options), options);
 }
 
-export function driverOf(
-  { target, clock }: Pick<ApplierOptions, "target" | "clock">,
-  refused = new RefusedServers(clock),
-): ProxyDriver {
+export function driverOf({ target, clock }: Pick<ApplierOptions, "target" | "clock">): ProxyDriver {
+  const refused = new RefusedServers(clock);
   const { reload } = target;
   const channel = channelTo(target);
   const link = createProxyLink(target);
@@ -51,6 +39,8 @@ export function driverOf(
     forHost: (text) => withStatsSocket(refused.without(text), target.statsSocket),
     asRendered: (text) => withoutHostLine(withRefused(text)),
     mayGoFurther: () => refused.hasNews,
+    beginUpdate: () => refused.begin(),
+    warnings: () => refused.warnings,
     withServers: (good, wanted) => replaceServerLines(good, wanted, BACKEND),
     validate: async (temporaryPath, signal) =>
       validateConfiguration({ ...target, temporaryPath, refused, worker: await link.worker(), signal }),

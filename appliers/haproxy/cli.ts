@@ -22,12 +22,8 @@ export function channelTo({
   statsSocket,
   reload,
 }: Pick<ProxyTargetConfig, "statsSocket" | "reload">): RuntimeChannel | null {
-  if (statsSocket !== null) return statsChannel(statsSocket);
+  if (statsSocket !== null) return { run: (commands) => runBatches(statsSocket, commands) };
   return reload.kind === "master" ? masterChannel(reload.socket) : null;
-}
-
-export function statsChannel(socketPath: string): RuntimeChannel {
-  return { run: (commands) => runBatches(socketPath, commands) };
 }
 
 /** @param worker `1` is the newest one, `!` and a process id any other; the master takes it per command. */

@@ -1,7 +1,14 @@
+/*
+ * Turns HAProxy configuration text into data; the runtime commands are planned from that data alone.
+ *
+ * Parsing cannot be replaced by data from the renderer. A bundle carries only text, also from coordinators of earlier
+ * releases. In marker mode only the user's file has the backend names. After a restart or a rollback, only the file on
+ * disk has the previous servers. State files store the structure hash, so its input must not change.
+ */
 import { createHash } from "node:crypto";
 
 import { GENERATION_VARIABLE } from "../../common/model/generation.js";
-import type { ConfigurationFacts, OwnedServer } from "../file/driver.js";
+import type { ConfigurationFacts, Endpoint, OwnedServer } from "../file/driver.js";
 import { isHeaderLine, readMarker } from "../file/marker-block.js";
 
 const SECTIONS = new Set(
@@ -82,4 +89,26 @@ function readServer(line: string, backend: string): readonly [OwnedServer, strin
     ...(rest.includes("on-marked-down") ? { isBound: true as const } : {}),
   };
   return [server, rest.join(" ")];
+}
+
+/** TCP endpoints of the `bind` lines of a file. What is not plain (variables, sockets, ranges) is not probed. */
+export function endpointsOf(text: string): readonly Endpoint[] {
+  const endpoints: Endpoint[] = [];
+  for (const line of text.split("\n")) {
+    const match = /^\s*bind\s+(\S+)(\s.*|)$/.exec(line);
+    if (match === null || /\b(transparent|interface|namespace)\b/.test(match[2] ?? "")) continue;
+    for (const address of (match[1] ?? "").split(",")) {
+      const endpoint = endpointOf(address);
+      if (endpoint !== null) endpoints.push(endpoint);
+    }
+  }
+  return endpoints;
+}
+
+function endpointOf(address: string): Endpoint | null {
+  const match = /^(?:ipv[46]@)?(\[[0-9A-Fa-f:.]+\]|[\w.:-]+|\*)?:(\d{1,5})$/.exec(address);
+  const port = Number(match?.[2]);
+  if (match === null || port < 1 || port > 65_535) return null;
+  const host = (match[1] ?? "").replace(/^\[|\]$/g, "");
+  return { host: host === "" || host === "*" ? "0.0.0.0" : host, port };
 }

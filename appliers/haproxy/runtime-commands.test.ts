@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { parseOrphans, parseServersState, planRuntime } from "./runtime-state.js";
+import { planRuntime } from "./runtime-commands.js";
+import { parseOrphans, parseServersState } from "./runtime-state.js";
 import { readConfiguration } from "./config-parser.js";
 
 const HEADER =

@@ -1,9 +1,8 @@
-import ipaddr from "ipaddr.js";
-
+/* Reads the state of the running worker through the runtime API. */
 import { GENERATION_VARIABLE } from "../../common/model/generation.js";
-import { serverKey } from "../file/driver.js";
 import type { OwnedServer } from "../file/driver.js";
 import type { RuntimeChannel } from "./cli.js";
+import { readStats } from "./stats.js";
 
 /** One server as the running worker has it. */
 export type RunningServer = {
@@ -38,6 +37,11 @@ export type RunningProxy = {
   readonly orphans: ReadonlySet<string>;
 };
 
+/** How the runtime API names a server. */
+export function serverKey({ backend, name }: Pick<OwnedServer, "backend" | "name">): string {
+  return `${backend}/${name}`;
+}
+
 /** Backends asked one by one up to here; beyond it, all at once. */
 const FEW_BACKENDS = 8;
 
@@ -71,17 +75,11 @@ async function orphansOf(
   return new Set((await Promise.all(texts)).flatMap(parseOrphans));
 }
 
-/** Reads the table of `show stat`, by the names in its header. */
+/** Finds the servers in `show stat` that an agent check marked down and whose agent is now unreachable. */
 export function parseOrphans(text: string): readonly string[] {
-  // What a check has read may hold commas; then it stands in quotes.
-  const cellsOf = (line: string) => line.replaceAll(/"(?:[^"]|"")*"/g, "").split(",");
-  const [columns = [], ...rows] = text.replace("# ", "").split("\n").map(cellsOf);
-  const places = ["pxname", "svname", "status", "agent_status"].map((name) => columns.indexOf(name));
-  return rows.flatMap((cells) => {
-    const [backend = "", name = "", status, agent = ""] = places.map((place) => cells[place]);
-    const isOrphan = status === "DOWN (agent)" && /L4(CON|TOUT)$/.test(agent);
-    return isOrphan ? [serverKey({ backend, name })] : [];
-  });
+  return readStats(text)
+    .filter((row) => row["status"] === "DOWN (agent)" && /L4(CON|TOUT)$/.test(row["agent_status"] ?? ""))
+    .map(({ pxname = "", svname = "" }) => serverKey({ backend: pxname, name: svname }));
 }
 
 /** Forced maintenance (by command, or by `disabled` at the start). Source: management manual, "show servers state". */
@@ -122,65 +120,4 @@ export function parseServersState(text: string): ReadonlyMap<string, RunningServ
     servers.set(serverKey(server), server);
   }
   return servers;
-}
-
-export type RuntimePlan = {
-  /** Removals first: nothing new may reach a demoted server after its successor opened. */
-  readonly commands: readonly string[];
-  /** What no command mends: servers that are missing or elsewhere, weights without a known value. */
-  readonly obstacles: readonly string[];
-};
-
-/** What would bring the running worker to the wanted servers. Pure. */
-export function planRuntime(wanted: readonly OwnedServer[], running: RunningProxy): RuntimePlan {
-  const removals: string[] = [];
-  const returns: string[] = [];
-  const obstacles: string[] = [];
-  for (const server of wanted) {
-    const key = serverKey(server);
-    const now = running.servers.get(key);
-    if (now === undefined) {
-      obstacles.push(`server ${key} is missing from the running HAProxy`);
-      continue;
-    }
-    const place = placeOf(server.address);
-    if (place !== null && place.port !== now.port) {
-      obstacles.push(`server ${key} has a different port in the running HAProxy`);
-      continue;
-    }
-    // As text first: to read twenty thousand addresses takes a tenth of a second.
-    const ip = place === null || place.ip === now.host ? null : ipOf(place.ip);
-    const hasMoved = ip !== null && ip !== ipOf(now.host);
-    if (hasMoved) {
-      const move = `set server ${key} addr ${ip}`;
-      // Clients that stay with a server would stay with whoever has its old address.
-      const isFenced = server.isBound === true && !now.isDisabled;
-      removals.push(...(isFenced ? [`set server ${key} state maint`, move] : [move]));
-      if (isFenced && !server.isDisabled) removals.push(`set server ${key} state ready`);
-    }
-    const weight = server.weight ?? now.initialWeight;
-    if (server.weight === null && now.initialWeight === 0) {
-      obstacles.push(`server ${key} was started with weight 0`);
-    } else if (weight !== now.weight) {
-      (weight === 0 ? removals : returns).push(`set server ${key} weight ${weight}`);
-    }
-    if (server.isDisabled && !now.isDisabled) removals.push(`set server ${key} state maint`);
-    if (server.isDisabled) continue;
-    const isReturning = now.isDisabled || now.isDraining;
-    if (isReturning) returns.push(`set server ${key} state ready`);
-    // What its agent said before counts no more; if it is still there, it says it again.
-    if ((isReturning && now.hasAgent) || running.orphans.has(key)) returns.push(`set server ${key} agent up`);
-  }
-  return { commands: [...removals, ...returns], obstacles };
-}
-
-/** Null for names, which HAProxy resolves, and for sockets. The address as it is spelt. */
-function placeOf(address: string): { readonly ip: string; readonly port: number } | null {
-  const match = /^(?:\[([^\]]+)\]|([\d.]+)):(\d+)$/.exec(address);
-  return match === null ? null : { ip: match[1] ?? match[2] ?? "", port: Number(match[3]) };
-}
-
-/** The usual spelling; null for what is none. */
-function ipOf(text: string): string | null {
-  return ipaddr.isValid(text) ? ipaddr.parse(text).toString() : null;
 }
