@@ -41,6 +41,8 @@ export type ProxyDriver = {
   readonly unanswered?: (() => Promise<readonly string[]>) | null;
   /** As in `ProxyHealth`; null, or left out: it cannot be asked. @throws as `traffic`. */
   readonly leaving?: (() => Promise<LeavingServers>) | null;
+  /** What the operator should check if the proxy reports another generation after a reload. */
+  readonly wrongFileHint?: string;
   /** Makes the proxy take the new file, and waits until that is proven where it can be. */
   readonly reload: (context: ReloadContext, outage: SocketOutage | null) => Promise<ReloadOutcome>;
 };

@@ -9,12 +9,31 @@ import { managedFiles } from "./managed-files.js";
 import type { MemoryStore } from "./memory.js";
 import { compose } from "./desired.js";
 import { load } from "./load.js";
-import type { ProxyLink, Sight } from "./driver.js";
+import type { ProxyDriver, ProxyLink, Sight } from "./driver.js";
 import { driverOf } from "../haproxy/applier.js";
 
+const text = "global\n  setenv CD_GEN 0123\n\ndefaults\n  mode http\n";
+const generation = generationOf(text);
+
 test("an old worker that still answers after the reload is not taken for the new one", async () => {
-  const text = "global\n  setenv CD_GEN 0123\n\ndefaults\n  mode http\n";
-  const generation = generationOf(text);
+  const result = await reloadInto(markerOf(generation));
+
+  assert.deepEqual([result.error, result.method, result.observedGeneration], ["", "reload", generation]);
+});
+
+test("only HAProxy gets the hint about -f when it reports another generation after a reload", async () => {
+  const haproxy = await reloadInto("other");
+  const envoy = await reloadInto("", { kind: "envoy", wrongFileHint: undefined });
+
+  assert.equal(
+    haproxy.error,
+    'HAProxy reloaded, but did not load this file; check that it was started with "-f /x.cfg". In a container, mount the directory instead of the file',
+  );
+  assert.equal(envoy.error, "Envoy reloaded, but did not load this file");
+});
+
+/** Reloads a proxy whose old worker answers twice before the new one reports `newMarker`. */
+async function reloadInto(newMarker: string, overrides: Partial<ProxyDriver> = {}) {
   const bundle = bundleFixture(generation, { files: [{ role: "config", text }] });
   const target = proxyTarget({
     path: "/x.cfg",
@@ -30,14 +49,14 @@ test("an old worker that still answers after the reload is not taken for the new
     files: [],
   };
   const old = sightOf("1@1", "older");
-  const looks = [old, old, sightOf("2@2", markerOf(generation))];
+  const looks = [old, old, sightOf("2@2", newMarker)];
   const workers = ["1@1", "2@2"];
   const link: ProxyLink = {
     look: async () => old,
     bring: async () => looks.shift() ?? old,
     worker: async () => workers.shift() ?? "2@2",
   };
-  const proxy = { ...driverOf({ target, clock: systemClock }), link };
+  const proxy = { ...driverOf({ target, clock: systemClock }), link, ...overrides };
   const desired = compose(bundle, null, target.path, memory, proxy);
   assert.equal(desired.kind, "composed");
   const store: MemoryStore = {
@@ -47,7 +66,7 @@ test("an old worker that still answers after the reload is not taken for the new
     saveLastGood: async () => undefined,
   };
 
-  const result = await load(
+  return load(
     {
       target,
       files: managedFiles(target, "/x"),
@@ -61,9 +80,7 @@ test("an old worker that still answers after the reload is not taken for the new
     { bundle, memory, onDisk: null, desired, signal: new AbortController().signal },
     { validated: "", warnings: [], sight: old, before: [], outage: null },
   );
-
-  assert.deepEqual([result.error, result.method, result.observedGeneration], ["", "reload", generation]);
-});
+}
 
 function sightOf(worker: string, marker: string): Sight {
   return {

@@ -66,7 +66,8 @@ export async function load(tools: ChangeTools, change: Change, loading: Loading)
   const warnings = [...loading.warnings, ...(suspended ?? [])];
   const result = done(bundle, "reload", sight, isCurrent, warnings);
   if (!isOurs) {
-    const error = `${title} reloaded, but did not load this file; check that it was started with "-f ${target.path}". In a container, mount the directory instead of the file`;
+    const hint = proxy.wrongFileHint === undefined ? "" : `; ${proxy.wrongFileHint}`;
+    const error = `${title} reloaded, but did not load this file${hint}`;
     return { ...result, error };
   }
   if (sight.kind === "seen" && !isCurrent) {

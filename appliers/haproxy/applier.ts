@@ -48,6 +48,7 @@ export function driverOf({ target, clock }: Pick<ApplierOptions, "target" | "clo
     traffic: channel === null ? null : () => askTraffic(channel),
     unanswered: channel === null ? null : unansweredWatch(channel, clock),
     leaving: channel === null ? null : leavingWatch(channel, target, clock),
+    wrongFileHint: `check that it was started with "-f ${target.path}". In a container, mount the directory instead of the file`,
     reload: (context, outage) => {
       if (reload.kind === "master") return reloadByMaster(reload.socket, context, reload.timeoutMs);
       const master = outage?.master ?? null;
