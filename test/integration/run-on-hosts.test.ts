@@ -1,4 +1,4 @@
-/** Triggers whose commands run on every agent, or on every coordinator, while these are killed and away. */
+/** Triggers that run on every agent or every coordinator, while those are killed or disconnected. */
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,8 +13,8 @@ import { effort, longTest } from "../support/effort.js";
 import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
 
-/** What a command was told on its standard input. */
-type Told = {
+/** The event that a command received on its standard input. */
+type CommandInput = {
   readonly run: string;
   readonly attempt: number;
   readonly index: number;
@@ -31,7 +31,7 @@ const ON_AGENTS = `clusters:
 `;
 
 longTest(
-  "each agent with the labels runs its own command; one that was away runs it for the newest state alone",
+  "each agent with matching labels runs the command, and one that reconnects runs it only for the latest state",
   async (t) => {
     const tier = await startCoordinatorTier(t, { yaml: ON_AGENTS, size: 1 });
     await tier.settled();
@@ -67,41 +67,44 @@ longTest(
   },
 );
 
-longTest("whoever asks for a trigger has it run once on each of its hosts, and sees where", async (t) => {
-  const tier = await startCoordinatorTier(t, { yaml: ON_AGENTS, size: 1 });
-  await tier.settled();
-  const [one, two, other] = [agentOf(t, tier, "a1"), agentOf(t, tier, "a2"), agentOf(t, tier, "db", "db")];
-  const nobody = await tier.duckctl("triggers", "run", "web", "t");
-  for (const agent of [one, two, other]) await agent.start();
-  await add(tier, 1);
-  await eventually("both have run", async () => one.told().length === 1 && two.told().length === 1);
+longTest(
+  "triggers run runs a trigger once on each of its hosts, and the runs list their hosts",
+  async (t) => {
+    const tier = await startCoordinatorTier(t, { yaml: ON_AGENTS, size: 1 });
+    await tier.settled();
+    const [one, two, other] = [agentOf(t, tier, "a1"), agentOf(t, tier, "a2"), agentOf(t, tier, "db", "db")];
+    const withoutAgents = await tier.duckctl("triggers", "run", "web", "t");
+    for (const agent of [one, two, other]) await agent.start();
+    await add(tier, 1);
+    await eventually("both have run", async () => one.told().length === 1 && two.told().length === 1);
 
-  const plan = await tier.duckctl("triggers", "run", "web", "t", "--dry-run");
-  const before = [one, two].map((agent) => agent.told().length);
-  const asked = await tier.duckctl("triggers", "run", "web", "t");
-  const runs = await eventually("all is recorded", async () => {
-    const found = await runsOf(tier);
-    return found.length === 4 && found.every(({ outcome }) => outcome === "succeeded") && found;
-  });
+    const plan = await tier.duckctl("triggers", "run", "web", "t", "--dry-run");
+    const before = [one, two].map((agent) => agent.told().length);
+    const manualRun = await tier.duckctl("triggers", "run", "web", "t");
+    const runs = await eventually("all is recorded", async () => {
+      const found = await runsOf(tier);
+      return found.length === 4 && found.every(({ outcome }) => outcome === "succeeded") && found;
+    });
 
-  assert.deepEqual([nobody.code, plan.code, asked.code, before], [6, 0, 0, [1, 1]]);
-  assert.match(nobody.err, /no agent has the labels in its run_on/);
-  assert.match(plan.out, /command: note/);
-  assert.deepEqual(
-    [one, two, other].map((agent) => agent.told().length),
-    [2, 2, 0],
-  );
-  assert.deepEqual(
-    runs
-      .slice(0, 2)
-      .map(({ host }) => host)
-      .toSorted(),
-    ["agent a1", "agent a2"],
-  );
-  for (const agent of [one, two]) assertOnce(agent.told());
-});
+    assert.deepEqual([withoutAgents.code, plan.code, manualRun.code, before], [6, 0, 0, [1, 1]]);
+    assert.match(withoutAgents.err, /no agent has the labels in its run_on/);
+    assert.match(plan.out, /command: note/);
+    assert.deepEqual(
+      [one, two, other].map((agent) => agent.told().length),
+      [2, 2, 0],
+    );
+    assert.deepEqual(
+      runs
+        .slice(0, 2)
+        .map(({ host }) => host)
+        .toSorted(),
+      ["agent a1", "agent a2"],
+    );
+    for (const agent of [one, two]) assertOnce(agent.told());
+  },
+);
 
-test("an agent that is killed under its command takes up the run, and does not repeat it", async (t) => {
+test("an agent that is killed during its command resumes the run after a restart, and does not repeat it", async (t) => {
   const tier = await startCoordinatorTier(t, { yaml: ON_AGENTS, size: 1 });
   await tier.settled();
   const agent = agentOf(t, tier, "a1", "web", "while [ ! -e go ]; do sleep 0.05; done; echo last words");
@@ -122,7 +125,7 @@ test("an agent that is killed under its command takes up the run, and does not r
 });
 
 longTest(
-  "an agent without the command says so, and runs it for the newest state once its file has it",
+  "an agent without the command fails the run, and runs it for the latest state once its file defines it",
   async (t) => {
     const tier = await startCoordinatorTier(t, {
       yaml: ON_AGENTS.replace("name: note", "name: other"),
@@ -146,37 +149,40 @@ longTest(
   },
 );
 
-longTest("with run_on: coordinators each of them runs the command, also one that was away", async (t) => {
-  const yaml = `clusters:
+longTest(
+  "with run_on: coordinators every coordinator runs the command, including one that was down",
+  async (t) => {
+    const yaml = `clusters:
   web:
     type: tcp
     pass_without_checks: true
     triggers:
       - { name: t, on: nodes, run_on: coordinators, do: { type: shell, commands: ['cat >> "FOLDER/$ID.log"'], inherit_env: true } }
 `;
-  const tier = await startCoordinatorTier(t, { yaml, env: (id) => ({ ...process.env, ID: id }) });
-  await tier.settled();
-  const told = (id: string): readonly Told[] => linesOf(join(tier.folder, `${id}.log`));
-  await add(tier, 1);
-  await eventually("all have run", async () =>
-    tier.members.every(({ id }) => told(id).at(-1)?.allAddrs.length === 1),
-  );
-  const leader = await tier.leader();
-  const away = tier.members.find(({ id }) => id !== leader.id);
-  assert.ok(away !== undefined);
+    const tier = await startCoordinatorTier(t, { yaml, env: (id) => ({ ...process.env, ID: id }) });
+    await tier.settled();
+    const inputs = (id: string): readonly CommandInput[] => linesOf(join(tier.folder, `${id}.log`));
+    await add(tier, 1);
+    await eventually("all have run", async () =>
+      tier.members.every(({ id }) => inputs(id).at(-1)?.allAddrs.length === 1),
+    );
+    const leader = await tier.leader();
+    const away = tier.members.find(({ id }) => id !== leader.id);
+    assert.ok(away !== undefined);
 
-  await away.program().kill();
-  for (const number of [2, 3, 4]) await add(tier, number);
-  await away.start();
-  await eventually("all know the newest", async () =>
-    tier.members.every(({ id }) => told(id).at(-1)?.allAddrs.length === 4),
-  );
+    await away.program().kill();
+    for (const number of [2, 3, 4]) await add(tier, number);
+    await away.start();
+    await eventually("all know the newest", async () =>
+      tier.members.every(({ id }) => inputs(id).at(-1)?.allAddrs.length === 4),
+    );
 
-  for (const { id } of tier.members) assertOnce(told(id));
-});
+    for (const { id } of tier.members) assertOnce(inputs(id));
+  },
+);
 
 longTest(
-  "agents and leaders are killed at random: each host ends with the newest state, and runs nothing twice",
+  "when agents and leaders are killed at random, each host ends with the latest state and runs nothing twice",
   async (t) => {
     const random = seededRandom(Number(process.env["SEED"] ?? 1));
     const tier = await startCoordinatorTier(t, { yaml: ON_AGENTS });
@@ -202,9 +208,9 @@ longTest(
   },
 );
 
-/** No event twice, and none after a newer one. */
-function assertOnce(told: readonly Told[]): void {
-  const indexes = told.map(({ index }) => index);
+/** Asserts that no event ran twice, or after a newer one. */
+function assertOnce(inputs: readonly CommandInput[]): void {
+  const indexes = inputs.map(({ index }) => index);
   assert.deepEqual(
     indexes,
     [...new Set(indexes)].sort((left, right) => left - right),
@@ -217,7 +223,7 @@ type TestAgent = {
   readonly program: () => RunningProgram;
   /** Resolves when it is connected. */
   readonly start: () => Promise<void>;
-  readonly told: () => readonly Told[];
+  readonly told: () => readonly CommandInput[];
 };
 
 function agentOf(t: TestContext, tier: CoordinatorTier, id: string, role = "web", then = "true"): TestAgent {
@@ -251,10 +257,10 @@ function agentOf(t: TestContext, tier: CoordinatorTier, id: string, role = "web"
   };
 }
 
-function linesOf(path: string): readonly Told[] {
+function linesOf(path: string): readonly CommandInput[] {
   try {
     const lines = readFileSync(path, "utf8").split("\n").slice(0, -1);
-    return lines.map((line) => JSON.parse(line) as Told);
+    return lines.map((line) => JSON.parse(line) as CommandInput);
   } catch (thrown) {
     if ((thrown as NodeJS.ErrnoException).code === "ENOENT") return [];
     throw thrown;

@@ -17,7 +17,7 @@ import { until } from "../support/until.js";
 
 const CACHE = "cache: {type: redis, health_checks: [{type: basic, every: 200ms, commands: [[PING]]}]}";
 
-test("a server is a node of its cluster until it is stopped, whoever is killed meanwhile", async (t) => {
+test("a supervised server stays a node of its cluster until it is stopped, even if it, its agent or its keeper is killed", async (t) => {
   const folder = temporaryFolder(t);
   const { control, grpc } = await startCoordinatorProgram(t, coordinatorYaml(`clusters: {${CACHE}}`));
   const file = join(folder, "agent.yaml");
@@ -30,7 +30,7 @@ test("a server is a node of its cluster until it is stopped, whoever is killed m
     return program;
   };
   const startAgent = () => start("-c", file);
-  const keep = () =>
+  const startKeeper = () =>
     start(
       ...["run", "-c", file, "--cluster", "cache", "--ports", String(port), "--drain", "5s"],
       ...["redis", "--", "--save", ""],
@@ -42,14 +42,14 @@ test("a server is a node of its cluster until it is stopped, whoever is killed m
     (await nodes()).find((node) => node.state === state) ?? null;
 
   const agent = startAgent();
-  const keeper = keep();
+  const keeper = startKeeper();
   const node = await until(isNow(NodeState.HEALTHY), "it joins its cluster");
   assert.equal(node.addr, `127.0.0.1:${port}`);
 
   const first = pid();
   process.kill(first, "SIGKILL");
   const events = () => runDuckctl(["events"], { env: { DUCK_SERVER: grpc } });
-  // Where it is back before anybody has looked, nobody tells of that.
+  // If the server restarts before the next check, no event reports the exit.
   const isBack = (): boolean => pid() > 1 && pid() !== first;
   await until(
     async () => /its process has exited/.test((await events()).out) || isBack(),
@@ -61,22 +61,22 @@ test("a server is a node of its cluster until it is stopped, whoever is killed m
 
   await Promise.all([agent.kill(), keeper.kill()]);
   startAgent();
-  const heir = keep();
-  await heir.event(({ event }) => event === "server.found");
-  await until(() => notes.read("redis")?.keeper.pid === heir.pid, "its new keeper takes it over");
+  const newKeeper = startKeeper();
+  await newKeeper.event(({ event }) => event === "server.found");
+  await until(() => notes.read("redis")?.keeper.pid === newKeeper.pid, "its new keeper takes it over");
   assert.equal((await nodes()).length, 1);
-  // The verdict on the first one's death may have come after the second one.
+  // The verdict on the first process's exit may have arrived after the second process started.
   await until(isNow(NodeState.HEALTHY), "it is healthy under its new keeper");
   assert.equal(pid(), second);
 
-  heir.signal("SIGTERM");
+  newKeeper.signal("SIGTERM");
   await until(async () => (await nodes()).length === 0, "it leaves its cluster");
-  assert.equal(await heir.ended, 0, heir.text());
+  assert.equal(await newKeeper.ended, 0, newKeeper.text());
   assert.equal(identify(second), null);
   assert.deepEqual(notes.all(), []);
 });
 
-longTest("a server that keeps crashing is down though its cluster has no checks", async (t) => {
+longTest("a server that keeps crashing is down even if its cluster has no checks", async (t) => {
   const folder = temporaryFolder(t);
   const clusters = "clusters: {cache: {type: redis, pass_without_checks: true}}";
   const { control, grpc } = await startCoordinatorProgram(t, coordinatorYaml(clusters));
@@ -105,7 +105,7 @@ longTest("a server that keeps crashing is down though its cluster has no checks"
   await until(isNow(NodeState.HEALTHY), "it is there again");
 });
 
-longTest("whoever starts a server that nobody has join its cluster is told so", async (t) => {
+longTest("duck-agent run warns when no agent registers its server", async (t) => {
   const folder = temporaryFolder(t);
   const file = join(folder, "agent.yaml");
   writeFileSync(file, `agent: {id: a1, coordinators: ["127.0.0.1:1"], state_dir: ${folder}/agent}\n`);
@@ -115,9 +115,9 @@ longTest("whoever starts a server that nobody has join its cluster is told so", 
   ]);
   atEnd(t, () => keeper.kill());
 
-  const told = await keeper.event(({ event }) => event === "server.not_joined");
+  const warning = await keeper.event(({ event }) => event === "server.not_joined");
 
-  assert.match(JSON.stringify(told), /"cluster":"cache".*Check that an agent is running with /);
+  assert.match(JSON.stringify(warning), /"cluster":"cache".*Check that an agent is running with /);
   keeper.signal("SIGTERM");
   assert.equal(await keeper.ended, 0, keeper.text());
 });

@@ -1,4 +1,4 @@
-/** The schedule against real processes and sockets: freezes, kills, restarts and a stalled observer. */
+/** Tests the check scheduler against real processes and sockets: pauses, kills, restarts and a stalled observer. */
 import assert from "node:assert/strict";
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -26,14 +26,14 @@ afterEach(() => {
   for (const cleanup of cleanups.splice(0).reverse()) cleanup();
 });
 
-/** An echo server; `process.argv[1]` is its port or path. Says "ready" once it listens. */
+/** An echo server. `process.argv[1]` is its port or socket path. It prints "ready" once it listens. */
 const ECHO = `
   const net = require("node:net");
   const where = process.argv[1];
   net.createServer((s) => { s.on("error", () => {}); s.pipe(s); })
     .listen(where.startsWith("/") ? { path: where } : { port: Number(where), host: "127.0.0.1" }, () => console.log("ready"));
 `;
-/** Two workers behind one listening socket of their primary. Prints the pid of the first worker. */
+/** Two cluster workers that share one listening socket. Prints "ready" and the workers' pids. */
 const CLUSTER = `
   const cluster = require("node:cluster"), net = require("node:net");
   if (cluster.isPrimary) {
@@ -56,7 +56,7 @@ async function start(
   return { child, words: line.toString().trim().split(" ") };
 }
 
-/** A check with one persistent connection and standby ones while a reply is overdue: write a byte, read it back. */
+/** A check that writes a byte and reads it back. It keeps one connection, and opens more while a reply is overdue. */
 function echoCheck({ address, onConnectionLost }: CheckContext): Check {
   const idle: Socket[] = [];
   const all = new Set<Socket>();
@@ -115,7 +115,7 @@ function watch(nodes: readonly ScheduledNode[], over: Partial<ScheduleOptions> =
     createCheck: echoCheck,
     execChecks: {},
     processWatcher: null,
-    // Other programs may keep this machine busy; what is measured here must not stretch with it.
+    // Disable overload detection, so that other load on this machine does not extend the measured timeouts.
     selfDoubtSource: null,
     onReports: (batch) => seen.push(...batch.map((report) => ({ report, atMs: clock.monotonicMs() }))),
     ...over,
@@ -125,7 +125,7 @@ function watch(nodes: readonly ScheduledNode[], over: Partial<ScheduleOptions> =
   return seen;
 }
 
-/** Real sockets and processes in virtual time, so that what is measured does not depend on the machine's speed. */
+/** Uses real sockets and processes with virtual time, so that measurements do not depend on the machine's speed. */
 function watchInVirtualTime(addr: string, over: Partial<ScheduleOptions> = {}) {
   const clock = new VirtualClock();
   const counts = { pending: 0, lost: 0 };
@@ -139,13 +139,13 @@ function watchInVirtualTime(addr: string, over: Partial<ScheduleOptions> = {}) {
       counts.pending += 1;
       const observation = await check.run(signal);
       counts.pending -= 1;
-      // The schedule waits longer for a service that is usually slow.
+      // Report no latency, because the scheduler waits longer for a service that is usually slow.
       return { ...observation, latencyMs: 0 };
     };
     return { ...check, run };
   };
   const seen = watch([nodeAt(addr)], { ...over, clock, createCheck });
-  /** For a service that responds: no time passes while a check waits for it. */
+  /** Advances the clock only while no check is waiting. Use it only while the service responds. */
   const advanceUntil = async (isDone: () => boolean, limitMs: number): Promise<void> => {
     for (let passedMs = 0; ; passedMs += 10) {
       await until(() => counts.pending === 0, "the service responds");
@@ -161,8 +161,8 @@ function nodeAt(addr: string, over = {}): ScheduledNode {
   return { node: { cluster: "echo", addr }, epoch: 1, clusterType: "tcp", checks: [fakeCheckConfig(over)] };
 }
 
-/** A watcher that has learned who serves the address. */
-async function learned(addr: string): Promise<ProcessWatcher> {
+/** Returns a process watcher that has found the process listening on `addr`. */
+async function watcherFor(addr: string): Promise<ProcessWatcher> {
   const watcher = createProcessWatcher({ scanGapMs: 50 });
   cleanups.push(() => watcher.close());
   watcher.watch([addr]);
@@ -173,13 +173,13 @@ async function learned(addr: string): Promise<ProcessWatcher> {
 const hasProc = process.platform === "linux";
 
 test(
-  "kill -9 is told as an exit within moments of the close of its connection",
+  "kill -9 is reported as a process exit shortly after the connection closes",
   { skip: !hasProc },
   async () => {
     const port = await freePort();
     const { child } = await start(ECHO, port);
     const addr = `127.0.0.1:${port}`;
-    const watcher = await learned(addr);
+    const watcher = await watcherFor(addr);
     const { seen, counts, advanceUntil } = watchInVirtualTime(addr, { processWatcher: watcher });
     await advanceUntil(() => seen.length >= 1, 5_000);
 
@@ -187,20 +187,20 @@ test(
     await Promise.all([once(child, "exit"), until(() => counts.lost > 0, "the connection closes")]);
     await advanceUntil(() => seen.some(({ report }) => report.hasProcessExited), 240);
 
-    const told = seen.find(({ report }) => report.hasProcessExited);
-    assert.ok(told?.report.observation.outcome === "failed");
-    assert.match(told.report.observation.detail, /process \d+ exited, and nothing is listening/);
+    const exitReport = seen.find(({ report }) => report.hasProcessExited);
+    assert.ok(exitReport?.report.observation.outcome === "failed");
+    assert.match(exitReport.report.observation.detail, /process \d+ exited, and nothing is listening/);
   },
 );
 
 test(
-  "a restart by a supervisor withdraws the evidence, and the new process is known in turn",
+  "a restart by a supervisor withdraws the exit evidence, and the new process is then watched",
   { skip: !hasProc },
   async () => {
     const port = await freePort();
     const { child } = await start(ECHO, port);
     const addr = `127.0.0.1:${port}`;
-    const watcher = await learned(addr);
+    const watcher = await watcherFor(addr);
     child.kill("SIGKILL");
     await until(() => watcher.evidence(addr).state === "exited", "evidence of the exit");
 
@@ -217,11 +217,11 @@ test(
   },
 );
 
-test("one worker's death is no exit while the others serve the port", { skip: !hasProc }, async () => {
+test("one worker's death is not an exit while other workers serve the port", { skip: !hasProc }, async () => {
   const port = await freePort();
   const { child, words } = await start(CLUSTER, port);
   const addr = `127.0.0.1:${port}`;
-  const watcher = await learned(addr);
+  const watcher = await watcherFor(addr);
 
   process.kill(Number(words[1]), "SIGKILL");
   await systemClock.sleep(50);
@@ -233,13 +233,13 @@ test("one worker's death is no exit while the others serve the port", { skip: !h
 });
 
 test(
-  "a service that closes its port and lives gives no evidence, nor does a port that nobody ever served",
+  "a live process that closes its port is not evidence of an exit, nor is a port that never had a listener",
   { skip: !hasProc },
   async () => {
     const server = createServer().listen(0, "127.0.0.1");
     await once(server, "listening");
     const addr = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const watcher = await learned(addr);
+    const watcher = await watcherFor(addr);
 
     server.close();
     await once(server, "close");
@@ -253,17 +253,17 @@ test(
   },
 );
 
-test("exits are seen behind unix sockets as well", { skip: !hasProc }, async () => {
+test("process exits are also detected behind Unix sockets", { skip: !hasProc }, async () => {
   const path = `/tmp/clusterduck-schedule-${process.pid}.sock`;
   const { child } = await start(ECHO, path);
-  const watcher = await learned(`unix:${path}`);
+  const watcher = await watcherFor(`unix:${path}`);
 
   child.kill("SIGKILL");
 
   await until(() => watcher.evidence(`unix:${path}`).state === "exited", "the exit");
 });
 
-test("a stopped process fails three times in a row about 1.25 s after the first look it left unanswered", async () => {
+test("a paused process has failed three times about 1.25 s after its first unanswered check", async () => {
   const port = await freePort();
   const { child } = await start(ECHO, port);
   const { clock, seen, advanceUntil } = watchInVirtualTime(`127.0.0.1:${port}`);
@@ -284,66 +284,66 @@ test("a stopped process fails three times in a row about 1.25 s after the first 
   assert.ok(tookMs >= 1_240 && tookMs < 1_300, `${tookMs} ms`);
 });
 
-/** Doubt would stretch the timeouts beyond the stalls, and chance would take the looks out of step. */
+/** Overload detection would extend the timeouts beyond the stalls, and jitter would desynchronize the checks. */
 const UNSTRETCHED = {
   random: () => 0.5,
   selfDoubtRules: { ...SELF_DOUBT_DEFAULTS, loopDelayMs: Infinity },
 } as const;
 
-/** By this much a timeout may pass late: one slot of the wheel, and a little. Milliseconds. */
+/** How late a timeout may fire: one slot of the timer wheel, plus a margin. */
 const LATENESS_MS = 14;
 
 const isSlow = ({ report: { observation } }: Observed): boolean =>
   observation.outcome === "passed" &&
   (observation.warnings ?? []).some((words) => words.startsWith("slow: the response took"));
 
-test("an observer that stalls while 300 replies wait believes no timeout", async () => {
+test("an observer that stalls while 300 replies are waiting reports no timeout", async () => {
   const checks = Array.from({ length: 300 }, (_, index) =>
     fakeCheckConfig({ id: String(index), everyMs: 300, timeoutMs: 50, fall: 1 }),
   );
   const { lines, close } = await openLines(checks.length);
   cleanups.push(close);
-  const asked: Line[] = [];
-  const looks = {
+  const requests: Line[] = [];
+  const probes = {
     aborted: 0,
     onAsked: (line: Line) => {
-      // Timers follow an immediate before anything is read: they find each timeout passed and each reply unread.
-      if (asked.push(line) === 1)
+      // Timers run after an immediate and before any I/O, so they find every timeout expired and every reply unread.
+      if (requests.push(line) === 1)
         setImmediate(() => {
-          for (const { far } of asked.splice(0)) far.write(".");
+          for (const { far } of requests.splice(0)) far.write(".");
           blockEventLoop(50 + LATENESS_MS);
         });
     },
   };
   const seen = watch([{ ...nodeAt("127.0.0.1:1"), checks }], {
     ...UNSTRETCHED,
-    createCheck: ({ config }) => lineCheck(lines[Number(config.id)] as Line, "data", looks),
+    createCheck: ({ config }) => lineCheck(lines[Number(config.id)] as Line, "data", probes),
   });
 
   const passed = (): Observed[] => seen.filter(({ report }) => report.observation.outcome === "passed");
   await until(() => passed().length >= 1_500, "five rounds of replies");
 
-  assert.equal(looks.aborted, 0, "replies that lay in their sockets were given up");
+  assert.equal(probes.aborted, 0, "replies that lay in their sockets were given up");
   assert.ok(seen.every(({ report }) => report.observation.outcome !== "failed"));
   const early = passed().filter((each) => !isSlow(each)).length;
   assert.equal(early, 0, `${early} of ${passed().length} replies were read before their timeout passed`);
 });
 
-test("a timeout that passes while another is judged waits for the end of its reply as long", async () => {
+test("a timeout that expires while another is being evaluated gets the same time to read its reply", async () => {
   const timeoutsMs = [50, 300];
   const { lines, close } = await openLines(timeoutsMs.length);
   cleanups.push(close);
-  let asked = 0;
-  const looks = {
+  let requests = 0;
+  const probes = {
     aborted: 0,
     onAsked: () => {
-      if (++asked !== lines.length) return;
+      if (++requests !== lines.length) return;
       const startedMs = performance.now();
       const answer = (index: number): void => {
         lines[index]?.far.end("the answer");
         blockEventLoop(startedMs + (timeoutsMs[index] ?? NaN) + LATENESS_MS - performance.now());
       };
-      // Between the two immediates the first timeout passes, after them the second.
+      // The first timeout expires between the two immediates, and the second after them.
       setImmediate(() => {
         setImmediate(() => answer(1));
         answer(0);
@@ -356,18 +356,18 @@ test("a timeout that passes while another is judged waits for the end of its rep
   let assignedMs: number | null = performance.now();
   const seen = watch([{ ...nodeAt("127.0.0.1:1"), checks }], {
     ...UNSTRETCHED,
-    // Assigned at one moment, both looks begin at one moment.
+    // Freeze the clock during the assignment, so that both checks start at the same time.
     clock: { ...systemClock, monotonicMs: () => assignedMs ?? performance.now() },
-    createCheck: ({ config }) => lineCheck(lines[Number(config.id)] as Line, "end", looks),
+    createCheck: ({ config }) => lineCheck(lines[Number(config.id)] as Line, "end", probes),
   });
   assignedMs = null;
 
-  await until(() => seen.filter(isSlow).length + looks.aborted >= lines.length, "both replies");
+  await until(() => seen.filter(isSlow).length + probes.aborted >= lines.length, "both replies");
 
-  assert.equal(looks.aborted, 0, "a reply that lay in its socket was given up");
+  assert.equal(probes.aborted, 0, "a reply that lay in its socket was given up");
 });
 
-test("the canary on loopback answers, and the source keeps no process alive", async () => {
+test("the loopback canary responds, and the overload source does not keep the process alive", async () => {
   const source = createSelfDoubtSource();
   cleanups.push(() => source.close());
 

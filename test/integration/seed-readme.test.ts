@@ -1,4 +1,4 @@
-/** The example of the original's README, run as it stands by the built programs, with a real Redis at each address. */
+/** Runs the example from the original clusterduck's README with the built programs and a real Redis at each address. */
 import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -17,7 +17,10 @@ import { startRedis } from "../support/redis-server.js";
 import type { RedisServer } from "../support/redis-server.js";
 import { until } from "../support/until.js";
 
-/** The README's blocks one after the other, aligned as its reader has to: all but the first stand two columns too far right. */
+/**
+ * The README's blocks, concatenated. All but the first are indented two columns too far, which the replacement
+ * corrects.
+ */
 const README = `# clusters:
 
 my_redis_cluster:
@@ -44,67 +47,70 @@ my_redis_cluster:
 const README_PORTS = [6379, 6380] as const;
 const CLUSTER = "my_redis_cluster";
 
-type Bench = {
+type Fixture = {
   readonly file: string;
   readonly active: string;
   readonly servers: RedisServer[];
   readonly grpc: string;
-  /** Runs a program that is killed, at the latest, when the test ends. */
+  /** Runs a program, and kills it when the test ends. */
   readonly run: (name: "duck-agent" | "duck-coordinator", args: readonly string[]) => RunningProgram;
 };
 
-test("the README's example keeps the list of active nodes as a Redis dies and comes back", async (t) => {
-  const bench = await prepare(t);
-  const [first, second] = addressesOf(bench);
-  const program = bench.run("duck-coordinator", ["--dev", "-c", bench.file]);
+test("the README's example updates the list of active nodes when a Redis dies and returns", async (t) => {
+  const fixture = await prepare(t);
+  const [first, second] = addressesOf(fixture);
+  const program = fixture.run("duck-coordinator", ["--dev", "-c", fixture.file]);
   await program.event((line) => line.event === "coordinator.started");
-  await listIs(bench, [first, second], program);
+  await untilListIs(fixture, [first, second], program);
 
   const killedAtMs = performance.now();
-  await bench.servers[0]?.kill("SIGKILL");
-  await listIs(bench, [second], program);
+  await fixture.servers[0]?.kill("SIGKILL");
+  await untilListIs(fixture, [second], program);
   t.diagnostic(`gone from the list after ${Math.round(performance.now() - killedAtMs)} ms`);
 
   const returnedAtMs = performance.now();
-  bench.servers[0] = await startRedis({ port: bench.servers[0]?.port ?? 0 });
-  await listIs(bench, [first, second], program);
+  fixture.servers[0] = await startRedis({ port: fixture.servers[0]?.port ?? 0 });
+  await untilListIs(fixture, [first, second], program);
   t.diagnostic(`back in it after ${Math.round(performance.now() - returnedAtMs)} ms`);
 });
 
 longTest(
-  "neither a killed agent nor a killed coordinator changes a node or runs the trigger again",
+  "killing the agent or the coordinator neither changes a node nor runs the trigger again",
   async (t) => {
-    const bench = await prepare(t);
-    const addresses = addressesOf(bench);
-    let coordinator = bench.run("duck-coordinator", ["-c", bench.file]);
+    const fixture = await prepare(t);
+    const addresses = addressesOf(fixture);
+    let coordinator = fixture.run("duck-coordinator", ["-c", fixture.file]);
     await coordinator.event((line) => line.event === "coordinator.started");
-    let agent = bench.run("duck-agent", ["-c", bench.file]);
-    await listIs(bench, addresses, coordinator);
-    const ask = control(t, bench.grpc);
-    await ask.until("the newest run is recorded", async () => (await ask.runs())[0]?.outcome === "succeeded");
-    await ask.until("the agent is connected", async () => (await ask.agentState()) === "connected");
-    const before = await picture(ask, bench);
+    let agent = fixture.run("duck-agent", ["-c", fixture.file]);
+    await untilListIs(fixture, addresses, coordinator);
+    const api = control(t, fixture.grpc);
+    await api.until("the newest run is recorded", async () => (await api.runs())[0]?.outcome === "succeeded");
+    await api.until("the agent is connected", async () => (await api.agentState()) === "connected");
+    const before = await captureState(api, fixture);
 
     await agent.kill();
-    await ask.until("the agent is lost", async () => (await ask.agentState()) === "lost");
-    assert.deepEqual(await picture(ask, bench), before, "after the agent was killed");
+    await api.until("the agent is lost", async () => (await api.agentState()) === "lost");
+    assert.deepEqual(await captureState(api, fixture), before, "after the agent was killed");
 
-    agent = bench.run("duck-agent", ["-c", bench.file]);
-    await ask.until("the agent is back", async () => (await ask.agentState()) === "connected");
+    agent = fixture.run("duck-agent", ["-c", fixture.file]);
+    await api.until("the agent is back", async () => (await api.agentState()) === "connected");
 
     await coordinator.kill();
-    coordinator = bench.run("duck-coordinator", ["-c", bench.file]);
+    coordinator = fixture.run("duck-coordinator", ["-c", fixture.file]);
     await coordinator.event((line) => line.event === "coordinator.started");
-    assert.deepEqual(await picture(ask, bench), before, "right after the coordinator's restart");
+    assert.deepEqual(await captureState(api, fixture), before, "right after the coordinator's restart");
 
     await agent.event((line) => line.event === "stream.connected" && agent.events.indexOf(line) > 0);
-    await ask.until("the agent reports again", () => ask.isObservedBy("a1"));
-    assert.deepEqual(await picture(ask, bench), before, "after the agent reported to the new process");
+    await api.until("the agent reports again", () => api.isObservedBy("a1"));
+    assert.deepEqual(await captureState(api, fixture), before, "after the agent reported to the new process");
   },
 );
 
-/** Two Redis, on the README's ports where they are free, and the README's text with a directory of its own. */
-async function prepare(t: TestContext): Promise<Bench> {
+/**
+ * Starts two Redis servers, on the README's ports if they are free, and writes the README's configuration to a new
+ * folder.
+ */
+async function prepare(t: TestContext): Promise<Fixture> {
   const folder = await mkdtemp(join(tmpdir(), "duck-readme-"));
   const programs: RunningProgram[] = [];
   const servers: RedisServer[] = [];
@@ -143,18 +149,22 @@ agent: { id: a1, coordinators: ["127.0.0.1:${grpc}"], state_dir: agent }
   };
 }
 
-function addressesOf({ servers }: Bench): readonly [string, string] {
+function addressesOf({ servers }: Fixture): readonly [string, string] {
   const [first, second] = servers;
   assert.ok(first !== undefined && second !== undefined);
   return [first.addr, second.addr];
 }
 
-async function listIs(bench: Bench, expected: readonly string[], program: RunningProgram): Promise<void> {
+async function untilListIs(
+  fixture: Fixture,
+  expected: readonly string[],
+  program: RunningProgram,
+): Promise<void> {
   const wanted = JSON.stringify(expected);
   let found = "";
   await until(
     async () => {
-      found = (await readFile(bench.active, "utf8").catch(() => "no file")).trim();
+      found = (await readFile(fixture.active, "utf8").catch(() => "no file")).trim();
       return found === wanted;
     },
     () => {
@@ -164,7 +174,7 @@ async function listIs(bench: Bench, expected: readonly string[], program: Runnin
   );
 }
 
-type Ask = ReturnType<typeof control>;
+type ControlClient = ReturnType<typeof control>;
 
 function control(t: TestContext, address: string) {
   const client = createGrpcClient(ControlService, address);
@@ -186,13 +196,13 @@ function control(t: TestContext, address: string) {
   };
 }
 
-/** What must stay as it is: which nodes are out, what ran, and the file that the trigger writes. */
-async function picture(ask: Ask, bench: Bench): Promise<unknown> {
-  const nodes = await ask.nodes();
+/** Captures what must not change: which nodes are unhealthy, the trigger runs, and the file that the trigger writes. */
+async function captureState(api: ControlClient, fixture: Fixture): Promise<unknown> {
+  const nodes = await api.nodes();
   return {
-    // "Unknown" is no change: an overloaded observer abstains, and its nodes are held as they were.
+    // "Unknown" is not a change: an overloaded observer abstains, and its nodes keep their rotation.
     nodes: nodes.map(({ addr, state }) => [addr, state === NodeState.DOWN || state === NodeState.DEGRADED]),
-    runs: (await ask.runs()).map(({ id, outcome }) => [id, outcome]),
-    writtenAtMs: (await stat(bench.active)).mtimeMs,
+    runs: (await api.runs()).map(({ id, outcome }) => [id, outcome]),
+    writtenAtMs: (await stat(fixture.active)).mtimeMs,
   };
 }

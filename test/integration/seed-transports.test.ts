@@ -1,4 +1,4 @@
-/** The original's `transports`, as its README writes them, and three processes that become one tier with them. */
+/** Three coordinators form one tier with the `transports` settings from the original clusterduck's README. */
 import assert from "node:assert/strict";
 import { copyFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -22,78 +22,81 @@ type Instance = {
   readonly grpc: string;
 };
 
-/** The README's own lines; `bootstrap` names an instance, or several. */
+/** The README's own lines. `bootstrap` lists one or more other instances. */
 const README = (own: number, others: readonly number[]): string => `transports:
   - type: raft
     address: tls://127.0.0.1:${own}
     bootstrap: [ ${others.map((port) => `tls://127.0.0.1:${port}`).join(", ")} ]
 `;
-/** With what its table of parameters adds. */
+/** Adds the `tls` key from the README's table of parameters. */
 const WITH_TLS = (own: number, others: readonly number[]): string =>
   `transports: [{type: raft, address: "tls://127.0.0.1:${own}", tls: "clusterduck.%s", bootstrap: [${others
     .map((port) => `"tls://127.0.0.1:${port}"`)
     .join(", ")}]}]\n`;
 
-longTest("three instances that name the others are one tier, with the README's lines", async (t) => {
+longTest("three instances that list each other form one tier with the README's configuration", async (t) => {
   const ports = await freePorts(3);
   const instances = await prepare(t, (at) => README(ports[at] ?? 0, others(ports, at)));
 
   const programs = instances.map((each) => start(t, each));
   await Promise.all(programs.map((each) => each.event(({ event }) => event === "coordinator.started")));
 
-  await areOneTier(instances, {});
+  await assertOneTier(instances, {});
 });
 
 longTest(
-  "three with keys from gen-tls are one tier over TLS, and duckctl asks them with the certificate that came along",
+  "three instances with keys from gen-tls form one tier over TLS, and duckctl connects with the generated client certificate",
   async (t) => {
     const ports = await freePorts(3);
     const instances = await prepare(t, (at) => WITH_TLS(ports[at] ?? 0, others(ports, at)));
     const [first] = instances;
     assert.ok(first);
     for (const [at, { folder, file }] of instances.entries()) {
-      // One authority: its two files go to the other instances before they make their own keys.
+      // All instances need the same CA, so copy its two files before they generate their own keys.
       if (at > 0)
         for (const name of ["clusterduck.ca", "clusterduck.ca.key"])
           await copyFile(join(first.folder, name), join(folder, name));
-      const made = runProgram("duck-coordinator", ["gen-tls", "-c", file]);
-      assert.equal(await made.ended, 0, made.text());
+      const genTls = runProgram("duck-coordinator", ["gen-tls", "-c", file]);
+      assert.equal(await genTls.ended, 0, genTls.text());
     }
 
     const programs = instances.map((each) => start(t, each));
     await Promise.all(programs.map((each) => each.event(({ event }) => event === "coordinator.started")));
 
     const name = (kind: string): string => join(first.folder, `clusterduck${kind}`);
-    await areOneTier(instances, {
+    await assertOneTier(instances, {
       DUCK_CACERT: name(".ca"),
       DUCK_CERT: name("-client.crt"),
       DUCK_KEY: name("-client.key"),
     });
-    // On its own host and as its own user, over the socket beside the port.
+    // On the coordinator's host and as its user, duckctl needs no certificate, because it uses the Unix socket.
     const { code, err } = await runDuckctl(["status"], { env: { DUCK_SERVER: first.grpc } });
     assert.equal(code, 0, err);
   },
 );
 
-longTest("instances that know one address and a passphrase find each other, in any order", async (t) => {
-  const ports = await freePorts(3);
-  const [first = 0] = ports;
-  const instances = await prepare(t, (at) =>
-    README(ports[at] ?? 0, at === 0 ? [] : [first]).replace(
-      "type: raft",
-      "type: raft\n    passphrase: what all the ducks know",
-    ),
-  );
+longTest(
+  "instances that share one bootstrap address and a passphrase find each other in any start order",
+  async (t) => {
+    const ports = await freePorts(3);
+    const [first = 0] = ports;
+    const instances = await prepare(t, (at) =>
+      README(ports[at] ?? 0, at === 0 ? [] : [first]).replace(
+        "type: raft",
+        "type: raft\n    passphrase: what all the ducks know",
+      ),
+    );
 
-  // The one that is named starts last: the others wait for it.
-  const programs: RunningProgram[] = [];
-  for (const each of [...instances].reverse()) programs.push(start(t, each));
-  await Promise.all(programs.map((each) => each.event(({ event }) => event === "coordinator.started")));
+    // The bootstrap instance starts last, so the others must wait for it.
+    const programs: RunningProgram[] = [];
+    for (const each of [...instances].reverse()) programs.push(start(t, each));
+    await Promise.all(programs.map((each) => each.event(({ event }) => event === "coordinator.started")));
 
-  await areOneTier(instances, {});
-});
+    await assertOneTier(instances, {});
+  },
+);
 
-test("tls:// beyond loopback means the certificates that the original's default names", async (t) => {
+test("tls:// on a non-loopback address requires the original's default certificate files", async (t) => {
   const [port = 0] = await freePorts(1);
   const [instance] = await prepare(t, () => README(port, []).replace("127.0.0.1", "0.0.0.0"), 1);
   assert.ok(instance);
@@ -101,8 +104,8 @@ test("tls:// beyond loopback means the certificates that the original's default 
   const without = start(t, instance);
   assert.equal(await without.ended, 2);
   assert.match(without.text(), /clusterduck\.ca": the file does not exist/);
-  const made = runProgram("duck-coordinator", ["gen-tls", "-c", instance.file]);
-  assert.equal(await made.ended, 0, made.text());
+  const genTls = runProgram("duck-coordinator", ["gen-tls", "-c", instance.file]);
+  assert.equal(await genTls.ended, 0, genTls.text());
 
   await start(t, instance).event(({ event }) => event === "coordinator.started");
 });
@@ -137,7 +140,7 @@ function start(t: TestContext, { file }: Instance): RunningProgram {
   return program;
 }
 
-async function areOneTier(
+async function assertOneTier(
   instances: readonly Instance[],
   env: Readonly<Record<string, string>>,
 ): Promise<void> {
@@ -152,7 +155,7 @@ async function areOneTier(
       rows.every(({ role, state }) => role !== "learner" && state === "answers")
     );
   });
-  // A passphrase stays where it was written.
+  // The passphrase stays in the local file and is not part of the replicated configuration.
   const [first] = instances;
   const out = await eventually("the leader's configuration", async () => {
     const shown = await runDuckctl(["config", "show"], { env: { ...env, DUCK_SERVER: first?.grpc ?? "" } });

@@ -30,7 +30,7 @@ const STATE = [
   "info sentinel",
 ];
 
-/** Each is sent on a connection of its own; `;` separates commands. */
+/** Each entry is sent on its own connection. `;` separates commands. */
 const SYNTAX = [
   "ping; ping a; ping a b; ping 'a b'; ping \"\\x41\\n\"; role; role x; get a; select 0; publish a b",
   `nonsense ${"a".repeat(100)} ${"b".repeat(100)} c; sentinel|masters; constructor`,
@@ -45,7 +45,7 @@ const SYNTAX = [
   "subscribe a b; psubscribe *x; ping; ping a; role; sentinel slaves other; get a; unsubscribe a; unsubscribe; punsubscribe; ping",
 ];
 const ANONYMOUS = ["ping", "sentinel masters", "subscribe a", "info", "auth wrong"];
-/** Agents refuse these. */
+/** Commands that change state, which agents refuse. */
 const CHANGES = [
   "sentinel failover other; sentinel reset other; sentinel set other quorum 1; sentinel set cache foo 1",
   "sentinel set cache flags master; sentinel set cache quorum 1 parallel-syncs 1 down-after-milliseconds 1500",
@@ -99,13 +99,13 @@ for (const { title, program, skip, state, syntax, anonymous, foreignField } of F
     const sides = await startSides(t, { program, ports, failover: "off", downAfterMs: 1_500 });
     const requests = [...state, `sentinel is-master-down-by-addr 127.0.0.1 ${primary.port} 0 *`];
 
-    await agree(
+    await untilRepliesMatch(
       sides,
       [...requests, "sentinel sentinels cache", "sentinel ckquorum cache"],
       /slaves=3,sentinels=2/,
     );
-    await agree(sides, syntax, /PONG/);
-    await agree({ ...sides, ours: [sides.coordinator] }, CHANGES, /\+OK/);
+    await untilRepliesMatch(sides, syntax, /PONG/);
+    await untilRepliesMatch({ ...sides, ours: [sides.coordinator] }, CHANGES, /\+OK/);
     for (const port of sides.ours) {
       assert.equal(await send(port, anonymous), await send(sides.real, anonymous));
       const [ourFields, realFields] = [await infoFields(port), await infoFields(sides.real)];
@@ -125,14 +125,18 @@ for (const { title, program, skip, state, syntax, anonymous, foreignField } of F
       );
 
     await send(translated.port, ["config set masteruser gone masterauth gone", "client kill type master"]);
-    await agree(sides, requests, /master-link-down-time positive\s+\S+\s+master-link-status\s+\S+\s+err/);
+    await untilRepliesMatch(
+      sides,
+      requests,
+      /master-link-down-time positive\s+\S+\s+master-link-status\s+\S+\s+err/,
+    );
 
     await preferred.kill("SIGKILL");
-    await agree(sides, requests, /\ns_down,slave,disconnected\r/);
+    await untilRepliesMatch(sides, requests, /\ns_down,slave,disconnected\r/);
 
     // The remaining replicas have priority 0, so the real Sentinels cannot fail over.
     await primary.kill("SIGKILL");
-    await agree(sides, requests, /\ns_down,o_down,master,disconnected\r/);
+    await untilRepliesMatch(sides, requests, /\ns_down,o_down,master,disconnected\r/);
   });
 
   test(
@@ -151,7 +155,7 @@ for (const { title, program, skip, state, syntax, anonymous, foreignField } of F
         failover: "manual",
         downAfterMs: 8_000,
       });
-      await agree(sides, state, /master-link-status\s+\S+\s+ok[^]*slaves=1,sentinels=2/);
+      await untilRepliesMatch(sides, state, /master-link-status\s+\S+\s+ok[^]*slaves=1,sentinels=2/);
 
       const renames = "rename-command slaveof echo rename-command replicaof echo";
       assert.equal(
@@ -165,13 +169,21 @@ for (const { title, program, skip, state, syntax, anonymous, foreignField } of F
       const promoting = runDuckctl(["nodes", "promote", "cache", `127.0.0.1:${port}`], {
         env: { DUCK_SERVER: sides.grpc },
       });
-      await agree(sides, state, /\nmaster,failover_in_progress,force_failover\r[^]*\nslave,promoted\r/);
-      await agree({ ...sides, ours: [sides.coordinator] }, ["sentinel failover cache"], /^-INPROG/);
+      await untilRepliesMatch(
+        sides,
+        state,
+        /\nmaster,failover_in_progress,force_failover\r[^]*\nslave,promoted\r/,
+      );
+      await untilRepliesMatch(
+        { ...sides, ours: [sides.coordinator] },
+        ["sentinel failover cache"],
+        /^-INPROG/,
+      );
 
       await sides.killPeers();
       await promoting;
       await ask(sides.real, "sentinel set cache quorum 2");
-      await agree(
+      await untilRepliesMatch(
         { ...sides, ours: [sides.agent] },
         ["sentinel sentinels cache", "sentinel ckquorum cache"],
         /\ns_down,sentinel,disconnected\r[^]*NOQUORUM/,
@@ -232,8 +244,8 @@ async function startSides(
   return { real: real.port, coordinator, agent, ours: [coordinator, agent], grpc, killPeers };
 }
 
-/** Waits until the real Sentinel shows `state` and every reply of ours equals its reply, in RESP2 and RESP3. */
-async function agree(sides: Sides, requests: readonly string[], state: RegExp): Promise<void> {
+/** Waits until the real Sentinel shows `state` and all of clusterduck's replies equal its own, in RESP2 and RESP3. */
+async function untilRepliesMatch(sides: Sides, requests: readonly string[], state: RegExp): Promise<void> {
   const replies = async (port: number): Promise<readonly string[]> => {
     const all = [2, 3].flatMap((protocol) => requests.map((request) => ask(port, request, protocol)));
     return (await Promise.all(all)).map(normalise);
@@ -263,7 +275,8 @@ function normalise(reply: string): string {
   const masked = reply
     .replaceAll(new RegExp(`\n(${VARYING})\r\n\\$\\d+\r\n\\d+\r`, "g"), "\n$1 integer\r")
     .replaceAll(/\nmaster-link-down-time\r\n\$\d+\r\n[1-9]\d*000\r/g, "\nmaster-link-down-time positive\r")
-    // A peer's ID, port and vote, the connection's ID and the patch version are its own.
+    // Mask values that are specific to one process: a peer's ID, port and vote, the connection ID and the patch
+    // version.
     .replace(
       /\n([\da-f]{40})(\r\n\$2\r\nip\r\n\S+\r\n\S+\r\n\$4\r\nport)\r\n\S+\r\n\d+(\r\n\$5\r\nrunid\r\n\$40\r\n)\1/,
       "\nID$2 PORT$3ID",

@@ -1,4 +1,4 @@
-/** Clients of Redis Sentinel change nothing but the address, and follow a cluster's primary. */
+/** Redis Sentinel clients only need a new address to discover a cluster's primary from clusterduck. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -20,8 +20,8 @@ import { startRedis } from "../support/redis-server.js";
 import { createTlsTier } from "../support/tls.js";
 import { until } from "../support/until.js";
 
-test("a client in its Sentinel mode writes on while the primary changes, and everything it wrote is there", async (t) => {
-  const { port, promote, next } = await startWatched(t);
+test("a client in Sentinel mode keeps writing through a switchover, and loses no write", async (t) => {
+  const { port, promote, next } = await startSentinelCluster(t);
   const client = new Redis({
     ...{ sentinels: [{ host: "127.0.0.1", port }], name: "cache" },
     maxRetriesPerRequest: null,
@@ -50,15 +50,15 @@ test("a client in its Sentinel mode writes on while the primary changes, and eve
   assert.equal((await primary.role())[0], "master");
 });
 
-test("questions are answered as Sentinel answers them, and subscribers hear of the change", async (t) => {
-  const { port, promote, old, next } = await startWatched(t);
-  const asking = new Redis(port, "127.0.0.1", { enableReadyCheck: false });
-  const listening = new Redis(port, "127.0.0.1", { enableReadyCheck: false });
-  atEnd(t, () => [asking, listening].forEach((each) => each.disconnect()));
-  const sentinel = (...args: readonly string[]): Promise<unknown> => asking.call("SENTINEL", ...args);
-  const heard: string[] = [];
-  listening.on("pmessage", (_pattern, channel: string, text: string) => heard.push(`${channel} ${text}`));
-  await listening.psubscribe("[+]*s[lw][ai]*");
+test("queries get the same replies as from Sentinel, and subscribers are notified of a switchover", async (t) => {
+  const { port, promote, old, next } = await startSentinelCluster(t);
+  const querier = new Redis(port, "127.0.0.1", { enableReadyCheck: false });
+  const subscriber = new Redis(port, "127.0.0.1", { enableReadyCheck: false });
+  atEnd(t, () => [querier, subscriber].forEach((each) => each.disconnect()));
+  const sentinel = (...args: readonly string[]): Promise<unknown> => querier.call("SENTINEL", ...args);
+  const received: string[] = [];
+  subscriber.on("pmessage", (_pattern, channel: string, text: string) => received.push(`${channel} ${text}`));
+  await subscriber.psubscribe("[+]*s[lw][ai]*");
 
   assert.deepEqual(await sentinel("get-master-addr-by-name", "cache"), ["127.0.0.1", String(old.port)]);
   assert.equal(await sentinel("get-master-addr-by-name", "other"), null);
@@ -75,14 +75,14 @@ test("questions are answered as Sentinel answers them, and subscribers hear of t
   ]);
   assert.match(String(await sentinel("myid")), /^[0-9a-f]{40}$/);
   assert.deepEqual(await sentinel("config", "get", "resolve*"), ["resolve-hostnames", "yes"]);
-  // The words by which clients know that they may go on.
-  await assert.rejects(asking.auth("any"), /without any password configured for the default user/);
-  assert.equal(await asking.auth("default", "any"), "OK");
+  // Clients match this exact error text to decide that they can continue without a password.
+  await assert.rejects(querier.auth("any"), /without any password configured for the default user/);
+  assert.equal(await querier.auth("default", "any"), "OK");
   const [record] = (await sentinel("masters")) as readonly (readonly string[])[];
   assert.deepEqual(record?.slice(0, 6), ["name", "cache", "ip", "127.0.0.1", "port", String(old.port)]);
   assert.deepEqual(record?.slice(8, 10), ["flags", "master"]);
   assert.match(
-    String(await asking.info()),
+    String(await querier.info()),
     new RegExp(`master0:name=cache,status=ok,address=127.0.0.1:${old.port},slaves=1,sentinels=1\r\n`),
   );
   assert.match(await inline(port, "PING"), /^\+PONG\r\n$/);
@@ -92,29 +92,29 @@ test("questions are answered as Sentinel answers them, and subscribers hear of t
 
   await promote();
 
-  await until(() => heard.length >= 2, "the change is announced");
-  assert.deepEqual(heard, [
+  await until(() => received.length >= 2, "the change is announced");
+  assert.deepEqual(received, [
     `+switch-master cache 127.0.0.1 ${old.port} 127.0.0.1 ${next.port}`,
     `+slave slave 127.0.0.1:${old.port} 127.0.0.1 ${old.port} @ cache 127.0.0.1 ${next.port}`,
   ]);
   assert.deepEqual(await sentinel("get-master-addr-by-name", "cache"), ["127.0.0.1", String(next.port)]);
 });
 
-test("whoever knows the password may ask and have another primary lead, and it changes without a restart", async (t) => {
+test("a client with the password can query and trigger a switchover, and the password changes without a restart", async (t) => {
   const file = join(await temporaryFolder(t), "password");
   writeFileSync(file, "first\n");
-  const { port, old, next } = await startWatched(t, `password_file: ${file}`);
-  const talk = conversation(t, connect(port, "127.0.0.1"));
+  const { port, old, next } = await startSentinelCluster(t, `password_file: ${file}`);
+  const send = lineClient(t, connect(port, "127.0.0.1"));
 
-  assert.match(await talk("PING"), /^-NOAUTH Authentication required\.\r\n$/);
-  assert.match(await talk("SENTINEL masters"), /^-NOAUTH /);
-  assert.match(await talk("HELLO 3"), /^-NOAUTH HELLO must be called with the client already authenticated/);
-  assert.match(await talk("HELLO 3 AUTH default wrong"), /^-WRONGPASS invalid username-password pair/);
-  assert.match(await talk("AUTH other first"), /^-WRONGPASS /);
-  assert.match(await talk("HELLO 3 AUTH default first SETNAME a"), /^%6\r\n/);
-  assert.match(await talk("SENTINEL set cache quorum 1"), /^\+OK/);
-  assert.match(await talk("SENTINEL set cache quorum 2"), /^-ERR Cannot set 'quorum': .*config edit/);
-  assert.match(await talk("SENTINEL reset c*"), /^:1\r\n$/);
+  assert.match(await send("PING"), /^-NOAUTH Authentication required\.\r\n$/);
+  assert.match(await send("SENTINEL masters"), /^-NOAUTH /);
+  assert.match(await send("HELLO 3"), /^-NOAUTH HELLO must be called with the client already authenticated/);
+  assert.match(await send("HELLO 3 AUTH default wrong"), /^-WRONGPASS invalid username-password pair/);
+  assert.match(await send("AUTH other first"), /^-WRONGPASS /);
+  assert.match(await send("HELLO 3 AUTH default first SETNAME a"), /^%6\r\n/);
+  assert.match(await send("SENTINEL set cache quorum 1"), /^\+OK/);
+  assert.match(await send("SENTINEL set cache quorum 2"), /^-ERR Cannot set 'quorum': .*config edit/);
+  assert.match(await send("SENTINEL reset c*"), /^:1\r\n$/);
 
   writeFileSync(file, "first\nsecond\n");
   const client = new Redis({
@@ -124,20 +124,20 @@ test("whoever knows the password may ask and have another primary lead, and it c
   client.on("error", () => undefined);
   atEnd(t, () => client.disconnect());
   assert.equal(await client.set("before", "1"), "OK");
-  assert.match(await talk("SENTINEL failover cache"), /^\+OK\r\n$/);
+  assert.match(await send("SENTINEL failover cache"), /^\+OK\r\n$/);
 
-  assert.match(await talk("SENTINEL get-master-addr-by-name cache"), new RegExp(`\r\n${next.port}\r\n$`));
+  assert.match(await send("SENTINEL get-master-addr-by-name cache"), new RegExp(`\r\n${next.port}\r\n$`));
   await until(async () => (await client.set("after", "1").catch(() => "")) === "OK", "the client writes on");
   assert.deepEqual(await client.config("GET", "port"), ["port", String(next.port)]);
   await old.kill("SIGKILL");
-  await until(async () => /^-NOGOODSLAVE /.test(await talk("SENTINEL failover cache")), "nobody can lead");
+  await until(async () => /^-NOGOODSLAVE /.test(await send("SENTINEL failover cache")), "nobody can lead");
 });
 
-test("with a certificate all is TLS from the first byte", async (t) => {
+test("with a certificate, the port accepts only TLS", async (t) => {
   const authority = await createTlsTier();
   atEnd(t, () => authority.remove());
   const { ca, cert, key } = await authority.issue("member", "c1", { hosts: ["127.0.0.1"] });
-  const { port, old } = await startWatched(t, `tls: {cert: ${cert}, key: ${key}}`);
+  const { port, old } = await startSentinelCluster(t, `tls: {cert: ${cert}, key: ${key}}`);
 
   const client = new Redis({
     ...{ sentinels: [{ host: "127.0.0.1", port }], name: "cache", enableTLSForSentinelMode: true },
@@ -151,9 +151,9 @@ test("with a certificate all is TLS from the first byte", async (t) => {
   assert.equal(await inline(port, "PING").catch(() => "cut off"), "cut off");
 });
 
-test("an agent answers as the coordinators do, also when they are gone and it is started again", async (t) => {
+test("an agent gives the same replies as the coordinators, even after it restarts without them", async (t) => {
   const folder = await temporaryFolder(t);
-  const { port: coordinatorPort, old, next, promote, grpc, coordinator } = await startWatched(t);
+  const { port: coordinatorPort, old, next, promote, grpc, coordinator } = await startSentinelCluster(t);
   const port = await freePort();
   const file = join(folder, "agent.yaml");
   writeFileSync(file, `agent: {id: a2, coordinators: ["${grpc}"], state_dir: agent, sentinel: ${port}}\n`);
@@ -162,24 +162,24 @@ test("an agent answers as the coordinators do, also when they are gone and it is
     atEnd(t, () => program.kill());
     return program;
   };
-  const asking = new Redis(port, "127.0.0.1", { enableReadyCheck: false, maxRetriesPerRequest: null });
-  asking.on("error", () => undefined);
-  atEnd(t, () => asking.disconnect());
-  const sentinel = (...args: readonly string[]): Promise<unknown> => asking.call("SENTINEL", ...args);
-  const tells = (server: { readonly port: number }) =>
+  const querier = new Redis(port, "127.0.0.1", { enableReadyCheck: false, maxRetriesPerRequest: null });
+  querier.on("error", () => undefined);
+  atEnd(t, () => querier.disconnect());
+  const sentinel = (...args: readonly string[]): Promise<unknown> => querier.call("SENTINEL", ...args);
+  const untilPrimaryIs = (server: { readonly port: number }) =>
     until(async () => {
       const answer = await sentinel("get-master-addr-by-name", "cache");
       return isDeepStrictEqual(answer, ["127.0.0.1", String(server.port)]);
     }, `the agent tells ${server.port}`);
 
   const agent = start();
-  await tells(old);
-  const [beside] = (await sentinel("sentinels", "cache")) as readonly (readonly string[])[];
-  assert.deepEqual(beside?.slice(2, 6), ["ip", "127.0.0.1", "port", String(coordinatorPort)]);
+  await untilPrimaryIs(old);
+  const [peer] = (await sentinel("sentinels", "cache")) as readonly (readonly string[])[];
+  assert.deepEqual(peer?.slice(2, 6), ["ip", "127.0.0.1", "port", String(coordinatorPort)]);
   assert.match(String(await sentinel("ckquorum", "cache")), /^OK 1 usable/);
   await assert.rejects(sentinel("failover", "cache"), /NOPERM .*is not available on an agent/);
   await promote();
-  await tells(next);
+  await untilPrimaryIs(next);
 
   await coordinator.kill();
   await until(
@@ -187,18 +187,18 @@ test("an agent answers as the coordinators do, also when they are gone and it is
       /^ReplyError: NOQUORUM 0 usable/.test(String(await sentinel("ckquorum", "cache").catch(String))),
     "the agent knows that nobody decides",
   );
-  await tells(next);
-  const isKept = new RegExp(`"primary":{"host":"127.0.0.1","port":${next.port},`);
+  await untilPrimaryIs(next);
+  const storedPrimary = new RegExp(`"primary":{"host":"127.0.0.1","port":${next.port},`);
   await until(
-    () => isKept.test(readFileSync(join(folder, "agent", "assignment.json"), "utf8")),
+    () => storedPrimary.test(readFileSync(join(folder, "agent", "assignment.json"), "utf8")),
     "it is kept",
   );
   await agent.kill();
   start();
-  await tells(next);
+  await untilPrimaryIs(next);
 });
 
-async function startWatched(t: TestContext, options = "") {
+async function startSentinelCluster(t: TestContext, options = "") {
   const old = await startRedis();
   const config = { replicaof: `127.0.0.1 ${old.port}` };
   const next = await startRedis({ config });
@@ -220,8 +220,8 @@ async function startWatched(t: TestContext, options = "") {
   return { port, promote, old, next, grpc, coordinator };
 }
 
-/** Sends one line after the other, and resolves with what comes back. */
-function conversation(t: TestContext, socket: Socket): (line: string) => Promise<string> {
+/** Returns a function that sends one line on the socket and resolves with the reply. */
+function lineClient(t: TestContext, socket: Socket): (line: string) => Promise<string> {
   atEnd(t, () => socket.destroy());
   return async (line) => {
     socket.write(`${line}\r\n`);
@@ -230,7 +230,7 @@ function conversation(t: TestContext, socket: Socket): (line: string) => Promise
   };
 }
 
-/** Sends a text and a line end, and resolves with the first that comes back. */
+/** Sends one line on a new connection and resolves with the first chunk of the reply. */
 function inline(port: number, text: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect(port, "127.0.0.1", () => socket.write(`${text}\r\n`));

@@ -1,4 +1,4 @@
-/** Every check type, action and applier in what is shipped: bundles can lack what the sources have. */
+/** Runs every check type, action and applier from the built bundles, which can lack code that the sources have. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFile, writeFile } from "node:fs/promises";
@@ -28,7 +28,7 @@ import { until } from "../support/until.js";
 const DUCKCTL = fileURLToPath(new URL("../../bin/duckctl.js", import.meta.url));
 
 type Service = (t: TestContext) => Promise<string>;
-type Look = readonly [options: string, service: Service];
+type CheckCase = readonly [options: string, service: Service];
 
 const serving =
   (make: () => Server): Service =>
@@ -36,8 +36,8 @@ const serving =
     formatAddress((await listening(t, make())).address);
 const web = serving(() => createServer((_request, response) => void response.end("ok")));
 
-/** Ways to look, and what answers them. The compiler misses a type that is not here. */
-const LOOKS: Readonly<Record<CheckType, readonly Look[]>> = {
+/** The options and test service for each check type. The type annotation requires an entry for every one. */
+const CHECK_CASES: Readonly<Record<CheckType, readonly CheckCase[]>> = {
   http: [
     ["url: /", web],
     ['http_version: "2"', serving(() => createHttp2Server((_request, response) => void response.end("ok")))],
@@ -61,12 +61,13 @@ const LOOKS: Readonly<Record<CheckType, readonly Look[]>> = {
   info: [["max_lag: 1m", serveRedis]],
 };
 
-const WELL = "export const apiVersion = 1; export const check = { run() {} }; export const action = check;";
+const PASSING_MODULE =
+  "export const apiVersion = 1; export const check = { run() {} }; export const action = check;";
 
 type Proxy = {
-  /** Keys of the balancer. */
+  /** YAML keys for the load balancer. */
   readonly balancer: string;
-  /** Keys of who writes its file. */
+  /** YAML keys for the coordinator or agent that writes the proxy's file. */
   readonly file: string;
 };
 const PROXIES: Readonly<Record<ProxyKind, Proxy>> = {
@@ -107,16 +108,16 @@ async function serveRedis(t: TestContext): Promise<string> {
 }
 
 for (const form of ["one process", "a coordinator and an agent"] as const) {
-  const trial = form === "one process" ? longTest : test;
-  trial(
-    `every check passes, every trigger runs and every proxy's file is written by what is shipped, as ${form}`,
+  const formTest = form === "one process" ? longTest : test;
+  formTest(
+    `every check passes, every trigger runs and every proxy's file is written by the built programs, as ${form}`,
     async (t) => {
       const folder = temporaryFolder(t);
       const hasAgent = form !== "one process";
       const clusters: string[] = [];
       let webPort = "";
-      for (const [type, looks] of Object.entries(LOOKS) as [CheckType, readonly Look[]][]) {
-        for (const [index, [options, serve]] of looks.entries()) {
+      for (const [type, cases] of Object.entries(CHECK_CASES) as [CheckType, readonly CheckCase[]][]) {
+        for (const [index, [options, serve]] of cases.entries()) {
           const addr = await serve(t);
           const isFirst = type === "http" && index === 0;
           if (isFirst) webPort = addr.slice(addr.lastIndexOf(":") + 1);
@@ -141,7 +142,7 @@ for (const form of ["one process", "a coordinator and an agent"] as const) {
       );
       const proxies = kinds.map(({ kind, file }) => `${kind}: {type: ${kind}, ${file}}`);
       const agent = `id: a1, state_dir: ${folder}/agent, exec_checks: {well: {command: ["true"]}}, extensions: {well: ${folder}/well.mjs}`;
-      await writeFile(join(folder, "well.mjs"), WELL);
+      await writeFile(join(folder, "well.mjs"), PASSING_MODULE);
       const coordinator = await startCoordinatorProgram(
         t,
         [
@@ -178,7 +179,7 @@ for (const form of ["one process", "a coordinator and an agent"] as const) {
         (await readFile(join(folder, file), "utf8").catch(() => "")).includes(text);
       await until(() => has("ran", "\n"), "the trigger ran");
       for (const { kind } of kinds) {
-        // Envoy's nodes are in files beside it.
+        // Envoy's nodes are in separate files, in a folder that its main file refers to.
         const text = kind === "envoy" ? "envoy.conf.d" : webPort;
         await until(() => has(`${kind}.conf`, text), `${kind}.conf is written`);
       }

@@ -1,4 +1,4 @@
-/** What is true of nodes, and what is done about it: real servers, and what duckctl says of them. */
+/** How node state and rotation differ, with real servers, and how duckctl reports both. */
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -18,7 +18,7 @@ type Node = {
   readonly rotationRule: string;
 };
 
-test("ten servers that all answer 500 are down at once, and go on getting their traffic", async (t) => {
+test("ten servers that all return 500 are marked down, but stay in rotation in panic mode", async (t) => {
   const answer = { status: 200 };
   const addrs = await Promise.all(Array.from({ length: 10 }, () => webServer(t, answer)));
   const tier = await tierOf(
@@ -40,7 +40,7 @@ test("ten servers that all answer 500 are down at once, and go on getting their 
   assert.match(status.out, /error: cluster web: 10 nodes are down: http: bad status \(status 500/);
 });
 
-test("a hung Redis primary is down though its replica refuses writes, and the replica is no fault", async (t) => {
+test("a hung Redis primary is down, and its read-only replica stays healthy on standby", async (t) => {
   const primary = await startRedis();
   atEnd(t, () => primary.stop());
   const replica = await startRedis({ config: { replicaof: `127.0.0.1 ${primary.port}` } });
@@ -62,7 +62,7 @@ test("a hung Redis primary is down though its replica refuses writes, and the re
   await tier.become("healthy/out/standby", 1);
 });
 
-test("a primary at maxmemory is counted as unhealthy everywhere, and said to get traffic", async (t) => {
+test("a primary at maxmemory counts as unhealthy in every view, and is reported as still receiving traffic", async (t) => {
   const primary = await startRedis();
   atEnd(t, () => primary.stop());
   const replica = await startRedis({
@@ -102,7 +102,7 @@ test("a primary at maxmemory is counted as unhealthy everywhere, and said to get
   );
 });
 
-test("status --check tells of two primaries, of a cluster that was taken out, and of what cannot be rendered", async (t) => {
+test("status --check reports two primaries, a cluster with no nodes in rotation, and a configuration that cannot be rendered", async (t) => {
   const servers = [await startRedis(), await startRedis()];
   for (const server of servers) atEnd(t, () => server.stop());
   const addr = await webServer(t, { status: 200 });
@@ -132,13 +132,15 @@ async function tierOf(t: TestContext, clusters: string) {
   const become = (wanted: string, count: number): Promise<unknown> =>
     until(async () => {
       const nodes = JSON.parse((await say("nodes", "list", "-o", "json")).out) as readonly Node[];
-      const told = nodes.map(({ state, rotation, rotationRule }) => `${state}/${rotation}/${rotationRule}`);
-      return told.filter((each) => each === wanted).length === count;
+      const summaries = nodes.map(
+        ({ state, rotation, rotationRule }) => `${state}/${rotation}/${rotationRule}`,
+      );
+      return summaries.filter((each) => each === wanted).length === count;
     }, `${count} nodes are ${wanted}`);
   return { say, become };
 }
 
-/** Its answers have the status that `answer` says at the time. */
+/** Starts a server that responds with the current value of `answer.status`. */
 async function webServer(t: TestContext, answer: { readonly status: number }): Promise<string> {
   const server = createServer((_request, response) => response.writeHead(answer.status).end("\n"));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));

@@ -87,7 +87,7 @@ for (const level of FIXTURE_LEVELS) {
 }
 
 for (const level of FIXTURE_LEVELS.filter((each) => each >= 14)) {
-  test(`the state after a Redis failover at level ${level} opens`, async (t) => {
+  test(`the state after a Redis failover at level ${level} can be loaded`, async (t) => {
     const folder = await unpack(t, level, "redis");
 
     const state = await loadBackup(folder);

@@ -1,4 +1,7 @@
-/** A file for any other program: written when nodes change, judged and taken by the user's own commands. */
+/**
+ * Template output for any other program: rendered when nodes change, then validated and reloaded by the user's
+ * commands.
+ */
 import assert from "node:assert/strict";
 import { readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -10,7 +13,7 @@ import { until } from "../support/until.js";
 
 const TEXT = "{% for node in cluster.active %}upstream {{ node.host }} {{ node.port }}\\n{% endfor %}";
 
-test("a file follows the nodes in rotation; what its check or its reload refuses does not stay", async (t) => {
+test("the file lists the nodes in rotation, and a version that fails its check or reload is not kept", async (t) => {
   const tier = await startTestTier({
     yaml: `
 clusters:
@@ -35,7 +38,7 @@ clusters:
     tier.eventually(["balancers", "get", "app"], ({ out }) => what.test(out));
 
   await becomes("upstream 127.0.0.1 1\nupstream 127.0.0.1 2\n");
-  // Who reads it nobody knows.
+  // The file is world-readable, because the user that reads it is unknown.
   assert.equal((await stat(join(tier.folder, "app.conf"))).mode & 0o777, 0o644);
   await tier.duckctl("nodes", "disable", "idle", "127.0.0.1:1", "--yes");
   await becomes("upstream 127.0.0.1 2\n");
@@ -49,7 +52,7 @@ clusters:
   await writeFile(join(tier.folder, "broken"), "");
   await tier.duckctl("nodes", "enable", "idle", "127.0.0.1:1");
   await failed(/Reload command .* exited with code 1; the previous file was restored/);
-  // Each further attempt has the new one there for a moment.
+  // Poll, because each retry briefly puts the new file in place.
   await until(
     async () => (await readFile(join(tier.folder, "app.conf"), "utf8")) === "upstream 127.0.0.1 2\n",
     "the file before it is back",

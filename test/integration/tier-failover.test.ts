@@ -1,4 +1,4 @@
-/** A tier of three real coordinators with an agent, Redis and HAProxy, and what becomes of it when its leader goes. */
+/** Three real coordinators with an agent, Redis and HAProxy survive the loss of their leader. */
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -17,7 +17,7 @@ import { startRedis } from "../support/redis-server.js";
 
 type Listed = { readonly cluster: string; readonly addr: string; readonly state: string };
 
-test("the leader dies with a Redis: one cut, one run of the trigger, one delivery, and nothing again when it returns", async (t) => {
+test("when the leader and a Redis die together, there is one decision, trigger run and delivery, and no repeat when the leader returns", async (t) => {
   const [first, second] = await Promise.all([startRedis(), startRedis()]);
   atEnd(t, () => Promise.all([first.stop(), second.stop()]));
   const front = await freePort();
@@ -68,11 +68,11 @@ balancers:
   );
   await leader.start();
   await eventually("all three answer", () => allAnswer(tier, 3));
-  // Whatever would be done twice is done when the old leader has caught up.
+  // Any duplicate would appear once the former leader has caught up.
   await delay(3_000);
 
   const since = (await eventsOf(tier)).slice(known);
-  // A busy machine may doubt itself for a while: nothing is known then, and the traffic stays as it is.
+  // On a busy machine an overloaded observer may report "unknown" for a while, which does not change the rotation.
   const movesOf = ({ addr }: { readonly addr: string }) =>
     since
       .filter(({ type, data }) => type === "state" && data.addr === addr && data["to"] !== "unknown")
@@ -97,7 +97,7 @@ balancers:
   assert.equal(servers.length, 1, config);
 });
 
-longTest("a leader that stands still is followed by another, and steps down when it wakes", async (t) => {
+longTest("a paused leader is replaced, and steps down when it resumes", async (t) => {
   const tier = await startCoordinatorTier(t, { yaml: "clusters: {web: {type: tcp}}" });
   await tier.settled();
   const leader = await tier.leader();
@@ -196,7 +196,7 @@ async function startAgent(
   tier: CoordinatorTier,
 ): Promise<void> {
   const file = join(tier.folder, "agent.yaml");
-  // It knows one coordinator, and is told of the others.
+  // The agent is given one coordinator and discovers the others.
   await writeFile(
     file,
     `agent:

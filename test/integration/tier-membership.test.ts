@@ -1,4 +1,4 @@
-/** How a tier of real coordinators comes about, grows, shrinks, and survives the loss of its majority. */
+/** Membership with real coordinators: bootstrap, join, removal and recovery from the loss of a quorum. */
 import assert from "node:assert/strict";
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -21,7 +21,7 @@ type Row = { readonly id: string; readonly role: string; readonly state: string 
 
 const YAML = "clusters: {web: {type: tcp}}";
 
-longTest("three bootstrap together when each knows one other, and form one tier", async (t) => {
+longTest("three coordinators that share one bootstrap address form one tier", async (t) => {
   const tier = await startCoordinatorTier(t, {
     yaml: YAML,
     isStarted: false,
@@ -39,7 +39,7 @@ longTest("three bootstrap together when each knows one other, and form one tier"
   assert.equal((await tier.duckctl("nodes", "add", "web", "10.0.0.1:80")).code, 0);
 });
 
-test("a fourth joins by token, catches up, votes; one is replaced; a removed id and a wiped disk never return", async (t) => {
+test("a fourth coordinator joins with a token, catches up and votes; a removed ID and a wiped disk cannot rejoin", async (t) => {
   const tier = await startCoordinatorTier(t, { yaml: YAML });
   await tier.settled();
   for (let at = 1; at <= 5; at++) await tier.duckctl("nodes", "add", "web", `10.0.0.${at}:80`);
@@ -48,9 +48,9 @@ test("a fourth joins by token, catches up, votes; one is replaced; a removed id 
   const token = /DUCK_JOIN_TOKEN=(\S+) duck-coordinator join /.exec(added.out)?.[1] ?? "";
   const fourth = await tier.prepare("c4");
 
-  const stranger = command(t, fourth, "join", tier.of("c2").raft, "--token", `${token}x`);
-  assert.notEqual(await stranger.ended, 0);
-  assert.match(stranger.text(), /not issued by these coordinators/);
+  const invalidJoin = command(t, fourth, "join", tier.of("c2").raft, "--token", `${token}x`);
+  assert.notEqual(await invalidJoin.ended, 0);
+  assert.match(invalidJoin.text(), /not issued by these coordinators/);
   const joined = command(t, fourth, "join", tier.of("c2").raft, "--token", token);
   assert.equal(await joined.ended, 0, joined.text());
   const spent = await tier.duckctl("tokens", "list");
@@ -81,45 +81,42 @@ test("a fourth joins by token, catches up, votes; one is replaced; a removed id 
   const third = tier.of("c3");
   await third.program().kill();
   await rm(join(third.folder, "data"), { recursive: true, maxRetries: 20 });
-  // It still knows c2 from its configuration, and looks for a tier there.
+  // Its configuration still lists c2, so it contacts the existing tier instead of starting a new one.
   const wiped = third.launch();
   assert.notEqual(await wiped.ended, 0);
   assert.match(wiped.text(), /has lost its data directory.*cannot rejoin under the same ID/);
   assert.match(wiped.text(), /duckctl coordinators remove c3/);
 });
 
-longTest(
-  "one that was away follows a leader that has joined meanwhile, and whom it cannot know",
-  async (t) => {
-    const tls = await createTlsTier();
-    atEnd(t, () => tls.remove());
-    const tier = await startCoordinatorTier(t, { yaml: YAML, tls, raft: () => "election_timeout: 5s" });
-    await tier.settled();
-    await tier.of("c3").program().kill();
-    await tier.leader(["c1", "c2"]);
-    const token = (await succeed(tier, "tokens", "create", "c4", "-o", "name")).trim();
-    const fourth = await tier.prepare("c4");
-    const joined = command(t, fourth, "join", tier.of("c1").raft, "--token", token);
-    assert.equal(await joined.ended, 0, joined.text());
-    await fourth.start();
-    await eventually(
-      "c4 leads",
-      async () => (await tier.duckctl("coordinators", "transfer-leader", "c4")).code === 0,
-    );
-    assert.equal((await tier.duckctl("nodes", "add", "web", "10.0.0.1:80")).code, 0);
+longTest("a coordinator that was down follows a leader that joined in its absence", async (t) => {
+  const tls = await createTlsTier();
+  atEnd(t, () => tls.remove());
+  const tier = await startCoordinatorTier(t, { yaml: YAML, tls, raft: () => "election_timeout: 5s" });
+  await tier.settled();
+  await tier.of("c3").program().kill();
+  await tier.leader(["c1", "c2"]);
+  const token = (await succeed(tier, "tokens", "create", "c4", "-o", "name")).trim();
+  const fourth = await tier.prepare("c4");
+  const joined = command(t, fourth, "join", tier.of("c1").raft, "--token", token);
+  assert.equal(await joined.ended, 0, joined.text());
+  await fourth.start();
+  await eventually(
+    "c4 leads",
+    async () => (await tier.duckctl("coordinators", "transfer-leader", "c4")).code === 0,
+  );
+  assert.equal((await tier.duckctl("nodes", "add", "web", "10.0.0.1:80")).code, 0);
 
-    await tier.of("c3").start();
+  await tier.of("c3").start();
 
-    await eventually("c3 has what c4 has", async () => {
-      const { out } = await tier.ask("c3", "nodes", "list", "web", "-o", "name", "--stale");
-      return out.includes("10.0.0.1:80");
-    });
-    assert.equal((await tier.leader()).id, "c4");
-  },
-);
+  await eventually("c3 has what c4 has", async () => {
+    const { out } = await tier.ask("c3", "nodes", "list", "web", "-o", "name", "--stale");
+    return out.includes("10.0.0.1:80");
+  });
+  assert.equal((await tier.leader()).id, "c4");
+});
 
 longTest(
-  "where it is asked for, a dead coordinator goes when another has taken its place, and not before",
+  "with replace_dead_after, a dead coordinator is removed only after a replacement has joined",
   async (t) => {
     const tier = await startCoordinatorTier(t, { yaml: YAML, raft: () => "replace_dead_after: 5s" });
     await tier.settled();
@@ -149,7 +146,7 @@ longTest(
 );
 
 longTest(
-  "who was removed is told so whether it ran, was stopped or was off, and begins no second tier while the others live",
+  "a removed coordinator learns of its removal whether it was running, paused or down, and refuses recover-quorum while the others respond",
   async (t) => {
     const tier = await startCoordinatorTier(t, { yaml: YAML, size: 5 });
     await tier.settled();
@@ -170,15 +167,15 @@ longTest(
         return (await tier.ask("c1", "coordinators", "remove", id, "--yes")).code === 0;
       });
     await remove(running.id);
-    await eventually("c3 is told", () => toldRemoved(tier, running.id));
+    await eventually("c3 is told", () => knowsItWasRemoved(tier, running.id));
     stopped.program().signal("SIGSTOP");
     await remove(stopped.id);
     stopped.program().signal("SIGCONT");
-    await eventually("c4 is told", () => toldRemoved(tier, stopped.id));
+    await eventually("c4 is told", () => knowsItWasRemoved(tier, stopped.id));
     await off.program().kill();
     await remove(off.id);
     await off.start();
-    await eventually("c5 is told", () => toldRemoved(tier, off.id));
+    await eventually("c5 is told", () => knowsItWasRemoved(tier, off.id));
 
     for (const member of [running, stopped, off]) {
       member.program().signal("SIGTERM");
@@ -188,12 +185,12 @@ longTest(
       assert.match(recovered.text(), /c1 .* and c2 .* report that it was removed/);
       assert.match(recovered.text(), /duckctl coordinators add NEW_ID/);
     }
-    const meant = command(t, running, "recover-quorum", "--yes", "--despite-answers");
-    assert.equal(await meant.ended, 0, meant.text());
+    const forced = command(t, running, "recover-quorum", "--yes", "--despite-answers");
+    assert.equal(await forced.ended, 0, forced.text());
   },
 );
 
-longTest("several that join at the same moment are all let in", async (t) => {
+longTest("coordinators that join concurrently are all admitted", async (t) => {
   const tier = await startCoordinatorTier(t, { yaml: YAML, size: 1 });
   await tier.settled();
   const passphrase = await TierPassphrase.open({
@@ -211,7 +208,7 @@ longTest("several that join at the same moment are all let in", async (t) => {
   );
   for (const { directory } of joining) await mkdir(directory, { recursive: true });
 
-  // From one process: so they do come at the same moment.
+  // Join from one process, so that the requests really are concurrent.
   const joined = await Promise.all(
     joining.map(({ id, ...place }) =>
       joinDurably({
@@ -231,7 +228,7 @@ longTest("several that join at the same moment are all let in", async (t) => {
 });
 
 longTest(
-  "a token lets one coordinator in, once: not one that was revoked, not a second time, not after its time",
+  "a join token admits one coordinator once, and is refused when revoked, used or expired",
   async (t) => {
     const tier = await startCoordinatorTier(t, { yaml: YAML, size: 1 });
     await tier.settled();
@@ -256,7 +253,7 @@ longTest(
 
     const good = await create("c2");
     assert.match(await attempt(good), /^0: /);
-    // The same id on another disk, with the token of the first.
+    // Tries the used token with the same ID on a new disk.
     await rm(join(member.folder, "data"), { recursive: true });
     assert.match(
       await attempt(good),
@@ -276,7 +273,7 @@ longTest(
 );
 
 longTest(
-  "a token comes from a file, from standard input or from the environment, where no other user sees it",
+  "a join token can come from a file, standard input or the environment, which other users cannot see",
   async (t) => {
     const tier = await startCoordinatorTier(t, { yaml: YAML, size: 1 });
     await tier.settled();
@@ -287,7 +284,7 @@ longTest(
     await writeFile(file, await tokenFor("c2"));
     const place = tier.of("c1").raft;
 
-    // The file that is named counts, whatever the environment holds.
+    // --token-file takes precedence over the environment.
     const first = runProgram("duck-coordinator", ["join", place, "--token-file", file, "-c", inFile.file], {
       ...process.env,
       DUCK_JOIN_TOKEN: "another",
@@ -313,7 +310,7 @@ longTest(
 );
 
 longTest(
-  "a member that lost its disk is refused by whoever it meets, also where its configuration names nobody",
+  "a member that lost its disk is refused, even if its configuration lists no other coordinator",
   async (t) => {
     const tier = await startCoordinatorTier(t, { yaml: YAML });
     await tier.settled();
@@ -335,7 +332,7 @@ longTest(
       async () => (await rowsOf(tier)).find(({ id }) => id === "c3")?.state === "missing",
     );
 
-    // The way out, as it was told.
+    // Follow the recovery steps from the error message.
     assert.equal((await tier.duckctl("coordinators", "remove", "c3", "--yes")).code, 0);
     const token = (await succeed(tier, "tokens", "create", "c4", "-o", "name")).trim();
     const fourth = await tier.prepare("c4");
@@ -344,7 +341,7 @@ longTest(
     await fourth.start();
     await eventually("c4 votes", () => isVoter(tier, "c4"));
 
-    // Its configuration names nobody, so without more it would begin a tier of its own.
+    // Its configuration lists no other coordinator, so it would otherwise start a tier of its own.
     await wipe(fourth);
     const alone = fourth.launch();
     assert.equal(await alone.ended, 6, alone.text());
@@ -361,7 +358,7 @@ longTest(
 );
 
 longTest(
-  "leadership goes where it is sent, and a coordinator that stood alone becomes the first of a tier",
+  "a standalone coordinator becomes the first member of a tier, and leadership can be transferred",
   async (t) => {
     const tier = await startCoordinatorTier(t, { yaml: YAML, size: 1, isStarted: false });
     const [first] = tier.members;
@@ -407,7 +404,7 @@ longTest(
 );
 
 longTest(
-  "without a majority nothing is decided and everybody is told why; recover-quorum begins again",
+  "without a quorum no decision is made and every interface says why, until recover-quorum restores service",
   async (t) => {
     const tier = await startCoordinatorTier(t, { yaml: YAML });
     await tier.settled();
@@ -468,7 +465,7 @@ longTest(
 );
 
 longTest(
-  "a tier that lost every data directory goes on from a saved snapshot, on one, which others then join",
+  "after all data directories are lost, one coordinator restores a snapshot and others join it",
   async (t) => {
     const tier = await startCoordinatorTier(t, { yaml: YAML });
     await tier.settled();
@@ -519,7 +516,7 @@ function command(
   return run;
 }
 
-async function toldRemoved(tier: CoordinatorTier, id: string): Promise<boolean> {
+async function knowsItWasRemoved(tier: CoordinatorTier, id: string): Promise<boolean> {
   const { out } = await tier.ask(id, "status");
   if (!/no leader.*no quorum without .*Coordinator "c\d" was removed from this tier/s.test(out)) return false;
   assert.doesNotMatch(out, /recover-quorum/);

@@ -1,4 +1,4 @@
-/** Changes through duckctl's own client while leaders are killed, and what a leader answers that was one. */
+/** Requests through duckctl's client while leaders are killed, and the responses of a deposed leader. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -14,13 +14,13 @@ import { longTest } from "../support/effort.js";
 import { eventually, IS_IN_ETCD, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
 
-/** Lanes of changes, each with a node of its own that is added and removed in turns. */
+/** The number of concurrent writers. Each alternately adds and removes its own node. */
 const LANES = 8;
 const KILLS = 4;
-const PATIENCE_MS = 60_000;
+const CALL_TIMEOUT_MS = 60_000;
 
 longTest(
-  "leaders are killed in the middle of a stream of changes: no error, and each change happens once",
+  "killing leaders during a stream of changes causes no error, and each change is applied exactly once",
   async (t) => {
     const tier = await startCoordinatorTier(t, { yaml: "clusters: {web: {type: tcp}}" });
     await tier.settled();
@@ -43,29 +43,29 @@ longTest(
     assert.deepEqual(writer.failures, []);
     t.diagnostic(`${writer.done()} changes over ${KILLS} killed leaders`);
     const out = await succeed(tier, "events", "--type", "nodes", "-o", "json");
-    const told = (JSON.parse(out) as readonly CloudEvent[]).map(({ data }) => data.message);
+    const messages = (JSON.parse(out) as readonly CloudEvent[]).map(({ data }) => data.message);
     for (const { addr, changes } of writer.lanes) {
-      const seen = told.filter((message) => message.endsWith(`"${addr}"`));
+      const seen = messages.filter((message) => message.endsWith(`"${addr}"`));
       const wanted = changes.map((what) => `${what} "${addr}"`);
-      // What the tier keeps of the past is bounded.
+      // The event history is bounded, so compare only the most recent changes.
       assert.deepEqual(seen, wanted.slice(-seen.length));
       assert.ok(seen.length > 0);
     }
   },
 );
 
-test("a leader that stood still, and was followed, answers nothing that is not true any more", async (t) => {
+test("a paused leader that was replaced returns no stale data when it resumes", async (t) => {
   const tier = await startCoordinatorTier(t, { yaml: "clusters: {web: {type: tcp}}" });
   await tier.settled();
   const leader = await tier.leader();
   const others = tier.members.map(({ id }) => id).filter((id) => id !== leader.id);
-  const made = await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
-  assert.equal(made.code, 0, made.err);
-  // Where the state is in etcd nobody joins by a token.
+  const added = await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
+  assert.equal(added.code, 0, added.err);
+  // Join tokens do not exist when the state is in etcd.
   const token = IS_IN_ETCD
     ? null
     : (JSON.parse((await tier.duckctl("tokens", "create", "c9", "-o", "json")).out) as { id: string }).id;
-  // Connections that are there already: questions wait in the sockets of whoever stands still, before the others' words.
+  // Connect first, so that the requests queue in the paused leader's sockets ahead of the new leader's messages.
   const clients = Array.from({ length: 10 }, () => createGrpcClient(ControlService, leader.grpc));
   atEnd(t, () => {
     for (const client of clients) client.close();
@@ -73,7 +73,7 @@ test("a leader that stood still, and was followed, answers nothing that is not t
   await Promise.all(clients.map(({ call }) => call.listCoordinators({})));
 
   leader.program().signal("SIGSTOP");
-  const questions = Promise.all(
+  const pendingReads = Promise.all(
     clients.map(async ({ call }) =>
       Promise.all([call.listJoinTokens({}), call.listCoordinators({}), call.listNodes({})]),
     ),
@@ -90,7 +90,7 @@ test("a leader that stood still, and was followed, answers nothing that is not t
   });
   leader.program().signal("SIGCONT");
 
-  for (const [{ tokens }, { term, leaderId }, { nodes }] of await questions) {
+  for (const [{ tokens }, { term, leaderId }, { nodes }] of await pendingReads) {
     assert.deepEqual(
       tokens.map(({ id, state }) => [id, state]),
       token === null ? [] : [[token, "revoked"]],
@@ -102,32 +102,36 @@ test("a leader that stood still, and was followed, answers nothing that is not t
   }
 });
 
-longTest("a coordinator that stood still says how old its first answers are", async (t) => {
+longTest("a coordinator that was paused reports the age of its first responses", async (t) => {
   const tier = await startCoordinatorTier(t, {
     yaml: 'clusters: {web: {type: tcp, nodes: ["127.0.0.1:9"]}}',
   });
   await tier.settled();
   const leader = await tier.leader();
   const follower = tier.members.find(({ id }) => id !== leader.id) ?? leader;
-  const ask = async () => {
+  const readNodes = async () => {
     const answer = await fetch(`http://${follower.http}/api/v1/nodes`);
     return {
       age: Number(answer.headers.get("age")),
       isNew: (await answer.text()).includes('"overlay":"drain"'),
     };
   };
-  await eventually("it is in touch", async () => isDeepStrictEqual(await ask(), { age: 0, isNew: false }));
+  await eventually("it is in touch", async () =>
+    isDeepStrictEqual(await readNodes(), { age: 0, isNew: false }),
+  );
 
   follower.program().signal("SIGSTOP");
   const { code } = await tier.ask(leader.id, "nodes", "drain", "web", "127.0.0.1:9");
-  const waiting = Promise.all(Array.from({ length: 5 }, ask));
+  const waiting = Promise.all(Array.from({ length: 5 }, readNodes));
   await sleep(3_000);
   follower.program().signal("SIGCONT");
 
   assert.equal(code, 0);
-  // What has happened meanwhile may have come before the questions.
+  // The coordinator may process the missed update before the waiting requests.
   for (const { age, isNew } of await waiting) assert.ok(isNew || age >= 3, `${age} s`);
-  await eventually("it is up to date", async () => isDeepStrictEqual(await ask(), { age: 0, isNew: true }));
+  await eventually("it is up to date", async () =>
+    isDeepStrictEqual(await readNodes(), { age: 0, isNew: true }),
+  );
 });
 
 type Lane = { readonly addr: string; readonly changes: ("added" | "removed")[] };
@@ -143,7 +147,7 @@ function startWriter(tier: CoordinatorTier) {
     changes: [],
   }));
   let isStopped = false;
-  const call = { timeoutMs: PATIENCE_MS };
+  const call = { timeoutMs: CALL_TIMEOUT_MS };
   const work = lanes.map(async ({ addr, changes }) => {
     const node = { cluster: "web", addr };
     while (!isStopped) {
