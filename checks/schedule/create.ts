@@ -106,13 +106,13 @@ class WheelSchedule implements Schedule {
       wheel: this.#wheel,
       stretch: () => 1 + this.#doubt.level,
       afterReads,
-      emit: (watch, report, isUrgent, nowMs) => this.#emit(watch, report, isUrgent, nowMs),
-      evidence: (watch) =>
-        this.#processes?.evidence(watch.target.node.addr) ?? {
-          state: "unknown",
-          detail: "process monitoring is off",
-        },
-      onAlive: (watch) => this.#processes?.relearn(watch.target.node.addr),
+      emit: (key, report, isUrgent, nowMs) => {
+        this.#losses.onReport(key, report);
+        this.#batch.add(report, isUrgent, nowMs);
+      },
+      evidence: (addr) =>
+        this.#processes?.evidence(addr) ?? { state: "unknown", detail: "process monitoring is off" },
+      onAlive: (addr) => this.#processes?.relearn(addr),
       onRun: () => (this.#runs += 1),
       onLateness: (lateMs, nowMs) => this.#lateness.add(lateMs, nowMs),
       onFinished: (watch) => this.#end(watch),
@@ -214,11 +214,6 @@ class WheelSchedule implements Schedule {
       extensions: this.#options.extensions ?? {},
       onConnectionLost,
     });
-  }
-
-  #emit(watch: Watch, report: ObservationReport, isUrgent: boolean, nowMs: number): void {
-    this.#losses.onReport(watch.nodeKey, report);
-    this.#batch.add(report, isUrgent, nowMs);
   }
 
   /** Which nodes stand on this host, and which hosts there are besides. */

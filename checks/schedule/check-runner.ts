@@ -1,0 +1,192 @@
+import type { Clock } from "../../common/clock.js";
+import type { CheckConfig } from "../../common/config/model.js";
+import { Deadline, stalledMs, type DeadlineTimers } from "../../common/deadline.js";
+import type { Observation } from "../../common/model/observation.js";
+import type { Check } from "../check.js";
+import { brokenCheck, markSlow, Run, timedOut, type RunOwner } from "./run.js";
+import { outcomeClass } from "./streak.js";
+import { looksAtOnce, overdueAfterMs } from "./watch-rules.js";
+import type { TimingWheel } from "./wheel.js";
+
+export type RunnerHost = {
+  readonly clock: Clock;
+  readonly wheel: TimingWheel;
+  /** 1 + the observer's overload level. Multiplies timeouts, and the intervals of passing checks. */
+  stretch(): number;
+  /** Calls back once the event loop has read pending input. */
+  readonly afterReads: (callback: () => void) => void;
+};
+
+export interface RunListener {
+  onObservation(observation: Observation, nowMs: number): void;
+  /** A response is late but has not timed out, and no other run has passed since this one started. */
+  onOverdue(waitedMs: number, nowMs: number): void;
+  /** A run timed out, but does not count because another run has passed since it started. */
+  onTimeoutIgnored(nowMs: number): void;
+  onConnectionLost(): void;
+}
+
+export type CheckFactory = (onConnectionLost: () => void) => Check;
+
+/** Weight of a new latency in the moving average. */
+const LATENCY_WEIGHT = 0.2;
+/** Fewer than the default, because thousands of nodes may hang at the same time. */
+const DEADLINE_STEPS = 16;
+
+/**
+ * Executes the runs of one check and enforces their timeouts. Runs may overlap while a response is overdue. A timeout
+ * counts only if no run has passed, on any connection, since the run that timed out started.
+ */
+export class CheckRunner implements RunOwner {
+  readonly #host: RunnerHost;
+  readonly #listener: RunListener;
+  readonly #createCheck: CheckFactory;
+  #check: Check | null = null;
+  /** In flight, oldest first. */
+  readonly #runs: Run[] = [];
+  /** A run that finished in time. The next start reuses it. */
+  #spareRun: Run | null = null;
+  #averageLatencyMs = 0;
+  #lastStartMs = -Infinity;
+  #lastPassMs = -Infinity;
+
+  constructor(host: RunnerHost, listener: RunListener, createCheck: CheckFactory) {
+    this.#host = host;
+    this.#listener = listener;
+    this.#createCheck = createCheck;
+  }
+
+  get lastStartMs(): number {
+    return this.#lastStartMs;
+  }
+
+  get hasPassedSinceLastStart(): boolean {
+    return this.#lastPassMs >= this.#lastStartMs;
+  }
+
+  get isIdle(): boolean {
+    return this.#runs.length === 0;
+  }
+
+  /** The number of runs in flight that no later pass has superseded. */
+  get pendingCount(): number {
+    let count = 0;
+    for (const run of this.#runs) if (run.startedMs >= this.#lastPassMs) count += 1;
+    return count;
+  }
+
+  start(config: CheckConfig, nowMs: number): void {
+    this.#lastStartMs = nowMs;
+    const check = this.#openCheck(nowMs);
+    if (check === null) return;
+    // Superseded runs that hang must not pile up.
+    const oldest = this.#runs[0];
+    if (oldest !== undefined && this.#runs.length > looksAtOnce(config)) this.#abandon(oldest);
+    const stretch = this.#host.stretch();
+    const timeoutMs = config.timeoutMs * stretch;
+    this.#spareRun?.reuse(nowMs, timeoutMs);
+    const run = this.#spareRun ?? new Run(this, nowMs, timeoutMs);
+    this.#spareRun = null;
+    run.overdueMs = Math.min(timeoutMs, overdueAfterMs(config, stretch, this.#averageLatencyMs));
+    this.#runs.push(run);
+    this.#host.wheel.set(run.entry, nowMs + run.overdueMs);
+    run.start(check);
+  }
+
+  close(): void {
+    for (const run of this.#runs.splice(0)) this.#abandon(run);
+    this.#check?.close();
+    this.#check = null;
+  }
+
+  onDue(run: Run): void {
+    if (run.onStep !== null) return run.onStep();
+    run.stage = "overdue";
+    this.#startDeadline(run);
+    const nowMs = this.#host.clock.monotonicMs();
+    if (this.#lastPassMs <= run.startedMs) this.#listener.onOverdue(nowMs - run.startedMs, nowMs);
+  }
+
+  onSettled(run: Run, observation: Observation): void {
+    const hasPassed = outcomeClass(observation.outcome) === "passing";
+    if (run.stage === "aborted" && !hasPassed) return this.#onTimeout(run, observation);
+    const isLate = run.stage !== "waiting";
+    this.#remove(run);
+    if (run.isReusable) this.#spareRun = run;
+    const nowMs = this.#host.clock.monotonicMs();
+    if (!hasPassed) return this.#onNotPassed(run, observation, nowMs);
+    const remark = isLate ? `the response took ${elapsedMs(run, nowMs)} ms` : this.#overdueRemark(nowMs);
+    const weight = this.#averageLatencyMs === 0 ? 1 : LATENCY_WEIGHT;
+    this.#averageLatencyMs += (observation.latencyMs - this.#averageLatencyMs) * weight;
+    this.#lastPassMs = nowMs;
+    this.#listener.onObservation(remark === null ? observation : markSlow(observation, remark), nowMs);
+  }
+
+  /** Describes the oldest overdue run that no pass has superseded. Null: there is none. */
+  #overdueRemark(nowMs: number): string | null {
+    for (const run of this.#runs) {
+      if (run.stage !== "waiting" && run.startedMs >= this.#lastPassMs)
+        return `an earlier check has had no response for ${elapsedMs(run, nowMs)} ms`;
+    }
+    return null;
+  }
+
+  /** Only an overdue run has a deadline, so that a healthy check allocates none. Its timer is the run's wheel entry. */
+  #startDeadline(run: Run): void {
+    const { clock, wheel, afterReads } = this.#host;
+    const timers: DeadlineTimers = {
+      monotonicMs: () => clock.monotonicMs(),
+      after: (durationMs, callback) => {
+        run.onStep = callback;
+        wheel.set(run.entry, clock.monotonicMs() + durationMs);
+        return () => wheel.cancel(run.entry);
+      },
+    };
+    const waitedMs = clock.monotonicMs() - run.startedMs;
+    const remainingMs = run.timeoutMs - waitedMs + stalledMs(waitedMs, run.overdueMs);
+    const onTimeout = (): void => this.#onTimeout(run, null);
+    run.deadline = new Deadline(timers, remainingMs, () => run.expire(afterReads, onTimeout), {
+      afterInput: afterReads,
+      steps: DEADLINE_STEPS,
+    });
+  }
+
+  /** `afterAbort`: what the check returned when it was aborted, if anything. */
+  #onTimeout(run: Run, afterAbort: Observation | null): void {
+    const nowMs = this.#host.clock.monotonicMs();
+    this.#remove(run);
+    this.#onNotPassed(run, timedOut(run, nowMs, afterAbort), nowMs);
+  }
+
+  #onNotPassed(run: Run, observation: Observation, nowMs: number): void {
+    const isTimeout = observation.outcome === "failed" && observation.reason === "timedOut";
+    if (isTimeout && this.#lastPassMs > run.startedMs) this.#listener.onTimeoutIgnored(nowMs);
+    else this.#listener.onObservation(observation, nowMs);
+  }
+
+  #openCheck(nowMs: number): Check | null {
+    try {
+      this.#check ??= this.#createCheck(() => this.#listener.onConnectionLost());
+    } catch (thrown) {
+      this.#listener.onObservation(brokenCheck(thrown), nowMs);
+    }
+    return this.#check;
+  }
+
+  #remove(run: Run): void {
+    run.stage = "over";
+    run.deadline?.cancel();
+    this.#host.wheel.cancel(run.entry);
+    const index = this.#runs.indexOf(run);
+    if (index !== -1) this.#runs.splice(index, 1);
+  }
+
+  #abandon(run: Run): void {
+    this.#remove(run);
+    run.abort();
+  }
+}
+
+function elapsedMs(run: Run, nowMs: number): number {
+  return Math.round(nowMs - run.startedMs);
+}
