@@ -1,25 +1,20 @@
 import { randomBytes } from "node:crypto";
-import type { Clock } from "../../../common/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { formatBytes } from "../../../common/text/format-bytes.js";
 import { Wakeup } from "../../../common/wakeup.js";
 import type { StoredEntry } from "../../../proto/gen/clusterduck/v1/store_pb.js";
 import { noLeader, outcomeUnknown, overloaded } from "../log-errors.js";
 import type { LogPosition } from "../replicated-log.js";
-import type { EtcdClient } from "./client.js";
 import type { RequestLimits } from "./connection.js";
+import type { EtcdContext } from "./context.js";
 import { describeFailure, isEtcdError, isRejected } from "./errors.js";
-import type { Keys } from "./keys.js";
 import { encodeEntry } from "./known-entries.js";
 import type { KnownEntries } from "./known-entries.js";
 import { isAbsent, isThere, isUnchanged, put } from "./operations.js";
 import { writeParts } from "./parts.js";
 import type { Place } from "./parts.js";
 
-type AppenderOptions = {
-  readonly client: EtcdClient;
-  readonly keys: Keys;
-  readonly memberId: string;
+type AppenderOptions = EtcdContext & {
   readonly entries: KnownEntries;
   /** Who leads, as far as is known; null: nobody. */
   readonly leader: () => { readonly term: number; readonly revision: bigint } | null;
@@ -29,9 +24,6 @@ type AppenderOptions = {
   readonly onFailed: (thrown: unknown) => Promise<void>;
   /** Why this coordinator cannot renew or get a lease; null if it can. */
   readonly sessionFailure: () => unknown;
-  readonly clock: Clock;
-  /** How long a proposal may take, milliseconds. */
-  readonly timeoutMs: number;
 };
 
 type Proposal = {

@@ -1,16 +1,11 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import type { MembershipChange } from "../raft/membership.js";
-import type { EtcdClient } from "./client.js";
-import type { Keys } from "./keys.js";
+import type { EtcdContext } from "./context.js";
 import { isThere, isUnchanged, put, remove } from "./operations.js";
-import type { Leader, Registration, TierRecord } from "./tier-record.js";
+import type { Leader, Registration } from "./tier-record.js";
 
-type TierParts = {
-  readonly client: EtcdClient;
-  readonly keys: Keys;
-  readonly record: TierRecord;
-  readonly memberId: string;
-  /** This coordinator's leadership; null: it does not lead. */
+type TierParts = EtcdContext & {
+  /** Null: no leader is known. */
   readonly leader: Leader | null;
 };
 
@@ -82,8 +77,8 @@ export function addsItself(id: string): ClusterduckError {
   );
 }
 
-function leading({ leader }: TierParts, action: string): Leader {
-  if (leader === null) throw notLeader(action);
+function leading({ leader, memberId }: TierParts, action: string): Leader {
+  if (leader?.id !== memberId) throw notLeader(action);
   return leader;
 }
 

@@ -1,21 +1,18 @@
-import type { Clock } from "../../../common/clock.js";
-import type { EtcdClient } from "./client.js";
-import type { Keys } from "./keys.js";
+import { messageOf } from "../../../common/errors.js";
+import type { EtcdContext } from "./context.js";
+import { describeFailure } from "./errors.js";
 import { isThere, put } from "./operations.js";
+import type { EtcdFailure } from "./write-check.js";
 
-type SessionOptions = {
-  readonly client: EtcdClient;
-  readonly keys: Keys;
-  readonly memberId: string;
-  /** What stands beside this coordinator's id as long as it lives. */
+type SessionOptions = EtcdContext & {
+  /** The value of this coordinator's presence key, which exists as long as its lease. */
   readonly presence: string;
-  /** Silence after which it counts as gone, milliseconds. */
-  readonly lifeMs: number;
-  readonly clock: Clock;
-  /** After each sign of life, or each attempt to give one: `problem` is null when etcd has answered. */
-  readonly onBeat: (problem: unknown) => void;
+  /** Called after each attempt to renew or get the lease. */
+  readonly onBeat: () => void;
 };
 
+/** An outage is reported once etcd has not responded for this long. Milliseconds. */
+const OUTAGE_AFTER_MS = 3_000;
 /** Signs of life in one lifetime. */
 const BEATS = 4;
 
@@ -29,6 +26,8 @@ export class Session {
   /** Monotonic milliseconds. */
   #aliveUntilMs = -Infinity;
   #heardAtMs: number;
+  #failure: unknown = null;
+  #outage: EtcdFailure | null = null;
 
   constructor(options: SessionOptions) {
     this.#options = options;
@@ -45,16 +44,26 @@ export class Session {
     return this.#options.clock.monotonicMs() - this.#heardAtMs;
   }
 
+  /** Why the last attempt to renew or get the lease failed. Null: it succeeded. */
+  get failure(): unknown {
+    return this.#failure;
+  }
+
+  /** Set while those attempts have failed for long enough to tell the operator. */
+  get outage(): EtcdFailure | null {
+    return this.#outage;
+  }
+
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, lifeMs, onBeat } = this.#options;
+    const { clock, lifeMs } = this.#options;
     while (!signal.aborted) {
       const startedAtMs = clock.monotonicMs();
       try {
         await this.#beat();
         this.#heardAtMs = clock.monotonicMs();
-        onBeat(null);
+        this.#record(null);
       } catch (thrown) {
-        onBeat(thrown);
+        this.#record(thrown);
       }
       const tookMs = clock.monotonicMs() - startedAtMs;
       await clock.sleep(Math.max(lifeMs / BEATS / 2, lifeMs / BEATS - tookMs), signal);
@@ -66,6 +75,21 @@ export class Session {
     const lease = this.#lease;
     this.#lease = 0n;
     if (lease !== 0n) await this.#options.client.revokeLease(lease);
+  }
+
+  #record(error: unknown): void {
+    const { clock, logger, onBeat } = this.#options;
+    this.#failure = error;
+    if (error === null) {
+      if (this.#outage !== null) logger.info("etcd.answers");
+      this.#outage = null;
+    } else if (this.#outage !== null) {
+      this.#outage = { ...this.#outage, error };
+    } else if (this.silentMs >= OUTAGE_AFTER_MS) {
+      this.#outage = { error, sinceMs: clock.wallMs() - this.silentMs };
+      logger.error("etcd.away", { message: messageOf(error), hint: describeFailure(error).hint });
+    }
+    onBeat();
   }
 
   async #beat(): Promise<void> {

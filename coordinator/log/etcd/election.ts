@@ -1,0 +1,89 @@
+import { LeadershipListeners } from "../leadership-listeners.js";
+import type { Leadership } from "../replicated-log.js";
+import type { EtcdContext } from "./context.js";
+import { isAbsent, isThere, put } from "./operations.js";
+import type { Leader } from "./tier-record.js";
+
+type ElectionOptions = EtcdContext & {
+  /** This coordinator's lease. Null: it has no valid one. */
+  readonly lease: () => bigint | null;
+  /** Reads all committed entries and the leader key. */
+  readonly catchUp: () => Promise<void>;
+  readonly onFailed: (thrown: unknown) => Promise<void>;
+  /** Called after each campaign, whatever its result. */
+  readonly onCampaigned: () => void;
+};
+
+/** Leader election. The leader holds the leader key under its lease, and the key's revision determines the term. */
+export class Election {
+  readonly listeners: LeadershipListeners;
+  readonly #options: ElectionOptions;
+  /** The revision of the leader key under which this coordinator has read all earlier entries. */
+  #caughtUpRevision = 0n;
+  #isCampaigning = false;
+  /** Keeps the term known after the leader key has expired. */
+  #announced: Leadership | null = null;
+
+  constructor(options: ElectionOptions) {
+    this.#options = options;
+    this.listeners = new LeadershipListeners(options.logger);
+  }
+
+  /** Null: there is no leader, or this coordinator cannot know it. It counts itself only once it has caught up. */
+  leader(): (Leader & { readonly term: number }) | null {
+    const { record, memberId, signal } = this.#options;
+    const { leader } = record;
+    const lease = this.#options.lease();
+    if (leader === null || lease === null || record.member(memberId) === null || signal.aborted) return null;
+    const isCaughtUp = leader.lease === lease && leader.revision === this.#caughtUpRevision;
+    return leader.id === memberId && !isCaughtUp ? null : { ...leader, term: this.#termOf(leader) };
+  }
+
+  leadership(): Leadership {
+    const { record, memberId } = this.#options;
+    const leader = this.leader();
+    if (leader !== null) return { leaderId: leader.id, term: leader.term, isLeader: leader.id === memberId };
+    const term = Math.max(this.#announced?.term ?? 0, this.#termOf(record.leader));
+    return { leaderId: null, term, isLeader: false };
+  }
+
+  /** Takes the leader key if it is free, and catches up if this coordinator holds it, as it may after a transfer. */
+  async campaign(): Promise<void> {
+    const { client, keys, record, memberId, catchUp, onFailed, onCampaigned, signal } = this.#options;
+    const lease = this.#options.lease();
+    if (lease === null || this.#isCampaigning || signal.aborted) return;
+    const isOurs = (holder: Leader): boolean => holder.id === memberId && holder.lease === lease;
+    const { leader } = record;
+    if (leader !== null && (!isOurs(leader) || leader.revision === this.#caughtUpRevision)) return;
+    this.#isCampaigning = true;
+    try {
+      if (leader === null) {
+        await client.transact({
+          compare: [isAbsent(keys.leader), isThere(keys.member(memberId))],
+          success: [put(keys.leader, memberId, lease)],
+        });
+      }
+      await catchUp();
+      const winner = record.leader;
+      if (winner !== null && isOurs(winner)) this.#caughtUpRevision = winner.revision;
+    } catch (thrown) {
+      // The next lease renewal starts another campaign.
+      await onFailed(thrown);
+    } finally {
+      this.#isCampaigning = false;
+    }
+    onCampaigned();
+  }
+
+  /** Notifies the listeners if the leader or the term has changed. */
+  announce(): void {
+    const leadership = this.leadership();
+    if (leadership.leaderId === this.#announced?.leaderId && leadership.term === this.#announced.term) return;
+    this.#announced = leadership;
+    this.listeners.announce(leadership);
+  }
+
+  #termOf(leader: Leader | null): number {
+    return (this.#options.record.identity?.termBase ?? 0) + Number(leader?.revision ?? 0n);
+  }
+}

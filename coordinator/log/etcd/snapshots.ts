@@ -1,0 +1,54 @@
+/** Snapshots in etcd. They are compressed and stored in parts, and one key points to the current one. */
+import { createGunzip } from "node:zlib";
+import type { LogSnapshot } from "../replicated-log.js";
+import type { EtcdContext } from "./context.js";
+import type { KnownEntries } from "./known-entries.js";
+import { retryRead } from "./mirror.js";
+import { isThere, isUnchanged, put, removeAll } from "./operations.js";
+import { readParts, writeSnapshot } from "./parts.js";
+
+/** As `ReplicatedLog.loadSnapshot`. */
+export async function loadSnapshot(context: EtcdContext): Promise<LogSnapshot | null> {
+  const { client, keys, record } = context;
+  for (;;) {
+    if (record.snapshot === null) return null;
+    const { index, term, name, parts } = record.snapshot;
+    // All parts are read up front, because they are deleted as soon as there is a newer snapshot.
+    const gzipped = await retryRead(context, () =>
+      readParts(client, keys, ["snapshots", index, name], parts),
+    );
+    if (gzipped !== null) return { last: { index, term }, data: gunzip(gzipped) };
+    // A newer snapshot has replaced this one.
+    record.reset(await retryRead(context, () => client.range(keys.tier)));
+  }
+}
+
+/** As `ReplicatedLog.saveSnapshot`. Deletes the entries and the snapshots that it replaces. */
+export async function saveSnapshot(
+  context: EtcdContext,
+  entries: KnownEntries,
+  snapshot: LogSnapshot,
+): Promise<void> {
+  const { client, keys, record } = context;
+  const { last } = snapshot;
+  if (last.index <= (record.snapshot?.index ?? 0)) return;
+  const place = await writeSnapshot(client, keys, snapshot);
+  const { succeeded } = await client.transact({
+    compare: [isUnchanged(keys.snapshot, record.revisionOf(keys.snapshot)), isThere(keys.entry(last.index))],
+    success: [
+      put(keys.snapshot, JSON.stringify(place)),
+      // The last entry stays, because the transaction that appends the next one compares its revision.
+      removeAll(keys.entriesBefore(last.index)),
+      removeAll(keys.partsBefore("entries", last.index + 1)),
+      removeAll(keys.partsBefore("snapshots", last.index)),
+    ],
+    // Another coordinator has saved a snapshot first.
+    failure: [removeAll(keys.parts("snapshots", last.index, place.name))],
+  });
+  if (succeeded) entries.onSnapshot(last);
+  record.reset(await client.range(keys.tier));
+}
+
+async function* gunzip(gzipped: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield* createGunzip().end(gzipped);
+}
