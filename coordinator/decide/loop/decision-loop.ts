@@ -13,7 +13,7 @@ import type { Facts, ObservationReport } from "../../../common/model/observation
 import { arrivalMs, restMs } from "../../observe/fleet.js";
 import type { Fleet } from "../../observe/fleet.js";
 import { chooseObservers } from "../../observe/observers.js";
-import { Decider, scheduledNode } from "../decider.js";
+import { Decider } from "../decider.js";
 import type { NodeJudgement, ProbeWish } from "../decider.js";
 import type { Evidence } from "../evidence.js";
 import { certificatesOf } from "../certificates.js";
@@ -24,6 +24,7 @@ import { agentChores, nodeChores } from "../housekeeping.js";
 import type { Chore } from "../housekeeping.js";
 import { isOwnDuty } from "../node-judge.js";
 import { poolChores } from "../pools/plan.js";
+import { scheduledNode } from "../probe-planner.js";
 import type { Verdict } from "../verdict.js";
 import { ownObserver } from "../world.js";
 import type { MemberVote, Now } from "../world.js";

@@ -1,0 +1,126 @@
+/** The decider's record of each node, and the sweep that re-evaluates nodes for the changes that only time causes. */
+import { ABSTAIN_LEVEL, freshnessMs } from "../../common/model/assignment.js";
+import type { NodeKey } from "../../common/model/node.js";
+import type { NodeRecord } from "../state/model.js";
+import type { Knowledge } from "./knowledge.js";
+import type { Verdict } from "./verdict.js";
+import type { DeciderWorld, MemberVote } from "./world.js";
+
+/** Times are monotonic milliseconds. */
+export type TrackedNode = {
+  readonly epoch: number;
+  /** When this coordinator first saw the node in the state. */
+  readonly sinceMs: number;
+  /** By voter, with the time of arrival. */
+  readonly votes: Map<string, { readonly vote: MemberVote; readonly atMs: number }>;
+  /** When a quorum of voters last had evidence. */
+  informedAtMs: number;
+  /** Too few voters had evidence at the last evaluation. */
+  isSilent: boolean;
+  probedUntilMs: number;
+  /** When the sweep next selects the node. */
+  dueMs: number;
+};
+
+/** A node whose verdict differs from its committed state is evaluated this often. Milliseconds. */
+const SWEEP_MS = 250;
+/** The same for a stable node, whose verdict and state agree. */
+export const STABLE_SWEEP_MS = 1_500;
+/** The most nodes per millisecond that are evaluated while they are stable or lack evidence. */
+const SWEPT_PER_MS = 5;
+/** The last report of an observer that left, or probed only once, appears in no ballot after this time. Milliseconds. */
+const REPORT_RETENTION_MS = 600_000;
+
+export class NodeTracker {
+  readonly #world: DeciderWorld;
+  readonly #knowledge: Knowledge;
+  readonly #onRemoved: (key: NodeKey) => void;
+  readonly #nodes = new Map<NodeKey, TrackedNode>();
+  #nextSweepMs = -Infinity;
+
+  constructor(world: DeciderWorld, knowledge: Knowledge, onRemoved: (key: NodeKey) => void) {
+    this.#world = world;
+    this.#knowledge = knowledge;
+    this.#onRemoved = onRemoved;
+  }
+
+  get nodes(): ReadonlyMap<NodeKey, TrackedNode> {
+    return this.#nodes;
+  }
+
+  /** -Infinity before the first sweep. */
+  get nextSweepMs(): number {
+    return this.#nextSweepMs;
+  }
+
+  /** Gets or creates the record. A node that was removed and added again has a new epoch, and starts without history. */
+  track(key: NodeKey, { epoch }: NodeRecord, nowMs: number): TrackedNode {
+    const known = this.#nodes.get(key);
+    if (known?.epoch === epoch) return known;
+    if (known !== undefined) this.#forget(key);
+    const tracked: TrackedNode = {
+      epoch,
+      sinceMs: nowMs,
+      votes: new Map(),
+      informedAtMs: nowMs,
+      isSilent: false,
+      probedUntilMs: -Infinity,
+      dueMs: nowMs,
+    };
+    this.#nodes.set(key, tracked);
+    return tracked;
+  }
+
+  /** Adds the nodes that are due to `due`, and drops removed nodes and old reports. */
+  sweep(due: Set<NodeKey>, nowMs: number): void {
+    this.#nextSweepMs = nowMs + SWEEP_MS;
+    const { nodes } = this.#world.state;
+    if (this.#nodes.size !== nodes.size) {
+      for (const [key, record] of nodes) this.track(key, record, nowMs);
+      for (const [key, tracked] of this.#nodes) if (!nodes.has(key)) tracked.dueMs = nowMs;
+    }
+    for (const [key, { dueMs }] of this.#nodes) {
+      if (dueMs > nowMs) continue;
+      const record = nodes.get(key);
+      if (record === undefined) {
+        this.#nodes.delete(key);
+        this.#forget(key);
+        continue;
+      }
+      due.add(key);
+      this.#knowledge.forgetBefore(key, nowMs - this.#retentionMs(record));
+    }
+  }
+
+  /** Sets the time of the next evaluation. */
+  reschedule(tracked: TrackedNode, record: NodeRecord, verdict: Verdict, nowMs: number): void {
+    const isStable = verdict.state === record.state;
+    const spreadMs = !isStable && verdict.isInformed ? 0 : this.#nodes.size / SWEPT_PER_MS;
+    tracked.dueMs = nowMs + Math.max(isStable ? STABLE_SWEEP_MS : SWEEP_MS, spreadMs);
+  }
+
+  /** Records whether too few voters have evidence, which starts or ends a silence. */
+  noteSilence(tracked: TrackedNode, isSilent: boolean, nowMs: number): void {
+    if (!isSilent) tracked.informedAtMs = nowMs;
+    // With very many nodes the last evaluation may be long ago, and the silence began later than that.
+    else if (!tracked.isSilent)
+      tracked.informedAtMs = Math.max(tracked.informedAtMs, nowMs - 2 * STABLE_SWEEP_MS);
+    tracked.isSilent = isSilent;
+  }
+
+  /** Makes the silence of every node count from now. */
+  restartSilence(nowMs: number): void {
+    for (const tracked of this.#nodes.values()) tracked.informedAtMs = nowMs;
+  }
+
+  /** A report is kept at least as long as it counts as fresh. */
+  #retentionMs({ cluster }: NodeRecord): number {
+    const checks = this.#world.state.config.value.clusters[cluster]?.checks ?? [];
+    return Math.max(REPORT_RETENTION_MS, ...checks.map((check) => freshnessMs(check, ABSTAIN_LEVEL)));
+  }
+
+  #forget(key: NodeKey): void {
+    this.#knowledge.forget(key);
+    this.#onRemoved(key);
+  }
+}

@@ -1,0 +1,62 @@
+/** Decides which nodes this coordinator probes itself: those that an observer suspects, and those without reports. */
+import type { ClusterConfig } from "../../common/config/model.js";
+import type { ScheduledNode } from "../../common/model/assignment.js";
+import type { NodeKey } from "../../common/model/node.js";
+import type { NodeRecord } from "../state/model.js";
+import type { Knowledge } from "./knowledge.js";
+import { STABLE_SWEEP_MS } from "./node-tracker.js";
+import type { TrackedNode } from "./node-tracker.js";
+import type { Verdict } from "./verdict.js";
+
+/** The duration of a probe. Milliseconds. */
+export const PROBE_MS = 5_000;
+/** A probe that is still needed is renewed this long before it ends. Milliseconds. */
+const RENEW_MS = 1_000;
+/**
+ * The most nodes that are probed concurrently only because no observer reports on them. When the agents on an
+ * overloaded host abstain, a coordinator that took over all their checks would add to the overload.
+ */
+const SILENT_PROBES_MAX = 64;
+/** While other silent nodes wait for a slot, a node is not probed again within this time. Milliseconds. */
+const SILENT_COOLDOWN_MS = 30_000;
+
+export class ProbePlanner {
+  readonly #knowledge: Knowledge;
+  /** The occupied slots for silent nodes, with the end of each probe. */
+  readonly #silentProbes = new Map<NodeKey, number>();
+  /** When a silent node last found all slots occupied. */
+  #fullAtMs = -Infinity;
+
+  constructor(knowledge: Knowledge) {
+    this.#knowledge = knowledge;
+  }
+
+  /** Returns whether to start or renew a probe of the node now, and if so records it. */
+  claim(key: NodeKey, tracked: TrackedNode, verdict: Verdict, nowMs: number): boolean {
+    if (tracked.probedUntilMs - nowMs > RENEW_MS) return false;
+    const isSuspected = verdict.isAccused || nowMs - this.#knowledge.doubtedAtMs(key) < RENEW_MS;
+    const isGranted = isSuspected || (verdict.isProbeWanted && this.#takeSilentSlot(key, tracked, nowMs));
+    if (isGranted) tracked.probedUntilMs = nowMs + PROBE_MS;
+    return isGranted;
+  }
+
+  #takeSilentSlot(key: NodeKey, { probedUntilMs }: TrackedNode, nowMs: number): boolean {
+    for (const [probed, untilMs] of this.#silentProbes)
+      if (untilMs <= nowMs) this.#silentProbes.delete(probed);
+    const isFull = this.#silentProbes.size >= SILENT_PROBES_MAX && !this.#silentProbes.has(key);
+    if (isFull) this.#fullAtMs = nowMs;
+    const areOthersWaiting = nowMs - this.#fullAtMs < STABLE_SWEEP_MS;
+    if (isFull || (areOthersWaiting && nowMs - probedUntilMs < SILENT_COOLDOWN_MS)) return false;
+    this.#silentProbes.set(key, nowMs + PROBE_MS);
+    return true;
+  }
+}
+
+export function scheduledNode(record: NodeRecord, cluster: ClusterConfig): ScheduledNode {
+  return {
+    node: { cluster: record.cluster, addr: record.addr },
+    epoch: record.epoch,
+    clusterType: cluster.type,
+    checks: cluster.checks,
+  };
+}

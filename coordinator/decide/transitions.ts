@@ -1,0 +1,71 @@
+/** Derives from the votes on a node what its committed record should be, and the transition that commits it. */
+import type { Transition } from "../../common/model/cut.js";
+import type { NodeState } from "../../common/model/node.js";
+import { isStranger } from "../state/failovers.js";
+import { allows } from "../state/features.js";
+import type { NodeRecord } from "../state/model.js";
+import type { Change } from "./cut-queue.js";
+import { placeOf, roleOf } from "./evidence.js";
+import type { Judged } from "./node-judge.js";
+import { SILENCE_MS } from "./tally.js";
+import type { Tally } from "./tally.js";
+import type { DeciderWorld, MemberVote } from "./world.js";
+
+/** If a second primary were committed with that role, clients would be sent to it for writes. */
+const ANOTHER_PRIMARY = {
+  role: null,
+  standby: "it reports the primary role but is not the cluster's primary",
+} as const;
+
+/** The state that the votes call for, or else the committed one. `silentMs`: since a quorum of voters had evidence. */
+export function desiredState(record: NodeRecord, tally: Tally, silentMs: number): NodeState {
+  if (tally.kind === "decided") return tally.state;
+  return tally.kind === "silent" && silentMs >= SILENCE_MS ? "unknown" : record.state;
+}
+
+/** Includes the role and IP address that checks report, and whether a failure is conclusive, which matters in panic mode. */
+export function desiredChange(
+  state: DeciderWorld["state"],
+  record: NodeRecord,
+  to: NodeState,
+  votes: readonly MemberVote[],
+  { evidence, verdict }: Judged,
+): Change {
+  const isConclusive =
+    isConclusivelyDown(to, votes) || (to === "down" && to === record.state && record.isConclusive);
+  // What the service reports about itself is incomplete until every check has passed on this coordinator.
+  const isComplete = to === "healthy" && verdict.state === "healthy" && allows(state, "rotation");
+  const reported = isComplete ? roleOf(evidence) : record;
+  const isAnotherPrimary = reported.role === "primary" && record.role === null && isStranger(state, record);
+  const { role, standby } = isAnotherPrimary ? ANOTHER_PRIMARY : reported;
+  const followsIp = (to === "healthy" || to === "degraded") && allows(state, "places");
+  const ip = followsIp ? placeOf(evidence, record.ip) : record.ip;
+  // A transition can set a role but cannot clear it, so a change to no role would be proposed forever.
+  return { to, isConclusive, role: role ?? record.role, standby, ip };
+}
+
+export function isConclusivelyDown(to: NodeState, votes: readonly MemberVote[]): boolean {
+  return to === "down" && votes.some((vote) => vote.isConclusive);
+}
+
+export function committedOf({ state, isConclusive, role, standby, ip }: NodeRecord): Change {
+  return { to: state, isConclusive, role, standby, ip };
+}
+
+export function transitionOf(record: NodeRecord, change: Change, votes: readonly MemberVote[]): Transition {
+  const { to, isConclusive, role, standby, ip } = change;
+  const agreeing = votes.find((vote) => vote.verdict === to) ?? votes[0];
+  const cause = agreeing === undefined ? "" : agreeing.cause === "" ? agreeing.ballot.rule : agreeing.cause;
+  return {
+    node: { cluster: record.cluster, addr: record.addr },
+    epoch: record.epoch,
+    from: record.state,
+    to,
+    cause: to === "unknown" ? "too few coordinators have recent check results" : cause,
+    isConclusive,
+    ...(role === null ? {} : { role }),
+    standby,
+    ...(ip === undefined ? {} : { ip }),
+    ballots: votes.map((vote) => vote.ballot),
+  };
+}
