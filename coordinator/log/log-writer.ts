@@ -2,7 +2,7 @@ import type { Clock } from "../../common/clock.js";
 import type { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import { underEither } from "../../common/under-either.js";
-import type { Write } from "./raft/ready.js";
+import type { RaftWrite } from "./raft/ready.js";
 import type { MemberTrouble } from "./replicated-log.js";
 import type { SnapshotArrivals } from "./snapshots.js";
 import { isDiskFull } from "./storage/disk.js";
@@ -41,7 +41,7 @@ export class LogWriter {
   }
 
   /** One at a time. Rejects with any failure but a full disk, and when the signal ends the wait for room. */
-  async write(write: Write): Promise<void> {
+  async write(write: RaftWrite): Promise<void> {
     const { diskWatch, clock, logger, signal } = this.#parts;
     for (;;) {
       try {
@@ -62,7 +62,7 @@ export class LogWriter {
     }
   }
 
-  async #store(write: Write): Promise<void> {
+  async #store(write: RaftWrite): Promise<void> {
     const { storage, arrivals, diskWatch } = this.#parts;
     const { snapshot, entries, truncateAfter, hardState } = write;
     if (snapshot !== undefined && storage.base.index < snapshot.last.index) {

@@ -2,7 +2,7 @@ import type { Clock } from "../../common/clock.js";
 import type { RaftCore } from "./raft/core.js";
 import type { Position } from "./raft/entry.js";
 import type { ProgressState } from "./raft/progress.js";
-import type { Role } from "./raft/ready.js";
+import type { RaftRole } from "./raft/ready.js";
 import type { PeerStatus as CorePeer, RaftStatus } from "./raft/status.js";
 import type { LogStatus, MemberTrouble, MemberProblem, MemberStatus } from "./replicated-log.js";
 import type { LogStorage } from "./storage/log-storage.js";
@@ -24,7 +24,7 @@ type RaftMemberStatus = MemberStatus & {
 
 /** Everything an operator may want to know of one member's log. */
 export type RaftLogStatus = Omit<LogStatus, "members"> & {
-  readonly role: Role;
+  readonly role: RaftRole;
   readonly term: number;
   readonly leaderId: string | null;
   readonly votedFor: string | null;

@@ -155,7 +155,7 @@ export class LogOverRaft implements RaftLog {
     const { core, storage } = this.#parts;
     const { last } = snapshot;
     assertReplaceable(core, last, { newest: storage.base.index, delivered: this.#delivered });
-    const { membership } = core.markAt(last.index);
+    const { membership } = core.snapshotMetaAt(last.index);
     try {
       await storage.saveSnapshot(snapshot, membership);
     } catch (thrown) {

@@ -11,9 +11,9 @@ import type { Contact } from "./raft-log-status.js";
 import type { RaftCore } from "./raft/core.js";
 import { NO_MEMBERS } from "./raft/membership.js";
 import type { Membership } from "./raft/membership.js";
-import type { Message, MessageOf, SnapshotMark } from "./raft/message.js";
+import type { RaftMessage, MessageOf, SnapshotMeta } from "./raft/message.js";
 import { isIdle } from "./raft/ready.js";
-import type { LeadershipView, Ready, Write } from "./raft/ready.js";
+import type { LeadershipView, Ready, RaftWrite } from "./raft/ready.js";
 import type { ReadBarriers } from "./read-barriers.js";
 import type { Pieces } from "./replicated-log.js";
 import { SnapshotArrivals, SnapshotSending } from "./snapshots.js";
@@ -113,7 +113,7 @@ export class RaftRunner implements TransportHandler {
     return this.#state.until(isTrue, timeoutMs);
   }
 
-  onMessages(messages: readonly Message[]): void {
+  onMessages(messages: readonly RaftMessage[]): void {
     this.#guarded(() => {
       for (const message of messages) this.#step(message);
     });
@@ -166,7 +166,7 @@ export class RaftRunner implements TransportHandler {
     await this.#writing;
   }
 
-  #step(message: Message): void {
+  #step(message: RaftMessage): void {
     this.#parts.contact.onHeard(message.from);
     if (message.kind === "timeoutNow") this.#parts.contact.onHandedOver(message.from);
     this.#parts.core.step(message);
@@ -250,7 +250,7 @@ export class RaftRunner implements TransportHandler {
     transport.follow(membership.filter(({ id }) => id !== memberId));
   }
 
-  #send(messages: readonly Message[]): void {
+  #send(messages: readonly RaftMessage[]): void {
     if (messages.length === 0) return;
     const plain = messages.filter((message) => message.kind !== "installSnapshot");
     this.#parts.transport.send(plain);
@@ -266,7 +266,7 @@ export class RaftRunner implements TransportHandler {
     this.wake();
   }
 
-  async #persist(write: Write): Promise<void> {
+  async #persist(write: RaftWrite): Promise<void> {
     try {
       await this.#writer.write(write);
     } catch (thrown) {
@@ -298,7 +298,7 @@ export class RaftRunner implements TransportHandler {
     this.wake();
   }
 
-  #onInstalled({ last }: SnapshotMark): void {
+  #onInstalled({ last }: SnapshotMeta): void {
     const { core, onDelivered, logger } = this.#parts;
     this.#arrivals.onInstalled(last.index);
     core.applied(last.index);

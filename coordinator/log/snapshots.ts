@@ -3,7 +3,7 @@ import type { Clock } from "../../common/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
 import type { RaftCore } from "./raft/core.js";
-import type { MessageOf, SnapshotMark } from "./raft/message.js";
+import type { MessageOf, SnapshotMeta } from "./raft/message.js";
 import type { LogPosition } from "./replicated-log.js";
 import type { LogStorage, SnapshotDraft } from "./storage/log-storage.js";
 import { membersOf } from "./storage/snapshot-file.js";
@@ -81,7 +81,7 @@ export class SnapshotArrivals {
   }
 
   /** The draft of a snapshot that the core wants installed. */
-  draftOf({ last }: SnapshotMark): SnapshotDraft {
+  draftOf({ last }: SnapshotMeta): SnapshotDraft {
     const arrival = this.#arrivals.find(
       ({ draft }) => draft.last.index === last.index && draft.last.term === last.term,
     );

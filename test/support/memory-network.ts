@@ -1,4 +1,4 @@
-import type { Message } from "../../coordinator/log/raft/message.js";
+import type { RaftMessage } from "../../coordinator/log/raft/message.js";
 import { decodeEnvelopeBytes, encodeEnvelopeBytes } from "../../coordinator/log/transport/codec.js";
 import type { PeerTransport, TransportHandler } from "../../coordinator/log/transport/peer-transport.js";
 
@@ -58,7 +58,7 @@ export class MemoryNetwork {
     this.#cutOff.delete(id);
   }
 
-  #carry(message: Message): void {
+  #carry(message: RaftMessage): void {
     const { from, to } = message;
     const bytes = encodeEnvelopeBytes({ clusterId: "memory", from, to, messages: [message] });
     setImmediate(() => {

@@ -1,30 +1,30 @@
 import type { Random } from "../../../common/random.js";
-import type { Entry, HardState } from "./entry.js";
-import type { SnapshotMark } from "./message.js";
+import type { RaftEntry, HardState } from "./entry.js";
+import type { SnapshotMeta } from "./message.js";
 
-/** Time is counted in ticks; the runner says how long one is (50 ms, unless the operator says otherwise). */
+/** Settings of the Raft core. Time is counted in ticks, whose length the runner sets (50 ms by default). */
 export type RaftConfig = {
   readonly id: string;
-  /** For election timeouts. Different members need different sequences. */
+  /** Randomizes election timeouts. Each member needs a different sequence. */
   readonly random: Random;
   /** Ticks between a leader's heartbeats. */
   readonly heartbeatTicks: number;
   /**
-   * Silence of the leader after which a follower campaigns: this many ticks, up to twice as many by
-   * chance. A leader without a quorum, or with a write that takes longer, steps down after it. Several
-   * times `heartbeatTicks`, and far above the round trip and a usual sync.
+   * Minimum election timeout. The actual one is random, up to twice as long. A leader steps down after this long
+   * without a quorum, or if a disk write takes this long. Keep it at several times `heartbeatTicks`, and far above the
+   * round-trip time and the usual fsync latency.
    */
   readonly electionTicks: number;
-  /** Entries of one append message. */
+  /** Limit on the total size of the entries in one append message. */
   readonly maxAppendBytes: number;
-  /** Append messages on the way to one peer, and their bytes. Raise both for long fat links. */
+  /** Limits on unacknowledged appends per peer. Raise both for links with a high bandwidth-delay product. */
   readonly maxInflightMessages: number;
   readonly maxInflightBytes: number;
-  /** Entries that wait for a quorum; beyond this proposals are refused. Bounds memory while a quorum is away. */
+  /** Proposals are refused once uncommitted entries reach this size. Bounds memory while there is no quorum. */
   readonly maxUncommittedBytes: number;
-  /** Committed entries handed out by one `ready()`. */
+  /** Limit on the total size of the committed entries that one `ready()` returns. */
   readonly maxCommittedBytes: number;
-  /** Entries that a learner may lack when it is promoted; what it lacks delays the next commits. */
+  /** How many entries a learner may lag when it is promoted. Its lag delays the next commits. */
   readonly maxPromotionLag: number;
 };
 
@@ -39,13 +39,13 @@ export const RAFT_DEFAULTS: Omit<RaftConfig, "id" | "random"> = {
   maxPromotionLag: 100,
 };
 
-/** What storage holds at a start. */
+/** The state loaded from storage at startup. */
 export type RestoredState = {
   readonly hardState: HardState;
   /**
-   * What the first entry follows: the newest snapshot, or position 0 with the members that a tier began
-   * with (none for a member that waits to be added by the others).
+   * The position before the first entry: the latest snapshot, or index 0 with the initial membership (empty for a
+   * member that is waiting to be added).
    */
-  readonly base: SnapshotMark;
-  readonly entries: readonly Entry[];
+  readonly base: SnapshotMeta;
+  readonly entries: readonly RaftEntry[];
 };

@@ -1,4 +1,4 @@
-/** What a runner may rely on, and what it must not do. */
+/** The contract between the core and its runner. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { fc, runs } from "../../../test/support/properties.js";
@@ -7,7 +7,7 @@ import { Tier } from "../../../test/support/raft/tier.js";
 import { RAFT_DEFAULTS } from "./config.js";
 import type { RestoredState } from "./config.js";
 import { RaftCore } from "./core.js";
-import { BEFORE_ALL, entryBytes, NO_HARD_STATE } from "./entry.js";
+import { ZERO_POSITION, entryBytes, NO_HARD_STATE } from "./entry.js";
 import { InvariantViolation } from "./invariant.js";
 import { foundingEntry } from "./membership.js";
 import { isIdle } from "./ready.js";
@@ -15,8 +15,8 @@ import { isIdle } from "./ready.js";
 const MEMBERS = ["a", "b", "c"].map((id) => ({ id, role: "voter" as const, address: "" }));
 const [ALONE] = MEMBERS;
 
-describe("a start", () => {
-  test("continues with the term, vote and commit index of before", () => {
+describe("startup", () => {
+  test("the core resumes with its stored term, vote and commit index", () => {
     const core = start({ hardState: { term: 3, vote: "b", commit: 1 }, entries: entriesOf(1, 3) });
 
     const { term, vote, commit, role } = core.status();
@@ -24,7 +24,7 @@ describe("a start", () => {
     assert.deepEqual({ term, vote, commit, role }, { term: 3, vote: "b", commit: 1, role: "follower" });
   });
 
-  test("hands out again what is committed, after the snapshot", () => {
+  test("the core delivers the committed entries after the snapshot again", () => {
     const core = start({ hardState: { term: 3, vote: null, commit: 2 }, entries: entriesOf(1, 3, 3) });
 
     assert.deepEqual(
@@ -33,19 +33,19 @@ describe("a start", () => {
     );
   });
 
-  test("counts as uncommitted only what is not known to be committed", () => {
+  test("only entries after the stored commit index count as uncommitted", () => {
     const core = start({ hardState: { term: 3, vote: null, commit: 2 }, entries: entriesOf(1, 3, 3) });
 
     assert.equal(core.status().uncommittedBytes, entryBytes({ payload: new Uint8Array(1) }));
   });
 
-  test("knows the members from the log itself when the tier was founded with an entry", () => {
-    const core = start({ base: { last: BEFORE_ALL, membership: [] }, entries: [foundingEntry(MEMBERS)] });
+  test("the core reads the initial membership from the founding entry", () => {
+    const core = start({ base: { last: ZERO_POSITION, membership: [] }, entries: [foundingEntry(MEMBERS)] });
 
     assert.deepEqual(core.membership, MEMBERS);
   });
 
-  test("a crash between a snapshot and its hard state leaves a term that is lifted, without a vote", () => {
+  test("after a crash between a snapshot and its hard state, the term is raised and the vote cleared", () => {
     const base = { last: { index: 9, term: 5 }, membership: MEMBERS };
 
     const core = start({ hardState: { term: 3, vote: "b", commit: 2 }, base });
@@ -55,7 +55,7 @@ describe("a start", () => {
     assert.deepEqual(core.ready().write?.hardState, { term: 5, vote: null, commit: 9 });
   });
 
-  test("is refused where acknowledged entries are missing, or the log has a hole", () => {
+  test("the core refuses to start if committed entries are missing or the log has a gap", () => {
     const tooShort = () => start({ hardState: { term: 3, vote: null, commit: 4 }, entries: entriesOf(1, 3) });
     const withHole = () => start({ entries: entriesOf(1, 1, 1).filter((entry) => entry.index !== 2) });
 
@@ -63,14 +63,14 @@ describe("a start", () => {
     assert.throws(withHole, InvariantViolation);
   });
 
-  test("is refused with an election timeout that is no longer than a heartbeat", () => {
+  test("the core refuses an election timeout that is not longer than the heartbeat interval", () => {
     const config = { ...RAFT_DEFAULTS, id: "a", random: () => 0, heartbeatTicks: 20 };
 
     assert.throws(() => new RaftCore(config, restored({})), InvariantViolation);
   });
 
-  test("a single voter leads with its first write", () => {
-    const core = start({ base: { last: BEFORE_ALL, membership: ALONE === undefined ? [] : [ALONE] } });
+  test("a single voter becomes leader after its first write", () => {
+    const core = start({ base: { last: ZERO_POSITION, membership: ALONE === undefined ? [] : [ALONE] } });
 
     core.persisted(core.ready().write?.id ?? 0);
 
@@ -79,15 +79,15 @@ describe("a start", () => {
 });
 
 describe("ready()", () => {
-  test("is idle when nothing is to be done", () => {
+  test("is idle when there is no work", () => {
     const core = start({});
     core.ready();
 
     assert.equal(isIdle(core.ready()), true);
   });
 
-  test("gives the next write only when the one before is durable", () => {
-    const tier = led();
+  test("returns the next write only after the previous one is durable", () => {
+    const tier = tierWithLeader();
     tier.member("a").isDiskSlow = true;
     const core = tier.core("a");
     core.propose([new Uint8Array(1)]);
@@ -100,8 +100,8 @@ describe("ready()", () => {
     assert.equal(core.ready().write?.entries.length, 2);
   });
 
-  test("holds a promise back while a write runs, even when it needs none of its own", () => {
-    const tier = led();
+  test("defers an acknowledgement while a write is in flight, even if it needs no write itself", () => {
+    const tier = tierWithLeader();
     tier.propose("a", "x");
     const [message] = tier.queue.filter(({ to }) => to === "b");
     assert(message !== undefined);
@@ -119,7 +119,7 @@ describe("ready()", () => {
     );
   });
 
-  test("hands out committed entries in order, so many at a time, and only what is durable here", () => {
+  test("returns committed entries in order, in limited batches, and only once they are durable locally", () => {
     const tier = new Tier({ voters: ["a"], config: { maxCommittedBytes: 100 } });
     const core = tier.core("a");
     core.propose(Array.from({ length: 5 }, () => new Uint8Array(10)));
@@ -135,13 +135,13 @@ describe("ready()", () => {
     assert.deepEqual(batches, [[2, 3], [4, 5], [6]]);
   });
 
-  test("counts the own vote with the write that holds it, not with the one before", () => {
-    const core = start({ base: { last: BEFORE_ALL, membership: MEMBERS.slice(0, 2) } });
+  test("counts a candidate's own vote when the write that contains it is durable, not an earlier write", () => {
+    const core = start({ base: { last: ZERO_POSITION, membership: MEMBERS.slice(0, 2) } });
     const entry = { ...foundingEntry(MEMBERS.slice(0, 1)), term: 2 };
-    const previous = BEFORE_ALL;
+    const previous = ZERO_POSITION;
     core.step({ from: "b", to: "a", term: 2, kind: "append", previous, entries: [entry], commit: 1 });
     const first = core.ready().write;
-    // b has made a the only voter, and is gone.
+    // b made a the only voter and then went down.
     core.tick();
 
     core.persisted(first?.id ?? 0);
@@ -151,7 +151,7 @@ describe("ready()", () => {
     assert.equal(core.role, "leader");
   });
 
-  test("tells a change of leadership once", () => {
+  test("reports a leadership change once", () => {
     const core = start({});
     core.step({ from: "b", to: "a", term: 2, kind: "heartbeat", round: 0 });
 
@@ -161,8 +161,8 @@ describe("ready()", () => {
     assert.equal(core.ready().leadership, null);
   });
 
-  test("what the runner was given does not change under its hands", () => {
-    const tier = led();
+  test("returns a value that later calls do not mutate", () => {
+    const tier = tierWithLeader();
     const core = tier.core("a");
     core.propose([new Uint8Array(1)]);
     const ready = core.ready();
@@ -176,7 +176,7 @@ describe("ready()", () => {
   });
 });
 
-describe("a runner that breaks the contract is stopped", () => {
+describe("the core throws when the runner breaks the contract", () => {
   const mistakes: Readonly<Record<string, (core: RaftCore) => void>> = {
     "reports a write that does not run": (core) => core.persisted(1),
     "applies what was not handed out": (core) => core.applied(9),
@@ -192,7 +192,7 @@ describe("a runner that breaks the contract is stopped", () => {
     "proposes nothing": (core) => void core.propose([]),
   };
   for (const [name, act] of Object.entries(mistakes)) {
-    test(`one that ${name}`, () => {
+    test(`a runner that ${name}`, () => {
       const core = start({ hardState: { term: 1, vote: null, commit: 1 }, entries: entriesOf(1) });
       core.ready();
 
@@ -201,9 +201,9 @@ describe("a runner that breaks the contract is stopped", () => {
   }
 });
 
-describe("a leader's disk", () => {
-  test("that takes longer than an election timeout ends its leadership", () => {
-    const tier = led();
+describe("a stalled disk", () => {
+  test("makes the leader step down after an election timeout", () => {
+    const tier = tierWithLeader();
     tier.member("a").isDiskSlow = true;
     tier.propose("a", "x");
 
@@ -214,8 +214,8 @@ describe("a leader's disk", () => {
     assert.equal(tier.core("a").role, "follower");
   });
 
-  test("that hangs keeps a member from campaigning for what it could not vote for", () => {
-    const tier = led();
+  test("keeps a follower from campaigning, because it could not persist its vote", () => {
+    const tier = tierWithLeader();
     tier.member("b").isDiskSlow = true;
     tier.propose("a", "x");
     tier.settle();
@@ -226,7 +226,7 @@ describe("a leader's disk", () => {
   });
 });
 
-test("the same calls lead to the same state", () => {
+test("the core is deterministic", () => {
   const call = fc.oneof(
     fc.record({ kind: fc.constant("tick" as const), id: fc.constantFrom("a", "b", "c") }),
     fc.record({ kind: fc.constant("propose" as const), id: fc.constantFrom("a", "b", "c") }),
@@ -258,7 +258,7 @@ test("the same calls lead to the same state", () => {
   );
 });
 
-test("three members that lose, delay and reorder everything agree in the end", () => {
+test("three members converge despite lost, delayed and reordered messages", () => {
   for (let seed = 1; seed <= 20; seed++) {
     const random = seededRandom(seed);
     const pick = (ids: readonly string[]): string => ids[Math.floor(random() * ids.length)] ?? "a";
@@ -284,7 +284,7 @@ test("three members that lose, delay and reorder everything agree in the end", (
 });
 
 function restored(state: Partial<RestoredState>): RestoredState {
-  const base = { last: BEFORE_ALL, membership: MEMBERS };
+  const base = { last: ZERO_POSITION, membership: MEMBERS };
   return { hardState: NO_HARD_STATE, base, entries: [], ...state };
 }
 
@@ -296,7 +296,7 @@ function entriesOf(...terms: readonly number[]): RestoredState["entries"] {
   return terms.map((term, at) => ({ index: at + 1, term, kind: "command", payload: new Uint8Array(1) }));
 }
 
-function led(): Tier {
+function tierWithLeader(): Tier {
   const tier = new Tier({ voters: ["a", "b", "c"] });
   tier.elect("a");
   return tier;

@@ -1,133 +1,133 @@
 import type { RaftConfig, RestoredState } from "./config.js";
-import type { Entry, Position } from "./entry.js";
+import type { RaftEntry, Position } from "./entry.js";
 import { invariant } from "./invariant.js";
 import type { Membership, MembershipChange } from "./membership.js";
-import type { Message, RequestId, SnapshotMark } from "./message.js";
+import type { RaftMessage, RequestId, SnapshotMeta } from "./message.js";
 import type {
   LeadershipView,
   MembershipResult,
   ProposeResult,
   Ready,
-  Role,
+  RaftRole,
   TransferResult,
 } from "./ready.js";
 import { receive } from "./receive.js";
 import { ForwardedRequests } from "./requests.js";
-import { Roles } from "./roles.js";
-import { Self } from "./self.js";
+import { RoleMachine } from "./roles.js";
+import { LocalMember } from "./self.js";
 import { peerStatus } from "./status.js";
 import type { RaftStatus } from "./status.js";
 
 /**
- * One member's part in the consensus of its tier. Messages and ticks go in; `ready()` says what to write,
- * send and apply. It has no clock, no chance of its own and does no IO, so the same calls always lead to
- * the same state. Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm"
- * (2014, here "Raft paper"); Ongaro, "Consensus: Bridging Theory and Practice" (2014, "dissertation").
+ * The Raft state machine of one member. The runner feeds it messages and ticks, and `ready()` returns what to write,
+ * send and apply. It is deterministic: no clock, no I/O, and only injected randomness. Sources: Ongaro and Ousterhout,
+ * "In Search of an Understandable Consensus Algorithm" (2014, here "Raft paper"); Ongaro, "Consensus: Bridging Theory
+ * and Practice" (2014, "dissertation").
  *
- * Every method may throw InvariantViolation: the process must then end.
+ * Every method may throw InvariantViolation, after which the process must exit.
  */
 export class RaftCore {
-  readonly #self: Self;
-  readonly #roles: Roles;
+  readonly #self: LocalMember;
+  readonly #roles: RoleMachine;
   readonly #forwarded: ForwardedRequests;
-  #handedOut: number;
+  #deliveredIndex: number;
   #applied: number;
-  #toldLeadership: LeadershipView;
+  #reportedLeadership: LeadershipView;
 
   constructor(config: RaftConfig, restored: RestoredState) {
-    this.#self = new Self(config, restored);
-    this.#toldLeadership = { role: "follower", term: this.#self.term, leaderId: null };
+    this.#self = new LocalMember(config, restored);
+    this.#reportedLeadership = { role: "follower", term: this.#self.term, leaderId: null };
     this.#forwarded = new ForwardedRequests(this.#self);
-    this.#roles = new Roles(this.#self, this.#forwarded);
-    this.#handedOut = restored.base.last.index;
+    this.#roles = new RoleMachine(this.#self, this.#forwarded);
+    this.#deliveredIndex = restored.base.last.index;
     this.#applied = restored.base.last.index;
   }
 
-  // What happens to it
+  // Inputs from the clock and the transport
 
-  /** Takes a message of a peer. */
-  step(message: Message): void {
+  /** Processes a message from a peer. */
+  step(message: RaftMessage): void {
     receive({ self: this.#self, roles: this.#roles, forwarded: this.#forwarded }, message);
   }
 
-  /** Time goes by. After a pause of the process, a few ticks at most make up for it. */
+  /** Advances time by one tick. After a process stall, the runner must replay only a few of the missed ticks. */
   tick(): void {
     this.#self.durability.tick();
     this.#forwarded.tick();
     this.#roles.tick();
   }
 
-  /** The transport has lost what it sent to a peer. */
+  /** Reports that the transport dropped messages to a peer. */
   reportUnreachable(peer: string): void {
     this.#roles.leader?.reportUnreachable(peer);
   }
 
   /**
-   * A connection to a peer that was up has ended, as all do at once when its process ends. Those who lose the
-   * leader need not wait for its silence to last an election timeout: as with any campaign, the pre-vote keeps
-   * the tier as it is while a quorum hears the leader.
+   * Reports that an established connection to a peer closed, as happens when its process exits. If the peer is the
+   * leader, this member campaigns without waiting for the election timeout. Pre-vote prevents disruption while a quorum
+   * is still in contact with the leader.
    */
   reportDisconnected(peer: string): void {
     this.#roles.onDisconnected(peer);
   }
 
-  /** Must follow each `installSnapshot` that went out: the peer has it all, or sending has failed. */
+  /** Reports the outcome of a snapshot transfer. Must be called for every `installSnapshot` that was sent. */
   reportSnapshot(peer: string, isInstalled: boolean): void {
     this.#roles.leader?.reportSnapshot(peer, isInstalled);
   }
 
-  // What is asked of it
+  // Requests from the application
 
-  /** Asks to lead now, without waiting for the leader's silence. Does nothing for one who may not. */
+  /** Starts an election now. Does nothing if this member is the leader or is not eligible. */
   campaign(): void {
     this.#roles.campaign();
   }
 
-  /** Takes all payloads as commands, or none. Only the leader does. */
+  /** Appends all payloads as commands, or none of them. Only the leader accepts proposals. */
   propose(payloads: readonly Uint8Array[]): ProposeResult {
     invariant(payloads.length > 0, "A proposal has at least one payload");
     return this.#roles.leader?.propose(payloads) ?? { isAccepted: false, reason: "notLeader" };
   }
 
   /**
-   * Proposes here or, once, to the leader; `Ready.forwarded` tells the end of it. After `unknown` whoever
-   * asks again may have the payload in the log twice, unless it holds the request's id and whoever applies
-   * it looks. Source: dissertation, section 6.3.
+   * Proposes locally on the leader, or else forwards to the leader once. `Ready.forwarded` reports the outcome. A retry
+   * after `unknown` may append the payload twice, so the payload needs a request ID that the state machine
+   * deduplicates. Source: dissertation, section 6.3.
    */
   forward(request: RequestId, payload: Uint8Array): void {
     const { leader } = this.#roles;
     if (leader === null) this.#forwarded.propose(request, payload);
-    else this.#self.outbox.endForwarded({ request, outcome: leader.proposeOnce(request, payload) });
+    else this.#self.outbox.finishForwarded({ request, outcome: leader.proposeOnce(request, payload) });
   }
 
   proposeMembership(change: MembershipChange): MembershipResult {
     return this.#roles.leader?.proposeMembership(change) ?? { isAccepted: false, reason: "notLeader" };
   }
 
-  /** Asks, here or at the leader, which index a linearizable read must wait for; `Ready.reads` answers. */
+  /** Requests the index that a linearizable read must wait for. The result arrives in `Ready.reads`. */
   readIndex(request: RequestId): void {
     const { leader } = this.#roles;
     if (leader === null) this.#forwarded.read(request);
     else leader.read({ from: this.#self.id, request });
   }
 
-  /** Hands leadership to a voter, or to whoever lacks least. Proposals are refused while that lasts. */
+  /** Transfers leadership to a voter, by default the most up-to-date one. Proposals are refused meanwhile. */
   transferLeadership(to?: string): TransferResult {
     return this.#roles.leader?.transferTo(to) ?? { isAccepted: false, reason: "notLeader" };
   }
 
-  // What it wants, and how that went
+  // Work for the runner, and its completion
 
-  /** What is to be done now; see `Ready`. */
+  /** Returns the work that has accumulated since the last call. */
   ready(): Ready {
     this.#roles.leader?.flush();
     const { outbox, durability, log, hardState } = this.#self;
-    const write = durability.next(log, hardState, () => outbox.takePromises());
+    const write = durability.next(log, hardState, () => outbox.takeDeferred());
     const messages = outbox.takeMessages();
-    // With everything durable, a promise needs no write.
-    const promises = durability.isWriting ? [] : outbox.takePromises();
+    // If no write is in flight, all state is durable and deferred messages can be sent immediately.
+    const deferred = durability.isWriting ? [] : outbox.takeDeferred();
     return {
-      messages: [...messages, ...promises],
+      messages: [...messages, ...deferred],
       write,
       committed: this.#takeCommitted(),
       reads: outbox.takeReads(),
@@ -136,33 +136,33 @@ export class RaftCore {
     };
   }
 
-  /** The write of that id is durable. */
+  /** Reports that the write is durable. */
   persisted(writeId: number): void {
     this.#self.durability.finish(writeId);
     this.#roles.onPersisted();
   }
 
-  /** Entries up to `index`, or a snapshot up to there, are in the state machine. */
+  /** Reports that the state machine has applied entries, or a snapshot, up to `index`. */
   applied(index: number): void {
     invariant(
-      index >= this.#applied && index <= this.#handedOut,
-      `Entry ${index} was reported as applied, expected an index from ${this.#applied} to ${this.#handedOut}`,
+      index >= this.#applied && index <= this.#deliveredIndex,
+      `Entry ${index} was reported as applied, expected an index from ${this.#applied} to ${this.#deliveredIndex}`,
     );
     this.#applied = index;
   }
 
   /**
-   * Lets go of entries up to `upTo`: there is a durable snapshot as of `snapshot`, which is applied. Keeping
-   * some entries before the snapshot spares peers that lag a little its transfer.
+   * Discards entries up to `upTo`. `snapshot` is the position of a durable snapshot and must be applied. Keeping some
+   * entries before it lets slightly lagging peers catch up without a snapshot transfer.
    */
   compact(upTo: number, snapshot: Position): void {
     invariant(snapshot.index <= this.#applied, `Snapshot ${snapshot.index} is not applied yet`);
     this.#self.log.compact(upTo, snapshot);
   }
 
-  // What can be seen of it
+  // Read-only state
 
-  get role(): Role {
+  get role(): RaftRole {
     return this.#roles.state.name;
   }
 
@@ -170,7 +170,7 @@ export class RaftCore {
     return this.#self.term;
   }
 
-  /** Null while nobody is known to lead. */
+  /** Null if no leader is known. */
   get leaderId(): string | null {
     return this.#self.leaderId;
   }
@@ -179,7 +179,7 @@ export class RaftCore {
     return this.#self.log.commit;
   }
 
-  /** What the first entry in memory follows. */
+  /** The position before the first entry in memory. */
   get base(): Position {
     return this.#self.log.base;
   }
@@ -188,24 +188,24 @@ export class RaftCore {
     return this.#self.lastPosition;
   }
 
-  /** The newest in the log, committed or not: it counts from the moment it is appended. */
+  /** The latest membership in the log. It takes effect when appended, even before it is committed. */
   get membership(): Membership {
     return this.#self.membership;
   }
 
-  /** Undefined up to the log's base and after its end. */
-  entry(index: number): Entry | undefined {
+  /** Undefined at or before the log's base, and after its last entry. */
+  entry(index: number): RaftEntry | undefined {
     return this.#self.log.entry(index);
   }
 
-  /** 0 at index 0; null where the log does not reach. */
+  /** 0 at index 0. Null for an index outside the log. */
   termAt(index: number): number | null {
     return this.#self.log.termAt(index);
   }
 
-  /** What belongs to a snapshot of the state machine as of `index`, which is in the log. */
-  markAt(index: number): SnapshotMark {
-    return this.#self.log.markAt(index);
+  /** The metadata for a snapshot taken at `index`, which must be in the log. */
+  snapshotMetaAt(index: number): SnapshotMeta {
+    return this.#self.log.snapshotMetaAt(index);
   }
 
   status(): RaftStatus {
@@ -232,23 +232,24 @@ export class RaftCore {
   }
 
   /**
-   * Only what is durable here too: else a restart could find a state machine that is ahead of the log. What
-   * came before a snapshot that was installed is in that.
+   * Returns only entries that are also durable locally, or a restart could find the state machine ahead of the log.
+   * Skips entries that an installed snapshot covers.
    */
-  #takeCommitted(): readonly Entry[] {
+  #takeCommitted(): readonly RaftEntry[] {
     const { log, durability, config } = this.#self;
-    this.#handedOut = Math.max(this.#handedOut, log.base.index);
+    this.#deliveredIndex = Math.max(this.#deliveredIndex, log.base.index);
     const upTo = Math.min(log.commit, durability.persisted);
-    const committed = log.entriesAfter(this.#handedOut, config.maxCommittedBytes, upTo);
-    this.#handedOut += committed.length;
+    const committed = log.entriesAfter(this.#deliveredIndex, config.maxCommittedBytes, upTo);
+    this.#deliveredIndex += committed.length;
     return committed;
   }
 
   #takeLeadership(): LeadershipView | null {
     const now = this.#roles.leadership;
-    const told = this.#toldLeadership;
-    if (now.role === told.role && now.term === told.term && now.leaderId === told.leaderId) return null;
-    this.#toldLeadership = now;
+    const reported = this.#reportedLeadership;
+    if (now.role === reported.role && now.term === reported.term && now.leaderId === reported.leaderId)
+      return null;
+    this.#reportedLeadership = now;
     return now;
   }
 }

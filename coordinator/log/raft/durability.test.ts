@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../../test/support/properties.js";
 import { Durability } from "./durability.js";
-import { BEFORE_ALL, NO_HARD_STATE } from "./entry.js";
-import type { Entry } from "./entry.js";
+import { ZERO_POSITION, NO_HARD_STATE } from "./entry.js";
+import type { RaftEntry } from "./entry.js";
 import { InvariantViolation } from "./invariant.js";
-import { RaftLog } from "./entries.js";
-import type { Write } from "./ready.js";
+import { InMemoryLog } from "./entries.js";
+import type { RaftWrite } from "./ready.js";
 
 const NO_MESSAGES = () => [];
 
-test("nothing new is no write, and neither is a commit index alone", () => {
+test("no write is issued if nothing changed, or only the commit index did", () => {
   const { durability, log } = fresh();
 
   assert.equal(durability.next(log, NO_HARD_STATE, NO_MESSAGES), null);
@@ -22,7 +22,7 @@ test("nothing new is no write, and neither is a commit index alone", () => {
   assert.equal(durability.next(log, { ...state, commit: 1 }, NO_MESSAGES), null);
 });
 
-test("a second write waits for the first, and takes all that has gathered", () => {
+test("a second write waits for the first and batches everything appended meanwhile", () => {
   const { durability, log } = fresh();
   log.append(1, "command", [new Uint8Array(1)]);
   const first = durability.next(log, NO_HARD_STATE, NO_MESSAGES);
@@ -40,7 +40,7 @@ test("a second write waits for the first, and takes all that has gathered", () =
   );
 });
 
-test("a report about another write than the running one stops the process", () => {
+test("finishing a write that is not in flight throws", () => {
   const { durability, log } = fresh();
   log.append(1, "command", [new Uint8Array(1)]);
   const write = durability.next(log, NO_HARD_STATE, NO_MESSAGES);
@@ -50,7 +50,7 @@ test("a report about another write than the running one stops the process", () =
   assert.throws(() => durability.finish(write?.id ?? 0), InvariantViolation);
 });
 
-test("a write says nothing about entries that have taken the place of its own (ABA)", () => {
+test("a write does not mark entries durable that overwrote its own (ABA)", () => {
   const { durability, log } = fresh();
   log.append(1, "command", [new Uint8Array(1), new Uint8Array(1), new Uint8Array(1)]);
   const first = durability.next(log, NO_HARD_STATE, NO_MESSAGES);
@@ -65,7 +65,7 @@ test("a write says nothing about entries that have taken the place of its own (A
   assert.equal(durability.persisted, 3);
 });
 
-test("what was replaced before it was ever written needs no truncation", () => {
+test("entries overwritten before they were written need no truncation", () => {
   const { durability, log } = fresh();
   log.append(1, "command", [new Uint8Array(1), new Uint8Array(1)]);
   log.accept({ index: 1, term: 1 }, [entry(2, 2)]);
@@ -79,7 +79,7 @@ test("what was replaced before it was ever written needs no truncation", () => {
   );
 });
 
-test("a snapshot makes everything before it void, also the write that runs", () => {
+test("a snapshot invalidates all earlier entries, including those of the in-flight write", () => {
   const { durability, log } = fresh();
   log.append(1, "command", [new Uint8Array(1), new Uint8Array(1)]);
   const first = durability.next(log, NO_HARD_STATE, NO_MESSAGES);
@@ -96,7 +96,7 @@ test("a snapshot makes everything before it void, also the write that runs", () 
   assert.equal(durability.persisted, 10);
 });
 
-test("a write's age is counted while it runs", () => {
+test("writeTicks is the age of the in-flight write", () => {
   const { durability, log } = fresh();
   durability.tick();
   assert.equal(durability.writeTicks, 0);
@@ -111,7 +111,7 @@ test("a write's age is counted while it runs", () => {
   assert.equal(durability.writeTicks, 0);
 });
 
-test("a disk that does what the writes say holds what is claimed, at any time", () => {
+test("a disk that executes the writes always holds every entry reported as durable", () => {
   const action = fc.oneof(
     fc.record({ kind: fc.constant("append" as const), count: fc.integer({ min: 1, max: 3 }) }),
     fc.record({
@@ -128,7 +128,7 @@ test("a disk that does what the writes say holds what is claimed, at any time", 
     fc.property(fc.array(action, { maxLength: 60 }), (actions) => {
       const { durability, log } = fresh();
       const disk = new DiskModel();
-      let running: Write | null = null;
+      let running: RaftWrite | null = null;
       let term = 1;
       for (const act of actions) {
         switch (act.kind) {
@@ -167,7 +167,7 @@ test("a disk that does what the writes say holds what is claimed, at any time", 
           assert.equal(disk.termAt(index), log.termAt(index));
         }
       }
-      // In the end disk and memory agree.
+      // After the remaining writes, disk and memory match.
       for (const write of [running, null]) {
         const last = write ?? durability.next(log, NO_HARD_STATE, NO_MESSAGES);
         if (last === null) continue;
@@ -179,7 +179,7 @@ test("a disk that does what the writes say holds what is claimed, at any time", 
   );
 });
 
-/** What storage does with a write. It refuses what would leave a hole. */
+/** A model of how storage applies a write. It asserts that the log has no gaps. */
 class DiskModel {
   #base = 0;
   #terms: number[] = [];
@@ -192,7 +192,7 @@ class DiskModel {
     return this.#terms[index - this.#base - 1];
   }
 
-  take(write: Write): void {
+  take(write: RaftWrite): void {
     if (write.snapshot !== undefined) {
       this.#base = write.snapshot.last.index;
       this.#terms = [];
@@ -208,11 +208,11 @@ class DiskModel {
   }
 }
 
-function fresh(): { readonly durability: Durability; readonly log: RaftLog } {
+function fresh(): { readonly durability: Durability; readonly log: InMemoryLog } {
   const durability = new Durability(0, NO_HARD_STATE);
-  return { durability, log: new RaftLog({ last: BEFORE_ALL, membership: [] }, [], 0, durability) };
+  return { durability, log: new InMemoryLog({ last: ZERO_POSITION, membership: [] }, [], 0, durability) };
 }
 
-function entry(index: number, term: number): Entry {
+function entry(index: number, term: number): RaftEntry {
   return { index, term, kind: "command", payload: new Uint8Array(1) };
 }

@@ -1,41 +1,40 @@
-import type { Entry, HardState, Position } from "./entry.js";
+import type { RaftEntry, HardState, Position } from "./entry.js";
 import { invariant } from "./invariant.js";
-import type { Message, SnapshotMark } from "./message.js";
-import type { Write } from "./ready.js";
+import type { RaftMessage, SnapshotMeta } from "./message.js";
+import type { RaftWrite } from "./ready.js";
 
-/** The log that is to be written. */
-type Entries = {
+type LogView = {
   readonly last: Position;
-  readonly entriesAfter: (index: number) => readonly Entry[];
+  readonly entriesAfter: (index: number) => readonly RaftEntry[];
 };
 
-type InFlight = {
+type InFlightWrite = {
   readonly id: number;
-  /** Entries up to here that it makes durable and that have not been replaced since. */
+  /** Last index that this write makes durable, excluding entries that were overwritten after it started. */
   last: number;
   readonly hardState: HardState;
   ageTicks: number;
 };
 
 /**
- * What is on this member's disk, what is on the way there, and what is still to be written. Writes follow
- * each other one at a time. An index alone does not say which entry was written (one may have taken
- * another's place while the disk worked), so a truncation also shortens what the running write may claim.
+ * Tracks which entries are durable, which are being written, and which still need a write. At most one write is in
+ * flight. An entry can be overwritten while it is being written (the ABA problem), so a truncation also lowers the
+ * index that the in-flight write may report as durable.
  */
 export class Durability {
-  /** Entries up to here are durable. */
+  /** Last durable index. */
   #persisted: number;
-  /** Entries up to here are durable or in the running write. */
-  #handed: number;
+  /** Last index that is durable or part of the in-flight write. */
+  #submitted: number;
   #truncateAfter: number | null = null;
-  #snapshot: SnapshotMark | null = null;
+  #snapshot: SnapshotMeta | null = null;
   #hardState: HardState;
-  #inFlight: InFlight | null = null;
+  #inFlight: InFlightWrite | null = null;
   #writes = 0;
 
   constructor(last: number, hardState: HardState) {
     this.#persisted = last;
-    this.#handed = last;
+    this.#submitted = last;
     this.#hardState = hardState;
   }
 
@@ -43,7 +42,7 @@ export class Durability {
     return this.#persisted;
   }
 
-  /** The term and vote that a restart would find. */
+  /** The durable term and vote. */
   get hardState(): HardState {
     return this.#hardState;
   }
@@ -52,7 +51,7 @@ export class Durability {
     return this.#inFlight !== null;
   }
 
-  /** How long the running write takes already; 0 without one. */
+  /** Age of the in-flight write, or 0 if there is none. */
   get writeTicks(): number {
     return this.#inFlight?.ageTicks ?? 0;
   }
@@ -61,44 +60,44 @@ export class Durability {
     if (this.#inFlight !== null) this.#inFlight.ageTicks++;
   }
 
-  /** Entries after `index` have been replaced or dropped. */
+  /** Records that the entries after `index` were overwritten or dropped. */
   truncatedAfter(index: number): void {
     this.#persisted = Math.min(this.#persisted, index);
     if (this.#inFlight !== null) this.#inFlight.last = Math.min(this.#inFlight.last, index);
-    if (this.#handed <= index) return;
-    this.#handed = index;
+    if (this.#submitted <= index) return;
+    this.#submitted = index;
     this.#truncateAfter = Math.min(this.#truncateAfter ?? index, index);
   }
 
-  /** A snapshot has taken the place of the whole log. */
-  replacedBy(snapshot: SnapshotMark): void {
+  /** Records that a snapshot replaced the whole log. */
+  replacedBy(snapshot: SnapshotMeta): void {
     this.#persisted = 0;
     if (this.#inFlight !== null) this.#inFlight.last = 0;
-    this.#handed = snapshot.last.index;
+    this.#submitted = snapshot.last.index;
     this.#truncateAfter = null;
     this.#snapshot = snapshot;
   }
 
-  /** What to write now, or null: nothing, or the write before still runs. Takes the promises along. */
-  next(log: Entries, hardState: HardState, takePromises: () => readonly Message[]): Write | null {
+  /** The next write with its deferred messages, or null if nothing changed or a write is in flight. */
+  next(log: LogView, hardState: HardState, takeDeferred: () => readonly RaftMessage[]): RaftWrite | null {
     if (this.#inFlight !== null || !this.#isDirty(log, hardState)) return null;
-    const entries = log.entriesAfter(this.#handed);
-    const write: Write = {
+    const entries = log.entriesAfter(this.#submitted);
+    const write: RaftWrite = {
       id: ++this.#writes,
       ...(this.#snapshot === null ? {} : { snapshot: this.#snapshot }),
       ...(this.#truncateAfter === null ? {} : { truncateAfter: this.#truncateAfter }),
       entries,
       ...(isEqual(hardState, this.#hardState) ? {} : { hardState }),
-      messages: takePromises(),
+      messages: takeDeferred(),
     };
     this.#inFlight = { id: write.id, last: log.last.index, hardState, ageTicks: 0 };
-    this.#handed = log.last.index;
+    this.#submitted = log.last.index;
     this.#truncateAfter = null;
     this.#snapshot = null;
     return write;
   }
 
-  /** The write is durable. */
+  /** Records that the write is durable. */
   finish(id: number): void {
     invariant(
       this.#inFlight?.id === id,
@@ -109,12 +108,12 @@ export class Durability {
     this.#inFlight = null;
   }
 
-  /** A commit index alone is not worth a sync: after a restart the leader tells it again. */
-  #isDirty(log: Entries, hardState: HardState): boolean {
+  /** A new commit index alone does not justify an fsync: the leader resends it after a restart. */
+  #isDirty(log: LogView, hardState: HardState): boolean {
     return (
       this.#snapshot !== null ||
       this.#truncateAfter !== null ||
-      log.last.index > this.#handed ||
+      log.last.index > this.#submitted ||
       hardState.term !== this.#hardState.term ||
       hardState.vote !== this.#hardState.vote
     );

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Election } from "./election.js";
 
-test("a voter's first answer counts", () => {
+test("only a voter's first response counts", () => {
   const election = new Election("vote", ["a", "b", "c"]);
   election.record("a", true);
 
   assert.equal(election.record("b", false), "pending");
   assert.equal(election.record("b", true), "pending");
-  assert.deepEqual(election.silent, ["c"]);
+  assert.deepEqual(election.pendingVoters, ["c"]);
 
   assert.deepEqual(election.votes, [
     { voter: "a", isGranted: true },
@@ -16,7 +16,7 @@ test("a voter's first answer counts", () => {
   ]);
 });
 
-test("a stranger's answer is not among the votes", () => {
+test("a response from a non-voter is ignored", () => {
   const election = new Election("vote", ["a", "b", "c"]);
   election.record("a", true);
 

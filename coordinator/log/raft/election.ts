@@ -1,13 +1,13 @@
-import { tally } from "./quorum.js";
-import type { Tally } from "./quorum.js";
+import { tallyElection } from "./quorum.js";
+import type { ElectionResult } from "./quorum.js";
 
 /**
- * One campaign: in `preVote` a member asks whether it could win, in `vote` it asks for votes (Raft paper,
- * section 5.2; dissertation, section 9.6). Ends with the role, and so cannot outlive its term.
+ * The votes of one election phase, pre-vote or vote (Raft paper, section 5.2; dissertation, section 9.6). It is
+ * discarded with the candidate role, so it cannot outlive its term.
  */
 export class Election {
   readonly phase: "preVote" | "vote";
-  /** The leader itself asked for it. */
+  /** True if the leader requested this election as part of a leadership transfer. */
   readonly isTransfer: boolean;
   readonly #voters: readonly string[];
   readonly #votes = new Map<string, boolean>();
@@ -18,18 +18,17 @@ export class Election {
     this.#voters = voters;
   }
 
-  /** A voter's first answer counts. */
-  record(voter: string, isGranted: boolean): Tally {
+  /** Only a voter's first response counts. */
+  record(voter: string, isGranted: boolean): ElectionResult {
     if (!this.#votes.has(voter)) this.#votes.set(voter, isGranted);
-    return tally(this.#voters, this.#votes);
+    return tallyElection(this.#voters, this.#votes);
   }
 
-  /** Who has not answered. */
-  get silent(): readonly string[] {
+  get pendingVoters(): readonly string[] {
     return this.#voters.filter((voter) => !this.#votes.has(voter));
   }
 
-  /** By voter, sorted; for those who look from outside. */
+  /** The responses so far, sorted by voter, for status output. */
   get votes(): readonly { readonly voter: string; readonly isGranted: boolean }[] {
     return this.#voters.flatMap((voter) => {
       const isGranted = this.#votes.get(voter);

@@ -2,17 +2,17 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { fc } from "../../../test/support/properties.js";
 import { Durability } from "./durability.js";
-import { BEFORE_ALL, entryBytes, NO_HARD_STATE } from "./entry.js";
-import type { Entry } from "./entry.js";
+import { ZERO_POSITION, entryBytes, NO_HARD_STATE } from "./entry.js";
+import type { RaftEntry } from "./entry.js";
 import { InvariantViolation } from "./invariant.js";
 import { encodeMembership } from "./membership.js";
 import type { Membership } from "./membership.js";
-import { RaftLog } from "./entries.js";
+import { InMemoryLog } from "./entries.js";
 
 const FOUNDERS: Membership = [{ id: "a", role: "voter", address: "" }];
 
 describe("terms and positions", () => {
-  test("index 0 has term 0, and what is not there has none", () => {
+  test("index 0 has term 0, and a missing entry has no term", () => {
     const log = logOf(1, 1, 2);
 
     assert.deepEqual(
@@ -24,7 +24,7 @@ describe("terms and positions", () => {
     assert.equal(log.has({ index: 4, term: 0 }), false);
   });
 
-  test("the base is known after a compaction, what is before it is not", () => {
+  test("after a compaction the term of the base is known, but earlier terms are not", () => {
     const log = logOf(1, 1, 2, 2);
     log.commitTo(3);
 
@@ -37,29 +37,29 @@ describe("terms and positions", () => {
     assert.deepEqual(log.snapshot.last, { index: 3, term: 2 });
   });
 
-  test("lastAgreeing() finds the last place that could agree", () => {
+  test("lastPossibleMatch() finds the highest index at which the logs could match", () => {
     const log = logOf(1, 1, 2, 4, 4, 6);
 
-    assert.equal(log.lastAgreeing({ index: 6, term: 6 }), 6);
-    assert.equal(log.lastAgreeing({ index: 9, term: 6 }), 6);
-    assert.equal(log.lastAgreeing({ index: 6, term: 5 }), 5);
-    assert.equal(log.lastAgreeing({ index: 5, term: 3 }), 3);
-    assert.equal(log.lastAgreeing({ index: 1, term: 9 }), 1);
-    assert.equal(log.lastAgreeing({ index: 6, term: 0 }), 0);
+    assert.equal(log.lastPossibleMatch({ index: 6, term: 6 }), 6);
+    assert.equal(log.lastPossibleMatch({ index: 9, term: 6 }), 6);
+    assert.equal(log.lastPossibleMatch({ index: 6, term: 5 }), 5);
+    assert.equal(log.lastPossibleMatch({ index: 5, term: 3 }), 3);
+    assert.equal(log.lastPossibleMatch({ index: 1, term: 9 }), 1);
+    assert.equal(log.lastPossibleMatch({ index: 6, term: 0 }), 0);
   });
 
-  test("lastAgreeing() goes before the base where that is later than the place asked for", () => {
+  test("lastPossibleMatch() returns an index before the base if the match is compacted", () => {
     const log = logOf(1, 1, 2, 4);
     log.commitTo(4);
     log.compact(3, { index: 3, term: 2 });
 
-    assert.equal(log.lastAgreeing({ index: 4, term: 1 }), 2);
-    assert.equal(log.lastAgreeing({ index: 1, term: 1 }), 1);
+    assert.equal(log.lastPossibleMatch({ index: 4, term: 1 }), 2);
+    assert.equal(log.lastPossibleMatch({ index: 1, term: 1 }), 1);
   });
 });
 
 describe("entriesAfter()", () => {
-  test("takes as many as fit, and always one", () => {
+  test("returns as many entries as fit, and at least one", () => {
     const log = logOf(1, 1, 1);
     const size = entryBytes(log.entry(1) ?? fail());
 
@@ -70,7 +70,7 @@ describe("entriesAfter()", () => {
     assert.deepEqual(indexes(log.entriesAfter(3)), []);
   });
 
-  test("stops the process where entries are asked for that are gone", () => {
+  test("throws if the requested entries are compacted", () => {
     const log = logOf(1, 1, 1);
     log.commitTo(3);
     log.compact(2, { index: 2, term: 1 });
@@ -79,9 +79,9 @@ describe("entriesAfter()", () => {
   });
 });
 
-describe("what never happens", () => {
-  const cases: Readonly<Record<string, (log: RaftLog) => void>> = {
-    "a committed entry is replaced": (log) => log.accept(BEFORE_ALL, [entry(1, 9)]),
+describe("invariant violations", () => {
+  const cases: Readonly<Record<string, (log: InMemoryLog) => void>> = {
+    "a committed entry is replaced": (log) => log.accept(ZERO_POSITION, [entry(1, 9)]),
     "entries have a hole": (log) => log.accept({ index: 3, term: 2 }, [entry(5, 2)]),
     "terms go back": (log) => log.append(1, "command", [new Uint8Array(0)]),
     "entries follow on what is not there": (log) => log.accept({ index: 4, term: 2 }, [entry(5, 2)]),
@@ -92,7 +92,7 @@ describe("what never happens", () => {
     "a snapshot has another term than the log": (log) => log.compact(1, { index: 2, term: 7 }),
   };
   for (const [name, act] of Object.entries(cases)) {
-    test(`${name}: the process stops`, () => {
+    test(`the log throws if ${name}`, () => {
       const log = logOf(1, 1, 2);
       log.commitTo(2);
 
@@ -100,15 +100,15 @@ describe("what never happens", () => {
     });
   }
 
-  test("a log is shorter than what was committed: the process does not start", () => {
+  test("the constructor throws if the log ends before the commit index", () => {
     const begin = () =>
-      new RaftLog({ last: BEFORE_ALL, membership: [] }, [], 1, new Durability(0, NO_HARD_STATE));
+      new InMemoryLog({ last: ZERO_POSITION, membership: [] }, [], 1, new Durability(0, NO_HARD_STATE));
 
     assert.throws(begin, InvariantViolation);
   });
 });
 
-test("a snapshot older than the one there is does not take its place", () => {
+test("an older snapshot does not replace the current one", () => {
   const log = logOf(1, 1, 2);
   log.commitTo(3);
   log.compact(1, { index: 3, term: 2 });
@@ -118,7 +118,7 @@ test("a snapshot older than the one there is does not take its place", () => {
   assert.deepEqual([log.snapshot.last.index, log.base.index], [3, 2]);
 });
 
-test("compacting up to where the log already begins changes nothing", () => {
+test("compacting up to an index before the base changes nothing", () => {
   const log = logOf(1, 1, 2);
   log.commitTo(3);
   log.compact(2, { index: 2, term: 1 });
@@ -136,7 +136,7 @@ test("after a snapshot nothing is uncommitted", () => {
   assert.deepEqual([log.uncommittedBytes, log.commit, log.last], [0, 7, { index: 7, term: 3 }]);
 });
 
-test("commitTo() never goes back", () => {
+test("commitTo() never lowers the commit index", () => {
   const log = logOf(1, 1, 1);
   log.commitTo(2);
 
@@ -146,12 +146,12 @@ test("commitTo() never goes back", () => {
 });
 
 describe("members", () => {
-  const members = (index: number, id: string): Entry => {
+  const members = (index: number, id: string): RaftEntry => {
     const payload = encodeMembership([{ id, role: "voter", address: "" }]);
     return { index, term: 1, kind: "members", payload };
   };
 
-  test("the newest members entry counts, and a truncation brings the one before back", () => {
+  test("the latest membership entry applies, and a truncation restores the previous one", () => {
     const log = logOf(1);
     log.accept({ index: 1, term: 1 }, [members(2, "b"), entry(3, 1), members(4, "c")]);
     assert.deepEqual([log.history.current[0]?.id, log.history.currentIndex], ["c", 4]);
@@ -163,7 +163,7 @@ describe("members", () => {
     assert.deepEqual([log.history.current, log.history.currentIndex], [FOUNDERS, 0]);
   });
 
-  test("a snapshot is marked with the members as of its last entry", () => {
+  test("a snapshot records the membership as of its last entry", () => {
     const log = logOf(1);
     log.accept({ index: 1, term: 1 }, [members(2, "b"), members(3, "c")]);
     log.commitTo(3);
@@ -177,7 +177,7 @@ describe("members", () => {
   });
 });
 
-test("uncommittedBytes is always the size of what is not committed", () => {
+test("uncommittedBytes always equals the size of the uncommitted entries", () => {
   const term = fc.integer({ min: 1, max: 3 });
   const action = fc.oneof(
     fc.record({ kind: fc.constant("append" as const), count: fc.integer({ min: 1, max: 3 }) }),
@@ -214,17 +214,17 @@ test("uncommittedBytes is always the size of what is not committed", () => {
   );
 });
 
-function logOf(...terms: readonly number[]): RaftLog {
+function logOf(...terms: readonly number[]): InMemoryLog {
   const entries = terms.map((term, at) => entry(at + 1, term));
   const durability = new Durability(terms.length, NO_HARD_STATE);
-  return new RaftLog({ last: BEFORE_ALL, membership: FOUNDERS }, entries, 0, durability);
+  return new InMemoryLog({ last: ZERO_POSITION, membership: FOUNDERS }, entries, 0, durability);
 }
 
-function entry(index: number, term: number): Entry {
+function entry(index: number, term: number): RaftEntry {
   return { index, term, kind: "command", payload: new Uint8Array(10) };
 }
 
-function indexes(entries: readonly Entry[]): readonly number[] {
+function indexes(entries: readonly RaftEntry[]): readonly number[] {
   return entries.map((each) => each.index);
 }
 

@@ -1,25 +1,25 @@
 import type { Durability } from "./durability.js";
 import { entryBytes } from "./entry.js";
-import type { Entry, EntryKind, Position } from "./entry.js";
+import type { RaftEntry, EntryKind, Position } from "./entry.js";
 import { invariant } from "./invariant.js";
 import { MembershipHistory } from "./membership-history.js";
-import type { SnapshotMark } from "./message.js";
+import type { SnapshotMeta } from "./message.js";
 
 /**
- * The entries since the last compaction, in memory; storage is the runner's. Appends, truncates and
- * commits only as Raft allows, and tells `durability` what no longer is as it was written.
+ * The Raft log since the last compaction, held in memory; the runner owns storage. It enforces Raft's rules for
+ * appending, truncating and committing, and notifies `durability` when entries are replaced.
  */
-export class RaftLog {
+export class InMemoryLog {
   readonly #durability: Durability;
   #base: Position;
-  #entries: Entry[] = [];
+  #entries: RaftEntry[] = [];
   #commit: number;
   #uncommittedBytes = 0;
-  #snapshot: SnapshotMark;
+  #snapshot: SnapshotMeta;
   #history: MembershipHistory;
 
-  /** `entries` follow `base` without a hole; those up to `commit` are known to be committed. */
-  constructor(base: SnapshotMark, entries: readonly Entry[], commit: number, durability: Durability) {
+  /** `entries` must follow `base` without a gap. Those up to `commit` are known to be committed. */
+  constructor(base: SnapshotMeta, entries: readonly RaftEntry[], commit: number, durability: Durability) {
     this.#durability = durability;
     this.#base = base.last;
     this.#snapshot = base;
@@ -32,7 +32,7 @@ export class RaftLog {
     );
   }
 
-  /** What the first entry in memory follows. */
+  /** The position before the first entry in memory. */
   get base(): Position {
     return this.#base;
   }
@@ -45,8 +45,8 @@ export class RaftLog {
     return this.#commit;
   }
 
-  /** The newest snapshot, which peers get that lack entries up to `base`. */
-  get snapshot(): SnapshotMark {
+  /** The latest snapshot, which is sent to peers that need entries at or before `base`. */
+  get snapshot(): SnapshotMeta {
     return this.#snapshot;
   }
 
@@ -58,12 +58,12 @@ export class RaftLog {
     return this.#uncommittedBytes;
   }
 
-  /** Undefined up to the base and after the end. */
-  entry(index: number): Entry | undefined {
+  /** Undefined at or before the base, and after the last entry. */
+  entry(index: number): RaftEntry | undefined {
     return this.#entries[index - this.#base.index - 1];
   }
 
-  /** 0 at index 0, which is before all entries; null where the log does not reach (any more). */
+  /** 0 at index 0. Null for an index that is compacted or after the last entry. */
   termAt(index: number): number | null {
     if (index === this.#base.index) return this.#base.term;
     return this.entry(index)?.term ?? null;
@@ -73,15 +73,18 @@ export class RaftLog {
     return this.termAt(position.index) === position.term;
   }
 
-  /** What a snapshot as of `index`, which is in the log, is to be marked with. */
-  markAt(index: number): SnapshotMark {
+  /** The metadata for a snapshot taken at `index`, which must be in the log. */
+  snapshotMetaAt(index: number): SnapshotMeta {
     const term = this.termAt(index);
     invariant(term !== null, `Entry ${index} is not in the log, which begins after ${this.#base.index}`);
     return { last: { index, term }, membership: this.#history.at(index) };
   }
 
-  /** The last place at or before `position` whose term is not later; where that is unknown, before the base. */
-  lastAgreeing(position: Position): number {
+  /**
+   * The highest index up to `position.index` whose term is at most `position.term`. Used to skip conflicting entries
+   * quickly. If that entry is compacted, returns an index before the base.
+   */
+  lastPossibleMatch(position: Position): number {
     for (let index = Math.min(position.index, this.last.index); index >= this.#base.index; index--) {
       const term = this.termAt(index);
       if (term !== null && term <= position.term) return index;
@@ -89,8 +92,8 @@ export class RaftLog {
     return Math.min(position.index, Math.max(0, this.#base.index - 1));
   }
 
-  /** Entries after `index` up to `upTo`: at least one if there is one, then as long as they fit. */
-  entriesAfter(index: number, maxBytes = Infinity, upTo = this.last.index): readonly Entry[] {
+  /** Entries after `index` up to `upTo` that fit in `maxBytes`. The first is returned even if it is larger. */
+  entriesAfter(index: number, maxBytes = Infinity, upTo = this.last.index): readonly RaftEntry[] {
     const from = index - this.#base.index;
     invariant(
       from >= 0,
@@ -115,11 +118,11 @@ export class RaftLog {
   }
 
   /**
-   * Takes what a leader sends after `previous`, which must be in the log. Entries that are there already
-   * stay; the first one whose term differs, and all after it, give way. A shorter message never shortens
-   * the log: it may be an old one. Source: Raft paper, section 5.3 and figure 2.
+   * Appends the leader's entries after `previous`, which must be in the log. Matching entries are kept. The first
+   * conflicting entry and all after it are replaced. A message without conflicts never truncates the log, because it
+   * may be stale. Source: Raft paper, section 5.3 and figure 2.
    */
-  accept(previous: Position, entries: readonly Entry[]): void {
+  accept(previous: Position, entries: readonly RaftEntry[]): void {
     invariant(this.has(previous), `Entries follow entry ${previous.index}, which is not in the log`);
     const known = entries.findIndex((entry) => !this.has(entry));
     if (known === -1) return;
@@ -128,7 +131,7 @@ export class RaftLog {
     for (const entry of entries.slice(known)) this.#push(entry);
   }
 
-  /** Entries up to `index` are committed. Never goes back. */
+  /** Advances the commit index. It never decreases. */
   commitTo(index: number): void {
     if (index <= this.#commit) return;
     invariant(
@@ -139,8 +142,8 @@ export class RaftLog {
     this.#commit = index;
   }
 
-  /** A snapshot takes the place of the whole log, which does not contain its last entry. */
-  restore(snapshot: SnapshotMark): void {
+  /** Replaces the whole log with a snapshot whose last entry the log does not contain. */
+  restore(snapshot: SnapshotMeta): void {
     const { last, membership } = snapshot;
     invariant(last.index > this.#commit, `Snapshot ${last.index} is older than committed ${this.#commit}`);
     this.#base = last;
@@ -153,8 +156,8 @@ export class RaftLog {
   }
 
   /**
-   * There is a durable snapshot as of `snapshot`, and entries up to `upTo` may go. Those between serve
-   * peers that lag a little.
+   * Discards entries up to `upTo`, given a durable snapshot at `snapshot`. The entries between the two are kept for
+   * slightly lagging peers.
    */
   compact(upTo: number, snapshot: Position): void {
     invariant(
@@ -163,7 +166,7 @@ export class RaftLog {
     );
     if (snapshot.index > this.#snapshot.last.index) {
       invariant(this.has(snapshot), `Snapshot ${snapshot.index} has term ${snapshot.term}, unlike the log`);
-      this.#snapshot = this.markAt(snapshot.index);
+      this.#snapshot = this.snapshotMetaAt(snapshot.index);
     }
     const term = this.termAt(upTo);
     if (term === null) return;
@@ -183,7 +186,7 @@ export class RaftLog {
     this.#durability.truncatedAfter(index);
   }
 
-  #push(entry: Entry): void {
+  #push(entry: RaftEntry): void {
     const { index, term } = this.last;
     invariant(entry.index === index + 1, `Entry ${entry.index} follows entry ${index}`);
     invariant(entry.term >= term, `Entry ${entry.index} has term ${entry.term}, after one of term ${term}`);

@@ -1,12 +1,12 @@
-/** A place in the log. Indexes start at 1, terms too; index 0 has term 0 and is before all entries. */
+/** Identifies a log entry. Indexes and terms start at 1. Index 0 has term 0 and precedes all entries. */
 export type Position = { readonly index: number; readonly term: number };
 
-export const BEFORE_ALL: Position = { index: 0, term: 0 };
+export const ZERO_POSITION: Position = { index: 0, term: 0 };
 
-/** `noop` opens a leader's term, `members` carries a whole `Membership`; only commands reach the state machine. */
+/** `noop` starts a leader's term and `members` holds a `Membership`. Only commands reach the state machine. */
 export type EntryKind = "command" | "noop" | "members";
 
-export type Entry = {
+export type RaftEntry = {
   readonly index: number;
   readonly term: number;
   readonly kind: EntryKind;
@@ -15,21 +15,21 @@ export type Entry = {
 
 export const NO_PAYLOAD: Uint8Array = new Uint8Array(0);
 
-/** What an entry costs beside its payload, in memory and on the wire, roughly. Keeps empty ones from being free. */
+/** Approximate cost of an entry in memory and on the wire, so that empty entries count toward limits too. */
 const ENTRY_OVERHEAD_BYTES = 32;
 
-export function entryBytes(entry: Pick<Entry, "payload">): number {
+export function entryBytes(entry: Pick<RaftEntry, "payload">): number {
   return ENTRY_OVERHEAD_BYTES + entry.payload.length;
 }
 
-/** Which log may win an election: the later last term, then the longer log. Source: Raft paper, section 5.4.1. */
+/** The election restriction: the later last term wins, then the longer log (Raft paper, section 5.4.1). */
 export function isAtLeastAsRecent(candidate: Position, own: Position): boolean {
   return candidate.term === own.term ? candidate.index >= own.index : candidate.term > own.term;
 }
 
 /**
- * What a member must never forget: its term, and whom it voted for in that term (Raft paper, figure 2).
- * `commit` lags and is only a head start after a restart.
+ * A member's persistent state: its current term and its vote in that term (Raft paper, figure 2). `commit` may lag. It
+ * only speeds up recovery after a restart.
  */
 export type HardState = { readonly term: number; readonly vote: string | null; readonly commit: number };
 

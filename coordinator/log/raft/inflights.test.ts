@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Inflights } from "./inflights.js";
 
-test("messages on their way are limited by count", () => {
+test("in-flight messages are limited by count", () => {
   const inflights = new Inflights({ maxMessages: 2, maxBytes: 1000 });
 
   inflights.add(3, 10);
@@ -11,7 +11,7 @@ test("messages on their way are limited by count", () => {
   assert.equal(inflights.isFull, true);
 });
 
-test("messages on their way are limited by bytes, of which the last may be too many", () => {
+test("in-flight messages are limited by bytes, and the last one may exceed the limit", () => {
   const inflights = new Inflights({ maxMessages: 10, maxBytes: 100 });
 
   inflights.add(3, 99);

@@ -2,7 +2,7 @@ type Inflight = { readonly last: number; readonly bytes: number };
 
 export type InflightLimits = { readonly maxMessages: number; readonly maxBytes: number };
 
-/** Append messages on their way to one peer, oldest first: bounds what a slow one makes us buffer. */
+/** The unacknowledged appends to one peer, oldest first. Limits how much is buffered for a slow peer. */
 export class Inflights {
   readonly #limits: InflightLimits;
   #queue: Inflight[] = [];
@@ -16,21 +16,21 @@ export class Inflights {
     return this.#queue.length;
   }
 
-  /** A single message may exceed the bytes: otherwise a large entry could never be sent. */
+  /** The last message may exceed the byte limit, or a large entry could never be sent. */
   get isFull(): boolean {
     return this.#queue.length >= this.#limits.maxMessages || this.#bytes >= this.#limits.maxBytes;
   }
 
-  /** A message whose last entry is `last`. */
+  /** Records a message whose last entry has index `last`. */
   add(last: number, bytes: number): void {
     this.#queue.push({ last, bytes });
     this.#bytes += bytes;
   }
 
-  /** The peer has everything up to `match`. */
+  /** Releases the messages that the peer has acknowledged up to index `match`. */
   freeUpTo(match: number): void {
-    const kept = this.#queue.findIndex((inflight) => inflight.last > match);
-    const freed = this.#queue.splice(0, kept === -1 ? this.#queue.length : kept);
+    const firstUnacked = this.#queue.findIndex((inflight) => inflight.last > match);
+    const freed = this.#queue.splice(0, firstUnacked === -1 ? this.#queue.length : firstUnacked);
     for (const { bytes } of freed) this.#bytes -= bytes;
   }
 

@@ -4,34 +4,34 @@ import { encodeMembership } from "./membership.js";
 import type { MembershipChange } from "./membership.js";
 import type { AppendReply, ForwardOutcome, HeartbeatReply, ProposalRefusal, RequestId } from "./message.js";
 import { ReadQueue } from "./read-queue.js";
-import type { Read } from "./read-queue.js";
-import { judgeChange } from "./reconfiguration.js";
+import type { PendingRead } from "./read-queue.js";
+import { validateReconfiguration } from "./reconfiguration.js";
 import { Replication } from "./replication.js";
 import { requestKey } from "./requests.js";
 import type { MembershipResult, ProposeResult, TransferResult } from "./ready.js";
-import type { Self } from "./self.js";
-import { Succession } from "./succession.js";
+import type { LocalMember } from "./self.js";
+import { LeadershipTransfer } from "./succession.js";
 
-/** Forwarded proposals of this term whose answer is remembered, in case one arrives twice. */
+/** How many forwarded proposals of this term are remembered for deduplication. */
 const MAX_REMEMBERED_PROPOSALS = 4096;
 
 /**
- * What only a leader is. A member that wins an election makes one, and drops it when it steps down: with
- * it go all progress, reads and the transfer, so nothing of them can reach into another term.
+ * The leader's volatile state, created on winning an election and discarded on stepping down. Peer progress, pending
+ * reads and a leadership transfer therefore never carry over into another term.
  */
-export class Leader {
-  readonly #self: Self;
+export class RaftLeader {
+  readonly #self: LocalMember;
   readonly #replication: Replication;
   readonly #reads = new ReadQueue();
   readonly #proposals = new Map<string, Position>();
-  readonly #succession: Succession;
+  readonly #transfer: LeadershipTransfer;
   #ticksToHeartbeat: number;
 
-  /** Opens the term with an entry of its own, without which nothing of earlier terms may count as committed. */
-  constructor(self: Self) {
+  /** Appends a no-op, because entries of earlier terms commit only with an entry of the current term. */
+  constructor(self: LocalMember) {
     this.#self = self;
     this.#replication = new Replication(self);
-    this.#succession = new Succession(self, this.#replication);
+    this.#transfer = new LeadershipTransfer(self, this.#replication);
     this.#ticksToHeartbeat = self.config.heartbeatTicks;
     this.#append("noop", [NO_PAYLOAD]);
   }
@@ -40,18 +40,18 @@ export class Leader {
     return this.#replication.peers;
   }
 
-  /** Null unless leadership is being handed over. */
+  /** Null unless a leadership transfer is in progress. */
   get transferringTo(): string | null {
-    return this.#succession.successor;
+    return this.#transfer.successor;
   }
 
-  /** Whether it has removed or demoted itself, and that is committed. */
-  get isDismissed(): boolean {
+  /** Whether this leader's own removal or demotion is committed. */
+  get isRemoved(): boolean {
     const { log, isVoter } = this.#self;
     return !isVoter && log.history.currentIndex <= log.commit;
   }
 
-  /** All of them are taken, or none. */
+  /** Appends all payloads or none. */
   propose(payloads: readonly Uint8Array[]): ProposeResult {
     const reason = this.#refusal(payloads);
     if (reason !== null) return { isAccepted: false, reason };
@@ -60,7 +60,7 @@ export class Leader {
     return { isAccepted: true, first };
   }
 
-  /** As `propose`, for one that a peer has passed on. Asked twice, it answers the same. */
+  /** Like `propose`, but idempotent: a duplicate of an accepted request returns the same position. */
   proposeOnce(request: RequestId, payload: Uint8Array): ForwardOutcome {
     const key = requestKey(request);
     const known = this.#proposals.get(key);
@@ -75,43 +75,43 @@ export class Leader {
   }
 
   proposeMembership(change: MembershipChange): MembershipResult {
-    const judged = judgeChange(this.#self, this.#replication, change);
-    if (!judged.isAccepted) return judged;
-    const payload = encodeMembership(judged.membership);
+    const validated = validateReconfiguration(this.#self, this.#replication, change);
+    if (!validated.isAccepted) return validated;
+    const payload = encodeMembership(validated.membership);
     const reason = this.#refusal([payload]);
     if (reason !== null) return { isAccepted: false, reason };
     const position = this.#append("members", [payload]);
-    this.#replication.followMembership();
-    return { isAccepted: true, position, membership: judged.membership };
+    this.#replication.syncMembership();
+    return { isAccepted: true, position, membership: validated.membership };
   }
 
-  read(read: Read): void {
+  read(read: PendingRead): void {
     this.#reads.add(read);
   }
 
   transferTo(to: string | undefined): TransferResult {
-    return this.#succession.begin(to);
+    return this.#transfer.begin(to);
   }
 
-  /** Returns false when no quorum has been heard for an election timeout: somebody else may lead by now. */
+  /** Returns false after an election timeout without a quorum, when another leader may have been elected. */
   tick(): boolean {
     this.#replication.tick();
-    this.#succession.tick();
+    this.#transfer.tick();
     if (!this.#replication.hasQuorum) return false;
     this.#ticksToHeartbeat--;
     if (this.#ticksToHeartbeat === 0) this.#heartbeat();
     return true;
   }
 
-  /** Any message of this term shows that a peer is there. */
-  heardFrom(peer: string): void {
-    this.#replication.peers.get(peer)?.heard();
+  /** Any message of the current term shows that the peer is alive. */
+  recordContact(peer: string): void {
+    this.#replication.peers.get(peer)?.recordContact();
   }
 
   onAppendReply(from: string, reply: AppendReply): void {
     this.#replication.onAppendReply(from, reply);
     this.#advanceCommit();
-    this.#succession.advance();
+    this.#transfer.advance();
   }
 
   onHeartbeatReply(from: string, reply: HeartbeatReply): void {
@@ -120,20 +120,20 @@ export class Leader {
   }
 
   reportUnreachable(peer: string): void {
-    this.#replication.peers.get(peer)?.unreachable();
+    this.#replication.peers.get(peer)?.onUnreachable();
   }
 
   reportSnapshot(peer: string, isInstalled: boolean): void {
-    this.#replication.peers.get(peer)?.snapshotEnded(isInstalled);
+    this.#replication.peers.get(peer)?.onSnapshotEnded(isInstalled);
   }
 
   onPersisted(): void {
     this.#advanceCommit();
   }
 
-  /** Sends what peers lack, and asks whether it still leads if reads wait for that. */
+  /** Sends pending entries to peers, and starts a heartbeat round if reads are waiting for one. */
   flush(): void {
-    // What was committed before the term is not known until something of the term is.
+    // A new leader's commit index may be stale until it commits an entry of its own term.
     if (this.#reads.isRoundDue && this.#self.hasCommittedInTerm) {
       this.#reads.begin(this.#self.log.commit);
       this.#heartbeat();
@@ -141,15 +141,15 @@ export class Leader {
     this.#replication.flush();
   }
 
-  /** Dismissed: tells its peers what is committed, and one of them to follow it at once. */
-  bequeath(): void {
+  /** Called after its own removal: sends the commit index to the peers and tells one of them to campaign. */
+  handOff(): void {
     this.#replication.flush();
-    this.#succession.bequeath();
+    this.#transfer.handOff();
   }
 
-  /** Answers those who wait, so that they ask somebody else. */
+  /** Fails all pending reads, so that clients retry with the next leader. */
   stepDown(): void {
-    for (const read of this.#reads.abandon()) this.#endRead(read, null);
+    for (const read of this.#reads.abandon()) this.#finishRead(read, null);
   }
 
   #append(kind: EntryKind, payloads: readonly Uint8Array[]): Position {
@@ -157,17 +157,17 @@ export class Leader {
   }
 
   #refusal(payloads: readonly Uint8Array[]): ProposalRefusal | null {
-    if (this.#succession.successor !== null) return "transferring";
+    if (this.#transfer.successor !== null) return "transferring";
     const { log, config } = this.#self;
     const bytes = payloads.reduce((sum, payload) => sum + entryBytes({ payload }), 0);
-    // A single batch may exceed the limit: otherwise a large one could never be proposed.
+    // A single batch may exceed the limit, or a large one could never be proposed.
     const isTooMuch = log.uncommittedBytes > 0 && log.uncommittedBytes + bytes > config.maxUncommittedBytes;
     return isTooMuch ? "tooManyUncommitted" : null;
   }
 
   /**
-   * Counting commits only entries of the own term, and those before with them: an older one may be on a
-   * quorum and still be replaced. Source: Raft paper, section 5.4.2 and figure 8.
+   * Only entries of the current term are committed by counting replicas. An older entry can be on a quorum and still be
+   * overwritten, so it commits only indirectly. Source: Raft paper, section 5.4.2 and figure 8.
    */
   #advanceCommit(): void {
     const { log, term } = this.#self;
@@ -178,19 +178,19 @@ export class Leader {
   #heartbeat(): void {
     this.#ticksToHeartbeat = this.#self.config.heartbeatTicks;
     this.#replication.heartbeat(this.#reads.round);
-    // Nobody else may be needed, or nobody any more.
+    // The leader may be a quorum by itself, possibly since a membership change.
     this.#confirmReads();
   }
 
   #confirmReads(): void {
     if (!this.#replication.hasAnsweredRound(this.#reads.round)) return;
-    for (const { read, index } of this.#reads.confirm()) this.#endRead(read, index);
+    for (const { read, index } of this.#reads.confirm()) this.#finishRead(read, index);
   }
 
-  #endRead({ from, request }: Read, index: number | null): void {
+  #finishRead({ from, request }: PendingRead, index: number | null): void {
     const { id, outbox } = this.#self;
     if (from !== id) this.#self.send(from, { kind: "readIndexReply", request, index });
-    else if (index === null) outbox.endRead({ request, kind: "failed" });
-    else outbox.endRead({ request, kind: "confirmed", index });
+    else if (index === null) outbox.finishRead({ request, kind: "failed" });
+    else outbox.finishRead({ request, kind: "confirmed", index });
   }
 }

@@ -7,7 +7,7 @@ import { MembershipHistory } from "./membership-history.js";
 
 const only = (id: string): Membership => [{ id, role: "voter", address: "" }];
 
-test("the history knows the members as of any index since its base", () => {
+test("the history returns the membership at any index from its base on", () => {
   const history = historyOf();
 
   assert.deepEqual(
@@ -17,7 +17,7 @@ test("the history knows the members as of any index since its base", () => {
   assert.deepEqual([history.current, history.currentIndex], [only("c"), 9]);
 });
 
-test("entries of other kinds do not concern it", () => {
+test("the history ignores entries of other kinds", () => {
   const history = historyOf();
 
   history.append({ index: 10, term: 1, kind: "command", payload: new Uint8Array([1]) });
@@ -25,7 +25,7 @@ test("entries of other kinds do not concern it", () => {
   assert.equal(history.currentIndex, 9);
 });
 
-test("a compaction keeps the members as of the new base, and forgets those before", () => {
+test("a compaction keeps the membership at the new base and drops earlier ones", () => {
   const history = historyOf();
 
   history.compact(8);
@@ -43,7 +43,7 @@ test("a truncation cannot reach before the base", () => {
   assert.throws(() => history.truncateAfter(4), InvariantViolation);
 });
 
-/** a as of 5, b from 7 on, c from 9 on. */
+/** The only member is a from index 5, b from index 7, and c from index 9. */
 function historyOf(): MembershipHistory {
   const history = new MembershipHistory({ index: 5, membership: only("a") });
   history.append({ index: 7, term: 1, kind: "members", payload: encodeMembership(only("b")) });

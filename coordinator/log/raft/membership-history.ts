@@ -1,19 +1,19 @@
-import type { Entry } from "./entry.js";
+import type { RaftEntry } from "./entry.js";
 import { invariant } from "./invariant.js";
 import { decodeMembership } from "./membership.js";
 import type { Membership } from "./membership.js";
 
-type Change = { readonly index: number; readonly membership: Membership };
+type IndexedMembership = { readonly index: number; readonly membership: Membership };
 
 /**
- * The memberships in the log. The newest counts from the moment it is appended, committed or not, and a
- * truncation brings the one before back. Source: dissertation, section 4.1.
+ * The memberships in the log. The latest takes effect when it is appended, even before it is committed, and a
+ * truncation restores the previous one. Source: dissertation, section 4.1.
  */
 export class MembershipHistory {
-  /** Oldest first; the first is the one as of the log's base. */
-  #changes: Change[];
+  /** Oldest first. The first is the membership at the log's base. */
+  #changes: IndexedMembership[];
 
-  constructor(base: Change) {
+  constructor(base: IndexedMembership) {
     this.#changes = [base];
   }
 
@@ -21,7 +21,7 @@ export class MembershipHistory {
     return this.#newest.membership;
   }
 
-  /** Where the current membership stands in the log. */
+  /** The log index of the current membership. */
   get currentIndex(): number {
     return this.#newest.index;
   }
@@ -33,7 +33,7 @@ export class MembershipHistory {
     return change.membership;
   }
 
-  append(entry: Entry): void {
+  append(entry: RaftEntry): void {
     if (entry.kind !== "members") return;
     this.#changes.push({ index: entry.index, membership: decodeMembership(entry.payload) });
   }
@@ -49,7 +49,7 @@ export class MembershipHistory {
     this.#changes = this.#changes.slice(Math.max(0, oldest));
   }
 
-  get #newest(): Change {
+  get #newest(): IndexedMembership {
     const change = this.#changes.at(-1);
     invariant(change !== undefined, "The membership history is empty");
     return change;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { fc } from "../../../test/support/properties.js";
 import { InvariantViolation } from "./invariant.js";
 import {
-  changeMembership,
+  applyMembershipChange,
   decodeMembership,
   encodeMembership,
   findMember,
@@ -16,8 +16,8 @@ import { quorumOf } from "./quorum.js";
 const member = (id: string, role: "voter" | "learner" = "voter") => ({ id, role, address: `${id}:1` });
 const ABC: Membership = [member("a"), member("b"), member("c")];
 
-test("add makes a learner, sorted among the others", () => {
-  const changed = changeMembership([member("a"), member("c")], { kind: "add", id: "b", address: "b:1" });
+test("add inserts a learner in sorted order", () => {
+  const changed = applyMembershipChange([member("a"), member("c")], { kind: "add", id: "b", address: "b:1" });
 
   assert.deepEqual(changed, {
     isAccepted: true,
@@ -27,7 +27,7 @@ test("add makes a learner, sorted among the others", () => {
 
 test("promote, demote, move and remove change one member", () => {
   const after = (membership: Membership, change: MembershipChange): Membership => {
-    const changed = changeMembership(membership, change);
+    const changed = applyMembershipChange(membership, change);
     assert(changed.isAccepted);
     return changed.membership;
   };
@@ -58,8 +58,8 @@ test("quorums before and after any change have a member in common", () => {
     address: fc.constant("x:1"),
   });
   fc.assert(
-    fc.property(membership, change, (before, wish) => {
-      const changed = changeMembership(before, wish);
+    fc.property(membership, change, (before, requested) => {
+      const changed = applyMembershipChange(before, requested);
       if (!changed.isAccepted || voterIds(before).length === 0) return;
 
       const [old, next] = [voterIds(before), voterIds(changed.membership)];
@@ -70,7 +70,7 @@ test("quorums before and after any change have a member in common", () => {
   );
 });
 
-test("a membership survives being written and read, whatever its ids hold", () => {
+test("a membership round-trips through its encoding, for any ids", () => {
   fc.assert(
     fc.property(fc.uniqueArray(fc.string({ unit: "grapheme" }), { maxLength: 5 }), (ids) => {
       const membership = ids.map((id) => ({ id, role: "voter" as const, address: id }));
@@ -82,13 +82,13 @@ test("a membership survives being written and read, whatever its ids hold", () =
   );
 });
 
-test("a members entry that holds something else is not taken", () => {
+test("decoding an invalid membership entry throws", () => {
   for (const text of ["", "{", "{}", "[1]", '[{"id":"a"}]', '[{"id":"a","role":"king","address":""}]']) {
     assert.throws(() => decodeMembership(new TextEncoder().encode(text)), InvariantViolation);
   }
 });
 
-test("every founder writes the same first entry, in whatever order it was told the members", () => {
+test("the founding entry does not depend on the order of the members", () => {
   assert.deepEqual(foundingEntry([...ABC].reverse()), foundingEntry(ABC));
   assert.deepEqual(foundingEntry(ABC).index, 1);
 });

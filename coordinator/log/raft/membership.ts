@@ -1,50 +1,47 @@
-import type { Entry } from "./entry.js";
+/** The membership of the Raft group: single-server changes, and the encoding of membership entries. */
+import type { RaftEntry } from "./entry.js";
 import { invariant } from "./invariant.js";
 
 /** Voters count for quorums; learners receive the log and catch up before they are promoted. */
 export type Member = {
   readonly id: string;
   readonly role: "voter" | "learner";
-  /** Where peers reach it. The core only carries it. */
+  /** The address that peers connect to. Opaque to the core. */
   readonly address: string;
 };
 
-/** All members, sorted by id. Empty where a member does not know its tier yet. */
+/** All members, sorted by id. Empty on a member that has not joined yet. */
 export type Membership = readonly Member[];
 
 export const NO_MEMBERS: Membership = [];
 
-/** At most one voter more or less, so that any quorum before and after have a member in common. */
+/** Each change adds or removes at most one voter, so the old and new quorums always overlap. */
 export type MembershipChange =
-  /** Adds a learner. Under an id that nobody had before: others may remember what its namesake acknowledged. */
+  /** Adds a learner. Never reuse an id: peers may remember what the earlier member acknowledged. */
   | { readonly kind: "add"; readonly id: string; readonly address: string }
-  /** Makes a learner a voter. */
   | { readonly kind: "promote"; readonly id: string }
-  /** Makes a voter a learner. */
   | { readonly kind: "demote"; readonly id: string }
   | { readonly kind: "remove"; readonly id: string }
-  /** Gives a member another address. */
+  /** Changes a member's address. */
   | { readonly kind: "move"; readonly id: string; readonly address: string };
 
-/** Why a change was not taken. Nothing of it has happened. */
+/** Why a membership change was refused. A refused change has no effect. */
 export type MembershipRefusal =
   | "notLeader"
   | "transferring"
   | "tooManyUncommitted"
-  /** The leader has not committed an entry of its own term yet: ask again in a moment. */
+  /** The leader has not yet committed an entry of its own term. Retry shortly. */
   | "termNotCommitted"
-  /** The change before is not committed yet: ask again when it is. */
+  /** The previous change is not committed yet. Retry when it is. */
   | "changeInProgress"
   | "alreadyMember"
   | "notMember"
-  /** `promote` is for learners. */
   | "alreadyVoter"
-  /** `demote` is for voters. */
   | "notVoter"
   | "lastVoter"
-  /** The learner has not caught up: ask again later. */
+  /** The learner has not caught up. Retry later. */
   | "learnerLags"
-  /** Too few of the voters that would remain are in contact: the tier could not commit anything any more. */
+  /** Too few voters of the new membership are reachable to form a quorum. */
   | "quorumAway";
 
 export type ChangedMembership =
@@ -59,8 +56,8 @@ export function findMember(membership: Membership, id: string): Member | undefin
   return membership.find((member) => member.id === id);
 }
 
-/** What becomes of the members. Judges the change by itself; whether now is the time for it, the leader judges. */
-export function changeMembership(membership: Membership, change: MembershipChange): ChangedMembership {
+/** Computes the new membership. The leader separately checks whether the change is safe right now. */
+export function applyMembershipChange(membership: Membership, change: MembershipChange): ChangedMembership {
   const member = findMember(membership, change.id);
   if (change.kind === "add") {
     if (member !== undefined) return refused("alreadyMember");
@@ -91,17 +88,17 @@ function refused(reason: MembershipRefusal): ChangedMembership {
   return { isAccepted: false, reason };
 }
 
-/** By code unit, so that every member sees one order whatever its locale. */
+/** Sorts by code unit, so that the order does not depend on a member's locale. */
 function sortMembers(members: Membership): Membership {
   return [...members].sort((left, right) => (left.id < right.id ? -1 : 1));
 }
 
-/** Payload of a `members` entry: JSON, which people can read in a dump of the log. */
+/** The payload of a `members` entry. It is JSON so that it is readable in a log dump. */
 export function encodeMembership(membership: Membership): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(sortMembers(membership)));
 }
 
-/** @throws InvariantViolation when the payload is no membership: entries are checked before they get here. */
+/** @throws InvariantViolation if the payload is invalid, since entries are validated before this point. */
 export function decodeMembership(payload: Uint8Array): Membership {
   const text = new TextDecoder().decode(payload);
   let members: unknown;
@@ -124,9 +121,9 @@ function isMember(value: unknown): value is Member {
 }
 
 /**
- * The entry that every founding member of a new tier begins its log with, at index 1 of term 1. It is
- * committed from the beginning: all of them were told the same members.
+ * The first log entry of every founding member of a new tier, at index 1 and term 1. It counts as committed from the
+ * start, because all founders are configured with the same membership.
  */
-export function foundingEntry(membership: Membership): Entry {
+export function foundingEntry(membership: Membership): RaftEntry {
   return { index: 1, term: 1, kind: "members", payload: encodeMembership(membership) };
 }

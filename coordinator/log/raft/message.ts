@@ -1,11 +1,11 @@
-import type { Entry, Position } from "./entry.js";
+import type { RaftEntry, Position } from "./entry.js";
 import type { Membership } from "./membership.js";
 
 /**
- * What members tell each other. Messages may be lost, doubled, delayed and reordered; none is ever awaited.
- * `term` is always the sender's current term, also in answers.
+ * A message between members. Messages may be lost, duplicated, delayed and reordered, and the sender never blocks on a
+ * reply. `term` is always the sender's current term, in replies too.
  */
-export type Message = { readonly from: string; readonly to: string; readonly term: number } & MessageBody;
+export type RaftMessage = { readonly from: string; readonly to: string; readonly term: number } & MessageBody;
 
 export type MessageBody =
   | PreVote
@@ -23,37 +23,37 @@ export type MessageBody =
   | Propose
   | ProposeReply;
 
-export type MessageOf<Kind extends MessageBody["kind"]> = Extract<Message, { readonly kind: Kind }>;
+export type MessageOf<Kind extends MessageBody["kind"]> = Extract<RaftMessage, { readonly kind: Kind }>;
 
-/** "Would you vote for me in the term after mine?" Changes nothing at the receiver. Dissertation, section 9.6. */
+/** Asks for a hypothetical vote in the next term. Changes no state at the receiver. Dissertation, section 9.6. */
 type PreVote = { readonly kind: "preVote"; readonly last: Position };
 
-/** `askedTerm` is the term of the question: an answer to an earlier one does not count. */
+/** `askedTerm` is the term of the request, so that replies to an earlier request can be ignored. */
 type PreVoteReply = {
   readonly kind: "preVoteReply";
   readonly askedTerm: number;
   readonly isGranted: boolean;
 };
 
-/** "Vote for me in my term." `isTransfer`: the leader itself asked for this election, so do not protect it. */
+/** RequestVote. `isTransfer` means the leader requested the election, so voters do not protect that leader. */
 type Vote = { readonly kind: "vote"; readonly last: Position; readonly isTransfer: boolean };
 
 type VoteReply = { readonly kind: "voteReply"; readonly isGranted: boolean };
 
-/** Entries that follow `previous` without a hole; none when only `commit` or the match is to be told. */
+/** AppendEntries. `entries` follow `previous`, and are empty if the message only probes or sends `commit`. */
 export type Append = {
   readonly kind: "append";
   readonly previous: Position;
-  readonly entries: readonly Entry[];
-  /** The leader's commit index; the receiver follows it as far as this message proves its own log equal. */
+  readonly entries: readonly RaftEntry[];
+  /** The leader's commit index. The receiver adopts it only as far as this message proves that logs match. */
   readonly commit: number;
-  /** Answered only when it is rejected: it tells a new commit index to a peer that has acknowledged all of it. */
+  /** If set, the receiver replies only to reject. Used to send a new commit index to an up-to-date peer. */
   readonly isQuiet?: boolean;
 };
 
 /**
- * Accepted: the receiver's log equals the leader's up to `match`, durably. Rejected: it lacks `previous`
- * (whose index is `rejected`); `hint` is its last place that could agree.
+ * If accepted, the receiver's durable log matches the leader's up to `match`. If rejected, the receiver lacks
+ * `previous` (whose index is `rejected`), and `hint` is the last position at which the logs could match.
  */
 export type AppendReply =
   | { readonly kind: "appendReply"; readonly isAccepted: true; readonly match: number }
@@ -64,10 +64,10 @@ export type AppendReply =
       readonly hint: Position;
     };
 
-/** Keeps followers from campaigning. `round` numbers the leader's questions "am I still the leader?". */
+/** Resets the follower's election timer. `round` identifies the leadership check for pending reads. */
 type Heartbeat = { readonly kind: "heartbeat"; readonly round: number };
 
-/** `commit` is the sender's own: where it lags, the leader tells it again, with an append. */
+/** `commit` is the follower's commit index. If it lags, the leader resends its own in an append. */
 export type HeartbeatReply = {
   readonly kind: "heartbeatReply";
   readonly round: number;
@@ -75,35 +75,35 @@ export type HeartbeatReply = {
 };
 
 /**
- * The receiver lacks entries that the sender no longer has. The sender's runner sends, with this message
- * and in chunks, its newest snapshot (at `last` or later; it then puts that one's mark here). The
- * receiver's runner steps it into its core once the data is complete and checked.
+ * Sent when the receiver needs entries that the leader has compacted. The leader's runner streams its latest snapshot
+ * in chunks, and substitutes that snapshot's metadata if it is newer than `last`. The receiver's runner passes the
+ * message to its core once the data is complete and verified.
  */
-type InstallSnapshot = { readonly kind: "installSnapshot" } & SnapshotMark;
+type InstallSnapshot = { readonly kind: "installSnapshot" } & SnapshotMeta;
 
-/** What the core knows of a snapshot: the last entry in it, and the members as of that entry. */
-export type SnapshotMark = { readonly last: Position; readonly membership: Membership };
+/** A snapshot's last included entry, and the membership as of that entry. */
+export type SnapshotMeta = { readonly last: Position; readonly membership: Membership };
 
-/** From the leader to the voter that should follow it: campaign now. Dissertation, section 3.10. */
+/** Tells the target of a leadership transfer to start an election now. Dissertation, section 3.10. */
 type TimeoutNow = { readonly kind: "timeoutNow" };
 
 /**
- * Names a request across members and restarts. `client` must be new at every start of whoever counts
- * `sequence`, or an answer to a question of an earlier life could pass for one to a question of today.
+ * Identifies a request across members and restarts. `client` must change whenever `sequence` restarts, or a reply to a
+ * request from before the restart could be matched to a new request.
  */
 export type RequestId = { readonly client: string; readonly sequence: number };
 
-/** A follower's question which index a linearizable read must wait for. */
+/** A follower's request for the index that a linearizable read must wait for. */
 type ReadIndex = { readonly kind: "readIndex"; readonly request: RequestId };
 
-/** `index` is null when the receiver of the question does not lead, or ceased to. */
+/** `index` is null if the receiver of the request is not the leader, or stepped down meanwhile. */
 type ReadIndexReply = {
   readonly kind: "readIndexReply";
   readonly request: RequestId;
   readonly index: number | null;
 };
 
-/** A proposal that a follower passes on. Whoever receives it without leading refuses: it never travels twice. */
+/** A proposal forwarded by a follower. A receiver that is not the leader refuses it and never forwards it. */
 type Propose = { readonly kind: "propose"; readonly request: RequestId; readonly payload: Uint8Array };
 
 type ProposeReply = {
@@ -112,16 +112,16 @@ type ProposeReply = {
   readonly outcome: ForwardOutcome;
 };
 
-/** Why a proposal was not taken. Nothing of it has happened. */
+/** Why a proposal was refused. A refused proposal has no effect. */
 export type ProposalRefusal =
-  /** Ask the leader, if one is known. */
+  /** Retry with the leader, if one is known. */
   | "notLeader"
-  /** Leadership is being handed over: ask again in a moment. */
+  /** A leadership transfer is in progress. Retry shortly. */
   | "transferring"
-  /** Too many bytes wait for a quorum: ask again when some are committed. */
+  /** Too many bytes are uncommitted. Retry when some are committed. */
   | "tooManyUncommitted";
 
-/** `appended`: committed once the entry at `position` is, with that term; lost if another term stands there. */
+/** An `appended` proposal succeeds if `position` commits, and is lost if another term takes that index. */
 export type ForwardOutcome =
   | { readonly kind: "appended"; readonly position: Position }
   | { readonly kind: "refused"; readonly reason: ProposalRefusal };

@@ -1,33 +1,33 @@
-/** What a member may do that was removed, or was never one, and still reaches the others. */
+/** How members treat messages from a peer that was removed or was never a member. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { Tier } from "../../../test/support/raft/tier.js";
 import type { MembershipChange } from "./membership.js";
-import type { Message, MessageBody } from "./message.js";
+import type { RaftMessage, MessageBody } from "./message.js";
 
 const REQUEST = { client: "c/1", sequence: 1 };
 const PAYLOAD = new TextEncoder().encode("drain all");
 
-describe("one that was removed", () => {
-  test("proposes nothing, and is told so", () => {
+describe("a removed member", () => {
+  test("has its proposals refused", () => {
     const tier = withoutC();
     const { last } = tier.core("a");
 
-    tell(tier, "a", { kind: "propose", request: REQUEST, payload: PAYLOAD });
+    send(tier, "a", { kind: "propose", request: REQUEST, payload: PAYLOAD });
 
     assert.deepEqual(tier.core("a").last, last);
-    assert.deepEqual(answers(tier), [
+    assert.deepEqual(replies(tier), [
       { kind: "proposeReply", request: REQUEST, outcome: { kind: "refused", reason: "notLeader" } },
     ]);
   });
 
-  test("reads nothing, and is told so", () => {
+  test("has its reads refused", () => {
     const tier = withoutC();
 
-    tell(tier, "a", { kind: "readIndex", request: REQUEST });
+    send(tier, "a", { kind: "readIndex", request: REQUEST });
     tier.deliver((message) => message.to !== "c");
 
-    assert.deepEqual(answers(tier), [{ kind: "readIndexReply", request: REQUEST, index: null }]);
+    assert.deepEqual(replies(tier), [{ kind: "readIndexReply", request: REQUEST, index: null }]);
   });
 
   const claims: readonly MessageBody[] = [
@@ -44,11 +44,11 @@ describe("one that was removed", () => {
   ];
   for (const claim of claims) {
     const how = "isTransfer" in claim && claim.isTransfer ? " for a transfer" : "";
-    test(`ends no leadership with a ${claim.kind} of a later term${how}`, () => {
+    test(`cannot depose the leader with a ${claim.kind} of a later term${how}`, () => {
       const tier = withoutC();
 
-      tell(tier, "a", claim, 7);
-      tell(tier, "b", claim, 7);
+      send(tier, "a", claim, 7);
+      send(tier, "b", claim, 7);
       tier.settle();
 
       assert.deepEqual([tier.core("a").role, tier.core("a").term], ["leader", 1]);
@@ -57,14 +57,14 @@ describe("one that was removed", () => {
   }
 });
 
-describe("one that is a member as far as one can know", () => {
-  test("proposes as soon as the leader has added it, as a learner", () => {
+describe("a peer that may be a member", () => {
+  test("can propose as soon as the leader has added it as a learner", () => {
     const tier = new Tier({ voters: ["a", "b", "c"] });
     tier.elect("a");
     tier.start("d");
     change(tier, "a", { kind: "add", id: "d", address: "" });
 
-    tell(tier, "a", { kind: "propose", request: REQUEST, payload: PAYLOAD }, 1, "d");
+    send(tier, "a", { kind: "propose", request: REQUEST, payload: PAYLOAD }, 1, "d");
 
     assert.equal(
       new TextDecoder().decode(tier.core("a").entry(tier.core("a").last.index)?.payload),
@@ -72,32 +72,32 @@ describe("one that is a member as far as one can know", () => {
     );
   });
 
-  test("counts until its removal is committed, for that may never be", () => {
+  test("counts as a member until its removal is committed, which may never happen", () => {
     const tier = new Tier({ voters: ["a", "b", "c"] });
     tier.elect("a");
     tier.isolate("a");
     change(tier, "a", { kind: "remove", id: "c" });
     tier.heal();
 
-    tell(tier, "a", { kind: "heartbeatReply", round: 0, commit: 0 }, 7);
+    send(tier, "a", { kind: "heartbeatReply", round: 0, commit: 0 }, 7);
 
     assert.deepEqual([tier.core("a").role, tier.core("a").term], ["follower", 7]);
   });
 
-  test("takes leadership over also where its addition has not arrived, once the leader is silent", () => {
+  test("gets the vote of a member that does not know it yet, once the leader has timed out", () => {
     const tier = new Tier({ voters: ["a", "b", "c"] });
     tier.elect("a");
     tier.isolate("b");
     tier.tick(["b"], 10);
     tier.heal();
 
-    tell(tier, "b", { kind: "vote", last: { index: 99, term: 9 }, isTransfer: true }, 9, "d");
+    send(tier, "b", { kind: "vote", last: { index: 99, term: 9 }, isTransfer: true }, 9, "d");
 
     assert.deepEqual([tier.core("b").status().vote, tier.core("b").term], ["d", 9]);
   });
 });
 
-/** a leads b; c was removed, and all three know. */
+/** a is the leader and b follows. All three know that c was removed. */
 function withoutC(): Tier {
   const tier = new Tier({ voters: ["a", "b", "c"] });
   tier.elect("a");
@@ -108,20 +108,20 @@ function withoutC(): Tier {
   return tier;
 }
 
-function tell(tier: Tier, to: string, body: MessageBody, term = 1, from = "c"): void {
+function send(tier: Tier, to: string, body: MessageBody, term = 1, from = "c"): void {
   tier.give({ from, to, term, ...body });
 }
 
-/** To the one that was removed. */
-function answers(tier: Tier): readonly MessageBody[] {
+/** The queued messages to the removed member. */
+function replies(tier: Tier): readonly MessageBody[] {
   return tier.queue.filter((message) => message.to === "c").map(bodyOf);
 }
 
-function bodyOf({ from: _from, to: _to, term: _term, ...body }: Message): MessageBody {
+function bodyOf({ from: _from, to: _to, term: _term, ...body }: RaftMessage): MessageBody {
   return body;
 }
 
-function change(tier: Tier, id: string, wish: MembershipChange): void {
-  const result = tier.at(id, (core) => core.proposeMembership(wish));
+function change(tier: Tier, id: string, requested: MembershipChange): void {
+  const result = tier.at(id, (core) => core.proposeMembership(requested));
   assert.equal(result.isAccepted, true);
 }

@@ -1,4 +1,4 @@
-/** The rules of the Raft paper and Ongaro's dissertation about clients: reads and proposals, one test each. */
+/** One test for each rule about reads and proposals in the Raft paper and Ongaro's dissertation. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { Tier } from "../../../test/support/raft/tier.js";
@@ -9,8 +9,8 @@ const FIRST: RequestId = { client: "x", sequence: 1 };
 const SECOND: RequestId = { client: "x", sequence: 2 };
 
 describe("section 8 and dissertation, section 6.4, reads", () => {
-  test("a leader begins its term with an entry of its own", () => {
-    const tier = led();
+  test("a leader starts its term with a no-op entry", () => {
+    const tier = tierWithLeader();
 
     const entry = tier.core("a").entry(1);
 
@@ -36,8 +36,8 @@ describe("section 8 and dissertation, section 6.4, reads", () => {
     assert.deepEqual(reads(tier, "a"), [{ request: FIRST, kind: "confirmed", index: 3 }]);
   });
 
-  test("a read is confirmed by a quorum that answers after it was asked for", () => {
-    const tier = led();
+  test("only heartbeat replies of a round that started after the read confirm it", () => {
+    const tier = tierWithLeader();
     tier.tick(["a"], 1);
     tier.deliver();
     const earlier = [...tier.queue];
@@ -50,8 +50,8 @@ describe("section 8 and dissertation, section 6.4, reads", () => {
     assert.deepEqual(reads(tier, "a"), [{ request: FIRST, kind: "confirmed", index: 1 }]);
   });
 
-  test("a leader that another one has replaced confirms nothing", () => {
-    const tier = led();
+  test("a deposed leader confirms no reads", () => {
+    const tier = tierWithLeader();
     tier.isolate("a");
     tier.tick(["b", "c"], 10);
     tier.elect("b");
@@ -69,7 +69,7 @@ describe("section 8 and dissertation, section 6.4, reads", () => {
   });
 
   test("a read sees what was committed when its round began", () => {
-    const tier = led();
+    const tier = tierWithLeader();
     tier.at("a", (core) => core.readIndex(FIRST));
     tier.propose("a", "x");
     tier.settle();
@@ -83,20 +83,20 @@ describe("section 8 and dissertation, section 6.4, reads", () => {
   });
 
   test("many reads share one round of heartbeats", () => {
-    const tier = led();
+    const tier = tierWithLeader();
     for (let sequence = 1; sequence <= 50; sequence++) {
       tier.at("a", (core) => core.readIndex({ client: "x", sequence }));
     }
 
     assert.equal(tier.queue.length, 2);
-    // Those that came while the first round was out wait for the next heartbeat at most.
+    // Reads that arrive during the first round wait at most until the next heartbeat.
     tier.pass(1);
 
     assert.equal(reads(tier, "a").length, 50);
   });
 
-  test("a follower asks the leader, and may then read from its own state", () => {
-    const tier = led();
+  test("a follower gets its read index from the leader", () => {
+    const tier = tierWithLeader();
     tier.propose("a", "x");
     tier.settle();
 
@@ -106,7 +106,7 @@ describe("section 8 and dissertation, section 6.4, reads", () => {
     assert.deepEqual(reads(tier, "b"), [{ request: FIRST, kind: "confirmed", index: 2 }]);
   });
 
-  test("a follower's read fails when nobody leads, when the leader changes and when no answer comes", () => {
+  test("a follower's read fails if there is no leader, the leader changes, or the request times out", () => {
     const tier = new Tier({ voters: ["a", "b", "c"] });
     tier.at("b", (core) => core.readIndex(FIRST));
     assert.deepEqual(reads(tier, "b"), [{ request: FIRST, kind: "failed" }]);
@@ -126,8 +126,8 @@ describe("section 8 and dissertation, section 6.4, reads", () => {
     assert.deepEqual(reads(tier, "b"), [{ request: SECOND, kind: "failed" }]);
   });
 
-  test("an answer to a read of an earlier life is not one to a read of today", () => {
-    const tier = led();
+  test("a reply to another request does not complete a read", () => {
+    const tier = tierWithLeader();
     tier.at("b", (core) => core.readIndex(SECOND));
     tier.drop();
 
@@ -136,12 +136,12 @@ describe("section 8 and dissertation, section 6.4, reads", () => {
     assert.deepEqual(reads(tier, "b"), []);
   });
 
-  test("a single voter confirms at once, and after the others have gone as well", () => {
-    const tier = led();
+  test("a leader that has become the only voter confirms reads by itself", () => {
+    const tier = tierWithLeader();
     tier.at("a", (core) => core.proposeMembership({ kind: "remove", id: "c" }));
     tier.settle();
     tier.at("a", (core) => core.proposeMembership({ kind: "remove", id: "b" }));
-    // b is lost with the answer to this read.
+    // b never replies to the heartbeat for this read.
     tier.at("a", (core) => core.readIndex(FIRST));
     tier.drop(({ kind }) => kind === "heartbeat");
     tier.settle();
@@ -157,8 +157,8 @@ describe("section 8 and dissertation, section 6.4, reads", () => {
 });
 
 describe("section 8 and dissertation, section 6.3, proposals", () => {
-  test("a follower passes a proposal on, and learns where it stands", () => {
-    const tier = led();
+  test("a follower forwards a proposal and learns its log position", () => {
+    const tier = tierWithLeader();
 
     forward(tier, "b", FIRST);
     tier.settle();
@@ -168,8 +168,8 @@ describe("section 8 and dissertation, section 6.3, proposals", () => {
     assert.equal(tier.core("b").commit, 2);
   });
 
-  test("a proposal that arrives twice is one entry", () => {
-    const tier = led();
+  test("a duplicated proposal is appended once", () => {
+    const tier = tierWithLeader();
     forward(tier, "b", FIRST);
     const [message] = tier.queue;
     assert(message !== undefined);
@@ -182,8 +182,8 @@ describe("section 8 and dissertation, section 6.3, proposals", () => {
     assert.equal(forwarded(tier, "b").length, 1);
   });
 
-  test("a proposal that reaches one who does not lead goes no further", () => {
-    const tier = led();
+  test("a follower does not forward a proposal that was forwarded to it", () => {
+    const tier = tierWithLeader();
 
     tier.give({ from: "c", to: "b", term: 1, kind: "propose", request: FIRST, payload: new Uint8Array(1) });
     const answers = tier.queue;
@@ -194,8 +194,8 @@ describe("section 8 and dissertation, section 6.3, proposals", () => {
     );
   });
 
-  test("without an answer a proposal is given up, and never sent again", () => {
-    const tier = led();
+  test("a forwarded proposal without a reply times out and is never resent", () => {
+    const tier = tierWithLeader();
     forward(tier, "b", FIRST);
     tier.drop();
 
@@ -206,7 +206,7 @@ describe("section 8 and dissertation, section 6.3, proposals", () => {
     assert.equal(tier.core("a").last.index, 1);
   });
 
-  test("without a leader a proposal is refused: nothing has happened", () => {
+  test("a proposal is refused if there is no leader", () => {
     const tier = new Tier({ voters: ["a", "b", "c"] });
 
     forward(tier, "b", FIRST);
@@ -215,7 +215,7 @@ describe("section 8 and dissertation, section 6.3, proposals", () => {
     assert.deepEqual(forwarded(tier, "b"), [{ request: FIRST, outcome }]);
   });
 
-  test("a batch of proposals is taken whole or not at all", () => {
+  test("a batch of proposals is accepted or refused as a whole", () => {
     const tier = new Tier({ voters: ["a", "b", "c"], config: { maxUncommittedBytes: 200 } });
     tier.elect("a");
     tier.isolate("a");
@@ -227,14 +227,14 @@ describe("section 8 and dissertation, section 6.3, proposals", () => {
     assert.equal(tier.core("a").last.index, 2);
   });
 
-  test("a single batch may be larger than the limit: it would never fit otherwise", () => {
+  test("a single batch may exceed the limit on uncommitted bytes", () => {
     const tier = new Tier({ voters: ["a", "b", "c"], config: { maxUncommittedBytes: 200 } });
     tier.elect("a");
 
     assert.equal(tier.propose("a", "y".repeat(1000)).isAccepted, true);
   });
 
-  test("what a new leader finds uncommitted counts against the limit until it is committed", () => {
+  test("uncommitted entries that a new leader inherits count toward the limit until they are committed", () => {
     const tier = new Tier({ voters: ["a", "b", "c"], config: { maxUncommittedBytes: 200 } });
     tier.given("a", 1, [1, 1, 1, 1, 1, 1]);
     tier.at("a", (core) => core.campaign());
@@ -249,7 +249,7 @@ describe("section 8 and dissertation, section 6.3, proposals", () => {
   });
 });
 
-function led(): Tier {
+function tierWithLeader(): Tier {
   const tier = new Tier({ voters: ["a", "b", "c"] });
   tier.elect("a");
   tier.members.forEach((member) => member.takeHappenings());

@@ -1,10 +1,10 @@
-/** The rules of the Raft paper and Ongaro's dissertation about terms and elections, one test each. */
+/** One test for each rule about terms and elections in the Raft paper and Ongaro's dissertation. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { Tier } from "../../../test/support/raft/tier.js";
 import { RAFT_DEFAULTS } from "./config.js";
 import { RaftCore } from "./core.js";
-import { BEFORE_ALL, NO_HARD_STATE } from "./entry.js";
+import { ZERO_POSITION, NO_HARD_STATE } from "./entry.js";
 import { InvariantViolation } from "./invariant.js";
 import type { MessageBody } from "./message.js";
 
@@ -13,7 +13,7 @@ const LAST = { index: 1, term: 1 };
 
 describe("section 5.1, terms", () => {
   const bodies: readonly MessageBody[] = [
-    { kind: "append", previous: BEFORE_ALL, entries: [], commit: 0 },
+    { kind: "append", previous: ZERO_POSITION, entries: [], commit: 0 },
     { kind: "appendReply", isAccepted: true, match: 0 },
     { kind: "heartbeat", round: 0 },
     { kind: "heartbeatReply", round: 0, commit: 0 },
@@ -25,7 +25,7 @@ describe("section 5.1, terms", () => {
   ];
   for (const role of ["follower", "preCandidate", "candidate", "leader"] as const) {
     for (const body of bodies) {
-      test(`a ${role} that hears of a later term by ${body.kind} becomes a follower of that term`, () => {
+      test(`a ${role} that receives ${body.kind} with a later term becomes a follower in that term`, () => {
         const tier = tierWith(role);
 
         tier.give({ from: "b", to: "a", term: 9, ...body });
@@ -35,7 +35,7 @@ describe("section 5.1, terms", () => {
     }
   }
 
-  test("a pre-vote of a later term changes nobody's term", () => {
+  test("a pre-vote with a later term does not change the receiver's term", () => {
     const tier = tierWith("follower");
     const before = tier.core("a").status();
 
@@ -44,7 +44,7 @@ describe("section 5.1, terms", () => {
     assert.deepEqual(tier.core("a").status(), before);
   });
 
-  test("a request of an earlier term is refused, and the answer names the later term", () => {
+  test("a request with a stale term is rejected, and the reply carries the current term", () => {
     const tier = new Tier(ABC);
     tier.given("a", 3, [1]);
     const before = tier.core("a").status();
@@ -60,7 +60,7 @@ describe("section 5.1, terms", () => {
     );
   });
 
-  test("an answer of an earlier term does not count", () => {
+  test("a reply with a stale term is ignored", () => {
     const tier = tierWith("candidate");
     const term = tier.core("a").term;
 
@@ -110,7 +110,7 @@ describe("section 5.2, leader election", () => {
     [5, 2, 2, "leader"],
     [5, 1, 3, "follower"],
   ] as const) {
-    test(`of ${voters} voters, ${granted} others say yes and ${denied} no: the candidate is a ${role}`, () => {
+    test(`with ${voters} voters, ${granted} granted and ${denied} denied votes, the candidate is a ${role}`, () => {
       const tier = candidateOf(voters);
       const others = tier.founders.map((member) => member.id).filter((id) => id !== "a");
 
@@ -122,7 +122,7 @@ describe("section 5.2, leader election", () => {
     });
   }
 
-  test("a vote counts once, however often it arrives", () => {
+  test("a duplicated vote counts once", () => {
     const tier = candidateOf(5);
 
     for (let times = 0; times < 3; times++) {
@@ -132,7 +132,7 @@ describe("section 5.2, leader election", () => {
     assert.equal(tier.core("a").role, "candidate");
   });
 
-  test("the vote of one who is no voter does not count", () => {
+  test("a non-voter's vote does not count", () => {
     const tier = candidateOf(3);
 
     tier.give({ from: "stranger", to: "a", term: 1, kind: "voteReply", isGranted: true });
@@ -140,37 +140,37 @@ describe("section 5.2, leader election", () => {
     assert.equal(tier.core("a").role, "candidate");
   });
 
-  test("a member votes for one candidate per term, the first that asks", () => {
+  test("a member votes for one candidate per term, first come, first served", () => {
     const tier = new Tier(ABC);
 
-    tier.give({ from: "b", to: "a", term: 1, kind: "vote", last: BEFORE_ALL, isTransfer: false });
-    tier.give({ from: "c", to: "a", term: 1, kind: "vote", last: BEFORE_ALL, isTransfer: false });
+    tier.give({ from: "b", to: "a", term: 1, kind: "vote", last: ZERO_POSITION, isTransfer: false });
+    tier.give({ from: "c", to: "a", term: 1, kind: "vote", last: ZERO_POSITION, isTransfer: false });
 
     assert.deepEqual(votesSent(tier), ["b yes", "c no"].sort());
   });
 
-  test("a member gives the same candidate its vote again: the answer may have been lost", () => {
+  test("a member grants its vote again to the same candidate, in case the reply was lost", () => {
     const tier = new Tier(ABC);
 
-    tier.give({ from: "b", to: "a", term: 1, kind: "vote", last: BEFORE_ALL, isTransfer: false });
-    tier.give({ from: "b", to: "a", term: 1, kind: "vote", last: BEFORE_ALL, isTransfer: false });
+    tier.give({ from: "b", to: "a", term: 1, kind: "vote", last: ZERO_POSITION, isTransfer: false });
+    tier.give({ from: "b", to: "a", term: 1, kind: "vote", last: ZERO_POSITION, isTransfer: false });
 
     assert.deepEqual(votesSent(tier), ["b yes", "b yes"]);
   });
 
-  test("a member remembers its vote over a restart", () => {
+  test("a member's vote survives a restart", () => {
     const tier = new Tier(ABC);
-    tier.give({ from: "b", to: "a", term: 1, kind: "vote", last: BEFORE_ALL, isTransfer: false });
+    tier.give({ from: "b", to: "a", term: 1, kind: "vote", last: ZERO_POSITION, isTransfer: false });
     tier.drop();
 
     tier.crash("a");
     tier.restart("a");
-    tier.give({ from: "c", to: "a", term: 1, kind: "vote", last: BEFORE_ALL, isTransfer: false });
+    tier.give({ from: "c", to: "a", term: 1, kind: "vote", last: ZERO_POSITION, isTransfer: false });
 
     assert.deepEqual(votesSent(tier), ["c no"]);
   });
 
-  test("a vote in a term that was known already is remembered as well", () => {
+  test("a vote also survives a restart if the term did not change with it", () => {
     const tier = new Tier(ABC);
     tier.given("a", 3, [1]);
     tier.give({ from: "b", to: "a", term: 3, kind: "vote", last: LAST, isTransfer: false });
@@ -200,11 +200,11 @@ describe("section 5.2, leader election", () => {
     );
   });
 
-  test("a vote leaves only when it is durable", () => {
+  test("a vote is sent only once it is durable", () => {
     const tier = new Tier(ABC);
     tier.member("a").isDiskSlow = true;
 
-    tier.give({ from: "b", to: "a", term: 1, kind: "vote", last: BEFORE_ALL, isTransfer: false });
+    tier.give({ from: "b", to: "a", term: 1, kind: "vote", last: ZERO_POSITION, isTransfer: false });
 
     assert.deepEqual(votesSent(tier), []);
     tier.member("a").persist();
@@ -223,13 +223,13 @@ describe("section 5.2, leader election", () => {
     assert.equal(tier.core("a").role, "leader");
   });
 
-  test("whoever gives its vote waits a full timeout for the one it voted for", () => {
+  test("granting a vote resets the election timer", () => {
     const tier = new Tier(ABC);
     tier.at("b", (core) => core.campaign());
     tier.drop();
     tier.tick(["b"], 9);
 
-    tier.give({ from: "a", to: "b", term: 0, kind: "vote", last: BEFORE_ALL, isTransfer: false });
+    tier.give({ from: "a", to: "b", term: 0, kind: "vote", last: ZERO_POSITION, isTransfer: false });
     assert.equal(tier.core("b").role, "follower");
     tier.tick(["b"], 11);
     assert.equal(tier.core("b").role, "follower");
@@ -254,7 +254,7 @@ describe("section 5.2, leader election", () => {
     assert.deepEqual([tier.core("a").role, tier.core("a").leaderId], ["follower", "b"]);
   });
 
-  test("a term never has two leaders: one that meets another stops", () => {
+  test("a leader throws if it sees another leader in its term", () => {
     const tier = tierWith("leader");
 
     const meet = () => tier.give({ from: "b", to: "a", term: 1, kind: "heartbeat", round: 0 });
@@ -272,14 +272,14 @@ describe("section 5.2, leader election", () => {
     assert.deepEqual([tier.core("a").role, tier.core("a").term], ["leader", 2]);
   });
 
-  test("election timeouts are spread over one to two times the least", () => {
+  test("election timeouts range from one to two times the minimum", () => {
     const electionTicks = 20;
     const ticksToCampaign = [0, 0.25, 0.5, 0.999].map((chance) => {
       const core = new RaftCore(
         { ...RAFT_DEFAULTS, electionTicks, id: "a", random: () => chance },
         {
           hardState: NO_HARD_STATE,
-          base: { last: BEFORE_ALL, membership: new Tier(ABC).founders },
+          base: { last: ZERO_POSITION, membership: new Tier(ABC).founders },
           entries: [],
         },
       );
@@ -299,10 +299,10 @@ describe("section 5.4.1, election restriction", () => {
     [[1, 1], { index: 1, term: 1 }, false],
     [[1, 1], { index: 1, term: 2 }, true],
     [[1, 2], { index: 9, term: 1 }, false],
-    [[], BEFORE_ALL, true],
+    [[], ZERO_POSITION, true],
   ] as const) {
     const text = `a log of terms [${own.join(" ")}] ${isGranted ? "gives" : "denies"} its vote`;
-    test(`${text} to one that ends with ${candidate.index}/${candidate.term}`, () => {
+    test(`${text} to a candidate whose log ends at ${candidate.index}/${candidate.term}`, () => {
       const tier = new Tier(ABC);
       tier.given("a", 2, own);
 
@@ -310,15 +310,15 @@ describe("section 5.4.1, election restriction", () => {
       tier.give({ from: "b", to: "a", term: 3, kind: "preVote", last: candidate });
 
       assert.deepEqual(votesSent(tier), [`b ${isGranted ? "yes" : "no"}`]);
-      const asked = tier.queue.find((message) => message.kind === "preVoteReply");
-      // In term 3 it has just voted, but this is about the term after it.
-      assert.equal(asked?.isGranted, isGranted);
+      const reply = tier.queue.find((message) => message.kind === "preVoteReply");
+      // It has just voted in term 3, but the pre-vote is about the next term.
+      assert.equal(reply?.isGranted, isGranted);
     });
   }
 });
 
 describe("dissertation, section 4.2.3, disruptive servers", () => {
-  test("a member that hears its leader neither votes nor follows a candidate's term", () => {
+  test("a member in contact with its leader neither votes nor adopts a candidate's term", () => {
     const tier = tierWith("leader");
 
     tier.give({ from: "c", to: "b", term: 5, kind: "vote", last: LAST, isTransfer: false });
@@ -328,7 +328,7 @@ describe("dissertation, section 4.2.3, disruptive servers", () => {
     assert.deepEqual([tier.core("a").role, tier.core("b").term], ["leader", 1]);
   });
 
-  test("it votes as soon as it has not heard its leader for the least election timeout", () => {
+  test("a member votes once its leader has been silent for the minimum election timeout", () => {
     const tier = tierWith("leader");
     tier.tick(["b"], 10);
 
@@ -337,7 +337,7 @@ describe("dissertation, section 4.2.3, disruptive servers", () => {
     assert.deepEqual(votesSent(tier), ["c yes"]);
   });
 
-  test("a candidate that the leader itself has asked for is heard at any time", () => {
+  test("a member votes in a leadership transfer even while in contact with its leader", () => {
     const tier = tierWith("leader");
 
     tier.give({ from: "c", to: "b", term: 5, kind: "vote", last: LAST, isTransfer: true });
@@ -361,7 +361,7 @@ describe("dissertation, section 6.2, leaders without a quorum", () => {
 });
 
 describe("dissertation, section 9.6, pre-vote", () => {
-  test("a member that is cut off does not raise its term, and comes back without an election", () => {
+  test("a partitioned member does not raise its term, and rejoins without an election", () => {
     const tier = tierWith("leader");
     tier.isolate("c");
     tier.pass(100);
@@ -374,7 +374,7 @@ describe("dissertation, section 9.6, pre-vote", () => {
     assert.equal(tier.core("a").term, 1);
   });
 
-  test("a member that hears a leader would not vote", () => {
+  test("a member in contact with a leader denies pre-votes", () => {
     const tier = tierWith("leader");
 
     tier.give({ from: "c", to: "b", term: 1, kind: "preVote", last: LAST });
@@ -387,7 +387,7 @@ describe("dissertation, section 9.6, pre-vote", () => {
     );
   });
 
-  test("one who asks in an earlier term gets an answer with the later one, and asks again in that", () => {
+  test("a pre-candidate with a stale term learns the current term from the reply and can retry", () => {
     const tier = new Tier(ABC);
     tier.given("a", 1, [1]);
     tier.given("b", 4, [1]);
@@ -402,7 +402,7 @@ describe("dissertation, section 9.6, pre-vote", () => {
     assert.deepEqual([tier.core("a").role, tier.core("a").term], ["leader", 5]);
   });
 
-  test("an answer to the question of an earlier term does not count", () => {
+  test("a reply to a pre-vote of an earlier term is ignored", () => {
     const tier = new Tier(ABC);
     tier.given("a", 3, [1]);
     tier.at("a", (core) => core.campaign());
@@ -413,7 +413,7 @@ describe("dissertation, section 9.6, pre-vote", () => {
   });
 });
 
-/** Member a in a role; b leads where a follows. */
+/** A tier in which a has the given role. If a is a follower, b is the leader. */
 function tierWith(role: "follower" | "preCandidate" | "candidate" | "leader"): Tier {
   if (role === "candidate") return candidateOf(3);
   const tier = new Tier(ABC);
@@ -424,7 +424,7 @@ function tierWith(role: "follower" | "preCandidate" | "candidate" | "leader"): T
   return tier;
 }
 
-/** Member a asks for votes in term 1; nobody has answered. */
+/** A tier in which a is a candidate in term 1 and has no replies yet. */
 function candidateOf(voterCount: number): Tier {
   const tier = new Tier({ voters: ["a", "b", "c", "d", "e"].slice(0, voterCount) });
   tier.at("a", (core) => core.campaign());

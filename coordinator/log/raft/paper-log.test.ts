@@ -1,16 +1,16 @@
-/** The rules of the Raft paper and Ongaro's dissertation about the log, one test each. */
+/** One test for each rule about the log in the Raft paper and Ongaro's dissertation. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { Tier } from "../../../test/support/raft/tier.js";
-import { BEFORE_ALL } from "./entry.js";
-import type { Entry, Position } from "./entry.js";
-import type { Message } from "./message.js";
+import { ZERO_POSITION } from "./entry.js";
+import type { RaftEntry, Position } from "./entry.js";
+import type { RaftMessage } from "./message.js";
 
 const ABC = { voters: ["a", "b", "c"] };
 
 describe("section 5.3, log replication", () => {
   test("a leader appends a command and sends it to all others", () => {
-    const tier = led();
+    const tier = tierWithLeader();
 
     const result = tier.propose("a", "x");
 
@@ -25,7 +25,7 @@ describe("section 5.3, log replication", () => {
   });
 
   test("an entry is committed when a quorum has it", () => {
-    const tier = led();
+    const tier = tierWithLeader();
     tier.propose("a", "x");
 
     tier.deliver((message) => message.to === "b");
@@ -35,7 +35,7 @@ describe("section 5.3, log replication", () => {
     assert.equal(tier.core("a").commit, 2);
   });
 
-  test("a leader counts itself only with what its own disk has", () => {
+  test("a leader counts only its durable entries toward the quorum", () => {
     const tier = new Tier({ voters: ["a", "b", "c"] });
     tier.elect("a");
     tier.member("a").isDiskSlow = true;
@@ -49,8 +49,8 @@ describe("section 5.3, log replication", () => {
     assert.equal(tier.core("a").commit, 2);
   });
 
-  test("a follower acknowledges only what its disk has", () => {
-    const tier = led();
+  test("a follower acknowledges only durable entries", () => {
+    const tier = tierWithLeader();
     tier.member("b").isDiskSlow = true;
     tier.propose("a", "x");
     tier.deliver((message) => message.to === "b");
@@ -65,7 +65,7 @@ describe("section 5.3, log replication", () => {
   });
 
   test("committing an entry commits all before it, and followers learn of it", () => {
-    const tier = led();
+    const tier = tierWithLeader();
     tier.isolate("c");
     tier.propose("a", "x");
     tier.propose("a", "y");
@@ -80,7 +80,7 @@ describe("section 5.3, log replication", () => {
     assert.deepEqual(applied(tier, "c"), ["2 x", "3 y"]);
   });
 
-  test("a follower refuses entries that do not follow on its log", () => {
+  test("a follower rejects an append whose previous entry is not in its log", () => {
     const tier = new Tier(ABC);
     tier.given("a", 2, [1]);
 
@@ -103,19 +103,19 @@ describe("section 5.3, log replication", () => {
     assert.deepEqual(tier.terms("a"), [1, 1, 3]);
   });
 
-  test("a follower keeps what follows when nothing conflicts: the message may be an old one", () => {
+  test("a stale append without conflicts does not truncate the follower's log", () => {
     const tier = new Tier(ABC);
     tier.given("a", 1, [1, 1, 1, 1]);
 
     tier.give(append({ term: 1, previous: { index: 1, term: 1 }, entries: [entry(2, 1)] }));
 
     assert.deepEqual(tier.terms("a"), [1, 1, 1, 1]);
-    // What follows it has not been compared, so it is not acknowledged either.
+    // The later entries were not compared, so they are not acknowledged.
     const [reply] = tier.queue;
     assert.equal(reply?.kind === "appendReply" && reply.isAccepted && reply.match, 2);
   });
 
-  test("a follower's commit index follows the leader's as far as its log is known to be equal", () => {
+  test("a follower adopts the leader's commit index only as far as the logs are known to match", () => {
     const tier = new Tier(ABC);
     tier.given("a", 1, [1, 1, 1, 1]);
 
@@ -131,18 +131,18 @@ describe("section 5.3, log replication", () => {
     tier.given("a", 1, [1, 1]);
     tier.give(append({ term: 1, previous: { index: 2, term: 1 }, entries: [], commit: 1 }));
 
-    tier.give(append({ term: 2, previous: BEFORE_ALL, entries: [entry(1, 1), entry(2, 2)] }));
+    tier.give(append({ term: 2, previous: ZERO_POSITION, entries: [entry(1, 1), entry(2, 2)] }));
 
     assert.deepEqual(tier.terms("a"), [1, 2]);
   });
 
-  const otherLogs: Record<string, Message> = {
+  const otherLogs: Record<string, RaftMessage> = {
     "an entry": append({ term: 5, previous: { index: 1, term: 1 }, entries: [entry(2, 4), entry(3, 4)] }),
     "what its entries follow": append({ term: 5, previous: { index: 2, term: 4 }, entries: [entry(3, 4)] }),
     "the end of a snapshot": { from: "b", to: "a", term: 5, kind: "installSnapshot", ...snapshotAt(2, 4) },
   };
   for (const [name, message] of Object.entries(otherLogs)) {
-    test(`a leader that has ${name} otherwise than it was committed here is the leader of another log`, () => {
+    test(`a follower throws if ${name} in the leader's message conflicts with a committed entry`, () => {
       const tier = new Tier(ABC);
       tier.given("a", 1, [1, 1, 1]);
       tier.give(append({ term: 1, previous: { index: 3, term: 1 }, entries: [], commit: 3 }));
@@ -165,7 +165,7 @@ describe("section 5.3, log replication", () => {
     "(f) was a leader of its own": [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3],
   };
   for (const [name, terms] of Object.entries(figure7)) {
-    test(`figure 7: the log of a follower becomes equal to the leader's, where it ${name.slice(4)} ${name.slice(0, 3)}`, () => {
+    test(`figure 7: a follower's log converges to the leader's when it ${name.slice(4)} ${name.slice(0, 3)}`, () => {
       const tier = new Tier(ABC);
       tier.given("a", 7, leaderTerms);
       tier.given("b", 7, terms);
@@ -186,7 +186,7 @@ describe("section 5.3, log replication", () => {
 describe("section 5.4.2, committing entries from previous terms", () => {
   test("figure 8: an entry of an earlier term on a quorum is not committed by counting", () => {
     const tier = new Tier({ voters: ["a", "b", "c", "d", "e"] });
-    // S1 to S5; S1 leads term 4 and has brought entry 2 of term 2 to S3.
+    // a to e are S1 to S5. S1 is the leader of term 4 and has replicated entry 2 (term 2) to S3.
     tier.given("a", 3, [1, 2]);
     tier.given("b", 3, [1, 2]);
     tier.given("c", 3, [1]);
@@ -214,8 +214,8 @@ describe("section 5.4.2, committing entries from previous terms", () => {
 });
 
 describe("section 5.5, crashes", () => {
-  test("what a member had acknowledged it still has after a crash", () => {
-    const tier = led();
+  test("acknowledged entries survive a crash", () => {
+    const tier = tierWithLeader();
     tier.isolate("c");
     tier.propose("a", "x");
     tier.settle();
@@ -226,8 +226,8 @@ describe("section 5.5, crashes", () => {
     assert.deepEqual(tier.terms("b"), [1, 1]);
   });
 
-  test("a request that arrives twice does no more than one", () => {
-    const tier = led();
+  test("a duplicated append is idempotent", () => {
+    const tier = tierWithLeader();
     tier.propose("a", "x");
     const message = tier.queue.find(({ to }) => to === "b");
     assert(message !== undefined);
@@ -241,8 +241,8 @@ describe("section 5.5, crashes", () => {
 });
 
 describe("section 7, log compaction", () => {
-  test("a member lets go of entries that its snapshot replaces, and goes on", () => {
-    const tier = led();
+  test("a member discards the entries that its snapshot covers and keeps replicating", () => {
+    const tier = tierWithLeader();
     tier.propose("a", "x", "y");
     tier.settle();
 
@@ -254,8 +254,8 @@ describe("section 7, log compaction", () => {
     assert.deepEqual(applied(tier, "b"), ["2 x", "3 y", "4 z"]);
   });
 
-  test("a follower that lacks what the leader let go of gets its snapshot, and the entries after it", () => {
-    const tier = led();
+  test("a follower that needs compacted entries gets the snapshot and the entries after it", () => {
+    const tier = tierWithLeader();
     tier.isolate("c");
     tier.propose("a", "x", "y");
     tier.settle();
@@ -270,7 +270,7 @@ describe("section 7, log compaction", () => {
     assert.deepEqual(applied(tier, "c"), ["4 z"]);
   });
 
-  test("a snapshot replaces a log that does not contain its last entry, whole", () => {
+  test("a snapshot replaces the whole log if the log does not contain its last entry", () => {
     const tier = new Tier(ABC);
     tier.given("a", 2, [1, 2, 2, 2, 2]);
 
@@ -281,7 +281,7 @@ describe("section 7, log compaction", () => {
     assert.deepEqual([commit, persisted], [3, 3]);
   });
 
-  test("a snapshot of a part of the log leaves what follows it", () => {
+  test("a snapshot of a prefix of the log keeps the entries after it", () => {
     const tier = new Tier(ABC);
     tier.given("a", 3, [1, 3, 3, 3]);
 
@@ -292,7 +292,7 @@ describe("section 7, log compaction", () => {
   });
 
   test("an old snapshot changes nothing", () => {
-    const tier = led();
+    const tier = tierWithLeader();
     tier.propose("a", "x");
     tier.settle();
     const before = tier.core("b").status();
@@ -302,8 +302,8 @@ describe("section 7, log compaction", () => {
     assert.deepEqual(tier.core("b").status(), before);
   });
 
-  test("a snapshot from before the log's own base changes nothing either", () => {
-    const tier = led();
+  test("a snapshot older than the log's base changes nothing", () => {
+    const tier = tierWithLeader();
     tier.propose("a", "x", "y");
     tier.settle();
     tier.member("b").snapshot(0);
@@ -314,7 +314,7 @@ describe("section 7, log compaction", () => {
     assert.deepEqual(tier.core("b").status(), before);
   });
 
-  test("a snapshot brings the members as of its last entry", () => {
+  test("installing a snapshot sets the membership as of its last entry", () => {
     const tier = new Tier(ABC);
     const membership = [{ id: "b", role: "voter" as const, address: "" }];
 
@@ -325,8 +325,8 @@ describe("section 7, log compaction", () => {
 });
 
 describe("dissertation, section 10.2", () => {
-  test("10.2.1: a leader sends an entry while its own disk writes it", () => {
-    const tier = led();
+  test("10.2.1: a leader replicates an entry in parallel with its own disk write", () => {
+    const tier = tierWithLeader();
     tier.member("a").isDiskSlow = true;
 
     tier.propose("a", "x");
@@ -335,8 +335,8 @@ describe("dissertation, section 10.2", () => {
     assert.equal(tier.core("a").status().persisted, 1);
   });
 
-  test("10.2.2: what comes during a write is written together, and sent without waiting", () => {
-    const tier = led();
+  test("10.2.2: entries proposed during a write are batched on disk and pipelined to peers", () => {
+    const tier = tierWithLeader();
     tier.member("a").isDiskSlow = true;
     for (const text of ["x", "y", "z"]) tier.propose("a", text);
 
@@ -350,21 +350,21 @@ describe("dissertation, section 10.2", () => {
   });
 });
 
-function led(): Tier {
+function tierWithLeader(): Tier {
   const tier = new Tier(ABC);
   tier.elect("a");
   return tier;
 }
 
-function entry(index: number, term: number): Entry {
+function entry(index: number, term: number): RaftEntry {
   return { index, term, kind: "command", payload: new TextEncoder().encode(`of ${term}`) };
 }
 
-/** From b, who leads the term, to a. */
+/** An append from the leader b to a. */
 function append(
-  wish: Pick<Message, "term"> & { previous?: Position; entries: readonly Entry[]; commit?: number },
-): Message {
-  const { term, previous = BEFORE_ALL, entries, commit = 0 } = wish;
+  fields: Pick<RaftMessage, "term"> & { previous?: Position; entries: readonly RaftEntry[]; commit?: number },
+): RaftMessage {
+  const { term, previous = ZERO_POSITION, entries, commit = 0 } = fields;
   return { from: "b", to: "a", term, kind: "append", previous, entries, commit };
 }
 

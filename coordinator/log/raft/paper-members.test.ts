@@ -1,4 +1,4 @@
-/** The rules of Ongaro's dissertation about changing members and leaders, one test each. */
+/** One test for each rule about membership changes and leadership transfer in Ongaro's dissertation. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { Tier } from "../../../test/support/raft/tier.js";
@@ -7,7 +7,7 @@ import type { MembershipChange } from "./membership.js";
 
 describe("dissertation, section 3.10, leadership transfer", () => {
   test("the successor has the whole log before it is told to campaign", () => {
-    const tier = led("a", "b", "c");
+    const tier = tierWithLeader("a", "b", "c");
     tier.member("b").isDiskSlow = true;
     tier.propose("a", "x");
     tier.settle();
@@ -20,16 +20,16 @@ describe("dissertation, section 3.10, leadership transfer", () => {
     assert(kinds(tier).includes("timeoutNow"));
   });
 
-  test("a leader that hands over accepts nothing new", () => {
-    const tier = led("a", "b", "c");
+  test("a leader refuses proposals during a transfer", () => {
+    const tier = tierWithLeader("a", "b", "c");
     tier.at("a", (core) => core.transferLeadership("b"));
 
     assert.deepEqual(tier.propose("a", "x"), { isAccepted: false, reason: "transferring" });
     assert.deepEqual(change(tier, "a", { kind: "remove", id: "c" }), "transferring");
   });
 
-  test("the successor campaigns at once, in a new term, although all others hear their leader", () => {
-    const tier = led("a", "b", "c");
+  test("the successor wins a new term immediately, although the others are in contact with the leader", () => {
+    const tier = tierWithLeader("a", "b", "c");
 
     tier.at("a", (core) => core.transferLeadership("b"));
     tier.settle();
@@ -37,8 +37,8 @@ describe("dissertation, section 3.10, leadership transfer", () => {
     assert.deepEqual([tier.core("b").role, tier.core("b").term], ["leader", 2]);
   });
 
-  test("after an election timeout the leader gives the transfer up and goes on", () => {
-    const tier = led("a", "b", "c");
+  test("the leader aborts the transfer after an election timeout and accepts proposals again", () => {
+    const tier = tierWithLeader("a", "b", "c");
     tier.at("a", (core) => core.transferLeadership("b"));
     tier.drop();
 
@@ -48,8 +48,8 @@ describe("dissertation, section 3.10, leadership transfer", () => {
     assert.equal(tier.propose("a", "x").isAccepted, true);
   });
 
-  test("a transfer does not outlive its leadership", () => {
-    const tier = led("a", "b", "c");
+  test("a transfer ends when the leader steps down", () => {
+    const tier = tierWithLeader("a", "b", "c");
     tier.at("a", (core) => core.transferLeadership("b"));
     tier.drop();
     tier.give({ from: "c", to: "a", term: 5, kind: "heartbeatReply", round: 0, commit: 0 });
@@ -61,19 +61,19 @@ describe("dissertation, section 3.10, leadership transfer", () => {
     assert.equal(tier.propose(leader.id, "x").isAccepted, true);
   });
 
-  test("the successor is told once, whatever it acknowledges meanwhile", () => {
-    const tier = led("a", "b", "c");
+  test("the successor gets timeoutNow only once, even if it sends more acknowledgements", () => {
+    const tier = tierWithLeader("a", "b", "c");
     tier.at("a", (core) => core.transferLeadership("b"));
-    const told = kinds(tier).filter((kind) => kind === "timeoutNow").length;
+    const sentCount = kinds(tier).filter((kind) => kind === "timeoutNow").length;
 
     tier.give({ from: "b", to: "a", term: 1, kind: "appendReply", isAccepted: true, match: 1 });
 
-    assert.equal(told, 1);
+    assert.equal(sentCount, 1);
     assert.equal(kinds(tier).filter((kind) => kind === "timeoutNow").length, 1);
   });
 
-  test("without a name the one who lacks least follows", () => {
-    const tier = led("a", "b", "c");
+  test("the default successor is the most up-to-date voter", () => {
+    const tier = tierWithLeader("a", "b", "c");
     tier.member("b").isDiskSlow = true;
     tier.propose("a", "x");
     tier.settle();
@@ -84,7 +84,7 @@ describe("dissertation, section 3.10, leadership transfer", () => {
     );
   });
 
-  test("only a voter takes over", () => {
+  test("a learner ignores timeoutNow", () => {
     const tier = new Tier({ voters: ["a", "b"], learners: ["d"] });
     tier.elect("a");
 
@@ -94,7 +94,7 @@ describe("dissertation, section 3.10, leadership transfer", () => {
   });
 
   test("only the leader of the term can make a member campaign", () => {
-    const tier = led("a", "b", "c");
+    const tier = tierWithLeader("a", "b", "c");
 
     tier.give({ from: "c", to: "b", term: 1, kind: "timeoutNow" });
 
@@ -103,8 +103,8 @@ describe("dissertation, section 3.10, leadership transfer", () => {
 });
 
 describe("dissertation, section 4.1, safety of membership changes", () => {
-  test("a change counts from the moment it is appended, at the leader and at followers", () => {
-    const tier = led("a", "b", "c");
+  test("a change takes effect when it is appended, on the leader and on followers", () => {
+    const tier = tierWithLeader("a", "b", "c");
 
     change(tier, "a", { kind: "remove", id: "c" });
     assert.deepEqual(voterIds(tier.core("a").membership), ["a", "b"]);
@@ -114,8 +114,8 @@ describe("dissertation, section 4.1, safety of membership changes", () => {
     assert.equal(tier.core("b").commit, 1);
   });
 
-  test("a change that is replaced brings the members before back", () => {
-    const tier = led("a", "b", "c");
+  test("overwriting a change restores the previous membership", () => {
+    const tier = tierWithLeader("a", "b", "c");
     tier.isolate("a");
     change(tier, "a", { kind: "remove", id: "c" });
     tier.pass(12);
@@ -127,7 +127,7 @@ describe("dissertation, section 4.1, safety of membership changes", () => {
   });
 
   test("a second change waits until the first is committed", () => {
-    const tier = led("a", "b", "c");
+    const tier = tierWithLeader("a", "b", "c");
     change(tier, "a", { kind: "add", id: "d", address: "" });
 
     assert.equal(change(tier, "a", { kind: "add", id: "e", address: "" }), "changeInProgress");
@@ -136,8 +136,8 @@ describe("dissertation, section 4.1, safety of membership changes", () => {
     assert.equal(change(tier, "a", { kind: "add", id: "e", address: "" }), "accepted");
   });
 
-  test("the change that an earlier leader left behind counts as one in progress, too", () => {
-    const tier = led("a", "b", "c");
+  test("an uncommitted change from an earlier leader stays in effect", () => {
+    const tier = tierWithLeader("a", "b", "c");
     tier.isolate("c");
     change(tier, "a", { kind: "remove", id: "c" });
     tier.deliver((message) => message.to === "b");
@@ -147,7 +147,7 @@ describe("dissertation, section 4.1, safety of membership changes", () => {
     tier.at("b", (core) => core.campaign());
     tier.settle();
 
-    // The removal of c counts for b, who needs a now: nobody else's vote makes it leader.
+    // c's removal is in effect on b, so b cannot win without a's vote.
     assert.notEqual(tier.core("b").role, "leader");
   });
 
@@ -163,7 +163,7 @@ describe("dissertation, section 4.1, safety of membership changes", () => {
     assert.equal(change(tier, "a", { kind: "remove", id: "d" }), "accepted");
   });
 
-  test("a member votes for a candidate that its own members do not name", () => {
+  test("a member votes for a candidate that is not in its membership", () => {
     const tier = new Tier({ voters: ["a", "b", "c"] });
     const last = { index: 0, term: 0 };
 
@@ -172,7 +172,7 @@ describe("dissertation, section 4.1, safety of membership changes", () => {
     assert.equal(tier.core("a").status().vote, "d");
   });
 
-  test("a member accepts entries of a leader that its own members do not name", () => {
+  test("a member follows a leader that is not in its membership", () => {
     const tier = new Tier({ voters: ["a", "b", "c"] });
 
     tier.give({ from: "d", to: "a", term: 1, kind: "heartbeat", round: 0 });
@@ -180,9 +180,9 @@ describe("dissertation, section 4.1, safety of membership changes", () => {
     assert.equal(tier.core("a").leaderId, "d");
   });
 
-  test("a learner votes when it is asked: it may be a voter without knowing", () => {
-    // a and d know that d is a voter; c is down, and d's log lacks the promotion.
-    const tier = led("a", "b", "c");
+  test("a learner grants votes, because it may have been promoted without knowing", () => {
+    // a and b know that d is a voter, but d's log lacks the promotion. Then a and c crash.
+    const tier = tierWithLeader("a", "b", "c");
     tier.start("d");
     change(tier, "a", { kind: "add", id: "d", address: "" });
     tier.settle();
@@ -204,8 +204,8 @@ describe("dissertation, section 4.1, safety of membership changes", () => {
     ]);
   });
 
-  test("a member that knows no tier neither votes nor campaigns", () => {
-    const tier = led("a", "b", "c");
+  test("a member without a membership neither votes nor campaigns", () => {
+    const tier = tierWithLeader("a", "b", "c");
     const wiped = tier.start("d");
     const last = { index: 9, term: 9 };
 
@@ -221,7 +221,7 @@ describe("dissertation, section 4.1, safety of membership changes", () => {
 
 describe("dissertation, section 4.2.1, catching up new members", () => {
   test("a learner receives the log and does not count for quorums", () => {
-    const tier = led("a");
+    const tier = tierWithLeader("a");
     tier.start("d");
     change(tier, "a", { kind: "add", id: "d", address: "d:1" });
     tier.isolate("d");
@@ -244,7 +244,7 @@ describe("dissertation, section 4.2.1, catching up new members", () => {
     assert.equal(tier.core("d").term, 0);
   });
 
-  test("a learner is promoted only when it lacks little, and is there", () => {
+  test("a learner is promoted only when it has nearly caught up and is reachable", () => {
     const tier = new Tier({ voters: ["a"], learners: ["d"], config: { maxPromotionLag: 2 } });
     tier.settle();
     tier.isolate("d");
@@ -256,8 +256,8 @@ describe("dissertation, section 4.2.1, catching up new members", () => {
     assert.equal(change(tier, "a", { kind: "promote", id: "d" }), "accepted");
   });
 
-  test("a learner that has lost its disk is not promoted for what it once had", () => {
-    const tier = led("a", "b", "c");
+  test("a learner whose disk was wiped is not promoted on its earlier acknowledgements", () => {
+    const tier = tierWithLeader("a", "b", "c");
     tier.start("d");
     change(tier, "a", { kind: "add", id: "d", address: "" });
     tier.pass(2);
@@ -277,8 +277,8 @@ describe("dissertation, section 4.2.1, catching up new members", () => {
 });
 
 describe("dissertation, section 4.2.2, removing the current leader", () => {
-  test("it leads until its removal is committed, without counting itself", () => {
-    const tier = led("a", "b", "c");
+  test("the leader stays leader until its removal is committed, without counting itself", () => {
+    const tier = tierWithLeader("a", "b", "c");
     change(tier, "a", { kind: "remove", id: "a" });
 
     tier.deliver((message) => message.to === "b");
@@ -291,8 +291,8 @@ describe("dissertation, section 4.2.2, removing the current leader", () => {
     assert(tier.members.some((member) => member.id !== "a" && member.core.role === "leader"));
   });
 
-  test("one whose removal nobody else has can still campaign: its log may be the only one that can win", () => {
-    const tier = led("a", "b");
+  test("a member can campaign while its removal is uncommitted, because only its log may be able to win", () => {
+    const tier = tierWithLeader("a", "b");
     tier.isolate("b");
     change(tier, "a", { kind: "remove", id: "a" });
     tier.tick(["a"], 10);
@@ -307,16 +307,16 @@ describe("dissertation, section 4.2.2, removing the current leader", () => {
   });
 });
 
-describe("what keeps a tier alive through changes", () => {
-  test("the last voter stays", () => {
-    const tier = led("a");
+describe("availability during membership changes", () => {
+  test("the last voter cannot be removed or demoted", () => {
+    const tier = tierWithLeader("a");
 
     assert.equal(change(tier, "a", { kind: "remove", id: "a" }), "lastVoter");
     assert.equal(change(tier, "a", { kind: "demote", id: "a" }), "lastVoter");
   });
 
-  test("a voter stays as long as too few others are there", () => {
-    const tier = led("a", "b", "c");
+  test("a voter cannot be removed if too few of the others are reachable", () => {
+    const tier = tierWithLeader("a", "b", "c");
     tier.pass(1);
     tier.crash("c");
     tier.pass(10);
@@ -326,20 +326,20 @@ describe("what keeps a tier alive through changes", () => {
     assert.equal(change(tier, "a", { kind: "remove", id: "c" }), "accepted");
   });
 
-  test("a voter stays until a new leader has heard from enough others", () => {
-    const tier = led("a", "b", "c", "d", "e");
+  test("a new leader cannot remove a voter until enough of the others have responded", () => {
+    const tier = tierWithLeader("a", "b", "c", "d", "e");
     tier.crash("d");
     tier.crash("e");
     tier.at("a", (core) => core.transferLeadership("b"));
     tier.settle();
     assert.equal(tier.core("b").role, "leader");
 
-    // d and e could still be there for all it knows, but have said nothing yet.
+    // d and e have not timed out yet, but have not responded in this term either.
     assert.equal(change(tier, "b", { kind: "remove", id: "c" }), "quorumAway");
   });
 
-  test("a removed member that does not listen is forgotten after an election timeout", () => {
-    const tier = led("a", "b", "c");
+  test("the leader drops an unreachable removed member after an election timeout", () => {
+    const tier = tierWithLeader("a", "b", "c");
     tier.crash("c");
     tier.at("a", (core) => core.reportUnreachable("c"));
     change(tier, "a", { kind: "remove", id: "c" });
@@ -356,8 +356,8 @@ describe("what keeps a tier alive through changes", () => {
     );
   });
 
-  test("a member that is removed learns it and campaigns no more", () => {
-    const tier = led("a", "b", "c");
+  test("a removed member learns of its removal and stops campaigning", () => {
+    const tier = tierWithLeader("a", "b", "c");
     change(tier, "a", { kind: "remove", id: "c" });
     tier.settle();
 
@@ -374,9 +374,9 @@ describe("what keeps a tier alive through changes", () => {
     );
   });
 
-  test("one that is added again under its id begins from nothing", () => {
-    const tier = led("a", "b", "c");
-    // c has not been told yet that it was removed.
+  test("the leader resets the progress of a member that is added again with the same id", () => {
+    const tier = tierWithLeader("a", "b", "c");
+    // c has not yet learned of its removal.
     tier.cut("a", "c");
     tier.at("a", (core) => core.reportUnreachable("c"));
     change(tier, "a", { kind: "remove", id: "c" });
@@ -398,8 +398,8 @@ describe("what keeps a tier alive through changes", () => {
     assert.equal(progress?.match, 0);
   });
 
-  test("what is committed by a smaller quorum is committed at once", () => {
-    const tier = led("a", "b");
+  test("a change that shrinks the quorum to the leader alone commits immediately", () => {
+    const tier = tierWithLeader("a", "b");
     tier.pass(1);
 
     change(tier, "a", { kind: "demote", id: "b" });
@@ -407,7 +407,7 @@ describe("what keeps a tier alive through changes", () => {
     assert.equal(tier.core("a").commit, 2);
   });
 
-  test("a members entry is readable, and sorted whatever order it came in", () => {
+  test("a membership entry is readable JSON, sorted by id", () => {
     const [b, a] = [..."ba"].map((id) => ({ id, role: "voter" as const, address: "" }));
     assert(a !== undefined && b !== undefined);
 
@@ -417,16 +417,16 @@ describe("what keeps a tier alive through changes", () => {
   });
 });
 
-/** The first one leads. */
-function led(...voters: readonly string[]): Tier {
+/** A tier whose first voter is the leader. */
+function tierWithLeader(...voters: readonly string[]): Tier {
   const tier = new Tier({ voters });
   const [first = ""] = voters;
   if (voters.length > 1) tier.elect(first);
   return tier;
 }
 
-function change(tier: Tier, id: string, wish: MembershipChange): string {
-  const result = tier.at(id, (core) => core.proposeMembership(wish));
+function change(tier: Tier, id: string, requested: MembershipChange): string {
+  const result = tier.at(id, (core) => core.proposeMembership(requested));
   return result.isAccepted ? "accepted" : result.reason;
 }
 

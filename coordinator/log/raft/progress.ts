@@ -2,29 +2,29 @@ import { Inflights } from "./inflights.js";
 import type { InflightLimits } from "./inflights.js";
 
 /**
- * `probe`: where the peer's log agrees is not known, so one append at a time asks. `replicate`: it agrees,
- * and appends follow each other without waiting. `snapshot`: it needs entries that we no longer have.
+ * `probe`: the match index is unknown, so the leader sends one append at a time. `replicate`: the logs match, so
+ * appends are pipelined. `snapshot`: the peer needs entries that the leader has compacted.
  */
 export type ProgressState = "probe" | "replicate" | "snapshot";
 
-/** What a leader knows of one peer's log, and what it may send it. */
-export class Progress {
+/** The leader's replication progress and flow control for one peer. */
+export class PeerProgress {
   readonly #inflights: Inflights;
   #state: ProgressState = "probe";
   #match = 0;
   #next: number;
-  /** In `probe`: an append is on its way; the next heartbeat's answer, at the latest, allows another. */
-  #isAsking = false;
-  /** In `replicate`: the peer lacks something; an append finds out whether that was lost or is on its way. */
+  /** In `probe`: wait for the reply to the append in flight, or at most until the next heartbeat reply. */
+  #isProbePaused = false;
+  /** In `replicate`: the peer is behind, so an append must check whether earlier ones were lost. */
   #isCheckDue = false;
-  #toldCommit = 0;
+  #sentCommit = 0;
   #snapshotIndex = 0;
   #silentTicks = 0;
   #hasAnswered = false;
   #answeredRound = 0;
   #hasForgotten = false;
 
-  /** `next` is the first entry to try: one after the leader's last. */
+  /** `next` is the first index to try, initially one after the leader's last entry. */
   constructor(next: number, limits: InflightLimits) {
     this.#next = next;
     this.#inflights = new Inflights(limits);
@@ -34,55 +34,55 @@ export class Progress {
     return this.#state;
   }
 
-  /** The peer durably has our log up to here. Never goes back within a term. */
+  /** The highest index known to be durable on the peer. Never decreases within a term. */
   get match(): number {
     return this.#match;
   }
 
-  /** First entry of the next append. */
+  /** Index of the first entry of the next append. */
   get next(): number {
     return this.#next;
   }
 
-  /** Ticks since the peer was last heard; it is given one election timeout to speak up. */
+  /** Ticks since the peer's last message. Starts at 0, so a new peer has one election timeout to respond. */
   get silentTicks(): number {
     return this.#silentTicks;
   }
 
-  /** Whether it was heard at all in this term. */
+  /** Whether the peer has sent any message in this term. */
   get hasAnswered(): boolean {
     return this.#hasAnswered;
   }
 
-  /** The newest round of heartbeats that the peer has answered. */
+  /** The latest heartbeat round that the peer has acknowledged. */
   get answeredRound(): number {
     return this.#answeredRound;
   }
 
   /**
-   * Whether the peer denies what it has acknowledged, as one does whose disk was wiped. It stays without
-   * new entries; remove it and add it anew under another id.
+   * Whether the peer rejects entries that it acknowledged earlier, as happens after its disk is wiped. It cannot catch
+   * up: the operator must remove it and add it again under another id.
    */
   get hasForgotten(): boolean {
     return this.#hasForgotten;
   }
 
-  /** Commit index that it has been told. */
-  get toldCommit(): number {
-    return this.#toldCommit;
+  /** The commit index last sent to the peer. */
+  get sentCommit(): number {
+    return this.#sentCommit;
   }
 
   get inflightMessages(): number {
     return this.#inflights.count;
   }
 
-  /** Whether entries may go with the next append; when not, an empty one still may. */
-  get hasRoom(): boolean {
+  /** Whether the next append may carry entries. An empty append is always allowed. */
+  get canSendEntries(): boolean {
     return this.#state !== "replicate" || !this.#inflights.isFull;
   }
 
-  /** Whether the next append is there to be answered, whatever it holds. */
-  get isQuestion(): boolean {
+  /** Whether the next append needs a reply even if it is empty. */
+  get needsReply(): boolean {
     return this.#state !== "replicate" || this.#isCheckDue;
   }
 
@@ -90,44 +90,46 @@ export class Progress {
     this.#silentTicks++;
   }
 
-  heard(): void {
+  recordContact(): void {
     this.#silentTicks = 0;
     this.#hasAnswered = true;
   }
 
-  /** Whether to send an append now, where our log ends at `last` and is committed up to `commit`. */
+  /** Whether to send an append now, given the leader's last index and commit index. */
   wantsAppend(last: number, commit: number): boolean {
     switch (this.#state) {
       case "probe":
-        return !this.#isAsking;
+        return !this.#isProbePaused;
       case "replicate":
         if (this.#isCheckDue) return true;
-        return this.hasRoom && (this.#next <= last || this.#toldCommit < Math.min(commit, this.#next - 1));
+        return (
+          this.canSendEntries && (this.#next <= last || this.#sentCommit < Math.min(commit, this.#next - 1))
+        );
       case "snapshot":
         return false;
     }
   }
 
-  /** An append whose entries, `bytes` of them, end at `last`; without entries `last` is the one before `next`. */
-  sentAppend(last: number, bytes: number, commit: number): void {
+  /** Records an append with `bytes` of entries up to index `last`. For an empty append, `last` is `next - 1`. */
+  onAppendSent(last: number, bytes: number, commit: number): void {
     if (this.#state === "probe") {
-      this.#isAsking = true;
+      this.#isProbePaused = true;
       return;
     }
     this.#isCheckDue = false;
-    this.#toldCommit = Math.min(commit, last);
+    this.#sentCommit = Math.min(commit, last);
     if (last < this.#next) return;
     this.#next = last + 1;
     this.#inflights.add(last, bytes);
   }
 
-  sentSnapshot(index: number): void {
+  onSnapshotSent(index: number): void {
     this.#become("snapshot");
     this.#snapshotIndex = index;
   }
 
-  /** `base` is the index that the first entry we still have follows. */
-  accepted(match: number, base: number): void {
+  /** `base` is the index before the leader's first uncompacted entry. */
+  onAccepted(match: number, base: number): void {
     this.#hasForgotten = false;
     this.#match = Math.max(this.#match, match);
     this.#next = Math.max(this.#next, this.#match + 1);
@@ -135,10 +137,7 @@ export class Progress {
     else if (this.#state === "probe" || this.#match >= base) this.#become("replicate");
   }
 
-  /**
-   * The peer lacked the entry `rejected`; from `retry` on it may agree. Ignores what a message that was
-   * overtaken says.
-   */
+  /** The peer lacks the entry at `rejected`. Backs up to `retry`, unless the rejection is stale. */
   rejected(rejected: number, retry: number): void {
     if (this.#state === "snapshot") return;
     if (rejected <= this.#match) {
@@ -150,35 +149,35 @@ export class Progress {
     this.#next = Math.max(this.#match + 1, Math.min(rejected, retry));
   }
 
-  /** The peer has answered a heartbeat, knowing of `peerCommit`: what it lacks then was lost or is on its way. */
-  answeredHeartbeat(round: number, peerCommit: number, last: number, commit: number): void {
+  /** If the peer's log or commit index is behind, schedules an append in case an earlier one was lost. */
+  onHeartbeatReply(round: number, peerCommit: number, last: number, commit: number): void {
     this.#answeredRound = Math.max(this.#answeredRound, round);
-    this.#isAsking = false;
+    this.#isProbePaused = false;
     this.#isCheckDue = this.#match < last || peerCommit < Math.min(commit, this.#match);
   }
 
-  /** What is on its way may be lost. */
-  unreachable(): void {
+  /** Falls back to probing, because the in-flight appends may be lost. */
+  onUnreachable(): void {
     if (this.#state !== "replicate") return;
     this.#become("probe");
     this.#next = this.#match + 1;
   }
 
-  /** The runner has ended sending the snapshot. Whatever the peer made of it, a probe finds out. */
-  snapshotEnded(isInstalled: boolean): void {
+  /** The snapshot transfer succeeded or failed. A probe then finds out what the peer has. */
+  onSnapshotEnded(isInstalled: boolean): void {
     if (this.#state !== "snapshot") return;
     const known = isInstalled ? Math.max(this.#match, this.#snapshotIndex) : this.#match;
     this.#become("probe");
     this.#next = known + 1;
-    // Not before a heartbeat's answer shows that it is there: otherwise a failure would repeat at once.
-    this.#isAsking = true;
+    // Wait for a heartbeat reply first, or a failed transfer would be retried in a tight loop.
+    this.#isProbePaused = true;
   }
 
   #become(state: ProgressState): void {
     this.#state = state;
-    this.#isAsking = false;
+    this.#isProbePaused = false;
     this.#isCheckDue = false;
-    this.#toldCommit = 0;
+    this.#sentCommit = 0;
     this.#snapshotIndex = 0;
     this.#inflights.clear();
   }

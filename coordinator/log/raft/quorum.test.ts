@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../../test/support/properties.js";
-import { hasQuorum, quorumIndex, quorumOf, tally } from "./quorum.js";
+import { hasQuorum, quorumIndex, quorumOf, tallyElection } from "./quorum.js";
 
 test("quorumOf() is more than half", () => {
   assert.deepEqual([1, 2, 3, 4, 5, 6, 7].map(quorumOf), [1, 2, 2, 3, 3, 4, 4]);
@@ -23,17 +23,17 @@ test("quorumIndex() without voters commits nothing", () => {
   assert.equal(quorumIndex([]), 0);
 });
 
-test("hasQuorum() without voters is false: nobody can agree to nothing", () => {
+test("hasQuorum() is false without voters", () => {
   assert.equal(
     hasQuorum([], () => true),
     false,
   );
 });
 
-test("tally() tells a victory or a defeat as soon as silence cannot change it", () => {
+test("tallyElection() reports the result as soon as outstanding votes cannot change it", () => {
   const voters = ["a", "b", "c", "d"];
   const after = (votes: Readonly<Record<string, boolean>>): string =>
-    tally(voters, new Map(Object.entries(votes)));
+    tallyElection(voters, new Map(Object.entries(votes)));
 
   assert.equal(after({ a: true, b: true }), "pending");
   assert.equal(after({ a: true, b: true, c: true }), "won");

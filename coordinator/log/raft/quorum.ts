@@ -1,9 +1,9 @@
 import { majorityOf } from "../../../common/majority.js";
 
-/** How many voters must agree: any two quorums of one membership have a voter in common. */
+/** The quorum size for a number of voters. Any two quorums of one membership overlap. */
 export const quorumOf = majorityOf;
 
-/** The highest index that a quorum has, given what each voter has. 0 without voters: they cannot agree. */
+/** The highest index replicated on a quorum, given each voter's match index. 0 if there are no voters. */
 export function quorumIndex(matches: readonly number[]): number {
   const descending = [...matches].sort((left, right) => right - left);
   return descending[quorumOf(matches.length) - 1] ?? 0;
@@ -13,11 +13,14 @@ export function hasQuorum(voters: readonly string[], counts: (voter: string) => 
   return voters.filter(counts).length >= quorumOf(voters.length);
 }
 
-export type Tally = "pending" | "won" | "lost";
+export type ElectionResult = "pending" | "won" | "lost";
 
-/** Counts votes by voter, so that neither an answer that came twice nor a stranger's has weight. */
-export function tally(voters: readonly string[], votes: ReadonlyMap<string, boolean>): Tally {
+/** Counts per voter, so duplicate replies and replies from non-voters have no effect. */
+export function tallyElection(
+  voters: readonly string[],
+  votes: ReadonlyMap<string, boolean>,
+): ElectionResult {
   if (hasQuorum(voters, (voter) => votes.get(voter) === true)) return "won";
-  // What is still possible when everyone who is silent says yes.
+  // The election is still open if the outstanding votes could complete a quorum.
   return hasQuorum(voters, (voter) => votes.get(voter) !== false) ? "pending" : "lost";
 }

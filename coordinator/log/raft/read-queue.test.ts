@@ -18,7 +18,7 @@ test("reads are answered with the commit index that their round began with", () 
   assert.deepEqual(sequences(queue.confirm()), [[2, 9]]);
 });
 
-test("each round has a number of its own", () => {
+test("each round has a unique number", () => {
   const queue = new ReadQueue();
   queue.begin(1);
   const first = queue.round;
@@ -28,7 +28,7 @@ test("each round has a number of its own", () => {
   assert.notEqual(queue.round, first);
 });
 
-test("a round is due when reads wait and none is out", () => {
+test("a round is due when reads are waiting and no round is in flight", () => {
   const queue = new ReadQueue();
   assert.equal(queue.isRoundDue, false);
   queue.add(read(1));
@@ -42,7 +42,7 @@ test("a round is due when reads wait and none is out", () => {
   assert.equal(queue.isRoundDue, true);
 });
 
-test("abandon() hands back all reads, those asked first", () => {
+test("abandon() returns all reads, starting with those in flight", () => {
   const queue = new ReadQueue();
   queue.add(read(1));
   queue.begin(1);

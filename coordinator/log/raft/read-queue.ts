@@ -1,54 +1,53 @@
 import type { RequestId } from "./message.js";
 
-/** A read that waits for the leader to make sure that it still leads. `from`: the member that asked. */
-export type Read = { readonly from: string; readonly request: RequestId };
+/** A read that waits for the leader to confirm its leadership. `from` is the requesting member. */
+export type PendingRead = { readonly from: string; readonly request: RequestId };
 
-type Round = { readonly index: number; readonly reads: readonly Read[] };
+type Round = { readonly index: number; readonly reads: readonly PendingRead[] };
 
 /**
- * Linearizable reads without log entries: note the commit index, then learn from a quorum that no later
- * leader can have committed more. Reads that come while a round of heartbeats is out share the next one.
- * Source: dissertation, section 6.4.
+ * The ReadIndex protocol for linearizable reads: record the commit index, then confirm with a heartbeat round that no
+ * newer leader can have committed more. Reads that arrive during a round share the next one. Source: dissertation,
+ * section 6.4.
  */
 export class ReadQueue {
-  #waiting: Read[] = [];
-  /** Null while none is out. */
-  #asked: Round | null = null;
+  #waiting: PendingRead[] = [];
+  #inFlight: Round | null = null;
   #round = 0;
 
-  /** Number of the newest round; heartbeats carry it. */
+  /** The number of the latest round, which heartbeats carry. */
   get round(): number {
     return this.#round;
   }
 
-  /** Whether a round should begin now. While one is out, its end is early enough. */
+  /** Whether to start a round now. Only one is in flight at a time. */
   get isRoundDue(): boolean {
-    return this.#waiting.length > 0 && this.#asked === null;
+    return this.#waiting.length > 0 && this.#inFlight === null;
   }
 
-  add(read: Read): void {
+  add(read: PendingRead): void {
     this.#waiting.push(read);
   }
 
-  /** All who wait will read as of `commit`. The round has to be told to the peers then. */
+  /** Starts a round for all waiting reads at index `commit`. The caller must then send heartbeats. */
   begin(commit: number): void {
     this.#round++;
-    this.#asked = { index: commit, reads: this.#waiting };
+    this.#inFlight = { index: commit, reads: this.#waiting };
     this.#waiting = [];
   }
 
-  /** Ends the round: a quorum has answered it. */
-  confirm(): readonly { readonly read: Read; readonly index: number }[] {
-    if (this.#asked === null) return [];
-    const { index, reads } = this.#asked;
-    this.#asked = null;
+  /** Completes the round after a quorum has acknowledged it. */
+  confirm(): readonly { readonly read: PendingRead; readonly index: number }[] {
+    if (this.#inFlight === null) return [];
+    const { index, reads } = this.#inFlight;
+    this.#inFlight = null;
     return reads.map((read) => ({ read, index }));
   }
 
-  /** Takes everything: the leader steps down. */
-  abandon(): readonly Read[] {
-    const reads = [...(this.#asked?.reads ?? []), ...this.#waiting];
-    this.#asked = null;
+  /** Removes and returns all reads when the leader steps down. */
+  abandon(): readonly PendingRead[] {
+    const reads = [...(this.#inFlight?.reads ?? []), ...this.#waiting];
+    this.#inFlight = null;
     this.#waiting = [];
     return reads;
   }

@@ -1,69 +1,68 @@
-import type { Entry, HardState, Position } from "./entry.js";
+import type { RaftEntry, HardState, Position } from "./entry.js";
 import type { Membership, MembershipRefusal } from "./membership.js";
-import type { ForwardOutcome, Message, ProposalRefusal, RequestId, SnapshotMark } from "./message.js";
+import type { ForwardOutcome, RaftMessage, ProposalRefusal, RequestId, SnapshotMeta } from "./message.js";
 
 /**
- * What the core wants done, gathered since the last call of `ready()`. The runner
- * 1. sends `messages` at once (a leader's appends travel while its own disk works);
- * 2. begins `write`, if there is one, and when it is durable sends `write.messages` and calls
- *    `core.persisted(write.id)`;
- * 3. applies `committed` in order, calling `core.applied(index)` as it goes;
- * 4. answers `reads` and `forwarded`, and tells whoever listens of `leadership`.
- * After each call into the core it asks for the next one.
+ * The work that has accumulated since the last `ready()`. The runner must:
+ * 1. send `messages` immediately (a leader replicates in parallel with its own disk write);
+ * 2. start `write`, if any, and once it is durable send `write.messages` and call `core.persisted(write.id)`;
+ * 3. apply `committed` in order, calling `core.applied(index)` as it goes;
+ * 4. resolve `reads` and `forwarded`, and notify listeners of `leadership`.
+ * It calls `ready()` again after every call into the core.
  */
 export type Ready = {
-  readonly messages: readonly Message[];
-  /** Null when there is nothing to write, and while the write before has not been reported `persisted`. */
-  readonly write: Write | null;
-  /** Committed and durable here, following without a hole on those handed out before, or on a snapshot. */
-  readonly committed: readonly Entry[];
+  readonly messages: readonly RaftMessage[];
+  /** Null if there is nothing to write, or the previous write has not been reported as `persisted`. */
+  readonly write: RaftWrite | null;
+  /** Entries that are committed and locally durable. They directly follow the previous batch or a snapshot. */
+  readonly committed: readonly RaftEntry[];
   readonly reads: readonly ReadOutcome[];
   readonly forwarded: readonly ForwardResult[];
-  /** Null when nothing of it has changed. */
+  /** Null if unchanged. */
   readonly leadership: LeadershipView | null;
 };
 
 /**
- * One write and one sync. While it runs, everything new gathers in the next: that is the group commit, and
- * the reason why a late report cannot be mistaken for one about other entries. After DISK_FULL the runner
- * keeps the write and tries again; after any other failure the process ends.
+ * One disk write with one fsync. Changes made meanwhile go into the next write (group commit), so a completion always
+ * refers to known entries. After DISK_FULL the runner retries the same write. After any other failure the process
+ * exits.
  */
-export type Write = {
+export type RaftWrite = {
   readonly id: number;
   /**
-   * First make this snapshot durable: it replaces the whole log. Its data arrived with the message
-   * `installSnapshot` of the same mark; the state machine is restored from it before anything later is applied.
+   * Persist this snapshot first. It replaces the whole log, and its data arrived with the matching `installSnapshot`
+   * message. Restore the state machine from it before applying any later entry.
    */
-  readonly snapshot?: SnapshotMark;
-  /** Then, in one piece: entries after this index are void, … */
+  readonly snapshot?: SnapshotMeta;
+  /** Then, atomically: discard the entries after this index, … */
   readonly truncateAfter?: number;
-  /** … these follow, … */
-  readonly entries: readonly Entry[];
-  /** … and this replaces what was there. */
+  /** … append these, … */
+  readonly entries: readonly RaftEntry[];
+  /** … and replace the hard state. */
   readonly hardState?: HardState;
-  /** Promises: votes and acknowledgements. Sent before the write is durable, they could be broken by a crash. */
-  readonly messages: readonly Message[];
+  /** Votes and acknowledgements. Send them only once the write is durable, or a crash could revoke them. */
+  readonly messages: readonly RaftMessage[];
 };
 
-/** Once `index` is applied, a read sees every change that was acknowledged before it was asked for. */
+/** Once `index` is applied, a read sees every change that was acknowledged before the read was requested. */
 export type ReadOutcome =
   | { readonly request: RequestId; readonly kind: "confirmed"; readonly index: number }
-  /** Nobody confirmed it: leadership changed, or no answer came in time. Ask again. */
+  /** Leadership changed or the request timed out. The caller may retry. */
   | { readonly request: RequestId; readonly kind: "failed" };
 
-/** The end of a forwarded proposal; `unknown`: it may or may not be in the log. */
+/** The outcome of a forwarded proposal. With `unknown` it may or may not be in the log. */
 export type ForwardResult = {
   readonly request: RequestId;
   readonly outcome: ForwardOutcome | { readonly kind: "unknown" };
 };
 
-/** `preCandidate` asks whether it could win, `candidate` asks for votes. */
-export type Role = "follower" | "preCandidate" | "candidate" | "leader";
+/** A `preCandidate` is in the pre-vote phase of an election. */
+export type RaftRole = "follower" | "preCandidate" | "candidate" | "leader";
 
 export type LeadershipView = {
-  readonly role: Role;
+  readonly role: RaftRole;
   readonly term: number;
-  /** Null while nobody is known to lead. */
+  /** Null if no leader is known. */
   readonly leaderId: string | null;
 };
 
@@ -78,12 +77,12 @@ export function isIdle(ready: Ready): boolean {
   );
 }
 
-/** Accepted: the payloads are entries from `first` on, in order; lost if another term comes to stand there. */
+/** If accepted, the payloads are consecutive entries from `first` on. A later leader may still overwrite them. */
 export type ProposeResult =
   | { readonly isAccepted: true; readonly first: Position }
   | { readonly isAccepted: false; readonly reason: ProposalRefusal };
 
-/** Accepted: `membership` counts from now on, and stays once the entry at `position` is committed. */
+/** If accepted, `membership` is in effect immediately, and is final once the entry at `position` commits. */
 export type MembershipResult =
   | { readonly isAccepted: true; readonly position: Position; readonly membership: Membership }
   | { readonly isAccepted: false; readonly reason: MembershipRefusal };
@@ -92,10 +91,10 @@ export type TransferRefusal =
   | "notLeader"
   | "alreadyLeader"
   | "notVoter"
-  /** The member asked for has not been heard for an election timeout; without one asked for, none has. */
+  /** The requested voter (or, if none was named, every other voter) has been silent for an election timeout. */
   | "notInContact";
 
-/** Accepted: `to` campaigns as soon as it has the whole log. Given up after one election timeout. */
+/** If accepted, `to` campaigns once it has caught up. The transfer is aborted after one election timeout. */
 export type TransferResult =
   | { readonly isAccepted: true; readonly to: string }
   | { readonly isAccepted: false; readonly reason: TransferRefusal };

@@ -1,53 +1,52 @@
-import { takeAppend, takeSnapshot } from "./follower.js";
+import { handleAppend, handleSnapshot } from "./follower.js";
 import { invariant } from "./invariant.js";
 import { findMember } from "./membership.js";
-import type { Message, MessageOf } from "./message.js";
+import type { RaftMessage, MessageOf } from "./message.js";
 import type { ForwardedRequests } from "./requests.js";
-import type { Roles } from "./roles.js";
-import type { Self } from "./self.js";
+import type { RoleMachine } from "./roles.js";
+import type { LocalMember } from "./self.js";
 import { grantsPreVote, grantsVote } from "./voter.js";
 
-/** The parts of a member that a message may concern. */
 export type Receiver = {
-  readonly self: Self;
-  readonly roles: Roles;
+  readonly self: LocalMember;
+  readonly roles: RoleMachine;
   readonly forwarded: ForwardedRequests;
 };
 
-/** Takes a message: first its term is compared with ours (Raft paper, section 5.1), then it is handled. */
-export function receive(receiver: Receiver, message: Message): void {
+/** Compares an incoming message's term with the current term (Raft paper, section 5.1), then dispatches it. */
+export function receive(receiver: Receiver, message: RaftMessage): void {
   const { self, roles } = receiver;
   invariant(message.to === self.id, `"${self.id}" received a message addressed to "${message.to}"`);
   invariant(message.from !== self.id, `"${self.id}" received a message from itself`);
   if (message.kind === "preVote") onPreVote(receiver, message);
   else if (message.kind === "preVoteReply") onPreVoteReply(receiver, message);
-  else if (message.term < self.term) answerLate(receiver, message);
-  else if (message.term === self.term || followTerm(receiver, message)) handle(receiver, message);
-  roles.leaveIfDismissed();
+  else if (message.term < self.term) rejectStale(receiver, message);
+  else if (message.term === self.term || adoptHigherTerm(receiver, message)) handle(receiver, message);
+  roles.stepDownIfRemoved();
 }
 
 /**
- * Whether a peer is no member as far as this one knows. A removal counts once it is committed. Such a peer may
- * still be a member by later entries, so it is believed where the tier may depend on it: as a candidate, and as a
- * leader (dissertation, section 4.1). All else that it says is for those who know it.
+ * Whether a peer is in neither the latest nor the committed membership. It may have been added by entries that this
+ * member lacks, so it is still accepted as a candidate or leader, which availability can depend on (dissertation,
+ * section 4.1). Its other messages are not trusted.
  */
 function isOutsider({ self }: Receiver, id: string): boolean {
   const { log, membership, knowsMembers } = self;
   if (!knowsMembers || findMember(membership, id) !== undefined) return false;
-  return findMember(log.markAt(log.commit).membership, id) === undefined;
+  return findMember(log.snapshotMetaAt(log.commit).membership, id) === undefined;
 }
 
 /**
- * A peer is in a later term. Returns whether we follow it there: not because a candidate says so while our
- * leader is heard, unless that leader itself wished for the election (dissertation, section 4.2.3); and not
- * because an outsider answers or asks, or one that was removed could end any leadership.
+ * Adopts a message's higher term, and returns whether it did. A vote request is ignored while the leader is in contact,
+ * except in a leadership transfer (dissertation, section 4.2.3). An outsider's replies and forwarded requests are
+ * ignored too, or a removed member could depose any leader.
  */
-function followTerm(receiver: Receiver, message: Message): boolean {
+function adoptHigherTerm(receiver: Receiver, message: RaftMessage): boolean {
   const { self, roles } = receiver;
   switch (message.kind) {
     case "vote": {
-      const isWished = message.isTransfer && !isOutsider(receiver, message.from);
-      if (!self.knowsMembers || (roles.isLeaderHeard && !isWished)) return false;
+      const isTransfer = message.isTransfer && !isOutsider(receiver, message.from);
+      if (!self.knowsMembers || (roles.isLeaderHeard && !isTransfer)) return false;
       roles.becomeFollower(message.term, null);
       return true;
     }
@@ -63,8 +62,8 @@ function followTerm(receiver: Receiver, message: Message): boolean {
   }
 }
 
-/** A peer is in an earlier term. An answer brings it to ours; answers themselves need none. */
-function answerLate({ self }: Receiver, { kind, from }: Message): void {
+/** Replies to a request with a stale term, so that the sender learns the current term. Drops stale replies. */
+function rejectStale({ self }: Receiver, { kind, from }: RaftMessage): void {
   switch (kind) {
     case "vote":
       self.send(from, { kind: "voteReply", isGranted: false });
@@ -81,12 +80,12 @@ function answerLate({ self }: Receiver, { kind, from }: Message): void {
   }
 }
 
-type OfTheTerm = Exclude<Message, { readonly kind: "preVote" | "preVoteReply" }>;
+type CurrentTermMessage = Exclude<RaftMessage, { readonly kind: "preVote" | "preVoteReply" }>;
 
-function handle(receiver: Receiver, message: OfTheTerm): void {
+function handle(receiver: Receiver, message: CurrentTermMessage): void {
   const { self, roles, forwarded } = receiver;
   const { from } = message;
-  roles.leader?.heardFrom(from);
+  roles.leader?.recordContact(from);
   switch (message.kind) {
     case "vote":
       onVote(receiver, message);
@@ -95,16 +94,16 @@ function handle(receiver: Receiver, message: OfTheTerm): void {
       roles.onVoteReply(from, message.isGranted);
       return;
     case "append":
-      roles.onLeaderHeard(from);
-      takeAppend(self, from, message);
+      roles.onLeaderContact(from);
+      handleAppend(self, from, message);
       return;
     case "appendReply":
       roles.leader?.onAppendReply(from, message);
       return;
     case "heartbeat":
-      roles.onLeaderHeard(from);
-      // One that cannot write is no part of a quorum: with its answers alone a leader would commit nothing,
-      // and still keep those from electing another who could.
+      roles.onLeaderContact(from);
+      // A follower that cannot write must not count toward the quorum. Its replies would keep a leader in office that
+      // cannot commit anything, and prevent the election of one that can.
       if (self.isDiskStalled) return;
       self.send(from, { kind: "heartbeatReply", round: message.round, commit: self.log.commit });
       return;
@@ -112,11 +111,11 @@ function handle(receiver: Receiver, message: OfTheTerm): void {
       roles.leader?.onHeartbeatReply(from, message);
       return;
     case "installSnapshot":
-      roles.onLeaderHeard(from);
-      takeSnapshot(self, from, message);
+      roles.onLeaderContact(from);
+      handleSnapshot(self, from, message);
       return;
     case "timeoutNow":
-      // No member is what it has become itself, where its own removal was its last entry.
+      // The sender may be an outsider by now, if its last entry was its own removal.
       if (from === self.leaderId) roles.takeOver();
       return;
     case "readIndex":
@@ -134,11 +133,11 @@ function handle(receiver: Receiver, message: OfTheTerm): void {
   }
 }
 
-/** Also answers a question from an earlier term: whoever asks must learn that it has to ask in a later one. */
+/** Also replies to a request with a stale term, so that the sender learns the current term. */
 function onPreVote({ self, roles }: Receiver, { from, term, last }: MessageOf<"preVote">): void {
   if (!self.knowsMembers) return;
   const candidate = { askedTerm: term, last, isLeaderHeard: roles.isLeaderHeard };
-  // With a disk that hangs it could not keep the vote that it would promise here.
+  // With a stalled disk, this member could not persist the real vote.
   const isGranted = !self.isDiskStalled && grantsPreVote(self.voter, candidate);
   self.send(from, { kind: "preVoteReply", askedTerm: term, isGranted });
 }
@@ -146,7 +145,7 @@ function onPreVote({ self, roles }: Receiver, { from, term, last }: MessageOf<"p
 function onPreVoteReply(receiver: Receiver, reply: MessageOf<"preVoteReply">): void {
   const { self, roles } = receiver;
   if (isOutsider(receiver, reply.from)) return;
-  // Only in a later term can we win, and only so do cohorts with different terms come together.
+  // An election with a stale term cannot be won. Adopting the higher term lets divided groups converge.
   if (reply.term > self.term) roles.becomeFollower(reply.term, null);
   else if (reply.askedTerm === self.term) roles.onPreVoteReply(reply.from, reply.isGranted);
 }
@@ -159,7 +158,7 @@ function onVote({ self, roles }: Receiver, { from, last }: MessageOf<"vote">): v
   }
   self.voteFor(from);
   roles.becomeFollower(self.term, null);
-  self.promise(from, { kind: "voteReply", isGranted: true });
+  self.sendWhenDurable(from, { kind: "voteReply", isGranted: true });
 }
 
 function onReadIndex(receiver: Receiver, { from, request }: MessageOf<"readIndex">): void {
@@ -169,7 +168,7 @@ function onReadIndex(receiver: Receiver, { from, request }: MessageOf<"readIndex
   else roles.leader.read({ from, request });
 }
 
-/** A leader's members are the tier's: whom they do not name has nothing to propose. */
+/** The leader's membership is authoritative, so proposals from outsiders are refused. */
 function onPropose(receiver: Receiver, { from, request, payload }: MessageOf<"propose">): void {
   const { self, roles } = receiver;
   const outcome =

@@ -1,13 +1,13 @@
-/** What a leader sends its peers. */
+/** Batching, flow control and snapshots in the leader's replication. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Tier } from "../../../test/support/raft/tier.js";
 import type { RaftConfig } from "./config.js";
 import { InvariantViolation } from "./invariant.js";
-import type { Append, Message } from "./message.js";
+import type { Append, RaftMessage } from "./message.js";
 
-test("an append holds as many entries as fit, and several follow each other", () => {
-  const tier = led({ maxAppendBytes: 100, maxInflightMessages: 10 });
+test("entries are split into consecutive appends by size", () => {
+  const tier = tierWithLeader({ maxAppendBytes: 100, maxInflightMessages: 10 });
 
   tier.propose("a", "x".repeat(10), "y".repeat(10), "z".repeat(10));
 
@@ -20,8 +20,8 @@ test("an append holds as many entries as fit, and several follow each other", ()
   );
 });
 
-test("proposals between two calls of ready() travel together", () => {
-  const tier = led({});
+test("proposals between two calls of ready() are batched into one append", () => {
+  const tier = tierWithLeader({});
   tier.at("a", (core) => {
     for (let count = 0; count < 10; count++) core.propose([new Uint8Array(1)]);
   });
@@ -32,8 +32,8 @@ test("proposals between two calls of ready() travel together", () => {
   );
 });
 
-test("no more goes out than may be on its way, in messages", () => {
-  const tier = led({ maxInflightMessages: 2 });
+test("the leader respects the limit on in-flight messages", () => {
+  const tier = tierWithLeader({ maxInflightMessages: 2 });
 
   for (let count = 0; count < 5; count++) tier.propose("a", "x");
 
@@ -42,16 +42,16 @@ test("no more goes out than may be on its way, in messages", () => {
   assert.equal(tier.core("b").last.index, 6);
 });
 
-test("no more goes out than may be on its way, in bytes", () => {
-  const tier = led({ maxInflightBytes: 100 });
+test("the leader respects the limit on in-flight bytes", () => {
+  const tier = tierWithLeader({ maxInflightBytes: 100 });
 
   for (let count = 0; count < 5; count++) tier.propose("a", "x".repeat(30));
 
   assert.equal(appends(tier).length, 2);
 });
 
-test("a peer that is full is checked with an append without entries", () => {
-  const tier = led({ maxInflightMessages: 1 });
+test("a peer at the in-flight limit is checked with an empty append", () => {
+  const tier = tierWithLeader({ maxInflightMessages: 1 });
   tier.propose("a", "x");
   tier.propose("a", "y");
   tier.drop();
@@ -68,8 +68,8 @@ test("a peer that is full is checked with an append without entries", () => {
   assert.equal(tier.core("b").commit, 3);
 });
 
-test("a peer that is not there is not talked to but by heartbeats", () => {
-  const tier = led({});
+test("an unreachable peer gets only heartbeats", () => {
+  const tier = tierWithLeader({});
   tier.crash("b");
   tier.at("a", (core) => core.reportUnreachable("b"));
   tier.propose("a", "x");
@@ -79,8 +79,8 @@ test("a peer that is not there is not talked to but by heartbeats", () => {
   assert.deepEqual([...new Set(tier.queue.map(({ kind }) => kind))], ["heartbeat"]);
 });
 
-test("a peer that acknowledges more than the leader has stops the leader", () => {
-  const tier = led({});
+test("the leader throws if a peer acknowledges an index beyond its log", () => {
+  const tier = tierWithLeader({});
 
   const acknowledge = () =>
     tier.give({ from: "b", to: "a", term: 1, kind: "appendReply", isAccepted: true, match: 9 });
@@ -88,12 +88,12 @@ test("a peer that acknowledges more than the leader has stops the leader", () =>
   assert.throws(acknowledge, InvariantViolation);
 });
 
-test("a peer that needs a snapshot gets one, and no second while the first is under way", () => {
-  const tier = led({});
+test("a peer gets only one snapshot at a time", () => {
+  const tier = tierWithLeader({});
   tier.isolate("b");
   tier.at("a", (core) => core.reportUnreachable("b"));
   tier.drop();
-  // c makes the quorum without which nothing could be compacted.
+  // a and c form the quorum that commits the entries to compact.
   tier.propose("a", "x");
   tier.settle();
   tier.member("a").snapshot(0);
@@ -101,7 +101,7 @@ test("a peer that needs a snapshot gets one, and no second while the first is un
   tier.tick(["a"], 1);
   tier.deliver(({ kind }) => kind === "heartbeat");
   tier.deliver(({ kind }) => kind === "heartbeatReply");
-  const sent: Message[] = [];
+  const sent: RaftMessage[] = [];
   for (let count = 0; count < 3; count++) {
     sent.push(...tier.queue.filter(({ kind }) => kind === "installSnapshot"));
     tier.deliver(({ kind }) => kind !== "installSnapshot");
@@ -113,8 +113,8 @@ test("a peer that needs a snapshot gets one, and no second while the first is un
   assert.equal(tier.core("b").base.index, 2);
 });
 
-test("after a snapshot was sent the peer gets the entries behind it, not the snapshot again", () => {
-  const tier = led({});
+test("after a snapshot the peer gets the following entries, not the snapshot again", () => {
+  const tier = tierWithLeader({});
   tier.isolate("b");
   tier.at("a", (core) => core.reportUnreachable("b"));
   tier.propose("a", "x");
@@ -135,14 +135,14 @@ test("after a snapshot was sent the peer gets the entries behind it, not the sna
   assert.deepEqual(tier.terms("b"), [1]);
 });
 
-/** a leads b and c. */
-function led(config: Partial<RaftConfig>): Tier {
+/** a is the leader of b and c. */
+function tierWithLeader(config: Partial<RaftConfig>): Tier {
   const tier = new Tier({ voters: ["a", "b", "c"], config });
   tier.elect("a");
   return tier;
 }
 
-/** To b. */
+/** The queued appends to b. */
 function appends(tier: Tier): readonly Append[] {
   return tier.queue.filter((message) => message.kind === "append").filter(({ to }) => to === "b");
 }

@@ -1,39 +1,39 @@
 import { entryBytes } from "./entry.js";
 import { invariant } from "./invariant.js";
 import type { Append, AppendReply, HeartbeatReply } from "./message.js";
-import { Progress } from "./progress.js";
+import { PeerProgress } from "./progress.js";
 import { hasQuorum, quorumIndex } from "./quorum.js";
-import type { Self } from "./self.js";
+import type { LocalMember } from "./self.js";
 
 /**
- * A leader's view of its peers: who has what, and what to send next. `flush` sends whatever a peer lacks
- * and may get, so nothing is forgotten; the handlers only note what they learn.
+ * The leader's side of log replication. Reply handlers only update each peer's progress. `flush` then sends whatever a
+ * peer needs and flow control allows, so no handler can forget to send.
  */
 export class Replication {
-  readonly #self: Self;
-  /** By id, sorted. Also those who were removed, until they know it. */
-  #peers = new Map<string, Progress>();
-  /** Removed peers, and the index of the entry that says so. */
+  readonly #self: LocalMember;
+  /** Sorted by id. Includes removed peers until they have been notified of their removal. */
+  #peers = new Map<string, PeerProgress>();
+  /** Maps each removed peer to the index of the entry that removed it. */
   readonly #departing = new Map<string, number>();
 
-  constructor(self: Self) {
+  constructor(self: LocalMember) {
     this.#self = self;
-    this.followMembership();
+    this.syncMembership();
   }
 
-  get peers(): ReadonlyMap<string, Progress> {
+  get peers(): ReadonlyMap<string, PeerProgress> {
     return this.#peers;
   }
 
-  /** Begins with new members, and says farewell to those who were removed. */
-  followMembership(): void {
+  /** Starts tracking new members, and marks removed ones as departing. */
+  syncMembership(): void {
     const { membership, id, log } = this.#self;
     const ids = new Set(membership.map((member) => member.id));
     for (const peer of this.#peers.keys()) {
       if (!ids.has(peer)) this.#departing.set(peer, log.history.currentIndex);
     }
     for (const peer of ids) {
-      // Added again: whatever it had may be gone by now.
+      // A peer that is added again may have lost its log, so its progress is reset.
       if (this.#departing.delete(peer)) this.#peers.delete(peer);
     }
     const sorted = [...ids, ...this.#departing.keys()].filter((peer) => peer !== id).sort();
@@ -44,7 +44,7 @@ export class Replication {
     for (const progress of this.#peers.values()) progress.tick();
   }
 
-  /** Whether a peer has been heard lately. A new leader gives each of them time to speak up. */
+  /** Whether the peer sent a message within the election timeout. A new leader starts that timer afresh. */
   isInContact(peer: string): boolean {
     const progress = this.#peers.get(peer);
     return progress !== undefined && progress.silentTicks < this.#self.config.electionTicks;
@@ -64,7 +64,7 @@ export class Replication {
     );
   }
 
-  /** What a quorum has durably. The leader counts itself only with what its own disk has. */
+  /** The highest index that is durable on a quorum. The leader counts only its own durable entries. */
   get quorumIndex(): number {
     const { voters, id, durability } = this.#self;
     return quorumIndex(
@@ -81,15 +81,15 @@ export class Replication {
         reply.match <= log.last.index,
         `"${from}" acknowledged entry ${reply.match}, but the leader's log ends at ${log.last.index}`,
       );
-      progress.accepted(reply.match, log.base.index);
+      progress.onAccepted(reply.match, log.base.index);
     } else {
-      progress.rejected(reply.rejected, log.lastAgreeing(reply.hint) + 1);
+      progress.rejected(reply.rejected, log.lastPossibleMatch(reply.hint) + 1);
     }
   }
 
   onHeartbeatReply(from: string, reply: HeartbeatReply): void {
     const { log } = this.#self;
-    this.#peers.get(from)?.answeredHeartbeat(reply.round, reply.commit, log.last.index, log.commit);
+    this.#peers.get(from)?.onHeartbeatReply(reply.round, reply.commit, log.last.index, log.commit);
   }
 
   heartbeat(round: number): void {
@@ -98,10 +98,10 @@ export class Replication {
 
   flush(): void {
     for (const [peer, progress] of this.#peers) this.#flushPeer(peer, progress);
-    for (const [peer, removedAt] of this.#departing) this.#letGo(peer, removedAt);
+    for (const [peer, removedAt] of this.#departing) this.#dropDeparted(peer, removedAt);
   }
 
-  #flushPeer(peer: string, progress: Progress): void {
+  #flushPeer(peer: string, progress: PeerProgress): void {
     const { log } = this.#self;
     while (progress.wantsAppend(log.last.index, log.commit)) {
       const append = this.#nextAppend(progress);
@@ -112,39 +112,39 @@ export class Replication {
       this.#self.send(peer, append);
       const { previous, entries, commit } = append;
       const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry), 0);
-      progress.sentAppend(previous.index + entries.length, bytes, commit);
+      progress.onAppendSent(previous.index + entries.length, bytes, commit);
     }
   }
 
-  /** Null when the peer needs entries that are no longer in the log. */
-  #nextAppend(progress: Progress): Append | null {
+  /** Null if the peer needs compacted entries. */
+  #nextAppend(progress: PeerProgress): Append | null {
     const { log, config } = this.#self;
     const index = progress.next - 1;
     const term = log.termAt(index);
     if (term === null) return null;
-    const entries = progress.hasRoom ? log.entriesAfter(index, config.maxAppendBytes) : [];
+    const entries = progress.canSendEntries ? log.entriesAfter(index, config.maxAppendBytes) : [];
     const append = { kind: "append", previous: { index, term }, entries, commit: log.commit } as const;
-    const isQuiet = entries.length === 0 && progress.match >= index && !progress.isQuestion;
+    const isQuiet = entries.length === 0 && progress.match >= index && !progress.needsReply;
     return isQuiet ? { ...append, isQuiet } : append;
   }
 
-  #sendSnapshot(peer: string, progress: Progress): void {
+  #sendSnapshot(peer: string, progress: PeerProgress): void {
     const { snapshot } = this.#self.log;
     this.#self.send(peer, { kind: "installSnapshot", ...snapshot });
-    progress.sentSnapshot(snapshot.last.index);
+    progress.onSnapshotSent(snapshot.last.index);
   }
 
-  /** A removed peer goes when it has been told that its removal is committed, or does not listen. */
-  #letGo(peer: string, removedAt: number): void {
-    const isTold = (this.#peers.get(peer)?.toldCommit ?? removedAt) >= removedAt;
-    if (!isTold && this.isInContact(peer)) return;
+  /** Stops tracking a removed peer once it was sent the commit of its removal, or is out of contact. */
+  #dropDeparted(peer: string, removedAt: number): void {
+    const isNotified = (this.#peers.get(peer)?.sentCommit ?? removedAt) >= removedAt;
+    if (!isNotified && this.isInContact(peer)) return;
     this.#departing.delete(peer);
     this.#peers.delete(peer);
   }
 
-  #newProgress(): Progress {
+  #newProgress(): PeerProgress {
     const { config, log } = this.#self;
-    return new Progress(log.last.index + 1, {
+    return new PeerProgress(log.last.index + 1, {
       maxMessages: config.maxInflightMessages,
       maxBytes: config.maxInflightBytes,
     });

@@ -1,7 +1,7 @@
 import type { MessageOf, RequestId } from "./message.js";
-import type { Self } from "./self.js";
+import type { LocalMember } from "./self.js";
 
-/** Equal for equal requests: the number ends where the first space is, whatever the client's name holds. */
+/** A unique map key for a request. The number comes first, so a space in the client name is harmless. */
 export function requestKey({ client, sequence }: RequestId): string {
   return `${sequence} ${client}`;
 }
@@ -10,22 +10,21 @@ type Kind = "read" | "proposal";
 type Pending = { readonly kind: Kind; readonly request: RequestId; ageTicks: number };
 
 /**
- * What this member has passed on to the leader and has no answer to yet. Each request is sent once; when
- * the leader changes or an election timeout has gone by, it is given up and whoever made it decides. So
- * nothing is proposed for ever.
+ * Requests that this member forwarded to the leader and that await a reply. Each is sent once. It fails when the leader
+ * changes or after an election timeout, and the caller decides whether to retry.
  */
 export class ForwardedRequests {
-  readonly #self: Self;
+  readonly #self: LocalMember;
   readonly #pending = new Map<string, Pending>();
 
-  constructor(self: Self) {
+  constructor(self: LocalMember) {
     this.#self = self;
   }
 
   propose(request: RequestId, payload: Uint8Array): void {
     const { leaderId, outbox } = this.#self;
     if (leaderId === null) {
-      outbox.endForwarded({ request, outcome: { kind: "refused", reason: "notLeader" } });
+      outbox.finishForwarded({ request, outcome: { kind: "refused", reason: "notLeader" } });
     } else {
       this.#add("proposal", request);
       this.#self.send(leaderId, { kind: "propose", request, payload });
@@ -35,7 +34,7 @@ export class ForwardedRequests {
   read(request: RequestId): void {
     const { leaderId, outbox } = this.#self;
     if (leaderId === null) {
-      outbox.endRead({ request, kind: "failed" });
+      outbox.finishRead({ request, kind: "failed" });
     } else {
       this.#add("read", request);
       this.#self.send(leaderId, { kind: "readIndex", request });
@@ -43,12 +42,12 @@ export class ForwardedRequests {
   }
 
   onProposeReply({ request, outcome }: MessageOf<"proposeReply">): void {
-    if (this.#settle("proposal", request)) this.#self.outbox.endForwarded({ request, outcome });
+    if (this.#settle("proposal", request)) this.#self.outbox.finishForwarded({ request, outcome });
   }
 
   onReadIndexReply({ request, index }: MessageOf<"readIndexReply">): void {
     if (!this.#settle("read", request)) return;
-    this.#self.outbox.endRead(
+    this.#self.outbox.finishRead(
       index === null ? { request, kind: "failed" } : { request, kind: "confirmed", index },
     );
   }
@@ -59,7 +58,7 @@ export class ForwardedRequests {
     this.#giveUp((pending) => pending.ageTicks >= electionTicks);
   }
 
-  /** Whoever was asked does not lead any more. */
+  /** Fails all pending requests when the leader is lost. */
   abandon(): void {
     this.#giveUp(() => true);
   }
@@ -68,19 +67,19 @@ export class ForwardedRequests {
     this.#pending.set(`${kind} ${requestKey(request)}`, { kind, request, ageTicks: 0 });
   }
 
-  /** Whether the answer is one that is waited for. A second one is not. */
+  /** Removes a pending request. Returns false if it is not pending, as with a duplicate reply. */
   #settle(kind: Kind, request: RequestId): boolean {
     return this.#pending.delete(`${kind} ${requestKey(request)}`);
   }
 
-  #giveUp(isOver: (pending: Pending) => boolean): void {
+  #giveUp(isExpired: (pending: Pending) => boolean): void {
     const { outbox } = this.#self;
     for (const [key, pending] of this.#pending) {
-      if (!isOver(pending)) continue;
+      if (!isExpired(pending)) continue;
       this.#pending.delete(key);
       const { kind, request } = pending;
-      if (kind === "read") outbox.endRead({ request, kind: "failed" });
-      else outbox.endForwarded({ request, outcome: { kind: "unknown" } });
+      if (kind === "read") outbox.finishRead({ request, kind: "failed" });
+      else outbox.finishForwarded({ request, outcome: { kind: "unknown" } });
     }
   }
 }

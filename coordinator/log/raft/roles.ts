@@ -1,44 +1,44 @@
 import { Election } from "./election.js";
-import { Leader } from "./leader.js";
+import { RaftLeader } from "./leader.js";
 import { voterIds } from "./membership.js";
-import type { Tally } from "./quorum.js";
+import type { ElectionResult } from "./quorum.js";
 import type { LeadershipView } from "./ready.js";
 import type { ForwardedRequests } from "./requests.js";
-import type { Self } from "./self.js";
+import type { LocalMember } from "./self.js";
 
 export type RoleState =
   | { readonly name: "follower" }
   | { readonly name: "preCandidate" | "candidate"; readonly election: Election }
-  | { readonly name: "leader"; readonly leader: Leader };
+  | { readonly name: "leader"; readonly leader: RaftLeader };
 
 /**
- * Between two who would succeed a leader that is gone, as a share of the election timeout: the first one's question
- * and its vote, which has to be durable before it leaves, must have arrived by then.
+ * Delay between the campaigns of successive voters after the leader disconnects, as a fraction of the election timeout.
+ * It must cover the previous voter's pre-vote, the fsync of its vote, and its vote request.
  */
-const BETWEEN_SUCCESSORS = 1 / 5;
+const CAMPAIGN_STAGGER = 1 / 5;
 
 const FOLLOWER: RoleState = { name: "follower" };
 
 /**
- * Which role a member plays, and how one leads to another (Raft paper, figure 4). What belongs to a role
- * alone is in its state and ends with it.
+ * The transitions between follower, candidate and leader (Raft paper, figure 4). Role-specific data lives in
+ * `RoleState` and is discarded with the role.
  */
-export class Roles {
-  readonly #self: Self;
+export class RoleMachine {
+  readonly #self: LocalMember;
   readonly #forwarded: ForwardedRequests;
   #state: RoleState = FOLLOWER;
-  /** Since the leader was heard, a vote was given or a campaign begun. */
+  /** Ticks since the last message from the leader, granted vote or start of a campaign. */
   #silentTicks = 0;
   #campaignTicks = 0;
-  #ticksToAskAgain = 0;
-  /** The connection to the leader has ended, and it was not heard since. */
-  #isLeaderGone = false;
+  #ticksToResend = 0;
+  /** True if the connection to the leader closed and no message from it has arrived since. */
+  #isLeaderDisconnected = false;
 
-  constructor(self: Self, forwarded: ForwardedRequests) {
+  constructor(self: LocalMember, forwarded: ForwardedRequests) {
     this.#self = self;
     this.#forwarded = forwarded;
     this.#restartTimer();
-    // Nobody else could be asked, so there is nothing to wait for.
+    // The only voter needs no other votes, so it does not wait for the election timeout.
     if (self.isOnlyVoter) this.campaign();
   }
 
@@ -46,8 +46,8 @@ export class Roles {
     return this.#state;
   }
 
-  /** Null unless this member leads. */
-  get leader(): Leader | null {
+  /** Null unless this member is the leader. */
+  get leader(): RaftLeader | null {
     return this.#state.name === "leader" ? this.#state.leader : null;
   }
 
@@ -56,48 +56,47 @@ export class Roles {
     return { role: this.#state.name, term, leaderId };
   }
 
-  /** Whether there is a leader for all we know. One's own ear is enough: a leader is heard by its quorum. */
+  /** Whether this member is the leader or in contact with it. A leader without a quorum steps down by itself. */
   get isLeaderHeard(): boolean {
     if (this.#state.name === "leader") return true;
     const isSilent = this.#silentTicks >= this.#self.config.electionTicks;
-    return this.#self.leaderId !== null && !isSilent && !this.#isLeaderGone;
+    return this.#self.leaderId !== null && !isSilent && !this.#isLeaderDisconnected;
   }
 
   tick(): void {
     if (this.#state.name === "leader") {
-      // One whose disk hangs holds up everyone, while its heartbeats keep others from taking over.
+      // A leader with a stalled disk blocks progress, while its heartbeats prevent a new election.
       if (this.#self.isDiskStalled || !this.#state.leader.tick()) this.becomeFollower(this.#self.term, null);
       return;
     }
     this.#silentTicks++;
-    const isOver = this.#silentTicks >= this.#campaignTicks;
+    const isTimedOut = this.#silentTicks >= this.#campaignTicks;
     const isAlone = this.#state.name === "follower" && this.#self.isOnlyVoter;
-    if (this.#mayCampaign && (isOver || isAlone)) this.campaign();
-    else if (isOver) this.becomeFollower(this.#self.term, null);
+    if (this.#mayCampaign && (isTimedOut || isAlone)) this.campaign();
+    else if (isTimedOut) this.becomeFollower(this.#self.term, null);
     else if (this.#state.name !== "follower") this.#tickElection(this.#state.election);
   }
 
-  /** Asks whether it could win; does nothing for one who leads, or may not campaign. */
+  /** Starts a pre-vote. Does nothing if this member is the leader or is not eligible. */
   campaign(): void {
     if (this.#state.name === "leader" || !this.#mayCampaign) return;
     const { id, voters } = this.#self;
     const election = new Election("preVote", voters);
-    this.#loseLeader();
+    this.#forgetLeader();
     this.#state = { name: "preCandidate", election };
     this.#restartTimer();
-    this.#ask(election);
+    this.#requestVotes(election);
     this.#onTally(election.record(id, true));
   }
 
-  /** The leader wants this member to follow it, now and whatever the others hear. */
+  /** Handles `timeoutNow`: starts an election immediately, without a pre-vote. */
   takeOver(): void {
-    if (this.#mayCampaign) this.#askForVotes(true);
+    if (this.#mayCampaign) this.#becomeCandidate(true);
   }
 
   /**
-   * A connection has ended as it does when the process behind it ends. Who loses the leader so asks soon whether
-   * it could win, one voter after the other, so that they do not split the votes. While a quorum hears the leader
-   * it could not.
+   * A closed connection to the leader suggests that its process exited, so followers campaign early. They are staggered
+   * by id to avoid a split vote. The pre-vote fails if a quorum is still in contact with the leader.
    */
   onDisconnected(peer: string): void {
     if (this.#state.name !== "follower" || peer !== this.#self.leaderId) return;
@@ -106,9 +105,9 @@ export class Roles {
       .sort()
       .filter((voter) => voter !== peer)
       .indexOf(id);
-    this.#isLeaderGone = true;
-    const soonTicks = 1 + Math.max(0, rank) * Math.ceil(config.electionTicks * BETWEEN_SUCCESSORS);
-    this.#campaignTicks = Math.min(this.#campaignTicks, this.#silentTicks + soonTicks);
+    this.#isLeaderDisconnected = true;
+    const delayTicks = 1 + Math.max(0, rank) * Math.ceil(config.electionTicks * CAMPAIGN_STAGGER);
+    this.#campaignTicks = Math.min(this.#campaignTicks, this.#silentTicks + delayTicks);
   }
 
   onPreVoteReply(voter: string, isGranted: boolean): void {
@@ -123,95 +122,94 @@ export class Roles {
     const { id, term, durability } = this.#self;
     if (durability.hardState.term === term && durability.hardState.vote === id) this.onVoteReply(id, true);
     this.leader?.onPersisted();
-    this.leaveIfDismissed();
+    this.stepDownIfRemoved();
   }
 
-  /** Of `term`, which may be the present one. Without `leaderId` nobody is known to lead it. */
+  /** `term` may be the current term. `leaderId` is null if its leader is unknown. */
   becomeFollower(term: number, leaderId: string | null): void {
     this.leader?.stepDown();
-    if (term > this.#self.term || leaderId !== this.#self.leaderId) this.#loseLeader();
+    if (term > this.#self.term || leaderId !== this.#self.leaderId) this.#forgetLeader();
     if (term > this.#self.term) this.#self.enterTerm(term);
-    this.#self.follow(leaderId);
+    this.#self.setLeader(leaderId);
     this.#state = FOLLOWER;
     this.#restartTimer();
   }
 
-  /** Whatever the leader of the term says, a rejection or a long snapshot: it is there. */
-  onLeaderHeard(leaderId: string): void {
-    this.#self.follow(leaderId);
+  /** Any append, heartbeat or snapshot shows that the leader is alive, even if it is then rejected. */
+  onLeaderContact(leaderId: string): void {
+    this.#self.setLeader(leaderId);
     if (this.#state.name !== "follower") this.becomeFollower(this.#self.term, leaderId);
     this.#restartTimer();
   }
 
-  /** A leader that is no voter any more leads a tier that it is no part of. Source: dissertation, section 4.2.2. */
-  leaveIfDismissed(): void {
-    if (this.leader?.isDismissed !== true) return;
-    this.leader.bequeath();
+  /** Steps down once this leader's own removal or demotion is committed. Source: dissertation, section 4.2.2. */
+  stepDownIfRemoved(): void {
+    if (this.leader?.isRemoved !== true) return;
+    this.leader.handOff();
     this.becomeFollower(this.#self.term, null);
   }
 
   /**
-   * A campaign of one who is no voter, or whose disk cannot take the vote, would lead to nothing. A removal
-   * counts here only once it is committed: the entry that says so may be in no other log, and then nobody
-   * else could win (dissertation, section 4.2.2).
+   * Only a voter that can persist its vote may campaign. Its removal counts only once committed: the entry may be in no
+   * other log, and then no other member could win (dissertation, section 4.2.2).
    */
   get #mayCampaign(): boolean {
     const { isVoter, log, id, isDiskStalled } = this.#self;
-    const isVoterYet = isVoter || voterIds(log.markAt(log.commit).membership).includes(id);
-    return isVoterYet && !isDiskStalled;
+    const isEligible = isVoter || voterIds(log.snapshotMetaAt(log.commit).membership).includes(id);
+    return isEligible && !isDiskStalled;
   }
 
-  /** Nothing of it leaves, and the own vote does not count, before that vote is durable. */
-  #askForVotes(isTransfer: boolean): void {
+  /** Vote requests are sent, and the member's own vote counts, only after that vote is durable. */
+  #becomeCandidate(isTransfer: boolean): void {
     const { id, voters } = this.#self;
     const election = new Election("vote", voters, isTransfer);
-    this.#loseLeader();
+    this.#forgetLeader();
     this.#self.enterTerm(this.#self.term + 1);
     this.#self.voteFor(id);
     this.#state = { name: "candidate", election };
     this.#restartTimer();
-    this.#ask(election);
+    this.#requestVotes(election);
   }
 
-  /** Whoever has not answered; a question or its answer may be lost (Raft paper, section 5.1). */
-  #ask({ phase, silent, isTransfer }: Election): void {
+  /** Sends requests to voters that have not replied. Repeated, as messages get lost (Raft paper, section 5.1). */
+  #requestVotes({ phase, pendingVoters, isTransfer }: Election): void {
     const { id, lastPosition, config } = this.#self;
-    this.#ticksToAskAgain = config.heartbeatTicks;
-    for (const voter of silent) {
+    this.#ticksToResend = config.heartbeatTicks;
+    for (const voter of pendingVoters) {
       if (voter === id) continue;
       if (phase === "preVote") this.#self.send(voter, { kind: "preVote", last: lastPosition });
-      else this.#self.promise(voter, { kind: "vote", last: lastPosition, isTransfer });
+      else this.#self.sendWhenDurable(voter, { kind: "vote", last: lastPosition, isTransfer });
     }
   }
 
   #tickElection(election: Election): void {
-    // What waits for the disk has not left yet.
+    // Requests that wait for the disk write have not been sent yet, so do not repeat them.
     if (this.#self.durability.isWriting) return;
-    this.#ticksToAskAgain--;
-    if (this.#ticksToAskAgain <= 0) this.#ask(election);
+    this.#ticksToResend--;
+    if (this.#ticksToResend <= 0) this.#requestVotes(election);
   }
 
-  #onTally(tally: Tally): void {
+  #onTally(tally: ElectionResult): void {
     if (tally === "lost") this.becomeFollower(this.#self.term, null);
     if (tally !== "won") return;
-    if (this.#state.name === "preCandidate") this.#askForVotes(false);
+    if (this.#state.name === "preCandidate") this.#becomeCandidate(false);
     else this.#becomeLeader();
   }
 
   #becomeLeader(): void {
-    this.#self.follow(this.#self.id);
-    this.#state = { name: "leader", leader: new Leader(this.#self) };
+    this.#self.setLeader(this.#self.id);
+    this.#state = { name: "leader", leader: new RaftLeader(this.#self) };
   }
 
-  #loseLeader(): void {
-    this.#self.follow(null);
+  #forgetLeader(): void {
+    this.#self.setLeader(null);
     this.#forwarded.abandon();
   }
 
   #restartTimer(): void {
     const { electionTicks, random } = this.#self.config;
     this.#silentTicks = 0;
-    this.#isLeaderGone = false;
+    this.#isLeaderDisconnected = false;
     this.#campaignTicks = electionTicks + Math.floor(random() * electionTicks);
   }
 }

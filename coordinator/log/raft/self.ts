@@ -1,28 +1,28 @@
 import type { RaftConfig, RestoredState } from "./config.js";
 import { Durability } from "./durability.js";
-import { RaftLog } from "./entries.js";
+import { InMemoryLog } from "./entries.js";
 import type { HardState, Position } from "./entry.js";
 import { invariant } from "./invariant.js";
 import { voterIds } from "./membership.js";
 import type { Membership } from "./membership.js";
-import type { Message, MessageBody } from "./message.js";
+import type { RaftMessage, MessageBody } from "./message.js";
 import type { ForwardResult, ReadOutcome } from "./ready.js";
-import type { Voter } from "./voter.js";
+import type { VoterState } from "./voter.js";
 
-/** What a member is in every role: its term and vote, its log, and what it has to say. */
-export class Self {
+/** The state that this member has in every role: its term, vote, log and outgoing messages. */
+export class LocalMember {
   readonly config: RaftConfig;
   readonly id: string;
-  readonly log: RaftLog;
+  readonly log: InMemoryLog;
   readonly durability: Durability;
   readonly outbox = new Outbox();
   #term: number;
   #vote: string | null;
   #leaderId: string | null = null;
-  /** As `#leaderId`, but not forgotten when the leader falls silent. */
+  /** Like `#leaderId`, but kept when contact with the leader is lost. */
   #leaderOfTerm: string | null = null;
 
-  /** @throws InvariantViolation when what is restored does not fit together. */
+  /** @throws InvariantViolation if the configuration or the restored state is inconsistent. */
   constructor(config: RaftConfig, { hardState, base, entries }: RestoredState) {
     const { heartbeatTicks, electionTicks } = config;
     const isSane = heartbeatTicks >= 1 && electionTicks > heartbeatTicks;
@@ -34,10 +34,10 @@ export class Self {
     this.id = config.id;
     const last = entries.at(-1) ?? base.last;
     this.durability = new Durability(last.index, hardState);
-    // A crash may come between a snapshot and the hard state that belongs to it. In a term that it did not
-    // know, this member cannot have voted.
+    // A crash between saving a snapshot and its hard state leaves a stale commit index and term. This member cannot
+    // have voted in a term that it never persisted.
     const commit = Math.max(hardState.commit, base.last.index);
-    this.log = new RaftLog(base, entries, commit, this.durability);
+    this.log = new InMemoryLog(base, entries, commit, this.durability);
     this.#term = Math.max(hardState.term, last.term);
     this.#vote = this.#term === hardState.term ? hardState.vote : null;
   }
@@ -50,7 +50,7 @@ export class Self {
     return this.#vote;
   }
 
-  /** Null while nobody is known to lead the term. */
+  /** Null if no leader is known for the current term. */
   get leaderId(): string | null {
     return this.#leaderId;
   }
@@ -59,7 +59,7 @@ export class Self {
     return { term: this.#term, vote: this.#vote, commit: this.log.commit };
   }
 
-  /** The newest in the log, committed or not. */
+  /** The latest membership in the log, committed or not. */
   get membership(): Membership {
     return this.log.history.current;
   }
@@ -72,15 +72,14 @@ export class Self {
     return this.voters.includes(this.id);
   }
 
-  /** Whether nobody else is needed for a quorum. */
   get isOnlyVoter(): boolean {
     return this.isVoter && this.voters.length === 1;
   }
 
   /**
-   * A member without a log that names its tier may have lost one, and with it a vote: it gives none. A
-   * learner does: it may be a voter already and not know it yet (dissertation, section 4.1). Whether its vote
-   * counts, the candidate's membership says.
+   * A member without a membership may have lost its disk, including a vote, so it must not vote. A learner does vote,
+   * because it may have been promoted without knowing (dissertation, section 4.1). The candidate's membership
+   * determines whether the vote counts.
    */
   get knowsMembers(): boolean {
     return this.membership.length > 0;
@@ -91,18 +90,18 @@ export class Self {
     return { index, term };
   }
 
-  /** Whether an entry of the term is committed: only then does its leader know all that was before. */
+  /** Whether an entry of the current term is committed. Until then a leader's commit index may be stale. */
   get hasCommittedInTerm(): boolean {
     return this.log.termAt(this.log.commit) === this.#term;
   }
 
-  /** Whether the running write has taken an election timeout: this member can promise nothing at present. */
+  /** Whether the in-flight write has taken an election timeout, so votes and acknowledgements are blocked. */
   get isDiskStalled(): boolean {
     return this.durability.writeTicks >= this.config.electionTicks;
   }
 
-  /** As one who is asked for a vote. */
-  get voter(): Voter {
+  /** The state that determines whether to grant a vote. */
+  get voter(): VoterState {
     return { term: this.#term, vote: this.#vote, leaderId: this.#leaderId, last: this.log.last };
   }
 
@@ -119,8 +118,8 @@ export class Self {
     this.#vote = id;
   }
 
-  /** A term has one leader at most. Null: it has fallen silent. */
-  follow(leaderId: string | null): void {
+  /** Records the leader, or null if contact is lost. Asserts that a term has at most one leader. */
+  setLeader(leaderId: string | null): void {
     this.#leaderId = leaderId;
     if (leaderId === null) return;
     this.#leaderOfTerm ??= leaderId;
@@ -133,43 +132,41 @@ export class Self {
     this.outbox.send({ from: this.id, to, term: this.#term, ...body });
   }
 
-  /** Sends when all that has happened until now is durable. */
-  promise(to: string, body: MessageBody): void {
-    this.outbox.promise({ from: this.id, to, term: this.#term, ...body });
+  /** Sends once all state changes so far are durable. */
+  sendWhenDurable(to: string, body: MessageBody): void {
+    this.outbox.sendWhenDurable({ from: this.id, to, term: this.#term, ...body });
   }
 }
 
-/** Gathers what a member has to say until the runner takes it. */
+/** Collects outgoing messages and results until the runner takes them. */
 class Outbox {
-  #messages: Message[] = [];
-  #promises: Message[] = [];
+  #messages: RaftMessage[] = [];
+  #deferred: RaftMessage[] = [];
   #reads: ReadOutcome[] = [];
   #forwarded: ForwardResult[] = [];
 
-  /** Goes with the next `ready()`. */
-  send(message: Message): void {
+  send(message: RaftMessage): void {
     this.#messages.push(message);
   }
 
-  /** Goes when all that has happened until now is durable. */
-  promise(message: Message): void {
-    this.#promises.push(message);
+  sendWhenDurable(message: RaftMessage): void {
+    this.#deferred.push(message);
   }
 
-  endRead(outcome: ReadOutcome): void {
+  finishRead(outcome: ReadOutcome): void {
     this.#reads.push(outcome);
   }
 
-  endForwarded(result: ForwardResult): void {
+  finishForwarded(result: ForwardResult): void {
     this.#forwarded.push(result);
   }
 
-  takeMessages(): readonly Message[] {
+  takeMessages(): readonly RaftMessage[] {
     return this.#messages.splice(0);
   }
 
-  takePromises(): readonly Message[] {
-    return this.#promises.splice(0);
+  takeDeferred(): readonly RaftMessage[] {
+    return this.#deferred.splice(0);
   }
 
   takeReads(): readonly ReadOutcome[] {

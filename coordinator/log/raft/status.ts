@@ -1,31 +1,31 @@
 import type { Position } from "./entry.js";
 import type { Membership } from "./membership.js";
-import type { Progress, ProgressState } from "./progress.js";
+import type { PeerProgress, ProgressState } from "./progress.js";
 import type { LeadershipView } from "./ready.js";
 
-/** A look inside, for operators, metrics and tests. */
+/** The core's internal state, for operators, metrics and tests. */
 export type RaftStatus = LeadershipView & {
   readonly id: string;
   readonly vote: string | null;
   readonly commit: number;
   readonly applied: number;
-  /** Entries up to here are on this member's disk. */
+  /** The last index that is durable on this member. */
   readonly persisted: number;
-  /** What the first entry in memory follows. */
+  /** The position before the first entry in memory. */
   readonly base: Position;
   readonly last: Position;
   readonly snapshot: Position;
   readonly membership: Membership;
-  /** Where the membership stands in the log; it is settled once that is committed. */
+  /** The log index of the membership, which is final once that index is committed. */
   readonly membershipIndex: number;
   readonly uncommittedBytes: number;
-  /** Ticks that the running write takes already; 0 without one. */
+  /** Age of the in-flight write, or 0 if there is none. */
   readonly writeTicks: number;
-  /** Null unless this member leads and hands over. */
+  /** Null unless this member is the leader and is transferring leadership. */
   readonly transferringTo: string | null;
-  /** Answers of this member's own election; empty unless it campaigns. */
+  /** The replies in this member's election. Empty unless it is campaigning. */
   readonly votes: readonly { readonly voter: string; readonly isGranted: boolean }[];
-  /** Sorted; empty unless this member leads. */
+  /** Sorted by id. Empty unless this member is the leader. */
   readonly peers: readonly PeerStatus[];
 };
 
@@ -36,11 +36,11 @@ export type PeerStatus = {
   readonly next: number;
   readonly inflightMessages: number;
   readonly silentTicks: number;
-  /** It denies what it has acknowledged: its disk was wiped. Remove it, and add it under another id. */
+  /** The peer lost acknowledged entries, as after a disk wipe. Remove it and add it under another id. */
   readonly hasForgotten: boolean;
 };
 
-export function peerStatus(id: string, progress: Progress): PeerStatus {
+export function peerStatus(id: string, progress: PeerProgress): PeerStatus {
   const { state, match, next, inflightMessages, silentTicks, hasForgotten } = progress;
   return { id, state, match, next, inflightMessages, silentTicks, hasForgotten };
 }

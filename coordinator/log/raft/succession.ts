@@ -1,30 +1,30 @@
 import { findMember } from "./membership.js";
 import type { Replication } from "./replication.js";
 import type { TransferResult } from "./ready.js";
-import type { Self } from "./self.js";
+import type { LocalMember } from "./self.js";
 
-type Transfer = { readonly to: string; ageTicks: number; isTold: boolean };
+type Transfer = { readonly to: string; ageTicks: number; isSent: boolean };
 
 /**
- * Hands leadership to a voter (dissertation, section 3.10). Ends with the leadership, so that an
- * interrupted transfer leaves nothing behind.
+ * Transfers leadership to another voter (dissertation, section 3.10). It is discarded when the leader steps down, so an
+ * interrupted transfer leaves no state behind.
  */
-export class Succession {
-  readonly #self: Self;
+export class LeadershipTransfer {
+  readonly #self: LocalMember;
   readonly #replication: Replication;
   #transfer: Transfer | null = null;
 
-  constructor(self: Self, replication: Replication) {
+  constructor(self: LocalMember, replication: Replication) {
     this.#self = self;
     this.#replication = replication;
   }
 
-  /** Null unless leadership is being handed over; meanwhile nothing is added to what the successor must have. */
+  /** Null unless a transfer is in progress. The leader appends nothing meanwhile, so the successor catches up. */
   get successor(): string | null {
     return this.#transfer?.to ?? null;
   }
 
-  /** Without `to`: to whoever lacks least. */
+  /** `to` defaults to the most up-to-date voter. */
   begin(to: string | undefined): TransferResult {
     const { id, membership } = this.#self;
     if (to === id) return { isAccepted: false, reason: "alreadyLeader" };
@@ -32,34 +32,34 @@ export class Succession {
     if (successor === null) return { isAccepted: false, reason: "notInContact" };
     if (findMember(membership, successor)?.role !== "voter") return { isAccepted: false, reason: "notVoter" };
     if (!this.#replication.isInContact(successor)) return { isAccepted: false, reason: "notInContact" };
-    if (this.#transfer?.to !== successor) this.#transfer = { to: successor, ageTicks: 0, isTold: false };
+    if (this.#transfer?.to !== successor) this.#transfer = { to: successor, ageTicks: 0, isSent: false };
     this.advance();
     return { isAccepted: true, to: successor };
   }
 
-  /** After an election timeout the successor may be gone, and proposals must not wait for it for ever. */
+  /** Aborts after an election timeout, so that a dead successor does not block proposals forever. */
   tick(): void {
     if (this.#transfer === null) return;
     this.#transfer.ageTicks++;
     if (this.#transfer.ageTicks >= this.#self.config.electionTicks) this.#transfer = null;
   }
 
-  /** Tells the successor once it has everything. */
+  /** Sends `timeoutNow` once the successor has caught up. */
   advance(): void {
     const transfer = this.#transfer;
-    if (transfer === null || transfer.isTold) return;
+    if (transfer === null || transfer.isSent) return;
     if (this.#matchOf(transfer.to) < this.#self.log.last.index) return;
-    transfer.isTold = true;
+    transfer.isSent = true;
     this.#self.send(transfer.to, { kind: "timeoutNow" });
   }
 
-  /** Asks somebody to follow at once, for this leader goes in any case. */
-  bequeath(): void {
+  /** Sends `timeoutNow` without waiting for the successor to catch up, because the leader is stepping down. */
+  handOff(): void {
     const successor = this.#bestSuccessor;
     if (successor !== null) this.#self.send(successor, { kind: "timeoutNow" });
   }
 
-  /** Among equals the first. */
+  /** The reachable voter with the highest match index. The first one wins a tie. */
   get #bestSuccessor(): string | null {
     const { id, voters } = this.#self;
     const candidates = voters.filter((voter) => voter !== id && this.#replication.isInContact(voter));

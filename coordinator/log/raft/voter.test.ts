@@ -5,13 +5,13 @@ import { grantsPreVote, grantsVote } from "./voter.js";
 const LAST = { index: 5, term: 2 };
 const VOTER = { term: 3, vote: null, leaderId: null, last: LAST };
 
-test("a vote is free once per term, and stays with the one who has it", () => {
+test("a member votes for one candidate per term and repeats that vote", () => {
   assert.equal(grantsVote(VOTER, { id: "a", last: LAST }), true);
   assert.equal(grantsVote({ ...VOTER, vote: "a" }, { id: "a", last: LAST }), true);
   assert.equal(grantsVote({ ...VOTER, vote: "b" }, { id: "a", last: LAST }), false);
 });
 
-test("no vote is given where somebody has won the term already", () => {
+test("a member casts no new vote if the term already has a leader", () => {
   assert.equal(grantsVote({ ...VOTER, leaderId: "b" }, { id: "a", last: LAST }), false);
   assert.equal(grantsVote({ ...VOTER, leaderId: "a", vote: "a" }, { id: "a", last: LAST }), true);
 });
@@ -26,7 +26,7 @@ test("a log that is behind gets neither vote nor pre-vote", () => {
   }
 });
 
-test("a pre-vote is about the term after the one it is asked in, whatever was voted before", () => {
+test("a pre-vote concerns the next term, regardless of the vote in the current one", () => {
   const voted = { ...VOTER, vote: "b" };
 
   assert.equal(grantsPreVote(voted, { askedTerm: 3, last: LAST, isLeaderHeard: false }), true);

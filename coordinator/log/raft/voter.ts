@@ -1,21 +1,21 @@
 import { isAtLeastAsRecent } from "./entry.js";
 import type { Position } from "./entry.js";
 
-export type Voter = {
+export type VoterState = {
   readonly term: number;
   readonly vote: string | null;
-  /** Whom it knows to lead the term. */
+  /** The leader of the current term, or null if unknown. */
   readonly leaderId: string | null;
   readonly last: Position;
 };
 
 /**
- * Whether to vote for a candidate of the own term: one vote per term, again for the same one (the answer
- * may have been lost), never for a shorter log, and none where somebody has won already. Source: Raft
- * paper, sections 5.2 and 5.4.1.
+ * Whether to vote for a candidate of the current term. A member casts one vote per term, but repeats it for the same
+ * candidate in case the reply was lost. It denies a candidate whose log is less up to date, and casts no new vote if
+ * the term has a leader. Source: Raft paper, sections 5.2 and 5.4.1.
  */
 export function grantsVote(
-  voter: Voter,
+  voter: VoterState,
   candidate: { readonly id: string; readonly last: Position },
 ): boolean {
   const isFree = voter.vote === null ? voter.leaderId === null : voter.vote === candidate.id;
@@ -23,11 +23,11 @@ export function grantsVote(
 }
 
 /**
- * Whether one would vote in the term after `askedTerm`. Not while a leader is heard: whoever asks has lost
- * it, but the tier has not. Source: dissertation, sections 4.2.3 and 9.6.
+ * Whether this member would vote in the term after `askedTerm`. It would not while in contact with a leader, since then
+ * only the candidate has lost contact. Source: dissertation, sections 4.2.3 and 9.6.
  */
 export function grantsPreVote(
-  voter: Voter,
+  voter: VoterState,
   candidate: { readonly askedTerm: number; readonly last: Position; readonly isLeaderHeard: boolean },
 ): boolean {
   const isNewer = candidate.askedTerm >= voter.term;

@@ -1,4 +1,4 @@
-/** One bit of what a stopped member has on its disk turns over: it is refused, or it was one that says nothing. */
+/** Flips one bit in a stopped member's files. Storage must refuse to open, unless the bit holds no live data. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemClock } from "../../../common/clock.js";
@@ -7,7 +7,7 @@ import { silentLogger } from "../../../common/logger.js";
 import { seededRandom } from "../../../common/random.js";
 import type { Random } from "../../../common/random.js";
 import { whole } from "../../../test/support/snapshots.js";
-import type { Entry } from "../raft/entry.js";
+import type { RaftEntry } from "../raft/entry.js";
 import { SimulatedDisk } from "../../../test/support/simulated-disk.js";
 import { fc, runs } from "../../../test/support/properties.js";
 import { LogStorage } from "./log-storage.js";
@@ -20,8 +20,8 @@ const MEMBERS = [
   { id: "c2", role: "learner", address: "10.0.0.2:9910" },
 ] as const;
 
-/** Where in a file, 0 to 1 of the part in use, or beyond it. */
-const place = fc.record({
+/** `at` is a fraction of the file's used part if `isInUse`, or else of the whole file. */
+const flipLocation = fc.record({
   seed: fc.nat(),
   file: fc.nat(),
   isInUse: fc.boolean(),
@@ -29,11 +29,11 @@ const place = fc.record({
   bit: fc.nat(7),
 });
 
-test("no flipped bit anywhere is taken for what was written", async () => {
+test("a flipped bit is never read as valid data", async () => {
   const seen = { refused: 0, harmless: 0 };
   await fc.assert(
-    fc.asyncProperty(place, async ({ seed, file, isInUse, at, bit }) => {
-      const disk = await written(seed);
+    fc.asyncProperty(flipLocation, async ({ seed, file, isInUse, at, bit }) => {
+      const disk = await populatedDisk(seed);
       const before = await contentOf(disk);
       const files = disk.paths().filter((path) => /\.(wal|snap)$/.test(path));
       const path = files[file % files.length] ?? "";
@@ -51,7 +51,7 @@ test("no flipped bit anywhere is taken for what was written", async () => {
 
       if (result === null) {
         seen.harmless++;
-        // It was in a place where nothing is written yet, or in an older snapshot, which is checked when it is needed.
+        // The bit was in unused space, or in an older snapshot, which is verified only when it is needed.
         assert.ok(
           offset >= (await usedBytes(disk, path)) || isOlderSnapshot(path, files),
           `${path} ${offset}`,
@@ -63,8 +63,8 @@ test("no flipped bit anywhere is taken for what was written", async () => {
       assert.ok(result instanceof ClusterduckError, "refused in other words");
       assert.equal(result.code, "LOG_CORRUPT");
       assert.ok(result.message.includes(path), `${path}: ${result.message}`);
-      const told = Number(/at offset (\d+)/.exec(result.message)?.[1]);
-      assert.ok(told <= offset, `${offset}: ${result.message}`);
+      const reportedOffset = Number(/at offset (\d+)/.exec(result.message)?.[1]);
+      assert.ok(reportedOffset <= offset, `${offset}: ${result.message}`);
       assert.match(result.hint ?? "", /coordinators remove c1|Move .* away and start the coordinator again/);
     }),
     runs(150),
@@ -72,8 +72,8 @@ test("no flipped bit anywhere is taken for what was written", async () => {
   assert.ok(seen.refused > 0 && seen.harmless > 0, JSON.stringify(seen));
 });
 
-test("a bit of an older snapshot that was flipped is found when that snapshot is needed", async () => {
-  const disk = await written(1);
+test("a flipped bit in an older snapshot is detected when that snapshot is needed", async () => {
+  const disk = await populatedDisk(1);
   const [older = "", newer = ""] = disk.paths().filter((path) => path.endsWith(".snap"));
   disk.flipBit(older, disk.bytesOf(older).length - 20, 1);
   disk.removeFile(newer);
@@ -89,8 +89,8 @@ test("a bit of an older snapshot that was flipped is found when that snapshot is
   assert.ok(report.damages.some(({ file }) => file === older));
 });
 
-/** A log with a history: several segments, conflicts, votes, two snapshots. Closed. */
-async function written(seed: number): Promise<SimulatedDisk> {
+/** A closed log with several segments, truncations, votes and two snapshots. */
+async function populatedDisk(seed: number): Promise<SimulatedDisk> {
   const random = seededRandom(seed);
   const disk = new SimulatedDisk({ random });
   const storage = await open(disk);
@@ -149,13 +149,13 @@ function isOlderSnapshot(path: string, files: readonly string[]): boolean {
   return snapshots.includes(path) && snapshots.at(-1) !== path;
 }
 
-function entry(index: number, term: number, random: Random): Entry {
+function entry(index: number, term: number, random: Random): RaftEntry {
   const isNoop = random() < 0.1;
   const payload = isNoop ? new Uint8Array(0) : text(Math.floor(random() ** 3 * 3_000), random);
   return { index, term, kind: isNoop ? "noop" : "command", payload };
 }
 
-/** Commands and states are text, so no byte of theirs is zero. */
+/** Commands and states are text, so they contain no zero bytes. */
 function text(bytes: number, random: Random): Uint8Array {
   return Uint8Array.from({ length: bytes }, () => 32 + Math.floor(random() * 90));
 }

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { lockDirectory } from "./directory-lock.js";
 
-test("a held directory is refused, naming the pid, and free again after its release", async (context) => {
+test("locking a locked directory fails with the holder's pid, and succeeds after the release", async (context) => {
   const directory = await temporaryDirectory(context);
   const lock = await lockDirectory(directory);
 
@@ -66,7 +66,7 @@ test("a later process with the same pid does not count as the holder", async (co
   await lock.release();
 });
 
-test("of many that find a dead holder, one gets the lock", async (context) => {
+test("only one of several concurrent attempts takes over a stale lock", async (context) => {
   const directory = await temporaryDirectory(context);
   const dead = {
     pid: 1,
@@ -85,7 +85,7 @@ test("of many that find a dead holder, one gets the lock", async (context) => {
   }
 });
 
-test("half a lock file, left by a crash, does not keep anyone out", async (context) => {
+test("a partly written lock file from a crash is taken over", async (context) => {
   const directory = await temporaryDirectory(context);
   await writeFile(join(directory, "LOCK"), '{"pid":12');
 

@@ -8,10 +8,10 @@ export interface DiskLock {
   release(): Promise<void>;
 }
 
-/** Who holds a directory. The start time tells a process from a later one with the same pid. */
+/** The process that holds the lock. The start time distinguishes it from a later process with the same pid. */
 type Holder = {
   readonly pid: number;
-  /** Kernel ticks since its boot; empty where the system does not tell. */
+  /** Process start time in clock ticks since boot. Empty if the system does not report it. */
   readonly startedAt: string;
   readonly bootId: string;
   readonly nonce: string;
@@ -20,10 +20,10 @@ type Holder = {
 const LOCK_FILE = "LOCK";
 
 /**
- * Takes a directory for this process. Node has no flock, so the lock is a file that names its holder,
- * and one whose holder is dead is taken over. Two that find the same dead holder cannot both win:
- * each must first create the claim file named after that holder's nonce, and then see the lock unchanged.
- * @throws ClusterduckError LOG_LOCKED naming the pid that holds it.
+ * Locks a directory for this process. Node has no flock, so the lock is a file that identifies its holder, and a stale
+ * lock is taken over. Two processes cannot both take over the same stale lock: each must first create a claim file
+ * named after the dead holder's nonce, and then check that the lock is unchanged.
+ * @throws ClusterduckError LOG_LOCKED with the holder's pid.
  */
 export async function lockDirectory(directory: string): Promise<DiskLock> {
   const path = join(directory, LOCK_FILE);
@@ -33,7 +33,7 @@ export async function lockDirectory(directory: string): Promise<DiskLock> {
     if (await createExclusively(path, text)) return { release: () => release(path, self) };
     const holder = await readHolder(path);
     if (holder === null) continue;
-    if (holder !== "unreadable" && isAlive(holder)) throw locked(directory, holder.pid);
+    if (holder !== "unreadable" && isAlive(holder)) throw lockedError(directory, holder.pid);
     if (await takeOver(directory, holder, text)) return { release: () => release(path, self) };
   }
 }
@@ -45,8 +45,8 @@ async function takeOver(directory: string, dead: Holder | "unreadable", text: st
   if (!(await createExclusively(claim, text))) {
     const claimant = await readHolder(claim);
     if (claimant === null) return false;
-    if (claimant !== "unreadable" && isAlive(claimant)) throw locked(directory, claimant.pid);
-    await removeIfThere(claim);
+    if (claimant !== "unreadable" && isAlive(claimant)) throw lockedError(directory, claimant.pid);
+    await removeIfExists(claim);
     return false;
   }
   try {
@@ -58,7 +58,7 @@ async function takeOver(directory: string, dead: Holder | "unreadable", text: st
     await rename(next, path);
     return true;
   } finally {
-    await removeIfThere(claim);
+    await removeIfExists(claim);
   }
 }
 
@@ -67,11 +67,11 @@ async function release(path: string, self: Holder): Promise<void> {
     const holder = await readHolder(path);
     if (holder !== null && holder !== "unreadable" && holder.nonce === self.nonce) await unlink(path);
   } catch {
-    // The disk has failed or is read-only. The next process takes the lock over, and this error would hide the cause.
+    // The disk failed or is read-only. Throwing would hide the cause, and a stale lock is taken over anyway.
   }
 }
 
-/** The file appears with all its content or not at all: half a lock would look like a dead holder's. */
+/** Creates the file atomically with its content, because a partly written lock would look stale. */
 async function createExclusively(path: string, text: string): Promise<boolean> {
   const temporary = `${path}.${randomUUID()}`;
   try {
@@ -80,7 +80,7 @@ async function createExclusively(path: string, text: string): Promise<boolean> {
       await link(temporary, path);
       return true;
     } finally {
-      await removeIfThere(temporary);
+      await removeIfExists(temporary);
     }
   } catch (thrown) {
     if ((thrown as NodeJS.ErrnoException).code === "EEXIST") return false;
@@ -98,7 +98,7 @@ async function createExclusively(path: string, text: string): Promise<boolean> {
   }
 }
 
-/** Null: there is no such file. "unreadable": the machine died before its content was on the disk. */
+/** Null if the file does not exist. "unreadable" if the host crashed before the content reached the disk. */
 async function readHolder(path: string): Promise<Holder | "unreadable" | null> {
   let text: string;
   try {
@@ -123,7 +123,7 @@ async function readHolder(path: string): Promise<Holder | "unreadable" | null> {
   }
 }
 
-async function removeIfThere(path: string): Promise<void> {
+async function removeIfExists(path: string): Promise<void> {
   try {
     await unlink(path);
   } catch (thrown) {
@@ -136,7 +136,7 @@ function isAlive(holder: Holder): boolean {
   try {
     process.kill(holder.pid, 0);
   } catch (thrown) {
-    // EPERM: it lives, and belongs to another user.
+    // EPERM means that the process exists but belongs to another user.
     if ((thrown as NodeJS.ErrnoException).code === "ESRCH") return false;
   }
   return startTimeOf(holder.pid) === holder.startedAt;
@@ -146,7 +146,7 @@ function describeSelf(): Holder {
   return { pid: process.pid, startedAt: startTimeOf(process.pid), bootId: bootId(), nonce: randomUUID() };
 }
 
-/** Field 22 of /proc/PID/stat; the name in field 2 may itself hold spaces and parentheses. Zombies count as gone. */
+/** Reads field 22 of /proc/PID/stat. Field 2 may contain spaces and parentheses. A zombie counts as exited. */
 function startTimeOf(pid: number): string {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
@@ -165,7 +165,7 @@ function bootId(): string {
   }
 }
 
-function locked(directory: string, pid: number): ClusterduckError {
+function lockedError(directory: string, pid: number): ClusterduckError {
   return new ClusterduckError(
     "LOG_LOCKED",
     `Cannot open log "${directory}": it is locked by process ${pid}`,

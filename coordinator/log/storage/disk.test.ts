@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { ClusterduckError } from "../../../common/errors.js";
 import { realDisk } from "./disk.js";
 
-test("a data directory that cannot be made is an error that says what would work", async (context) => {
+test("failing to create the data directory gives an error with a hint", async (context) => {
   const folder = mkdtempSync(join(tmpdir(), "duck-disk-"));
   context.after(() => rmSync(folder, { recursive: true }));
   writeFileSync(join(folder, "file"), "");

@@ -7,32 +7,32 @@ import { lockDirectory } from "./directory-lock.js";
 import type { DiskLock } from "./directory-lock.js";
 
 /**
- * What the log needs of a file system, so that a test can pull the plug. Every method throws
- * ClusterduckError: DISK_FULL when there is no space, else DISK_FAILED, both naming action and path.
+ * The file system operations that the log needs, as an interface so that tests can simulate power loss. Methods throw
+ * ClusterduckError DISK_FULL or DISK_FAILED, with the operation and path in the message.
  */
 export interface Disk {
   /** Makes a directory and its parents, durably. */
   makeDirectory(path: string): Promise<void>;
-  /** Names in a directory, sorted; none when it does not exist. */
+  /** The sorted names in a directory. Empty if it does not exist. */
   list(path: string): Promise<readonly string[]>;
   read(path: string): Promise<Uint8Array>;
-  /** For a file that is too large to be read at once. */
+  /** For a file that is too large to read into memory. */
   openReader(path: string): Promise<DiskReader>;
-  /** `create` makes an empty file (or empties one); `update` opens one that exists. */
+  /** `create` creates or truncates the file. `update` opens an existing one. */
   open(path: string, mode: "create" | "update"): Promise<DiskFile>;
   rename(from: string, to: string): Promise<void>;
-  /** Removes a file; one that is gone already is no error. */
+  /** Succeeds if the file does not exist. */
   remove(path: string): Promise<void>;
   /** Makes created, renamed and removed names durable. */
   syncDirectory(path: string): Promise<void>;
-  /** Bytes that we may still write below `path`. */
+  /** Bytes available to this process on the file system of `path`. */
   freeBytes(path: string): Promise<number>;
-  /** @throws ClusterduckError LOG_LOCKED while a living process holds the directory. */
+  /** @throws ClusterduckError LOG_LOCKED if a running process holds the lock. */
   lock(directory: string): Promise<DiskLock>;
 }
 
 export interface DiskReader {
-  /** The next bytes; fewer only where the file ends. */
+  /** Reads the next `length` bytes, or fewer at the end of the file. */
   read(length: number): Promise<Buffer>;
   close(): Promise<void>;
 }
@@ -40,14 +40,14 @@ export interface DiskReader {
 export interface DiskFile {
   /** Writes all of `bytes`; durable only after `sync`. */
   write(bytes: Uint8Array, position: number): Promise<void>;
-  /** Writes all of `bytes`; resolves when they are on the medium. One step, where `write` and `sync` are two. */
+  /** Like `write` followed by `sync`, in one operation. */
   writeDurably(bytes: Uint8Array, position: number): Promise<void>;
-  /** Resolves when everything written before is on the medium. */
+  /** Resolves when all earlier writes are durable. */
   sync(): Promise<void>;
   close(): Promise<void>;
 }
 
-/** Whether a disk has refused something for want of space: it did not happen, and can be tried again. */
+/** Whether an operation failed for lack of space. It had no effect and can be retried. */
 export function isDiskFull(thrown: unknown): thrown is ClusterduckError {
   return thrown instanceof ClusterduckError && thrown.code === "DISK_FULL";
 }
@@ -58,7 +58,7 @@ export const realDisk: Disk = {
       mkdir(path, { recursive: true, mode: 0o700 }),
     );
     if (first === undefined) return;
-    // Each new directory is a name in its parent.
+    // A new directory is durable only once its parent is synced.
     for (let each = resolve(path); each !== dirname(resolve(first)); each = dirname(each)) {
       await realDisk.syncDirectory(dirname(each));
     }
@@ -108,7 +108,7 @@ export const realDisk: Disk = {
 };
 
 function realFile(handle: FileHandle, path: string): DiskFile {
-  /** Every write through it is durable when it returns, which saves a trip to the thread pool and back. */
+  /** Opened with O_DSYNC, which saves the thread pool round trip of a separate sync. */
   let durable: FileHandle | null = null;
   return {
     write: (bytes, position) => writeAll(handle, path, bytes, position),
@@ -178,7 +178,7 @@ function wrap(action: string, path: string, cause: unknown): ClusterduckError {
 function hintOf(code: unknown): string | undefined {
   if (code === "EEXIST" || code === "ENOTDIR")
     return "Part of the path is a file, not a directory. Set coordinator.data_dir to another path";
-  // A directory that cannot be made in a read-only file system is reported as missing.
+  // Creating a directory on a read-only file system can fail with ENOENT.
   if (code === "EACCES" || code === "EPERM" || code === "EROFS" || code === "ENOENT")
     return "Set coordinator.data_dir to a directory that this user can write to";
   return undefined;
@@ -188,43 +188,42 @@ function codeOf(thrown: unknown): unknown {
   return thrown instanceof Error ? (thrown as NodeJS.ErrnoException).code : undefined;
 }
 
-const INCOMPLETE = ".tmp";
+const TEMP_SUFFIX = ".tmp";
 
 /**
- * Makes a file that is there and whole, or is not there at all, whenever the machine stops: it gets its name
- * only once all of it is on the medium.
- * @throws ClusterduckError DISK_FULL (nothing is left behind) or DISK_FAILED.
+ * Creates a file atomically, even across power loss: writes a temporary file, syncs it, then renames it.
+ * @throws ClusterduckError DISK_FULL (the temporary file is removed) or DISK_FAILED.
  */
-export async function createWhole(
+export async function createAtomically(
   disk: Disk,
   path: string,
   fill: (file: DiskFile) => Promise<void>,
 ): Promise<void> {
-  const draft = await createDraft(disk, path, fill);
+  const staged = await createDraft(disk, path, fill);
   try {
-    await draft.publish();
+    await staged.publish();
   } catch (thrown) {
-    if (isDiskFull(thrown)) await draft.discard();
+    if (isDiskFull(thrown)) await staged.discard();
     throw thrown;
   }
 }
 
-/** A file that is whole and on the medium, and has yet to get its name. */
+/** A complete and synced temporary file that has not been renamed yet. */
 export type Draft = {
-  /** Gives it that name, durably. May be repeated. */
+  /** Durably renames the file to its final path. Idempotent. */
   readonly publish: () => Promise<void>;
-  /** Does nothing to one that has its name. Never rejects: the next start removes what is left. */
+  /** Has no effect after `publish`. Never rejects, because the next startup removes leftovers. */
   readonly discard: () => Promise<void>;
 };
 
-/** The first half of `createWhole`. `tag` tells several drafts of one file apart. @throws as that, and as `fill`. */
+/** `createAtomically` without the rename. `tag` distinguishes concurrent temporary files for one path. */
 export async function createDraft(
   disk: Disk,
   path: string,
   fill: (file: DiskFile) => Promise<void>,
   tag = "",
 ): Promise<Draft> {
-  const temporary = `${path}${tag}${INCOMPLETE}`;
+  const temporary = `${path}${tag}${TEMP_SUFFIX}`;
   const discard = (): Promise<void> => disk.remove(temporary).catch(() => undefined);
   const file = await disk.open(temporary, "create");
   try {
@@ -236,16 +235,16 @@ export async function createDraft(
     await discard();
     throw thrown;
   }
-  let hasName = false;
+  let isRenamed = false;
   const publish = async (): Promise<void> => {
-    if (!hasName) await disk.rename(temporary, path);
-    hasName = true;
+    if (!isRenamed) await disk.rename(temporary, path);
+    isRenamed = true;
     await disk.syncDirectory(dirname(path));
   };
   return { publish, discard };
 }
 
-/** Whether a process died before this file was whole. */
-export function isIncomplete(name: string): boolean {
-  return name.endsWith(INCOMPLETE);
+/** Whether this is a temporary file, which a crash may have left behind. */
+export function isTempFile(name: string): boolean {
+  return name.endsWith(TEMP_SUFFIX);
 }

@@ -7,9 +7,9 @@ import { seededRandom } from "../../../common/random.js";
 import { SimulatedDisk } from "../../../test/support/simulated-disk.js";
 import { whole } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
-import type { Entry, HardState } from "../raft/entry.js";
+import type { RaftEntry, HardState } from "../raft/entry.js";
 import type { LogSnapshot } from "../replicated-log.js";
-import { createWhole } from "./disk.js";
+import { createAtomically } from "./disk.js";
 import { LogStorage } from "./log-storage.js";
 import type { LogStorageOptions } from "./log-storage.js";
 import { encodeSnapshot } from "./snapshot-file.js";
@@ -350,7 +350,7 @@ test("a restore that a crash interrupts, at any step, leaves the old log or the 
     }
     await storage.close();
     const backup = await whole(encodeSnapshot(BACKUP, [new Uint8Array([30])]));
-    await createWhole(disk.attach(), "/backup.snap", (file) => file.write(backup, 0));
+    await createAtomically(disk.attach(), "/backup.snap", (file) => file.write(backup, 0));
     const crashed = new Promise<string>((resolve) => disk.crashAfter(operations, () => resolve("crashed")));
 
     const first = await Promise.race([crashed, restoreOn(disk, "/backup.snap").then(() => "done")]);
@@ -429,7 +429,7 @@ function openOn(disk: SimulatedDisk, changes: Partial<LogStorageOptions> = {}): 
   });
 }
 
-function entry(index: number, term = 1, bytes = 300): Entry {
+function entry(index: number, term = 1, bytes = 300): RaftEntry {
   return { index, term, kind: "command", payload: new Uint8Array(bytes).fill(65 + (index % 26)) };
 }
 

@@ -2,9 +2,9 @@ import assert from "node:assert";
 import type { Clock } from "../../../common/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logger.js";
-import type { Entry, HardState } from "../raft/entry.js";
+import type { RaftEntry, HardState } from "../raft/entry.js";
 import type { Membership } from "../raft/membership.js";
-import type { SnapshotMark } from "../raft/message.js";
+import type { SnapshotMeta } from "../raft/message.js";
 import { MAX_ENTRY_BYTES } from "../replicated-log.js";
 import type { LogPosition, LogSnapshot } from "../replicated-log.js";
 import type { DiskLock } from "./directory-lock.js";
@@ -33,7 +33,7 @@ export type LogStorageOptions = {
 };
 
 /** A snapshot that is on the disk, and does not count yet. */
-export type SnapshotDraft = SnapshotMark & { readonly file: Draft };
+export type SnapshotDraft = SnapshotMeta & { readonly file: Draft };
 
 /**
  * A member's log on disk: a write-ahead log in segments, and snapshots. Entries since the newest snapshot
@@ -51,7 +51,7 @@ export class LogStorage {
   #hardState: HardState;
   #base: LogPosition;
   #membership: Membership;
-  #entries: Entry[];
+  #entries: RaftEntry[];
   #isClosed = false;
   /** Appends and rolls, one at a time. */
   #appending: Promise<unknown> = Promise.resolve();
@@ -109,7 +109,7 @@ export class LogStorage {
   }
 
   /** In memory: those after `base`. */
-  get entries(): readonly Entry[] {
+  get entries(): readonly RaftEntry[] {
     return this.#entries;
   }
 
@@ -118,7 +118,7 @@ export class LogStorage {
   }
 
   /** Undefined before the newest snapshot and after the end. */
-  entry(index: number): Entry | undefined {
+  entry(index: number): RaftEntry | undefined {
     return this.#entries[index - this.#base.index - 1];
   }
 
@@ -262,7 +262,7 @@ type LogChange = {
   /** Entries after this index are void. */
   readonly truncateAfter?: number;
   /** They follow the last entry, or the truncation, without a hole. */
-  readonly entries: readonly Entry[];
+  readonly entries: readonly RaftEntry[];
   readonly hardState?: HardState;
 };
 

@@ -1,10 +1,10 @@
 import { join } from "node:path";
 import { NO_HARD_STATE } from "../raft/entry.js";
-import type { Entry, HardState } from "../raft/entry.js";
+import type { RaftEntry, HardState } from "../raft/entry.js";
 import { decodeMembership, NO_MEMBERS } from "../raft/membership.js";
 import type { Membership } from "../raft/membership.js";
 import type { LogPosition } from "../replicated-log.js";
-import { isIncomplete, realDisk } from "./disk.js";
+import { isTempFile, realDisk } from "./disk.js";
 import type { Disk } from "./disk.js";
 import type { FrameEnd } from "./frame.js";
 import type { LogRecord, SegmentHeader } from "./record.js";
@@ -40,12 +40,12 @@ export async function readDirectory(disk: Disk, directory: string): Promise<Dire
     segments,
     snapshots: listSnapshots(files),
     replay: replay(directory, segments),
-    leftovers: files.filter(isIncomplete),
+    leftovers: files.filter(isTempFile),
   };
 }
 
 /** The members as of the last of `entries`, which follow a position with the members `base`. */
-export function newestMembers(base: Membership, entries: readonly Entry[]): Membership {
+export function newestMembers(base: Membership, entries: readonly RaftEntry[]): Membership {
   const change = entries.filter(({ kind }) => kind === "members").at(-1);
   return change === undefined ? base : decodeMembership(change.payload);
 }
@@ -85,7 +85,7 @@ type Replay = {
   readonly hardState: HardState;
   /** Before the first of `entries`. The term is 0 when only a snapshot can tell. */
   readonly base: LogPosition;
-  readonly entries: readonly Entry[];
+  readonly entries: readonly RaftEntry[];
   readonly identity: Pick<SegmentHeader, "memberId" | "clusterId"> | null;
   /** How the last segment ends. */
   readonly end: FrameEnd | null;
@@ -138,7 +138,7 @@ function replay(directory: string, segments: readonly SegmentContent[]): Replay 
 class Replayed {
   hardState: HardState = NO_HARD_STATE;
   base: LogPosition = { index: 0, term: 0 };
-  entries: Entry[] = [];
+  entries: RaftEntry[] = [];
 
   reset(base: LogPosition): void {
     this.base = base;

@@ -1,4 +1,4 @@
-import type { Entry, EntryKind, HardState } from "../raft/entry.js";
+import type { RaftEntry, EntryKind, HardState } from "../raft/entry.js";
 import type { LogPosition } from "../replicated-log.js";
 
 /*
@@ -20,7 +20,7 @@ export type SegmentHeader = {
 export type LogRecord =
   | { readonly kind: "header"; readonly header: SegmentHeader }
   | { readonly kind: "hardState"; readonly hardState: HardState }
-  | { readonly kind: "entry"; readonly entry: Entry }
+  | { readonly kind: "entry"; readonly entry: RaftEntry }
   /** Entries after this index are void. */
   | { readonly kind: "truncateAfter"; readonly index: number }
   /** A snapshot has replaced everything; the next entry follows this position. */

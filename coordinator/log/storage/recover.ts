@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logger.js";
 import { NO_HARD_STATE } from "../raft/entry.js";
-import type { Entry, HardState } from "../raft/entry.js";
+import type { RaftEntry, HardState } from "../raft/entry.js";
 import { NO_MEMBERS } from "../raft/membership.js";
 import type { Membership } from "../raft/membership.js";
 import type { LogPosition } from "../replicated-log.js";
@@ -31,7 +31,7 @@ export type Recovered = {
   readonly base: LogPosition;
   /** As of the base. */
   readonly membership: Membership;
-  readonly entries: readonly Entry[];
+  readonly entries: readonly RaftEntry[];
   /** The newest snapshot is not a position of this log: a record must say that the log now follows it. */
   readonly needsBaseMark: boolean;
   /** Written by a coordinator that could only stand alone: no entry and no snapshot names the members. */

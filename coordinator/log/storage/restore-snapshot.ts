@@ -4,7 +4,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { findMember } from "../raft/membership.js";
 import type { Membership } from "../raft/membership.js";
 import type { LogPosition } from "../replicated-log.js";
-import { createWhole, realDisk } from "./disk.js";
+import { createAtomically, realDisk } from "./disk.js";
 import type { Disk } from "./disk.js";
 import { readDirectory } from "./read-directory.js";
 import { createSegment, parseSegmentFile, SEGMENT_BYTES } from "./segment.js";
@@ -119,7 +119,7 @@ export const UNFINISHED_RESTORE = "restore.unfinished";
 /** `term`: the highest that the log which is being replaced has seen. Durable when it resolves. */
 async function beginRestore(disk: Disk, directory: string, term: number): Promise<void> {
   const text = new TextEncoder().encode(`${JSON.stringify({ term })}\n`);
-  await createWhole(disk, join(directory, UNFINISHED_RESTORE), (file) => file.write(text, 0));
+  await createAtomically(disk, join(directory, UNFINISHED_RESTORE), (file) => file.write(text, 0));
 }
 
 /** Durable when it resolves. */

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { HardState } from "../raft/entry.js";
-import { createWhole } from "./disk.js";
+import { createAtomically } from "./disk.js";
 import type { Disk, DiskFile } from "./disk.js";
 import { encodeFrame, frameBytes, readFrames } from "./frame.js";
 import type { FrameEnd } from "./frame.js";
@@ -78,7 +78,7 @@ export async function createSegment(wish: NewSegment): Promise<Segment> {
     ],
     wish.chain,
   );
-  await createWhole(disk, path, async (file) => {
+  await createAtomically(disk, path, async (file) => {
     for (let at = 0; at < wish.bytes; at += ZEROS.length) {
       await file.write(ZEROS.subarray(0, Math.min(ZEROS.length, wish.bytes - at)), at);
     }

@@ -7,10 +7,10 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { RaftEnvelopeSchema, RaftMessageSchema } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { ProposalRefusal } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import { fc, runs } from "../../../test/support/properties.js";
-import type { Entry, Position } from "../raft/entry.js";
+import type { RaftEntry, Position } from "../raft/entry.js";
 import { encodeMembership } from "../raft/membership.js";
 import type { Member, Membership } from "../raft/membership.js";
-import type { Message, MessageBody } from "../raft/message.js";
+import type { RaftMessage, MessageBody } from "../raft/message.js";
 import { decodeEnvelope, decodeEnvelopeBytes, encodeEnvelopeBytes } from "./codec.js";
 
 const index = fc.oneof(fc.nat(5), fc.nat(), fc.constant(Number.MAX_SAFE_INTEGER - 10));
@@ -39,7 +39,7 @@ const append = fc
     wishes: fc.array(
       fc.record({
         growth: fc.oneof(fc.constant(0), fc.nat(3)),
-        kind: fc.constantFrom<Entry["kind"]>("command", "noop", "members"),
+        kind: fc.constantFrom<RaftEntry["kind"]>("command", "noop", "members"),
         payload,
         members: membership,
       }),
@@ -50,7 +50,7 @@ const append = fc
   })
   .map(({ previous, wishes, commit, quiet }): MessageBody => {
     let term = Math.max(1, previous.term);
-    const entries = wishes.map((wish, at): Entry => {
+    const entries = wishes.map((wish, at): RaftEntry => {
       term += wish.growth;
       const content = wish.kind === "members" ? encodeMembership(wish.members) : wish.payload;
       return { index: previous.index + 1 + at, term, kind: wish.kind, payload: content };
@@ -104,7 +104,7 @@ test("every message comes out of the codec as it went in", () => {
     fc.string(),
     (each, name) => {
       // Cloned, as fast-check makes some objects without a prototype.
-      const messages = each.map(([term, content]): Message => ({
+      const messages = each.map(([term, content]): RaftMessage => ({
         from: "c1",
         to: "c2",
         term,
@@ -123,7 +123,7 @@ test("every message comes out of the codec as it went in", () => {
 
 test("bytes that anything may have made are decoded or refused as INVALID_ARGUMENT", () => {
   const property = fc.property(fc.tuple(index, body), fc.nat(), fc.nat(255), ([term, content], at, value) => {
-    const messages: readonly Message[] = [{ from: "c1", to: "c2", term, ...content }];
+    const messages: readonly RaftMessage[] = [{ from: "c1", to: "c2", term, ...content }];
     const bytes = encodeEnvelopeBytes({ clusterId: "t", from: "c1", to: "c2", messages });
     bytes[at % bytes.length] = value;
 

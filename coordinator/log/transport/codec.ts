@@ -17,8 +17,8 @@ import type {
   RequestIdSchema,
   SnapshotMarkSchema,
 } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
-import type { Entry, Position } from "../raft/entry.js";
-import type { ForwardOutcome, Message, RequestId, SnapshotMark } from "../raft/message.js";
+import type { RaftEntry, Position } from "../raft/entry.js";
+import type { ForwardOutcome, RaftMessage, RequestId, SnapshotMeta } from "../raft/message.js";
 import { MAX_ENTRY_BYTES } from "../replicated-log.js";
 import { decodeMessage, unknownKind } from "./decode-message.js";
 
@@ -33,7 +33,7 @@ type Envelope = {
   /** Left out: none. */
   readonly membershipProof?: Uint8Array;
   /** All of them from `from` to `to`. */
-  readonly messages: readonly Message[];
+  readonly messages: readonly RaftMessage[];
 };
 
 /** An envelope as it arrived. */
@@ -61,7 +61,7 @@ export function decodeEnvelope(wire: RaftEnvelope | undefined): Received {
   const to = fromName(wire.to, "the receiver's ID");
   if (from === to) throw invalid(`"${from}" is both its sender and its receiver`);
   const unknownKinds: number[] = [];
-  const messages: Message[] = [];
+  const messages: RaftMessage[] = [];
   for (const message of wire.messages) {
     const unknown = unknownKind(message);
     if (unknown === null) messages.push(decodeMessage(message, from, to));
@@ -90,7 +90,7 @@ export function decodeEnvelopeBytes(bytes: Uint8Array): Received {
   return decodeEnvelope(wire);
 }
 
-const ENTRY_KIND: Readonly<Record<Entry["kind"], EntryKind>> = {
+const ENTRY_KIND: Readonly<Record<RaftEntry["kind"], EntryKind>> = {
   command: EntryKind.COMMAND,
   noop: EntryKind.NOOP,
   members: EntryKind.MEMBERS,
@@ -104,11 +104,11 @@ const REFUSAL = {
 
 type WireMessage = MessageInitShape<typeof RaftMessageSchema>;
 
-function encodeMessage(message: Message): WireMessage {
+function encodeMessage(message: RaftMessage): WireMessage {
   return { term: toUint64(message.term), body: encodeBody(message) };
 }
 
-function encodeBody(message: Message): NonNullable<WireMessage["body"]> {
+function encodeBody(message: RaftMessage): NonNullable<WireMessage["body"]> {
   switch (message.kind) {
     case "preVote":
       return { case: "preVote", value: { last: encodePosition(message.last) } };
@@ -164,7 +164,7 @@ function encodeBody(message: Message): NonNullable<WireMessage["body"]> {
   }
 }
 
-export function encodeMark(mark: SnapshotMark): MessageInitShape<typeof SnapshotMarkSchema> {
+export function encodeMark(mark: SnapshotMeta): MessageInitShape<typeof SnapshotMarkSchema> {
   const members = mark.membership.map(({ id, role, address }) => ({ id, role: ROLE[role], address }));
   return { last: encodePosition(mark.last), members };
 }
@@ -177,9 +177,9 @@ function encodeRequest({ client, sequence }: RequestId): MessageInitShape<typeof
   return { client, sequence: toUint64(sequence) };
 }
 
-function encodeRuns(entries: readonly Entry[]): MessageInitShape<typeof EntryRunSchema>[] {
+function encodeRuns(entries: readonly RaftEntry[]): MessageInitShape<typeof EntryRunSchema>[] {
   const runs: { term: bigint; kind: EntryKind; payloads: Uint8Array[] }[] = [];
-  let before: Entry | null = null;
+  let before: RaftEntry | null = null;
   for (const entry of entries) {
     const run = runs.at(-1);
     if (run !== undefined && before?.term === entry.term && before.kind === entry.kind) {
@@ -192,7 +192,7 @@ function encodeRuns(entries: readonly Entry[]): MessageInitShape<typeof EntryRun
   return runs;
 }
 
-type AppendReply = Extract<Message, { readonly kind: "appendReply" }>;
+type AppendReply = Extract<RaftMessage, { readonly kind: "appendReply" }>;
 
 function encodeAppendOutcome(reply: AppendReply) {
   if (reply.isAccepted) return { case: "match", value: toUint64(reply.match) } as const;

@@ -10,12 +10,12 @@ import type {
   RequestId as WireRequestId,
   SnapshotMark as WireSnapshotMark,
 } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
-import type { Entry, Position } from "../raft/entry.js";
+import type { RaftEntry, Position } from "../raft/entry.js";
 import { decodeMembership } from "../raft/membership.js";
 import type { Member, Membership } from "../raft/membership.js";
-import type { ForwardOutcome, Message, MessageBody, RequestId, SnapshotMark } from "../raft/message.js";
+import type { ForwardOutcome, RaftMessage, MessageBody, RequestId, SnapshotMeta } from "../raft/message.js";
 
-const ENTRY_KINDS: Readonly<Partial<Record<EntryKind, Entry["kind"]>>> = {
+const ENTRY_KINDS: Readonly<Partial<Record<EntryKind, RaftEntry["kind"]>>> = {
   [EntryKind.COMMAND]: "command",
   [EntryKind.NOOP]: "noop",
   [EntryKind.MEMBERS]: "members",
@@ -47,7 +47,7 @@ export function unknownKind({ body, $unknown = [] }: WireMessage): number | null
  * of any version could get wrong is looked at.
  * @throws ClusterduckError INVALID_ARGUMENT naming what does not fit.
  */
-export function decodeMessage(wire: WireMessage, from: string, to: string): Message {
+export function decodeMessage(wire: WireMessage, from: string, to: string): RaftMessage {
   return { from, to, term: decodeTerm(wire.term), ...decodeBody(wire) };
 }
 
@@ -101,7 +101,7 @@ function decodeBody({ body }: WireMessage): MessageBody {
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
-export function decodeMark(wire: WireSnapshotMark): SnapshotMark {
+export function decodeMark(wire: WireSnapshotMark): SnapshotMeta {
   const last = decodePosition(wire.last, "the last entry of a snapshot");
   if (last.index === 0) throw invalid("the snapshot contains no entries");
   return { last, membership: decodeMembers(wire.members) };
@@ -114,7 +114,7 @@ export function decodeTerm(term: bigint): number {
 
 function decodeAppend(wire: WireAppend): Omit<Extract<MessageBody, { kind: "append" }>, "kind"> {
   const previous = decodePosition(wire.previous, "the entry before an append");
-  const entries: Entry[] = [];
+  const entries: RaftEntry[] = [];
   let last = previous;
   for (const run of wire.runs) {
     const { term, kind } = decodeRun(run, last.term);
@@ -130,7 +130,7 @@ function decodeAppend(wire: WireAppend): Omit<Extract<MessageBody, { kind: "appe
   return wire.quiet ? { ...append, isQuiet: true } : append;
 }
 
-function decodeRun(run: WireEntryRun, termBefore: number): Pick<Entry, "term" | "kind"> {
+function decodeRun(run: WireEntryRun, termBefore: number): Pick<RaftEntry, "term" | "kind"> {
   const term = fromUint64(run.term, "an entry's term");
   if (term === 0 || term < termBefore) {
     throw invalid(`an entry has term ${term}, expected at least ${Math.max(1, termBefore)}`);

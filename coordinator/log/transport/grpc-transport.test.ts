@@ -11,8 +11,8 @@ import { systemRandom } from "../../../common/random.js";
 import { RaftMessageSchema, RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import { contentOf, whole } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
-import type { Entry } from "../raft/entry.js";
-import type { Message, MessageOf } from "../raft/message.js";
+import type { RaftEntry } from "../raft/entry.js";
+import type { RaftMessage, MessageOf } from "../raft/message.js";
 import { MAX_ENTRY_BYTES } from "../replicated-log.js";
 import { MAX_FRAME_BYTES } from "./codec.js";
 import { createGrpcTransport } from "./grpc-transport.js";
@@ -203,9 +203,9 @@ test("a peer that does not read makes its messages be dropped, and costs bounded
   const one = await join(context, "c1");
   const two = await join(context, "c2");
   one.follow([two]);
-  const entry: Entry = { index: 1, term: 1, kind: "command", payload: new Uint8Array(1024 * 1024) };
+  const entry: RaftEntry = { index: 1, term: 1, kind: "command", payload: new Uint8Array(1024 * 1024) };
   const previous = { index: 0, term: 0 };
-  const append: Message = {
+  const append: RaftMessage = {
     from: "c1",
     to: "c2",
     term: 1,
@@ -225,7 +225,7 @@ test("entries as large as may be arrive, in a frame of their own each", async (c
   const one = await join(context, "c1");
   const two = await join(context, "c2");
   one.follow([two]);
-  const appendOf = (index: number, bytes: number): Message => {
+  const appendOf = (index: number, bytes: number): RaftMessage => {
     const entries = [
       { index, term: 1, kind: "command" as const, payload: new Uint8Array(bytes).fill(index) },
     ];
@@ -306,7 +306,7 @@ type Joined = {
   readonly transport: GrpcTransport;
   readonly server: GrpcServer;
   readonly id: string;
-  readonly messages: Message[];
+  readonly messages: RaftMessage[];
   readonly unreachable: string[];
   readonly disconnected: string[];
   readonly snapshots: { readonly message: MessageOf<"installSnapshot">; readonly data: Uint8Array }[];
@@ -337,7 +337,7 @@ async function join(
       ...(wish.onWarning === undefined ? {} : { warn: (_event, fields) => wish.onWarning?.(fields) }),
     },
   });
-  const messages: Message[] = [];
+  const messages: RaftMessage[] = [];
   const unreachable: string[] = [];
   const disconnected: string[] = [];
   const snapshots: Joined["snapshots"] = [];
@@ -362,7 +362,7 @@ async function join(
   return { transport, server, id, messages, unreachable, disconnected, snapshots, follow };
 }
 
-function heartbeatReply(from: string, to: string, round: number): Message {
+function heartbeatReply(from: string, to: string, round: number): RaftMessage {
   return { from, to, term: 1, kind: "heartbeatReply", round, commit: 0 };
 }
 

@@ -9,7 +9,7 @@ import type { Random } from "../../../common/random.js";
 import type { TlsSource } from "../../../common/tls/source.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { ExchangeRequest, ExchangeResponseSchema } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
-import type { Message, MessageOf } from "../raft/message.js";
+import type { RaftMessage, MessageOf } from "../raft/message.js";
 import { OtherIncarnation, RefusedPeers } from "./admit-member.js";
 import type { OwnName, Roll } from "./admit-member.js";
 import { NO_PROOF } from "./codec.js";
@@ -133,7 +133,7 @@ class Transport implements GrpcTransport {
     }
   }
 
-  send(messages: readonly Message[]): void {
+  send(messages: readonly RaftMessage[]): void {
     const overrun = new Set<string>();
     for (const message of messages) {
       if (!this.#send(message)) overrun.add(message.to);
@@ -184,7 +184,7 @@ class Transport implements GrpcTransport {
     await Promise.all(this.#closing);
   }
 
-  #send(message: Message): boolean {
+  #send(message: RaftMessage): boolean {
     const connection = this.#connections.get(message.to);
     const inbound = this.#inbound.get(message.to);
     if (inbound !== undefined && connection?.isConnected !== true) return inbound.send(message);

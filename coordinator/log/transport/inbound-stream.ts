@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { CallContext } from "../../../common/grpc/service.js";
 import { invalid } from "../../../common/wire/values.js";
 import type { ExchangeRequest, ExchangeResponseSchema } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
-import type { Message } from "../raft/message.js";
+import type { RaftMessage } from "../raft/message.js";
 import { admit, refuseOutsider, refuseRemoved, removed } from "./admit-member.js";
 import type { OwnName, Roll } from "./admit-member.js";
 import { decodeEnvelope, encodeEnvelope } from "./codec.js";
@@ -15,7 +15,7 @@ export type InboundOptions = {
   readonly own: OwnName;
   readonly roll: Roll;
   readonly context: CallContext;
-  readonly onMessages: (messages: readonly Message[]) => void;
+  readonly onMessages: (messages: readonly RaftMessage[]) => void;
   /** Messages of these kinds were left out, as this version does not know them. */
   readonly onUnknown: (peer: string, kinds: readonly number[]) => void;
 };
@@ -63,7 +63,7 @@ export class InboundStream {
   }
 
   /** Returns false when the message was thrown away. */
-  send(message: Message): boolean {
+  send(message: RaftMessage): boolean {
     return this.#queue.push(message);
   }
 

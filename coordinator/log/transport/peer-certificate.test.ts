@@ -9,7 +9,7 @@ import { contentOf } from "../../../test/support/snapshots.js";
 import { createTlsTier } from "../../../test/support/tls.js";
 import type { TestTlsTier } from "../../../test/support/tls.js";
 import { until } from "../../../test/support/until.js";
-import type { Message, MessageOf } from "../raft/message.js";
+import type { RaftMessage, MessageOf } from "../raft/message.js";
 import { MAX_FRAME_BYTES } from "./codec.js";
 import { createGrpcTransport } from "./grpc-transport.js";
 
@@ -86,7 +86,7 @@ async function join(
     random: systemRandom,
     logger: silentLogger,
   });
-  const messages: Message[] = [];
+  const messages: RaftMessage[] = [];
   const snapshots: MessageOf<"installSnapshot">[] = [];
   transport.start({
     onMessages: (arrived) => void messages.push(...arrived),
@@ -114,6 +114,6 @@ function snapshotTo(to: string): MessageOf<"installSnapshot"> {
   return { from: "c1", to, term: 3, kind: "installSnapshot", last: { index: 9, term: 2 }, membership };
 }
 
-function vote(from: string, to: string): Message {
+function vote(from: string, to: string): RaftMessage {
   return { from, to, term: 1, kind: "voteReply", isGranted: true };
 }

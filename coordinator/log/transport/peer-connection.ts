@@ -8,7 +8,7 @@ import type { Random } from "../../../common/random.js";
 import type { TlsSource } from "../../../common/tls/source.js";
 import { underEither } from "../../../common/under-either.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
-import type { Message } from "../raft/message.js";
+import type { RaftMessage } from "../raft/message.js";
 import { admit } from "./admit-member.js";
 import type { OwnName } from "./admit-member.js";
 import { decodeEnvelope, encodeEnvelope, MAX_FRAME_BYTES } from "./codec.js";
@@ -28,7 +28,7 @@ export type Connecting = {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly onMessages: (messages: readonly Message[]) => void;
+  readonly onMessages: (messages: readonly RaftMessage[]) => void;
   /** Messages of these kinds were left out, as this version does not know them. */
   readonly onUnknown: (peer: string, kinds: readonly number[]) => void;
   readonly onUnreachable: (peer: string) => void;
@@ -80,7 +80,7 @@ export class PeerConnection {
   }
 
   /** Returns false when the message was thrown away. */
-  send(message: Message): boolean {
+  send(message: RaftMessage): boolean {
     return this.#queue.push(message);
   }
 

@@ -1,4 +1,4 @@
-import type { Message, MessageOf } from "../raft/message.js";
+import type { RaftMessage, MessageOf } from "../raft/message.js";
 import type { Pieces } from "../replicated-log.js";
 
 export type Peer = { readonly id: string; readonly address: string };
@@ -28,7 +28,7 @@ export type SnapshotContent = {
 /** What the network brings. None of these may throw, though a snapshot may be refused. */
 export interface TransportHandler {
   /** Messages to this member, of one that its certificate names, in order. */
-  onMessages(messages: readonly Message[]): void;
+  onMessages(messages: readonly RaftMessage[]): void;
   /**
    * A snapshot, as it arrives: `data` ends only when it is complete and checked, and throws otherwise. Resolves when it
    * is durable, or not needed.
@@ -50,7 +50,7 @@ export interface PeerTransport {
   start(handler: TransportHandler): void;
   /** The peers to be in touch with from now on. */
   follow(peers: readonly Peer[]): void;
-  send(messages: readonly Message[]): void;
+  send(messages: readonly RaftMessage[]): void;
   /** Resolves with whether the peer has it all and has said so. Never rejects. */
   sendSnapshot(message: MessageOf<"installSnapshot">, content: SnapshotContent): Promise<boolean>;
   /** Also those that were refused and are no peers of this member. Sorted by id. */

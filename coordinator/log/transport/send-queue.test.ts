@@ -7,7 +7,7 @@ import { silentLogger } from "../../../common/logger.js";
 import { systemRandom } from "../../../common/random.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import { until } from "../../../test/support/until.js";
-import type { Message } from "../raft/message.js";
+import type { RaftMessage } from "../raft/message.js";
 import { MAX_ENTRY_BYTES } from "../replicated-log.js";
 import { decodeEnvelope, encodeEnvelopeBytes, FRAME_BYTES, MAX_FRAME_BYTES } from "./codec.js";
 import { createGrpcTransport } from "./grpc-transport.js";
@@ -137,21 +137,21 @@ function slowReader(id: string, seen: string[]) {
   );
 }
 
-function append(index: number, bytes: number): Message {
+function append(index: number, bytes: number): RaftMessage {
   const entry = { index, term: 1, kind: "command", payload: new Uint8Array(bytes) } as const;
   const previous = { index: index - 1, term: index === 1 ? 0 : 1 };
   return { ...FROM_TO, kind: "append", previous, entries: [entry], commit: 0 };
 }
 
-function heartbeat(round: number): Message {
+function heartbeat(round: number): RaftMessage {
   return { ...FROM_TO, kind: "heartbeat", round };
 }
 
-function reply(round: number): Message {
+function reply(round: number): RaftMessage {
   return { ...FROM_TO, kind: "heartbeatReply", round, commit: 0 };
 }
 
-function nameOf(message: Message): string {
+function nameOf(message: RaftMessage): string {
   switch (message.kind) {
     case "append":
       return `entry ${message.previous.index + 1}`;

@@ -1,6 +1,6 @@
 import { Wakeup } from "../../../common/wakeup.js";
 import { entryBytes } from "../raft/entry.js";
-import type { Message } from "../raft/message.js";
+import type { RaftMessage } from "../raft/message.js";
 import { FRAME_BYTES, MAX_FRAME_BYTES } from "./codec.js";
 
 /** What a message without entries takes at most, roughly; what stands around those of one with entries, too. */
@@ -13,7 +13,7 @@ const SMALL_BYTES = 32 * 1024;
 
 /** Messages of one kind of haste, oldest first, within limits of their own. */
 class Lane {
-  #messages: Message[] = [];
+  #messages: RaftMessage[] = [];
   #bytes = 0;
 
   get count(): number {
@@ -21,7 +21,7 @@ class Lane {
   }
 
   /** Returns false when there is no room. */
-  push(message: Message): boolean {
+  push(message: RaftMessage): boolean {
     const bytes = bytesOf(message);
     if (this.#bytes + bytes > MAX_QUEUED_BYTES || this.count >= MAX_QUEUED_MESSAGES) return false;
     this.#messages.push(message);
@@ -30,14 +30,14 @@ class Lane {
   }
 
   /** Puts a message in the place of one that waits. Returns false when there is none to replace. */
-  replace(isReplaced: (waiting: Message) => boolean, message: Message): boolean {
+  replace(isReplaced: (waiting: RaftMessage) => boolean, message: RaftMessage): boolean {
     const at = this.#messages.findIndex(isReplaced);
     if (at !== -1) this.#messages[at] = message;
     return at !== -1;
   }
 
   /** As many as fit into so many bytes; the first one fits always. */
-  take(maxBytes: number): readonly Message[] {
+  take(maxBytes: number): readonly RaftMessage[] {
     let bytes = 0;
     let count = 0;
     for (const message of this.#messages) {
@@ -78,7 +78,7 @@ export class SendQueue {
   }
 
   /** Returns false when the message was thrown away. */
-  push(message: Message): boolean {
+  push(message: RaftMessage): boolean {
     if (!this.#take(message)) {
       this.#dropped++;
       return false;
@@ -93,7 +93,7 @@ export class SendQueue {
   }
 
   /** As many as fit into one frame, and at least one of each kind that waits. */
-  take(): readonly Message[] {
+  take(): readonly RaftMessage[] {
     const small = this.#small.take(this.#bulky.count > 0 ? SMALL_BYTES : FRAME_BYTES);
     if (this.#bulky.count === 0) return small;
     return [...small, ...this.#bulky.take(FRAME_BYTES)];
@@ -108,12 +108,12 @@ export class SendQueue {
     return this.#small.count === 0 && this.#bulky.count === 0;
   }
 
-  #take(message: Message): boolean {
+  #take(message: RaftMessage): boolean {
     if (isBulky(message)) {
       return bytesOf(message) <= MAX_FRAME_BYTES - SMALL_BYTES && this.#bulky.push(message);
     }
     // A newer heartbeat says all that an older one does.
-    const isOlder = ({ kind }: Message): boolean => kind === "heartbeat";
+    const isOlder = ({ kind }: RaftMessage): boolean => kind === "heartbeat";
     return (
       (message.kind === "heartbeat" && this.#small.replace(isOlder, message)) || this.#small.push(message)
     );
@@ -121,11 +121,11 @@ export class SendQueue {
 }
 
 /** A wish to hand over stands where the successor has all that was sent before it. */
-function isBulky({ kind }: Message): boolean {
+function isBulky({ kind }: RaftMessage): boolean {
   return kind === "append" || kind === "propose" || kind === "timeoutNow";
 }
 
-function bytesOf(message: Message): number {
+function bytesOf(message: RaftMessage): number {
   switch (message.kind) {
     case "append":
       return message.entries.reduce((sum, entry) => sum + entryBytes(entry), MESSAGE_BYTES);

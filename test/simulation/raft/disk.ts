@@ -1,8 +1,8 @@
-import { BEFORE_ALL, NO_HARD_STATE } from "../../../coordinator/log/raft/entry.js";
-import type { Entry, HardState, Position } from "../../../coordinator/log/raft/entry.js";
+import { ZERO_POSITION, NO_HARD_STATE } from "../../../coordinator/log/raft/entry.js";
+import type { RaftEntry, HardState, Position } from "../../../coordinator/log/raft/entry.js";
 import { NO_MEMBERS } from "../../../coordinator/log/raft/membership.js";
-import type { SnapshotMark } from "../../../coordinator/log/raft/message.js";
-import type { Write } from "../../../coordinator/log/raft/ready.js";
+import type { SnapshotMeta } from "../../../coordinator/log/raft/message.js";
+import type { RaftWrite } from "../../../coordinator/log/raft/ready.js";
 
 type Job = { readonly steps: (() => void)[]; readonly done: () => void };
 
@@ -16,10 +16,10 @@ export type DiskMode = "works" | "slow" | "hung" | "full";
  */
 export class MemberDisk {
   hardState: HardState = NO_HARD_STATE;
-  base: SnapshotMark = { last: BEFORE_ALL, membership: NO_MEMBERS };
+  base: SnapshotMeta = { last: ZERO_POSITION, membership: NO_MEMBERS };
   snapshot: Uint8Array | null = null;
   /** They follow the base without a hole. */
-  entries: Entry[] = [];
+  entries: RaftEntry[] = [];
   mode: DiskMode = "works";
   /** A bit has flipped: the checksum says so at the next start, which is refused. */
   isDamaged = false;
@@ -47,7 +47,7 @@ export class MemberDisk {
   }
 
   /** @param data of the write's snapshot. */
-  write(write: Write, data: Uint8Array | null, done: () => void): void {
+  write(write: RaftWrite, data: Uint8Array | null, done: () => void): void {
     const steps: (() => void)[] = [];
     const { snapshot } = write;
     if (snapshot !== undefined) {
@@ -70,7 +70,7 @@ export class MemberDisk {
   }
 
   /** A snapshot of the member's own machine: replaces the entries up to its mark, and nothing when it is old. */
-  saveSnapshot(mark: SnapshotMark, data: Uint8Array, done: () => void): void {
+  saveSnapshot(mark: SnapshotMeta, data: Uint8Array, done: () => void): void {
     const step = (): void => {
       const dropped = mark.last.index - this.base.last.index;
       if (dropped <= 0) return;

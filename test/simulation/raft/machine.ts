@@ -1,4 +1,4 @@
-import type { Entry } from "../../../coordinator/log/raft/entry.js";
+import type { RaftEntry } from "../../../coordinator/log/raft/entry.js";
 import type { Value } from "../../support/linearizability/history.js";
 
 /** A change as it stands in the log. `client` and `sequence` make a repeated one recognisable. */
@@ -22,7 +22,7 @@ export class Machine {
   #content: Content = { values: {}, sessions: {} };
   appliedIndex = 0;
 
-  apply(entry: Entry): Result {
+  apply(entry: RaftEntry): Result {
     this.appliedIndex = entry.index;
     if (entry.kind !== "command") return true;
     const command = decodeCommand(entry.payload);

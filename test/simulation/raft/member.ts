@@ -1,11 +1,11 @@
-import { BEFORE_ALL } from "../../../coordinator/log/raft/entry.js";
-import type { Entry } from "../../../coordinator/log/raft/entry.js";
+import { ZERO_POSITION } from "../../../coordinator/log/raft/entry.js";
+import type { RaftEntry } from "../../../coordinator/log/raft/entry.js";
 import { InvariantViolation } from "../../../coordinator/log/raft/invariant.js";
 import type { RaftConfig } from "../../../coordinator/log/raft/config.js";
-import type { Message, RequestId, SnapshotMark } from "../../../coordinator/log/raft/message.js";
+import type { RaftMessage, RequestId, SnapshotMeta } from "../../../coordinator/log/raft/message.js";
 import { RaftCore } from "../../../coordinator/log/raft/core.js";
 import { isIdle } from "../../../coordinator/log/raft/ready.js";
-import type { ForwardResult, ReadOutcome, Ready, Write } from "../../../coordinator/log/raft/ready.js";
+import type { ForwardResult, ReadOutcome, Ready, RaftWrite } from "../../../coordinator/log/raft/ready.js";
 import type { Random } from "../../../common/random.js";
 import type { Value } from "../../support/linearizability/history.js";
 import type { Timeline } from "../health/timeline.js";
@@ -58,7 +58,7 @@ export class Member implements Observed {
   #missedTicks = 0;
   #isReadyDue = false;
   #isSnapshotting = false;
-  #toApply: Entry[] = [];
+  #toApply: RaftEntry[] = [];
   #isApplying = false;
   /** Data of snapshots by index, until they are written: what arrives meanwhile may be an older one. */
   readonly #received = new Map<number, Uint8Array>();
@@ -158,7 +158,7 @@ export class Member implements Observed {
     if (!isTickFirst) tick();
   }
 
-  receive(message: Message, attachment: Uint8Array | null): void {
+  receive(message: RaftMessage, attachment: Uint8Array | null): void {
     this.#whenAwake(() => {
       if (message.kind === "installSnapshot" && attachment !== null) {
         this.#received.set(message.last.index, attachment);
@@ -215,7 +215,7 @@ export class Member implements Observed {
     const index = machine.appliedIndex;
     // A snapshot of the leader is on its way to the disk.
     if (index < core.base.index) return;
-    const mark = core.markAt(index);
+    const mark = core.snapshotMetaAt(index);
     const life = this.#life;
     this.#isSnapshotting = true;
     this.#log("snapshots", mark.last);
@@ -298,7 +298,7 @@ export class Member implements Observed {
     for (const result of ready.forwarded) this.#endForwarded(result);
   }
 
-  #send(message: Message): void {
+  #send(message: RaftMessage): void {
     const { network, observer } = this.#options;
     observer.sending(this, message);
     if (message.kind !== "installSnapshot") {
@@ -321,7 +321,7 @@ export class Member implements Observed {
     });
   }
 
-  #write(write: Write): void {
+  #write(write: RaftWrite): void {
     const life = this.#life;
     this.#log("writes", write);
     const data = write.snapshot === undefined ? null : this.#dataOf(write.snapshot);
@@ -336,7 +336,7 @@ export class Member implements Observed {
     });
   }
 
-  #dataOf(mark: SnapshotMark): Uint8Array {
+  #dataOf(mark: SnapshotMeta): Uint8Array {
     const data = this.#received.get(mark.last.index);
     if (data === undefined)
       throw new Violation("a snapshot has data", `${this.id} writes snapshot ${mark.last.index}`);
@@ -444,8 +444,8 @@ export class Member implements Observed {
 }
 
 /** A founding member begins with the members of its tier, committed. */
-export function found(disk: MemberDisk, entries: readonly Entry[]): void {
-  const last = entries.at(-1) ?? { ...BEFORE_ALL };
+export function found(disk: MemberDisk, entries: readonly RaftEntry[]): void {
+  const last = entries.at(-1) ?? { ...ZERO_POSITION };
   disk.entries = [...entries];
   disk.hardState = { term: last.term, vote: null, commit: last.index };
 }

@@ -1,4 +1,4 @@
-import type { Message } from "../../../coordinator/log/raft/message.js";
+import type { RaftMessage } from "../../../coordinator/log/raft/message.js";
 import type { Random } from "../../../common/random.js";
 import type { Timeline } from "../health/timeline.js";
 
@@ -6,8 +6,8 @@ export type NetworkOptions = {
   readonly timeline: Timeline;
   readonly random: Random;
   /** Encodes and decodes, so that nothing that is not on the wire gets through. */
-  readonly carry: (message: Message) => Message;
-  readonly deliver: (message: Message, attachment: Uint8Array | null) => void;
+  readonly carry: (message: RaftMessage) => RaftMessage;
+  readonly deliver: (message: RaftMessage, attachment: Uint8Array | null) => void;
 };
 
 /** What lies between the members. Every pair has two links, one each way. */
@@ -46,7 +46,7 @@ export class Network {
     return !this.#cut.has(`${from}>${to}`);
   }
 
-  send(message: Message, attachment: Uint8Array | null = null): void {
+  send(message: RaftMessage, attachment: Uint8Array | null = null): void {
     const { random } = this.#options;
     if (!this.isOpen(message.from, message.to) || random() < this.dropRate) return;
     const carried = this.#options.carry(message);
@@ -54,7 +54,7 @@ export class Network {
     if (random() < this.duplicateRate) this.#arrange(carried, attachment);
   }
 
-  #arrange(message: Message, attachment: Uint8Array | null): void {
+  #arrange(message: RaftMessage, attachment: Uint8Array | null): void {
     const { timeline, random, deliver } = this.#options;
     const link = `${message.from}>${message.to}`;
     const straggle = this.stragglerRate > 0 && random() < this.stragglerRate ? random() * 1000 : 0;

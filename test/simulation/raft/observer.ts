@@ -1,20 +1,20 @@
 import { findMember, voterIds } from "../../../coordinator/log/raft/membership.js";
-import type { Entry, Position } from "../../../coordinator/log/raft/entry.js";
+import type { RaftEntry, Position } from "../../../coordinator/log/raft/entry.js";
 import type { Membership } from "../../../coordinator/log/raft/membership.js";
-import type { Message } from "../../../coordinator/log/raft/message.js";
-import type { Role, Write } from "../../../coordinator/log/raft/ready.js";
+import type { RaftMessage } from "../../../coordinator/log/raft/message.js";
+import type { RaftRole, RaftWrite } from "../../../coordinator/log/raft/ready.js";
 import type { MemberDisk } from "./disk.js";
 import { must } from "./violation.js";
 
 /** What can be seen of a running core from outside. */
 export interface CoreView {
   readonly term: number;
-  readonly role: Role;
+  readonly role: RaftRole;
   readonly commit: number;
   readonly last: Position;
   /** What the first entry in memory follows. */
   readonly base: Position;
-  entry(index: number): Entry | undefined;
+  entry(index: number): RaftEntry | undefined;
   /** Null where the log does not reach. */
   termAt(index: number): number | null;
   readonly membership: Membership;
@@ -27,7 +27,7 @@ export interface Observed {
   readonly core: CoreView | null;
 }
 
-type Known = { term: number; commit: number; role: Role };
+type Known = { term: number; commit: number; role: RaftRole };
 /** `inTerm`: of the leader that decided it, which may be later than the entry's own. */
 type Committed = { readonly term: number; readonly text: string; readonly inTerm: number };
 
@@ -66,7 +66,7 @@ export class Observer {
   }
 
   /** Entries that a new tier begins with, committed from the beginning. */
-  founded(entries: readonly Entry[]): void {
+  founded(entries: readonly RaftEntry[]): void {
     for (const entry of entries) {
       this.#register(entry, this.#committed.at(-1)?.term ?? 0);
       this.#committed.push({ term: entry.term, text: textOf(entry), inTerm: entry.term });
@@ -99,7 +99,7 @@ export class Observer {
   }
 
   /** A write is about to begin: every entry passes here before anybody else can have it. */
-  writing(member: Observed, write: Write): void {
+  writing(member: Observed, write: RaftWrite): void {
     const { core, id, disk } = member;
     if (write.truncateAfter !== undefined) this.#truncating(member, write.truncateAfter);
     let previous = core === null ? null : core.termAt((write.entries[0]?.index ?? 1) - 1);
@@ -140,7 +140,7 @@ export class Observer {
   }
 
   /** A message leaves its sender. */
-  sending(member: Observed, message: Message): void {
+  sending(member: Observed, message: RaftMessage): void {
     const { disk, id } = member;
     if (message.kind === "voteReply" && message.isGranted) {
       const { term, vote } = disk.hardState;
@@ -164,7 +164,7 @@ export class Observer {
   }
 
   /** An entry reaches a state machine. */
-  applying(member: Observed, entry: Entry, afterIndex: number): void {
+  applying(member: Observed, entry: RaftEntry, afterIndex: number): void {
     must(
       entry.index === afterIndex + 1,
       "applied without a hole",
@@ -272,7 +272,7 @@ export class Observer {
     );
   }
 
-  #mustBeCommitted(id: string, entry: Entry, rule: string): void {
+  #mustBeCommitted(id: string, entry: RaftEntry, rule: string): void {
     const committed = this.#committed[entry.index];
     const isSame = committed?.term === entry.term && committed.text === textOf(entry);
     must(
@@ -284,7 +284,7 @@ export class Observer {
   }
 
   /** Log matching: an index and a term name one entry, after one other. By induction logs agree before it. */
-  #register(entry: Entry, previousTerm: number | null): void {
+  #register(entry: RaftEntry, previousTerm: number | null): void {
     const name = `${entry.index} ${entry.term}`;
     const text = textOf(entry);
     const before = this.#entries.get(name);
@@ -322,7 +322,7 @@ export class Observer {
     );
   }
 
-  #changing({ id }: Observed, core: CoreView, entry: Entry): void {
+  #changing({ id }: Observed, core: CoreView, entry: RaftEntry): void {
     if (core.role !== "leader" || entry.term !== core.term) return;
     const after = JSON.parse(DECODER.decode(entry.payload)) as Membership;
     for (let index = entry.index - 1; index > core.commit; index--) {
@@ -367,6 +367,6 @@ export class Observer {
   }
 }
 
-function textOf(entry: Entry): string {
+function textOf(entry: RaftEntry): string {
   return `${entry.kind} ${DECODER.decode(entry.payload)}`;
 }

@@ -1,7 +1,7 @@
-import type { Entry } from "../../../coordinator/log/raft/entry.js";
+import type { RaftEntry } from "../../../coordinator/log/raft/entry.js";
 import { decodeMembership } from "../../../coordinator/log/raft/membership.js";
 import type { Membership } from "../../../coordinator/log/raft/membership.js";
-import type { Message, RequestId } from "../../../coordinator/log/raft/message.js";
+import type { RaftMessage, RequestId } from "../../../coordinator/log/raft/message.js";
 import type { ForwardResult } from "../../../coordinator/log/raft/ready.js";
 import type { Happening, TierMember } from "./member.js";
 
@@ -76,11 +76,11 @@ function describeRequest({ client, sequence }: RequestId): string {
   return `${client}.${sequence}`;
 }
 
-export function describeMessage(message: Message): string {
+export function describeMessage(message: RaftMessage): string {
   return `${message.from} → ${message.to}  term ${message.term}: ${describeBody(message)}`;
 }
 
-function describeBody(message: Message): string {
+function describeBody(message: RaftMessage): string {
   switch (message.kind) {
     case "preVote":
       return `preVote, last ${message.last.index}/${message.last.term}`;
@@ -118,7 +118,7 @@ function describeBody(message: Message): string {
   }
 }
 
-function describeEntry({ index, term, kind, payload }: Entry): string {
+function describeEntry({ index, term, kind, payload }: RaftEntry): string {
   switch (kind) {
     case "command":
       return `${index}/${term} "${TEXT.decode(payload)}"`;

@@ -1,21 +1,21 @@
 import { RAFT_DEFAULTS } from "../../../coordinator/log/raft/config.js";
 import type { RaftConfig } from "../../../coordinator/log/raft/config.js";
 import { RaftCore } from "../../../coordinator/log/raft/core.js";
-import { BEFORE_ALL, NO_HARD_STATE } from "../../../coordinator/log/raft/entry.js";
-import type { Entry, HardState } from "../../../coordinator/log/raft/entry.js";
+import { ZERO_POSITION, NO_HARD_STATE } from "../../../coordinator/log/raft/entry.js";
+import type { RaftEntry, HardState } from "../../../coordinator/log/raft/entry.js";
 import type { Membership } from "../../../coordinator/log/raft/membership.js";
-import type { Message, SnapshotMark } from "../../../coordinator/log/raft/message.js";
+import type { RaftMessage, SnapshotMeta } from "../../../coordinator/log/raft/message.js";
 import type {
   ForwardResult,
   LeadershipView,
   ReadOutcome,
-  Write,
+  RaftWrite,
 } from "../../../coordinator/log/raft/ready.js";
 
 /** What the member's runner has learned from its core since it was last asked. */
 export type Happening =
-  | { readonly kind: "applied"; readonly entry: Entry }
-  | { readonly kind: "installed"; readonly snapshot: SnapshotMark }
+  | { readonly kind: "applied"; readonly entry: RaftEntry }
+  | { readonly kind: "installed"; readonly snapshot: SnapshotMeta }
   | { readonly kind: "read"; readonly outcome: ReadOutcome }
   | { readonly kind: "forwarded"; readonly result: ForwardResult }
   | { readonly kind: "leadership"; readonly view: LeadershipView };
@@ -26,16 +26,16 @@ export type TierMemberOptions = {
   /** Share of the chance part of its election timeouts, from 0 to below 1. */
   readonly patience: number;
   readonly config: Partial<RaftConfig>;
-  readonly send: (message: Message) => void;
+  readonly send: (message: RaftMessage) => void;
 };
 
 /** A core with a runner that follows the contract of `Ready`, and a disk in memory that survives a crash. */
 export class TierMember {
   readonly id: string;
   readonly #options: TierMemberOptions;
-  readonly disk: { hardState: HardState; base: SnapshotMark; entries: readonly Entry[] };
+  readonly disk: { hardState: HardState; base: SnapshotMeta; entries: readonly RaftEntry[] };
   #core: RaftCore;
-  #write: Write | null = null;
+  #write: RaftWrite | null = null;
   #happenings: Happening[] = [];
   /** A slow disk finishes a write only when it is told to. */
   isDiskSlow = false;
@@ -46,7 +46,7 @@ export class TierMember {
     this.#options = options;
     this.disk = {
       hardState: NO_HARD_STATE,
-      base: { last: BEFORE_ALL, membership: options.membership },
+      base: { last: ZERO_POSITION, membership: options.membership },
       entries: [],
     };
     this.#core = this.#start();
@@ -94,7 +94,7 @@ export class TierMember {
   /** Takes a snapshot of what is applied, and keeps so many of the entries before. */
   snapshot(keptEntries: number): void {
     const { applied } = this.#core.status();
-    const mark = this.#core.markAt(applied);
+    const mark = this.#core.snapshotMetaAt(applied);
     this.disk.entries = this.disk.entries.filter((entry) => entry.index > mark.last.index);
     this.disk.base = mark;
     this.#core.compact(Math.max(this.#core.base.index, applied - keptEntries), mark.last);
@@ -115,7 +115,7 @@ export class TierMember {
   /** Comes back with an empty disk, told `membership`. */
   wipe(membership: Membership): void {
     this.disk.hardState = NO_HARD_STATE;
-    this.disk.base = { last: BEFORE_ALL, membership };
+    this.disk.base = { last: ZERO_POSITION, membership };
     this.disk.entries = [];
     this.restart();
   }
@@ -126,7 +126,7 @@ export class TierMember {
     return new RaftCore({ ...defaults, ...config, id, random: () => patience }, this.disk);
   }
 
-  #finishWrite(write: Write): void {
+  #finishWrite(write: RaftWrite): void {
     this.#write = null;
     if (write.snapshot !== undefined) {
       this.disk.base = write.snapshot;

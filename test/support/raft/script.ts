@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { MembershipChange } from "../../../coordinator/log/raft/membership.js";
-import type { Message, MessageOf } from "../../../coordinator/log/raft/message.js";
+import type { RaftMessage, MessageOf } from "../../../coordinator/log/raft/message.js";
 import {
   describeHappening,
   describeMember,
@@ -211,7 +211,7 @@ function toVote(words: readonly string[]): Pick<MessageOf<"vote">, "kind" | "ter
 }
 
 /** Words that all must fit: a member, `a→b`, or a kind of message. */
-function toFilter(words: readonly string[]): (message: Message) => boolean {
+function toFilter(words: readonly string[]): (message: RaftMessage) => boolean {
   return ({ from, to, kind }) =>
     words.every((word) => [kind, from, to, `${from}→${to}`, `→${to}`, `${from}→`].includes(word));
 }

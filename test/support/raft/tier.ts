@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { RaftConfig } from "../../../coordinator/log/raft/config.js";
 import type { RaftCore } from "../../../coordinator/log/raft/core.js";
 import type { Membership } from "../../../coordinator/log/raft/membership.js";
-import type { Message } from "../../../coordinator/log/raft/message.js";
+import type { RaftMessage } from "../../../coordinator/log/raft/message.js";
 import { TierMember } from "./member.js";
 
 export type TierOptions = {
@@ -22,7 +22,7 @@ export class Tier {
   readonly #options: TierOptions;
   readonly #members = new Map<string, TierMember>();
   readonly #cuts = new Set<string>();
-  #queue: Message[] = [];
+  #queue: RaftMessage[] = [];
 
   constructor(options: TierOptions) {
     this.#options = options;
@@ -41,7 +41,7 @@ export class Tier {
     return [...this.#members.values()];
   }
 
-  get queue(): readonly Message[] {
+  get queue(): readonly RaftMessage[] {
     return this.#queue;
   }
 
@@ -93,15 +93,15 @@ export class Tier {
   }
 
   /** Delivers the messages that are under way now and wanted, and returns them. */
-  deliver(isWanted: (message: Message) => boolean = () => true): readonly Message[] {
+  deliver(isWanted: (message: RaftMessage) => boolean = () => true): readonly RaftMessage[] {
     const wanted = this.#queue.filter(isWanted);
     this.#queue = this.#queue.filter((message) => !isWanted(message));
     return wanted.filter((message) => this.give(message));
   }
 
   /** Delivers until nothing is under way; returns all. */
-  settle(): readonly Message[] {
-    const delivered: Message[] = [];
+  settle(): readonly RaftMessage[] {
+    const delivered: RaftMessage[] = [];
     for (let rounds = 0; this.#queue.length > 0; rounds++) {
       assert(rounds < MAX_ROUNDS, "The members talk without an end");
       delivered.push(...this.deliver());
@@ -110,7 +110,7 @@ export class Tier {
   }
 
   /** Hands a message over as if it had just arrived, also a made-up or an old one. Returns whether it did. */
-  give(message: Message): boolean {
+  give(message: RaftMessage): boolean {
     const hasArrived =
       !this.#cuts.has(`${message.from} ${message.to}`) && this.#members.get(message.to)?.isDown === false;
     if (hasArrived) this.at(message.to, (core) => core.step(message));
@@ -119,7 +119,7 @@ export class Tier {
   }
 
   /** Loses messages that are under way. */
-  drop(isLost: (message: Message) => boolean = () => true): readonly Message[] {
+  drop(isLost: (message: RaftMessage) => boolean = () => true): readonly RaftMessage[] {
     const lost = this.#queue.filter(isLost);
     this.#queue = this.#queue.filter((message) => !isLost(message));
     for (const message of lost) this.#end(message, false);
@@ -185,7 +185,7 @@ export class Tier {
   }
 
   /** Whoever sent a snapshot learns whether it arrived. */
-  #end(message: Message, hasArrived: boolean): void {
+  #end(message: RaftMessage, hasArrived: boolean): void {
     if (message.kind !== "installSnapshot" || !this.#members.has(message.from)) return;
     const sender = this.member(message.from);
     if (!sender.isDown) this.at(message.from, (core) => core.reportSnapshot(message.to, hasArrived));

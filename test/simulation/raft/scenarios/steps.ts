@@ -2,8 +2,8 @@
 import { systemClock } from "../../../../common/clock.js";
 import { silentLogger } from "../../../../common/logger.js";
 import { LogStorage } from "../../../../coordinator/log/storage/log-storage.js";
-import type { Entry, Position } from "../../../../coordinator/log/raft/entry.js";
-import type { Message, MessageBody } from "../../../../coordinator/log/raft/message.js";
+import type { RaftEntry, Position } from "../../../../coordinator/log/raft/entry.js";
+import type { RaftMessage, MessageBody } from "../../../../coordinator/log/raft/message.js";
 import { Tier } from "../../../support/raft/tier.js";
 import type { TierOptions } from "../../../support/raft/tier.js";
 import type { SimulatedDisk } from "../../../support/simulated-disk.js";
@@ -26,7 +26,7 @@ export function leaders(tier: Tier): readonly string[] {
   return tier.members.filter(({ isDown, core }) => !isDown && core.role === "leader").map(({ id }) => id);
 }
 
-export function kinds(messages: readonly Message[]): readonly string[] {
+export function kinds(messages: readonly RaftMessage[]): readonly string[] {
   return messages.map((message) => message.kind);
 }
 
@@ -52,7 +52,7 @@ export function applied(tier: Tier, id: string): readonly string[] {
     .flatMap((each) => (each.kind === "applied" && each.entry.kind === "command" ? [text(each.entry)] : []));
 }
 
-export function command(index: number, term: number, content = `${index}/${term}`): Entry {
+export function command(index: number, term: number, content = `${index}/${term}`): RaftEntry {
   return { index, term, kind: "command", payload: new TextEncoder().encode(content) };
 }
 
@@ -61,7 +61,7 @@ export function at(index: number, term: number): Position {
 }
 
 /** A message made by hand. */
-export function from(sender: string, to: string, term: number, body: MessageBody): Message {
+export function from(sender: string, to: string, term: number, body: MessageBody): RaftMessage {
   return { from: sender, to, term, ...body };
 }
 
@@ -78,6 +78,6 @@ export function openStorage(disk: SimulatedDisk, memberId = "c1"): Promise<LogSt
   });
 }
 
-function text(entry: Entry): string {
+function text(entry: RaftEntry): string {
   return new TextDecoder().decode(entry.payload);
 }
