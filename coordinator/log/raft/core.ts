@@ -12,9 +12,9 @@ import type {
   TransferResult,
 } from "./ready.js";
 import { receive } from "./receive.js";
-import { ForwardedRequests } from "./requests.js";
+import { ForwardedRequests } from "./forwarded-requests.js";
 import { RoleMachine } from "./roles.js";
-import { LocalMember } from "./self.js";
+import { LocalMember } from "./local-member.js";
 import { peerStatus } from "./status.js";
 import type { RaftStatus } from "./status.js";
 

@@ -5,7 +5,7 @@ import { Durability } from "./durability.js";
 import { ZERO_POSITION, NO_HARD_STATE } from "./entry.js";
 import type { RaftEntry } from "./entry.js";
 import { InvariantViolation } from "./invariant.js";
-import { InMemoryLog } from "./entries.js";
+import { InMemoryLog } from "./in-memory-log.js";
 import type { RaftWrite } from "./ready.js";
 
 const NO_MESSAGES = () => [];

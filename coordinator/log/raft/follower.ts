@@ -1,7 +1,7 @@
 import type { Position } from "./entry.js";
 import { invariant } from "./invariant.js";
 import type { Append, SnapshotMeta } from "./message.js";
-import type { LocalMember } from "./self.js";
+import type { LocalMember } from "./local-member.js";
 
 /** The follower's side of AppendEntries. Source: Raft paper, section 5.3. */
 export function handleAppend(self: LocalMember, leader: string, append: Append): void {

@@ -7,10 +7,10 @@ import { ReadQueue } from "./read-queue.js";
 import type { PendingRead } from "./read-queue.js";
 import { validateReconfiguration } from "./reconfiguration.js";
 import { Replication } from "./replication.js";
-import { requestKey } from "./requests.js";
+import { requestKey } from "./forwarded-requests.js";
 import type { MembershipResult, ProposeResult, TransferResult } from "./ready.js";
-import type { LocalMember } from "./self.js";
-import { LeadershipTransfer } from "./succession.js";
+import type { LocalMember } from "./local-member.js";
+import { LeadershipTransfer } from "./leadership-transfer.js";
 
 /** How many forwarded proposals of this term are remembered for deduplication. */
 const MAX_REMEMBERED_PROPOSALS = 4096;

@@ -2,9 +2,9 @@ import { handleAppend, handleSnapshot } from "./follower.js";
 import { invariant } from "./invariant.js";
 import { findMember } from "./membership.js";
 import type { RaftMessage, MessageOf } from "./message.js";
-import type { ForwardedRequests } from "./requests.js";
+import type { ForwardedRequests } from "./forwarded-requests.js";
 import type { RoleMachine } from "./roles.js";
-import type { LocalMember } from "./self.js";
+import type { LocalMember } from "./local-member.js";
 import { grantsPreVote, grantsVote } from "./voter.js";
 
 export type Receiver = {

@@ -2,7 +2,7 @@ import { applyMembershipChange, voterIds } from "./membership.js";
 import type { ChangedMembership, MembershipChange, MembershipRefusal } from "./membership.js";
 import { hasQuorum } from "./quorum.js";
 import type { Replication } from "./replication.js";
-import type { LocalMember } from "./self.js";
+import type { LocalMember } from "./local-member.js";
 
 /**
  * Checks whether the leader may change the membership now, and returns the new one. Only one change may be uncommitted,

@@ -3,7 +3,7 @@ import { invariant } from "./invariant.js";
 import type { Append, AppendReply, HeartbeatReply } from "./message.js";
 import { PeerProgress } from "./progress.js";
 import { hasQuorum, quorumIndex } from "./quorum.js";
-import type { LocalMember } from "./self.js";
+import type { LocalMember } from "./local-member.js";
 
 /**
  * The leader's side of log replication. Reply handlers only update each peer's progress. `flush` then sends whatever a

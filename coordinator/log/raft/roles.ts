@@ -3,8 +3,8 @@ import { RaftLeader } from "./leader.js";
 import { voterIds } from "./membership.js";
 import type { ElectionResult } from "./quorum.js";
 import type { LeadershipView } from "./ready.js";
-import type { ForwardedRequests } from "./requests.js";
-import type { LocalMember } from "./self.js";
+import type { ForwardedRequests } from "./forwarded-requests.js";
+import type { LocalMember } from "./local-member.js";
 
 export type RoleState =
   | { readonly name: "follower" }

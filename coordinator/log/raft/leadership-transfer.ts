@@ -1,7 +1,7 @@
 import { findMember } from "./membership.js";
 import type { Replication } from "./replication.js";
 import type { TransferResult } from "./ready.js";
-import type { LocalMember } from "./self.js";
+import type { LocalMember } from "./local-member.js";
 
 type Transfer = { readonly to: string; ageTicks: number; isSent: boolean };
 

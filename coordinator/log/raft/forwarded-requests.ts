@@ -1,5 +1,5 @@
 import type { MessageOf, RequestId } from "./message.js";
-import type { LocalMember } from "./self.js";
+import type { LocalMember } from "./local-member.js";
 
 /** A unique map key for a request. The number comes first, so a space in the client name is harmless. */
 export function requestKey({ client, sequence }: RequestId): string {

@@ -7,7 +7,7 @@ import type { RaftEntry } from "./entry.js";
 import { InvariantViolation } from "./invariant.js";
 import { encodeMembership } from "./membership.js";
 import type { Membership } from "./membership.js";
-import { InMemoryLog } from "./entries.js";
+import { InMemoryLog } from "./in-memory-log.js";
 
 const FOUNDERS: Membership = [{ id: "a", role: "voter", address: "" }];
 

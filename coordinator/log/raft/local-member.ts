@@ -1,6 +1,6 @@
 import type { RaftConfig, RestoredState } from "./config.js";
 import { Durability } from "./durability.js";
-import { InMemoryLog } from "./entries.js";
+import { InMemoryLog } from "./in-memory-log.js";
 import type { HardState, Position } from "./entry.js";
 import { invariant } from "./invariant.js";
 import { voterIds } from "./membership.js";
