@@ -1,9 +1,10 @@
 /**
- * What an agent costs beside HAProxy's own checks of the same services, and how punctual it stays.
- * Run: node --import tsx bench/agent.ts [--redis 1000] [--http 1000] [--seconds 30] [--rounds 3] [--alone 1] [--first 1] [--json]
- * `--alone 1` gives what is measured the first CPU for itself (needs root); start the bench with `taskset -c 1`.
- * `--first 1` lets it share both CPUs and puts it before all other processes (needs root): for a busy machine.
- * The programs come from dist/: `npm run build` first.
+ * Measures the agent's CPU, memory and scheduling lateness, compared with HAProxy's built-in checks of the same
+ * services.
+ * Run `npm run build`, then: node --import tsx bench/agent.ts [--redis 1000] [--http 1000] [--seconds 30]
+ * [--rounds 3] [--alone 1] [--first 1] [--json]
+ * `--alone 1` reserves the first CPU for the measured process; start the benchmark with `taskset -c 1`.
+ * `--first 1` gives the measured process real-time priority instead, for a busy machine. Both need root.
  */
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -26,14 +27,14 @@ const { numbers, isJson } = readOptions(process.argv.slice(2), {
   alone: 0,
   first: 0,
 });
-/** The agent and HAProxy alike; what they check and the coordinator stay as they are. */
-const BEFORE_OTHERS = ["chrt", "-r", "5"] as const;
-const prefix = numbers.alone === 1 ? ALONE_ON_CPU : numbers.first === 1 ? BEFORE_OTHERS : [];
+/** Applied to the agent and to HAProxy, but not to the checked services or the coordinator. */
+const REAL_TIME_PRIORITY = ["chrt", "-r", "5"] as const;
+const prefix = numbers.alone === 1 ? ALONE_ON_CPU : numbers.first === 1 ? REAL_TIME_PRIORITY : [];
 
-/** Connecting, and compiling what runs often, is not what the figures are about. */
+/** Keeps connection setup and JIT compilation out of the measurement. */
 const AGENT_WARM_UP_MS = 10_000;
-/** An agent that starts on a busy machine doubts itself, and checks less often until it no longer does. */
-const CALM_WITHIN_MS = 60_000;
+/** An agent that starts on a busy machine reports observer overload and checks less often until it recovers. */
+const OVERLOAD_TIMEOUT_MS = 60_000;
 const HAPROXY_WARM_UP_MS = 5_000;
 
 type Figures = {
@@ -54,7 +55,7 @@ const http = await startCheckTargets("http", numbers.http);
 try {
   const rounds: Figures[] = [];
   for (let round = 0; round < numbers.rounds; round++) {
-    const ours = await measureOurs();
+    const ours = await measureAgent();
     rounds.push({ ...ours, ...(await measureHaproxy()) });
     process.stderr.write(`${JSON.stringify(rounds.at(-1))}\n`);
   }
@@ -64,7 +65,7 @@ try {
   await http.program.stop();
 }
 
-async function measureOurs(): Promise<
+async function measureAgent(): Promise<
   Omit<Figures, "haproxyCpuMsPer1000" | "haproxyRssMb"> & { readonly loadBefore: number }
 > {
   const loadBefore = loadAverage();
@@ -73,7 +74,7 @@ async function measureOurs(): Promise<
     const agent = await tier.startAgent(prefix);
     await untilChecking(tier);
     await sleep(AGENT_WARM_UP_MS);
-    await untilCalm(tier);
+    await untilNotOverloaded(tier);
     const [before, coordinatorBefore, statusBefore] = [
       usageOf(agent.pid),
       usageOf(tier.coordinator.pid),
@@ -81,7 +82,7 @@ async function measureOurs(): Promise<
     ];
     const latenesses: { readonly p50: number; readonly p99: number }[] = [];
     const startedMs = performance.now();
-    // The agent keeps the lateness of its last ten seconds.
+    // The agent reports lateness over a window of ten seconds.
     while (performance.now() - startedMs < numbers.seconds * 1_000) {
       await sleep(Math.min(10_000, numbers.seconds * 1_000));
       const { checks } = await agentStatus(tier);
@@ -120,7 +121,7 @@ async function measureHaproxy(): Promise<Pick<Figures, "haproxyCpuMsPer1000" | "
     });
     try {
       await sleep(HAPROXY_WARM_UP_MS);
-      if (haproxy.child.exitCode !== null) throw new Error(`haproxy ended:\n${haproxy.output()}`);
+      if (haproxy.child.exitCode !== null) throw new Error(`haproxy exited:\n${haproxy.output()}`);
       const pids = familyOf(haproxy.pid);
       const before = usageOfAll(pids);
       await sleep(numbers.seconds * 1_000);
@@ -143,10 +144,10 @@ async function untilChecking(tier: Tier): Promise<void> {
   while ((await agentStatus(tier)).checks.checks < wanted) await sleep(100);
 }
 
-async function untilCalm(tier: Tier): Promise<void> {
-  const deadlineMs = performance.now() + CALM_WITHIN_MS;
+async function untilNotOverloaded(tier: Tier): Promise<void> {
+  const deadlineMs = performance.now() + OVERLOAD_TIMEOUT_MS;
   while ((await agentStatus(tier)).selfDoubt.level > 0 && performance.now() < deadlineMs) await sleep(250);
-  // The lateness of the last ten seconds is what the status shows.
+  // Let the overloaded period leave the agent's ten-second lateness window.
   await sleep(AGENT_WARM_UP_MS);
 }
 
@@ -194,25 +195,25 @@ ${servers("w", http.ports)}`;
 }
 
 function report(rounds: readonly Figures[]): void {
-  const of = (name: keyof Figures, digits?: number): number =>
+  const medianOf = (name: keyof Figures, digits?: number): number =>
     rounded(median(rounds.map((figures) => figures[name])), digits);
-  const ratio = rounded(of("agentCpuMsPer1000", 3) / of("haproxyCpuMsPer1000", 3), 2);
+  const ratio = rounded(medianOf("agentCpuMsPer1000", 3) / medianOf("haproxyCpuMsPer1000", 3), 2);
   const summary = {
     checks: { redis: numbers.redis, http: numbers.http },
     seconds: numbers.seconds,
     rounds: numbers.rounds,
     medians: {
-      checksPerSecond: of("checksPerSecond", 0),
-      agentCpuMsPer1000: of("agentCpuMsPer1000"),
-      haproxyCpuMsPer1000: of("haproxyCpuMsPer1000"),
+      checksPerSecond: medianOf("checksPerSecond", 0),
+      agentCpuMsPer1000: medianOf("agentCpuMsPer1000"),
+      haproxyCpuMsPer1000: medianOf("haproxyCpuMsPer1000"),
       cpuRatio: ratio,
-      agentRssMb: of("agentRssMb"),
-      haproxyRssMb: of("haproxyRssMb"),
-      coordinatorCpuMsPer1000: of("coordinatorCpuMsPer1000"),
-      coordinatorRssMb: of("coordinatorRssMb"),
-      latenessP50Ms: of("latenessP50Ms", 2),
-      latenessP99Ms: of("latenessP99Ms", 2),
-      loadBefore: of("loadBefore"),
+      agentRssMb: medianOf("agentRssMb"),
+      haproxyRssMb: medianOf("haproxyRssMb"),
+      coordinatorCpuMsPer1000: medianOf("coordinatorCpuMsPer1000"),
+      coordinatorRssMb: medianOf("coordinatorRssMb"),
+      latenessP50Ms: medianOf("latenessP50Ms", 2),
+      latenessP99Ms: medianOf("latenessP99Ms", 2),
+      loadBefore: medianOf("loadBefore"),
     },
     each: rounds,
   };
@@ -233,7 +234,7 @@ function report(rounds: readonly Figures[]): void {
         ],
         ["RSS, MB", String(medians.agentRssMb), String(medians.haproxyRssMb), ""],
         ["lateness p50 / p99, ms", `${medians.latenessP50Ms} / ${medians.latenessP99Ms}`, "", ""],
-        ["checks a second", String(medians.checksPerSecond), "", ""],
+        ["checks per second", String(medians.checksPerSecond), "", ""],
         ["coordinator CPU ms per 1,000", String(medians.coordinatorCpuMsPer1000), "", ""],
         ["coordinator RSS, MB", String(medians.coordinatorRssMb), "", ""],
       ],

@@ -1,8 +1,7 @@
 /**
- * What somebody with the page open sees, and when, in a real Chromium: a killed server, a proxy that stands still, a coordinator
- * that is gone; how soon a thousand nodes are there and a change is painted; and what the tab holds after many changes.
- * Run: node --import tsx bench/browser.ts [--nodes 1000] [--kills 5] [--changes 5000] [--json]
- * The programs come from dist/: `npm run build` first.
+ * Measures in Chromium how soon the web UI shows a killed server, a frozen proxy and a stopped coordinator, how fast it
+ * renders a long node list and a change, and the tab's heap size after many changes.
+ * Run `npm run build`, then: node --import tsx bench/browser.ts [--nodes 1000] [--kills 5] [--changes 5000] [--json]
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -21,11 +20,11 @@ import { startTier } from "./support/tier.js";
 
 const { numbers, isJson } = readOptions(process.argv.slice(2), { nodes: 1_000, kills: 5, changes: 5_000 });
 
-const OPENINGS = 9;
-const PAINTED = 20;
+const PAGE_LOADS = 9;
+const PAINT_SAMPLES = 20;
 
-const ends: (() => unknown)[] = [];
-const t = { after: (end: () => unknown) => void ends.unshift(end) };
+const cleanups: (() => unknown)[] = [];
+const t = { after: (cleanup: () => unknown) => void cleanups.unshift(cleanup) };
 const figures: Record<string, number> = {};
 try {
   const services = [await startWebService(), await startWebService()] as const;
@@ -54,15 +53,15 @@ try {
   const page = await openPage(browser, address);
   const headline = page.getByRole("heading", { level: 1 });
   const [victim] = services;
-  const seen: number[] = [];
+  const detectionsMs: number[] = [];
   for (let kill = 0; kill < numbers.kills; kill++) {
     await headline.getByText(/^All \d+ nodes are healthy\./).waitFor({ timeout: 120_000 });
     const atMs = await victim.breakIt("kill");
     await headline.getByText("1 of 2").waitFor();
-    seen.push(performance.now() - atMs);
+    detectionsMs.push(performance.now() - atMs);
     await victim.mend("kill");
   }
-  figures["killed server, ms"] = median(seen);
+  figures["killed server, ms"] = median(detectionsMs);
 
   const workers = readFileSync(`/proc/${haproxy.pid}/task/${haproxy.pid}/children`, "utf8").trim();
   const frozen = [haproxy.pid, ...workers.split(" ").map(Number)];
@@ -75,63 +74,66 @@ try {
   const openList = async (): Promise<{ readonly list: Page; readonly afterMs: number }> => {
     const list = await openPage(browser, `${address}/idle`);
     await list.locator("ul.rows li").first().waitFor();
-    // Since the address was opened; the tab itself is Chromium's.
+    // Measured from the start of navigation, which excludes Chromium's time to open the tab.
     return { list, afterMs: await list.evaluate(() => performance.now()) };
   };
-  const openings: number[] = [];
-  for (let opening = 0; opening < OPENINGS; opening++) {
+  const loadTimesMs: number[] = [];
+  for (let opening = 0; opening < PAGE_LOADS; opening++) {
     const { list, afterMs } = await openList();
-    openings.push(afterMs);
+    loadTimesMs.push(afterMs);
     await list.close();
   }
-  figures[`${numbers.nodes} nodes, ms`] = median(openings);
+  figures[`${numbers.nodes} nodes, ms`] = median(loadTimesMs);
   const { list } = await openList();
 
-  const before = await heapOf(list);
+  const before = await heapMbOf(list);
   const client = createGrpcClient(ControlService, tier.address);
   t.after(() => client.close());
   const node = { cluster: "idle", addr: "10.0.0.1:80" };
-  const say = (intent: string) => client.call.setNodeIntent({ node, intent }, { timeoutMs: 10_000 });
+  const setIntent = (intent: string) => client.call.setNodeIntent({ node, intent }, { timeoutMs: 10_000 });
   const painted: number[] = [];
-  for (let change = 0; change < PAINTED; change++) {
+  for (let change = 0; change < PAINT_SAMPLES; change++) {
     const seenAtMs = paintedAt(list, "drain");
     const startedMs = Date.now();
-    await say("drain");
+    await setIntent("drain");
     painted.push((await seenAtMs) - startedMs);
 
-    await say("undrain");
+    await setIntent("undrain");
     await list.getByText("drain", { exact: true }).waitFor({ state: "detached" });
   }
   figures["change painted, ms"] = median(painted);
   for (let change = 0; change < numbers.changes; change += 2) {
-    await say("drain");
-    await say("undrain");
+    await setIntent("drain");
+    await setIntent("undrain");
   }
-  figures["tab, MB"] = await heapOf(list);
-  figures["of these by changes, MB"] = (figures["tab, MB"] ?? 0) - before;
+  figures["tab, MB"] = await heapMbOf(list);
+  figures["growth from changes, MB"] = (figures["tab, MB"] ?? 0) - before;
 
   const goneMs = performance.now();
   await tier.coordinator.stop();
   await page.getByText(/^Not live since/).waitFor();
   figures["coordinator gone, ms"] = performance.now() - goneMs;
 } finally {
-  for (const end of ends) await end();
+  for (const cleanup of cleanups) await cleanup();
 }
 if (isJson) console.log(JSON.stringify(figures));
 else
   console.log(
     textTable(
-      ["seen in the page", ""],
+      ["web UI", ""],
       Object.entries(figures).map(([name, value]) => [name, String(rounded(value))]),
     ),
   );
 
-/** When some words are in a frame, Unix milliseconds: looked for in each, as waiting from outside the page looks every 100 ms. */
-function paintedAt(page: Page, words: string): Promise<number> {
+/**
+ * Unix time in milliseconds of the first frame that shows `text`. Checks every frame inside the page, because waiting
+ * from outside polls only every 100 ms.
+ */
+function paintedAt(page: Page, text: string): Promise<number> {
   return page.evaluate(
     `new Promise((resolve) => {
       const look = () => {
-        const isThere = document.querySelector("ul.rows").textContent.includes(${JSON.stringify(words)});
+        const isThere = document.querySelector("ul.rows").textContent.includes(${JSON.stringify(text)});
         requestAnimationFrame(isThere ? () => resolve(Date.now()) : look);
       };
       look();
@@ -139,8 +141,8 @@ function paintedAt(page: Page, words: string): Promise<number> {
   );
 }
 
-/** What its scripts hold once nothing is left to collect. */
-async function heapOf(page: Page): Promise<number> {
+/** The size of the page's JavaScript heap after garbage collection, in MB. */
+async function heapMbOf(page: Page): Promise<number> {
   const session = await page.context().newCDPSession(page);
   await session.send("HeapProfiler.collectGarbage");
   const { usedSize } = await session.send("Runtime.getHeapUsage");

@@ -62,7 +62,7 @@ try {
     const file = join(folder, "clusterduck.yaml");
     writeFileSync(file, text);
     const startMs = performance.now();
-    // A process inherits the peak memory of the one that forks it, so a small shell goes in between.
+    // A process inherits its parent's peak memory figure, so a small shell starts the measured process.
     const command = [process.execPath, "-r", probe, DUCKCTL, "config", "validate", file];
     const { status, output } = spawnSync("sh", ["-c", '"$@"; exit $?', "sh", ...command], {
       stdio: ["ignore", "ignore", "ignore", "pipe"],

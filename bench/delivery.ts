@@ -1,8 +1,8 @@
 /**
- * From an operator's word to the last request at the old server, and to the ledger's "converged", with each kind of proxy;
- * beside them what people write by hand: the same HAProxy file, changed by a script that reloads.
- * `node --import tsx bench/delivery.ts [--nodes 1000] [--rounds 50] [--proxies 1]`. Needs haproxy, nginx and envoy on the PATH.
- * With several proxies, HAProxy (each with an agent) and Envoy alone: they can share one port, and so one word counts for all.
+ * For each proxy type, measures the time from disabling a node to its last request, and to the "converged" state. The
+ * baseline is a script that edits the same HAProxy file and reloads.
+ * Run: node --import tsx bench/delivery.ts [--nodes 1000] [--rounds 50] [--proxies 1]. Needs haproxy, nginx, envoy.
+ * With several proxies, only HAProxy (one agent each) and Envoy are measured, because their instances can share a port.
  */
 import { existsSync } from "node:fs";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
@@ -45,10 +45,10 @@ async function measure(name: Kind): Promise<void> {
     disabled: true,
   }));
   const { balancer, file, start } = SERVED_PROXIES[name];
-  const place = isFleet && name === "haproxy" ? "deliver: agents" : file;
-  const host = `${balancer}, ${place}`.replace("PORT", String(await freePort()));
-  // An Envoy has no file that could wait.
-  const haste = name === "envoy" || isFleet ? "" : ", quiet: 0s, reload_every: 0s";
+  const deliverySettings = isFleet && name === "haproxy" ? "deliver: agents" : file;
+  const host = `${balancer}, ${deliverySettings}`.replace("PORT", String(await freePort()));
+  // Envoy is configured over xDS, so it has no debounce or reload interval to turn off.
+  const noDelays = name === "envoy" || isFleet ? "" : ", quiet: 0s, reload_every: 0s";
   const tier = await startTestTier({
     yaml: `
 clusters:
@@ -56,7 +56,7 @@ clusters:
     type: http
     pass_without_checks: true
     nodes: ${JSON.stringify([first.addr, second.addr, ...others])}
-    balancers: [{name: edge, bind: "127.0.0.1:${port}", slow_start: 0s, ${host}${haste}}]
+    balancers: [{name: edge, bind: "127.0.0.1:${port}", slow_start: 0s, ${host}${noDelays}}]
 `,
   });
   const client = createGrpcClient(ControlService, tier.coordinator.grpcAddress);
@@ -70,7 +70,7 @@ clusters:
     await tier.duckctl("wait", "balancers", "edge", "--timeout", "1m");
     const traffic = new Traffic(port);
     const node = { cluster: "web", addr: first.addr };
-    const say = async (intent: string): Promise<Sample> => {
+    const setIntent = async (intent: string): Promise<Sample> => {
       const startedMs = performance.now();
       await client.call.setNodeIntent({ node, intent }, { timeoutMs: 10_000 });
       await until(async () => {
@@ -83,19 +83,19 @@ clusters:
       name,
       first,
       traffic,
-      () => say("disable"),
-      () => say("enable"),
+      () => setIntent("disable"),
+      () => setIntent("enable"),
     );
     if (name === "haproxy" && !isFleet) {
       const path = join(tier.folder, "haproxy.cfg");
       const { pid } = proxy;
       await tier.coordinator.stop();
       const line = new RegExp(`(server ${first.addr} ${first.addr})( disabled)?`);
-      const reload = async (words: string): Promise<Sample> => {
-        // A master that still reloads does not hear of the next one.
+      const reload = async (suffix: string): Promise<Sample> => {
+        // The HAProxy master ignores a reload signal while it is still reloading.
         await delay(1_000);
         const startedMs = performance.now();
-        await writeFile(path, (await readFile(path, "utf8")).replace(line, `$1${words}`));
+        await writeFile(path, (await readFile(path, "utf8")).replace(line, `$1${suffix}`));
         process.kill(pid, "SIGUSR2");
         return { startedMs, convergedMs: Number.NaN };
       };
@@ -118,9 +118,9 @@ clusters:
 
 type RunningProxy = { readonly pid: number; readonly stop: () => Promise<void> };
 
-/** Each with a HAProxy, as on hosts of their own. */
+/** Starts one agent and one HAProxy per proxy, as if each pair had its own host. */
 async function startAgents(tier: TestTier): Promise<RunningProxy> {
-  const endings: AbortController[] = [];
+  const controllers: AbortController[] = [];
   const agents: Promise<void>[] = [];
   const started: RunningProxy[] = [];
   for (const id of idsOf("a")) {
@@ -133,17 +133,17 @@ async function startAgents(tier: TestTier): Promise<RunningProxy> {
   proxies: {edge: {path: ${folder}/haproxy.cfg, reload: {master: ${folder}/m.sock}, quiet: 0s, reload_every: 0s}}`;
     const { agent: config } = parseConfigText(text, join(folder, "agent.yaml"), {});
     const logger = silentLogger;
-    const ending = new AbortController();
-    endings.push(ending);
+    const controller = new AbortController();
+    controllers.push(controller);
     agents.push(
-      runAgent({ config, logger, clock: systemClock, random: systemRandom, signal: ending.signal }),
+      runAgent({ config, logger, clock: systemClock, random: systemRandom, signal: controller.signal }),
     );
     const file = join(folder, "haproxy.cfg");
     await until(() => existsSync(file), `the file of ${id}`);
     started.push(await startHaproxy({ files: [file], masterSocket: join(folder, "m.sock") }));
   }
-  return together(started, async () => {
-    for (const ending of endings) ending.abort();
+  return asOneProxy(started, async () => {
+    for (const controller of controllers) controller.abort();
     await Promise.all(agents);
   });
 }
@@ -151,14 +151,17 @@ async function startAgents(tier: TestTier): Promise<RunningProxy> {
 async function startEnvoys(tier: TestTier): Promise<RunningProxy> {
   const file = join(tier.folder, "envoy.yaml");
   await writeFile(file, (await tier.duckctl("balancers", "bootstrap", "edge")).out);
-  return together(await Promise.all(idsOf("lb").map((name) => startEnvoy({ file, name }))));
+  return asOneProxy(await Promise.all(idsOf("lb").map((name) => startEnvoy({ file, name }))));
 }
 
 function idsOf(prefix: string): readonly string[] {
   return Array.from({ length: proxies }, (_, at) => `${prefix}${at + 1}`);
 }
 
-function together(all: readonly RunningProxy[], before = async (): Promise<void> => undefined): RunningProxy {
+function asOneProxy(
+  all: readonly RunningProxy[],
+  before = async (): Promise<void> => undefined,
+): RunningProxy {
   return {
     pid: all[0]?.pid ?? 0,
     stop: async () => {
@@ -174,71 +177,71 @@ async function report(
   name: string,
   server: WebServer,
   traffic: Traffic,
-  take: () => Promise<Sample>,
-  give: () => Promise<Sample>,
+  disable: () => Promise<Sample>,
+  enable: () => Promise<Sample>,
 ): Promise<void> {
   const last: number[] = [];
   const converged: number[] = [];
   for (let round = 0; round < rounds; round++) {
-    const { startedMs, convergedMs } = await take();
+    const { startedMs, convergedMs } = await disable();
     converged.push(convergedMs);
-    await until(() => traffic.isQuiet(server.port), "no request any more");
+    await until(() => traffic.isQuiet(server.port), "requests to the server stop");
     last.push(Math.max(0, traffic.lastAtMs(server.port) - startedMs));
     const before = traffic.lastAtMs(server.port);
-    await give();
-    await until(() => traffic.lastAtMs(server.port) > before, "a request again");
+    await enable();
+    await until(() => traffic.lastAtMs(server.port) > before, "requests to the server resume");
   }
   const cells = [last, converged].flatMap((each) => [0.5, 0.99].map((share) => percentile(each, share)));
   rows.push([name, ...cells.map((ms) => (Number.isNaN(ms) ? "-" : ms.toFixed(0)))]);
 }
 
-/** One request after the other on fresh connections, and when each server answered last. */
+/** Sends sequential requests, each on a new connection, and records when each server last responded. */
 class Traffic {
-  readonly #last = new Map<number, number>();
+  readonly #lastResponseAtMs = new Map<number, number>();
   readonly #running: Promise<void>;
-  #isOver = false;
-  #answered = 0;
-  readonly #answeredAt = new Map<number, number>();
+  #isStopped = false;
+  #requestCount = 0;
+  readonly #lastRequestNumber = new Map<number, number>();
 
   constructor(port: number) {
     this.#running = this.#run(port);
   }
 
   lastAtMs(server: number): number {
-    return this.#last.get(server) ?? 0;
+    return this.#lastResponseAtMs.get(server) ?? 0;
   }
 
-  /** Others have answered thirty times since, for each proxy: by turns, it would have been asked. */
+  /** True if the server got none of the last 30 requests per proxy. Round robin would have chosen it by then. */
   isQuiet(server: number): boolean {
-    return this.#answered - (this.#answeredAt.get(server) ?? 0) > 30 * proxies;
+    return this.#requestCount - (this.#lastRequestNumber.get(server) ?? 0) > 30 * proxies;
   }
 
   async stop(): Promise<void> {
-    this.#isOver = true;
+    this.#isStopped = true;
     await this.#running;
   }
 
   async #run(port: number): Promise<void> {
-    while (!this.#isOver) {
-      const server = await ask(port);
-      this.#answered++;
+    while (!this.#isStopped) {
+      const server = await requestServerPort(port);
+      this.#requestCount++;
       if (server === null) continue;
-      this.#last.set(server, performance.now());
-      this.#answeredAt.set(server, this.#answered);
+      this.#lastResponseAtMs.set(server, performance.now());
+      this.#lastRequestNumber.set(server, this.#requestCount);
     }
   }
 }
 
-function ask(port: number): Promise<number | null> {
+function requestServerPort(port: number): Promise<number | null> {
   return new Promise((resolve) => {
-    const asked = request({ port, host: "127.0.0.1", agent: false }, (response) => {
+    const outgoing = request({ port, host: "127.0.0.1", agent: false }, (response) => {
       let text = "";
       response.on("data", (chunk: Buffer) => (text += chunk.toString()));
       response.on("error", () => resolve(null));
       response.on("end", () => resolve(Number(text)));
     });
-    asked.on("error", () => resolve(null));
-    asked.end();
+    outgoing.on("error", () => resolve(null));
+    outgoing.end();
   });
 }
 

@@ -1,9 +1,9 @@
 /**
- * How soon a fault becomes a committed cut, a finished trigger, and traffic that goes elsewhere; and how soon
- * a service that returns gets traffic again. Beside it HAProxy with checks of its own of the same servers.
- * Run: node --import tsx bench/detection.ts [--trials 30] [--kill 0] [--stop 0] [--refuse 0] [--json]
- * `--kill 0` leaves that fault out.
- * The programs come from dist/: `npm run build` first. Needs haproxy and redis-server.
+ * Measures the time from a fault to the committed decision, the finished trigger and the rerouting of traffic, and the
+ * same for recovery. The baseline is HAProxy with its built-in checks of the same servers.
+ * Run `npm run build`, then: node --import tsx bench/detection.ts [--trials 30] [--kill 0] [--stop 0] [--refuse 0]
+ * [--json]
+ * `--kill 0` skips that fault. Needs haproxy and redis-server.
  */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -26,19 +26,19 @@ const { numbers, isJson } = readOptions(process.argv.slice(2), {
   stop: 1,
   refuse: 1,
 });
-const WANTED = FAULTS.filter((fault) => numbers[fault] !== 0);
+const SELECTED_FAULTS = FAULTS.filter((fault) => numbers[fault] !== 0);
 
 const KINDS = ["http", "redis"] as const;
 type Kind = (typeof KINDS)[number];
 const SERVERS = 3;
-/** One of three requests should meet the faulty server: it is met every 30 ms. */
-const ASK_EVERY_MS = 10;
-/** So long without a bad request, ten of which should have met the faulty server, is a proxy that avoids it. */
-const GOOD_MS = 300;
-/** A phase that has not come by then is counted as missing. */
-const PHASE_WITHIN_MS = 20_000;
+/** With three servers, a request reaches the faulty one every 30 ms. */
+const REQUEST_INTERVAL_MS = 10;
+/** The proxy avoids the faulty server once no request has failed for this long (ten chances to hit it). */
+const ERROR_FREE_MS = 300;
+/** A phase that is not reached within this time counts as missing. */
+const PHASE_TIMEOUT_MS = 20_000;
 
-/** Milliseconds from the fault (or from the return) to each phase; null: it did not come. */
+/** Milliseconds from the fault or the recovery to each phase; null if the phase was not reached. */
 type Phases = {
   readonly cut: number | null;
   readonly trigger: number | null;
@@ -48,15 +48,15 @@ type Phases = {
 type Trial = {
   readonly kind: Kind;
   readonly fault: Fault;
-  /** How much the agent doubted itself at the end of the fault; its patience grows with it. */
+  /** The agent's observer overload level at the end of the fault. A higher level extends its timeouts. */
   readonly selfDoubt: number;
   readonly away: Phases;
   readonly back: Phases;
 };
 
-/** What all lanes share. */
 type Shared = { readonly events: EventLog; readonly agentState: string };
 
+/** The servers of one type, with traffic through the HAProxy we manage (`ours`) and the baseline (`theirs`). */
 type Lane = {
   readonly kind: Kind;
   readonly services: readonly FaultyService[];
@@ -65,7 +65,7 @@ type Lane = {
 };
 
 const PHASE_NAMES = {
-  cut: "cut committed",
+  cut: "decision committed",
   trigger: "trigger finished",
   ours: "our HAProxy",
   theirs: "HAProxy's own checks",
@@ -74,7 +74,7 @@ const PHASE_NAMES = {
 const loads: number[] = [loadAverage()];
 const closers: (() => Promise<void> | void)[] = [];
 try {
-  const { lanes, shared } = await build();
+  const { lanes, shared } = await setUp();
   const trials = (await Promise.all(lanes.map((lane) => runLane(lane, shared)))).flat();
   loads.push(loadAverage());
   report(trials);
@@ -82,8 +82,8 @@ try {
   for (const closer of closers.reverse()) await closer();
 }
 
-/** Servers, both proxies, the coordinator and the agent; returns once both proxies reach every server. */
-async function build(): Promise<{ lanes: readonly Lane[]; shared: Shared }> {
+/** Starts the servers, both proxies, the coordinator and the agent. Returns once both proxies reach every server. */
+async function setUp(): Promise<{ lanes: readonly Lane[]; shared: Shared }> {
   const services: Record<Kind, FaultyService[]> = { http: [], redis: [] };
   for (const kind of KINDS) {
     for (let at = 0; at < SERVERS; at++) {
@@ -105,7 +105,7 @@ async function build(): Promise<{ lanes: readonly Lane[]; shared: Shared }> {
       "ours",
       "global\ndefaults\n  timeout connect 1s\n  timeout client 1s\n  timeout server 1s\nfrontend f\n  mode http\n  bind unix@FOLDER/start.sock\n  http-request return status 503\n",
     ],
-    ["theirs", checkingConfig(services, ports.theirs)],
+    ["theirs", baselineConfig(services, ports.theirs)],
   ] as const) {
     const file = join(tier.folder, `${name}.cfg`);
     await writeFile(file, text.replaceAll("FOLDER", tier.folder));
@@ -118,17 +118,17 @@ async function build(): Promise<{ lanes: readonly Lane[]; shared: Shared }> {
   await tier.startAgent();
   const lanes = KINDS.map((kind) => {
     const [ours, theirs] = (["ours", "theirs"] as const).map((which) => {
-      const traffic = new Traffic({ port: ports[which][kind], kind, everyMs: ASK_EVERY_MS });
+      const traffic = new Traffic({ port: ports[which][kind], kind, everyMs: REQUEST_INTERVAL_MS });
       closers.push(() => traffic.close());
       return traffic;
     }) as [Traffic, Traffic];
     return { kind, services: services[kind], ours, theirs };
   });
-  await untilAllServe(lanes);
+  await untilAllReachable(lanes);
   return { lanes, shared: { events, agentState: join(tier.folder, "agent") } };
 }
 
-async function untilAllServe(lanes: readonly Lane[]): Promise<void> {
+async function untilAllReachable(lanes: readonly Lane[]): Promise<void> {
   const deadlineMs = performance.now() + 60_000;
   for (const { kind, services, ours, theirs } of lanes) {
     for (const { port } of services) {
@@ -143,9 +143,9 @@ async function untilAllServe(lanes: readonly Lane[]): Promise<void> {
 async function runLane(lane: Lane, shared: Shared): Promise<readonly Trial[]> {
   const trials: Trial[] = [];
   for (let round = 0; round < numbers.trials; round++) {
-    for (const fault of WANTED) {
+    for (const fault of SELECTED_FAULTS) {
       const service = lane.services[round % SERVERS] as FaultyService;
-      // Anywhere between two checks.
+      // Inject the fault at a random point in the check interval.
       await sleep(1_000 + Math.random() * 1_000);
       const trial = await runTrial({ lane, shared, service, fault });
       trials.push(trial);
@@ -175,36 +175,41 @@ async function runTrial(options: {
 
   for (const traffic of [ours, theirs]) traffic.forget();
   const brokenMs = await service.breakIt(fault);
-  const away = await phases(brokenMs, {
+  const away = await waitForPhases(brokenMs, {
     cut: () => cut(brokenMs, true),
     trigger: () => trigger(cut(brokenMs, true) ?? Infinity),
-    ours: () => ours.avoidsSince(service.port, brokenMs, GOOD_MS),
-    theirs: () => theirs.avoidsSince(service.port, brokenMs, GOOD_MS),
+    ours: () => ours.avoidsSince(service.port, brokenMs, ERROR_FREE_MS),
+    theirs: () => theirs.avoidsSince(service.port, brokenMs, ERROR_FREE_MS),
   });
   const { selfDoubt } = await readStatus(agentState);
-  const mendedMs = await service.mend(fault);
-  const back = await phases(mendedMs, {
-    cut: () => cut(mendedMs, false),
-    trigger: () => trigger(cut(mendedMs, false) ?? Infinity),
-    ours: () => ours.reachesSince(service.port, mendedMs),
-    theirs: () => theirs.reachesSince(service.port, mendedMs),
+  const recoveredMs = await service.mend(fault);
+  const back = await waitForPhases(recoveredMs, {
+    cut: () => cut(recoveredMs, false),
+    trigger: () => trigger(cut(recoveredMs, false) ?? Infinity),
+    ours: () => ours.reachesSince(service.port, recoveredMs),
+    theirs: () => theirs.reachesSince(service.port, recoveredMs),
   });
   return { kind, fault, selfDoubt: selfDoubt.level, away, back };
 }
 
-/** Waits for every phase; each tells when it came, or null while it has not. */
-async function phases(
+/** Waits for all phases. Each function in `find` returns the time of its phase, or null until it is reached. */
+async function waitForPhases(
   sinceMs: number,
   find: Readonly<Record<keyof Phases, () => number | null>>,
 ): Promise<Phases> {
-  const ask = (name: keyof Phases): number | null => {
+  const elapsedMsTo = (name: keyof Phases): number | null => {
     const atMs = find[name]();
     return atMs === null ? null : rounded(atMs - sinceMs);
   };
   for (;;) {
-    const found = { cut: ask("cut"), trigger: ask("trigger"), ours: ask("ours"), theirs: ask("theirs") };
-    const isComplete = Object.values(found).every((value) => value !== null);
-    if (isComplete || performance.now() - sinceMs > PHASE_WITHIN_MS) return found;
+    const elapsed = {
+      cut: elapsedMsTo("cut"),
+      trigger: elapsedMsTo("trigger"),
+      ours: elapsedMsTo("ours"),
+      theirs: elapsedMsTo("theirs"),
+    };
+    const isComplete = Object.values(elapsed).every((value) => value !== null);
+    if (isComplete || performance.now() - sinceMs > PHASE_TIMEOUT_MS) return elapsed;
     await sleep(100);
   }
 }
@@ -223,7 +228,7 @@ function clustersYaml(
     type: ${kind}
     nodes: [${nodes(kind)}]
     health_checks: [${checks[kind]}]
-    # Dozens of faults in a row would count as flapping, and returns would be put off.
+    # Dozens of faults in a row would count as flapping, and recoveries would be delayed.
     policy: {damping: false}
     triggers: [{on: [active], do: [{type: shell, commands: ["true"]}]}]
 `;
@@ -237,13 +242,13 @@ ${KINDS.map(cluster).join("")}balancers:
     frontends: {http: {bind: "127.0.0.1:${ports.http}"}, redis: {bind: "127.0.0.1:${ports.redis}"}}
     stats_socket: FOLDER/ours-stats.sock
     reload: {master: FOLDER/ours-master.sock}
-    # Every choice of a dead server shall be seen; a returning one shall get its whole share at once.
+    # No retries, so that every request to a dead server fails. No slow start for a recovered server.
     options: ["retries 0"]
     slow_start: 0
 `;
 }
 
-function checkingConfig(
+function baselineConfig(
   services: Readonly<Record<Kind, readonly FaultyService[]>>,
   ports: Readonly<Record<Kind, number>>,
 ): string {
@@ -266,7 +271,7 @@ ${listen("http", ["mode http", "option httpchk GET /"])}${listen("redis", ["mode
 
 function report(trials: readonly Trial[]): void {
   const rows = KINDS.flatMap((kind) =>
-    WANTED.flatMap((fault) =>
+    SELECTED_FAULTS.flatMap((fault) =>
       (["away", "back"] as const).flatMap((way) =>
         (Object.keys(PHASE_NAMES) as (keyof Phases)[]).map((phase) => {
           const all = trials
@@ -295,9 +300,9 @@ function report(trials: readonly Trial[]): void {
   }
   process.stdout.write(
     textTable(
-      ["service  fault  way", "phase", "p50 ms", "p99 ms", "missing"],
+      ["service  fault  direction", "phase", "p50 ms", "p99 ms", "missing"],
       rows.map(({ kind, fault, way, phase, p50Ms, p99Ms, missing }) => [
-        `${kind}  ${fault}  ${way}`,
+        `${kind}  ${fault}  ${way === "away" ? "failure" : "recovery"}`,
         PHASE_NAMES[phase],
         String(p50Ms),
         String(p99Ms),

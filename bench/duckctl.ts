@@ -1,6 +1,6 @@
 /**
- * How long people wait for duckctl, beside a bare `node -e 0` in the same minute; `npm start` has to run.
- * `node --import tsx bench/duckctl.ts [ROUNDS]`. Goals on top of node: 100 ms, and 200 ms for `nodes list`.
+ * Measures the run time of duckctl commands, compared with a bare `node -e 0`. `npm start` must be running.
+ * Run: node --import tsx bench/duckctl.ts [ROUNDS]. Target overhead: 100 ms, and 200 ms for `nodes list`.
  */
 import { fileURLToPath } from "node:url";
 
@@ -21,7 +21,7 @@ const COMMANDS = [
 const rounds = Number(process.argv[2] ?? 21);
 const samples = COMMANDS.map((): { wallMs: number; cpuMs: number }[] => []);
 for (let round = 0; round < rounds; round++) {
-  // In turns, so that what else the machine does meets all alike.
+  // Interleaved, so that background load affects all commands equally.
   for (const [at, command] of COMMANDS.entries()) samples[at]?.push(timeNode(command));
 }
 const medians = samples.map((each) => ({
@@ -29,7 +29,7 @@ const medians = samples.map((each) => ({
   cpuMs: median(each.map(({ cpuMs }) => cpuMs)),
 }));
 const [bare = { wallMs: 0, cpuMs: 0 }] = medians;
-console.log("COMMAND                        TIME      ON TOP   CPU       ON TOP");
+console.log("COMMAND                        TIME      OVERHEAD  CPU       OVERHEAD");
 for (const [at, command] of COMMANDS.entries()) {
   const { wallMs, cpuMs } = medians[at] ?? bare;
   const name = command.join(" ").replace(DUCKCTL, "duckctl");

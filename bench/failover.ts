@@ -76,7 +76,7 @@ async function compare(faults: readonly Fault[]): Promise<void> {
   process.stdout.write(options.json ? `${JSON.stringify(results)}\n` : tableOf(results) + goalsOf(results));
 }
 
-/** Keeps every core busy beside a healthy cluster. Exits with 1 if the primary changes. */
+/** Saturates every core while a healthy cluster runs. Exits with 1 if the primary changes. */
 async function saturate(seconds: number): Promise<void> {
   await withSides([watchWithClusterduck], 1, async ({ clients }, context) => {
     const cores = availableParallelism();
@@ -106,8 +106,10 @@ async function withSides<Outcome>(
   trial: (side: Side, context: Context) => Promise<Outcome>,
 ): Promise<Outcome[]> {
   const folder = mkdtempSync(join(tmpdir(), "duck-failover-"));
-  const endings: (() => unknown)[] = [() => rmSync(folder, { recursive: true, force: true, maxRetries: 20 })];
-  const context: Context = { after: (ending) => void endings.push(ending) };
+  const cleanups: (() => unknown)[] = [
+    () => rmSync(folder, { recursive: true, force: true, maxRetries: 20 }),
+  ];
+  const context: Context = { after: (cleanup) => void cleanups.push(cleanup) };
   try {
     const unwatched: { readonly watch: Watch; readonly hosts: RedisHosts }[] = [];
     for (const watch of watches)
@@ -125,7 +127,7 @@ async function withSides<Outcome>(
     await delay(WARM_UP_MS + Math.random() * 1_000);
     return await Promise.all(sides.map((side) => trial(side, context)));
   } finally {
-    for (const ending of endings.reverse()) await ending();
+    for (const cleanup of cleanups.reverse()) await cleanup();
   }
 }
 

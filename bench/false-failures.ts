@@ -1,7 +1,7 @@
 /**
- * Healthy services on a host whose CPUs are taken: how often is one wrongly called a failure?
- * Run: node --import tsx bench/false-failures.ts [--checks 200] [--seconds 600] [--hogs 2] [--json]; an hour: --seconds 3600.
- * The programs come from dist/: `npm run build` first.
+ * Counts how often healthy services are wrongly reported as failed on a host with saturated CPUs.
+ * Run `npm run build`, then: node --import tsx bench/false-failures.ts [--checks 200] [--seconds 600] [--hogs 2]
+ * [--json]
  */
 import { readOptions, rounded } from "./support/figures.js";
 import { countFalseFailures } from "./support/false-failures.js";
@@ -19,7 +19,7 @@ const summary = {
   ...numbers,
   falseFailures: result.falseFailures.length,
   runs: result.runs,
-  // Of no event in so many node hours, the rate is below 3 / hours with 95 % confidence.
+  // With no false failure, the rate is below 3 / nodeHours with 95% confidence (rule of three).
   nodeHours: rounded((numbers.checks * numbers.seconds) / 3_600),
   stalls: result.stalls,
   selfDoubtMax: result.selfDoubtMax,
@@ -27,6 +27,6 @@ const summary = {
   load: loadAverage(),
 };
 for (const line of result.falseFailures) process.stderr.write(`${line}\n`);
-const words = Object.entries(summary).map(([name, value]) => `${name} ${value}`);
-process.stdout.write(isJson ? `${JSON.stringify(summary, null, 2)}\n` : `${words.join(", ")}\n`);
+const fields = Object.entries(summary).map(([name, value]) => `${name} ${value}`);
+process.stdout.write(isJson ? `${JSON.stringify(summary, null, 2)}\n` : `${fields.join(", ")}\n`);
 process.exitCode = result.falseFailures.length > 0 ? 1 : 0;

@@ -1,12 +1,11 @@
 /**
- * How many agents one tier bears: over TLS, with a stream of each to each coordinator, added step by step. Then a real agent
- * joins them, and servers beside it die: from the cut to its DNS answer. Then the leader is killed and started again, and all
- * come back.
- * Run: node --import tsx bench/fleet.ts [--agents 2000] [--heartbeat 1] [--nodes 1] [--every 10] [--members 3] [--workers 1]
- *   [--steps 2] [--seconds 10] [--kills 9] [--simulated 1] [--json]
- * `--nodes`: of each agent, reported on `--every` so many seconds. `--workers`: of each coordinator. `--simulated`:
- * more than this host can play, see support/simulated-agents.ts.
- * The programs come from dist/: `npm run build` first. Needs twice as many open files as there are agents.
+ * Measures how many agents the coordinators can handle. Emulated agents are added in steps, each with a TLS stream to
+ * every coordinator. Next a real agent joins and its servers are stopped, to time a decision's way to its DNS answers.
+ * Finally the leader is killed and restarted, to time the reconnection of all agents.
+ * Run `npm run build`, then: node --import tsx bench/fleet.ts [--agents 2000] [--heartbeat 1] [--nodes 1] [--every 10]
+ * [--members 3] [--workers 1] [--steps 2] [--seconds 10] [--kills 9] [--simulated 1] [--json]
+ * `--nodes` is per agent, `--every` the report interval in seconds, `--workers` per coordinator. `--simulated 1` allows
+ * more agents than this host can connect (support/simulated-agents.ts). Needs two open files per agent.
  */
 import { fork } from "node:child_process";
 import { Resolver } from "node:dns/promises";
@@ -35,19 +34,19 @@ const { numbers, isJson } = readOptions(process.argv.slice(2), {
   ...{ agents: 2_000, heartbeat: 1, nodes: 1, every: 10, members: 3, workers: 1 },
   ...{ steps: 2, seconds: 10, kills: 9, simulated: 0 },
 });
-const PLAYERS = fileURLToPath(new URL("support/agent-players.ts", import.meta.url));
+const EMULATOR_PATH = fileURLToPath(new URL("support/agent-players.ts", import.meta.url));
 const SIMULATED = fileURLToPath(new URL("support/simulated-agents.ts", import.meta.url));
-const PATIENCE_MS = 300_000;
-/** What connecting has left behind is not what agents cost. */
+const TIMEOUT_MS = 300_000;
+/** Keeps the work left over from connecting out of the steady-state cost. */
 const SETTLE_MS = 10_000;
 const AGENTS_PER_CLUSTER = 100;
 
-const endings: (() => Promise<void> | void)[] = [];
-const owner = { after: (ending: () => Promise<void> | void) => void endings.push(ending) };
-const over = new AbortController();
-const players: (() => PlayersTold)[] = [];
+const cleanups: (() => Promise<void> | void)[] = [];
+const owner = { after: (cleanup: () => Promise<void> | void) => void cleanups.push(cleanup) };
+const shutdown = new AbortController();
+const emulators: (() => PlayersTold)[] = [];
 const tls = await createTlsTier();
-endings.push(() => tls.remove());
+cleanups.push(() => tls.remove());
 const certificateOf = await certificatesLike(tls, "host-000000");
 
 try {
@@ -55,7 +54,7 @@ try {
   const cluster = (name: string, seconds: number): string =>
     `  ${name}: {type: tcp, health_checks: [{type: tcp, every: ${seconds}s}]}\n`;
   const yaml = `clusters:\n${cluster("web", 1)}${names.map((name) => cluster(name, numbers.every)).join("")}`;
-  const fleet = Array.from({ length: numbers.agents }, (_, at) => playerOf(at));
+  const fleet = Array.from({ length: numbers.agents }, (_, at) => emulatedAgentOf(at));
   const coordinator = (): string =>
     `, agent_heartbeat: ${numbers.heartbeat}s, stream_workers: ${numbers.workers}`;
   const folder = numbers.simulated > 0 ? await simulatingPrograms() : undefined;
@@ -69,7 +68,11 @@ try {
   await tier.settled();
 
   const tables = [];
-  for (const measure of [() => grow(tier, fleet), () => askRealAgent(tier), () => killLeader(tier)]) {
+  for (const measure of [
+    () => addAgentsInSteps(tier, fleet),
+    () => measureRealAgent(tier),
+    () => killLeader(tier),
+  ]) {
     const rows: readonly object[] = await measure();
     tables.push(rows);
     const cells = rows.map((row) => Object.values(row).map(String));
@@ -77,8 +80,8 @@ try {
   }
   if (isJson) console.log(JSON.stringify(tables, null, 2));
 } finally {
-  over.abort();
-  for (const ending of endings.reverse()) await ending();
+  shutdown.abort();
+  for (const cleanup of cleanups.reverse()) await cleanup();
 }
 
 function simulatingPrograms(): Promise<string> {
@@ -91,7 +94,7 @@ function simulatingPrograms(): Promise<string> {
   });
 }
 
-function playerOf(at: number): Player {
+function emulatedAgentOf(at: number): Player {
   const [id, host] = [`host-${String(at).padStart(6, "0")}`, `127.1.${at >> 8}.${at & 255}`];
   const cluster = `c${Math.floor(at / AGENTS_PER_CLUSTER)}`;
   const nodes = Array.from({ length: numbers.nodes }, (_, port) => ({
@@ -101,13 +104,13 @@ function playerOf(at: number): Player {
   return { id, host, nodes, tls: certificateOf(id) };
 }
 
-async function grow(tier: CoordinatorTier, fleet: readonly Player[]) {
+async function addAgentsInSteps(tier: CoordinatorTier, fleet: readonly Player[]) {
   const coordinators = tier.members.map(({ grpc }) => grpc);
   const { pid } = (await tier.leader()).program();
   const idle = await costOf([pid]);
   const rows = [];
-  for (let agents = 0; players.length < numbers.steps;) {
-    const more = fleet.slice(agents, Math.ceil((fleet.length * (players.length + 1)) / numbers.steps));
+  for (let agents = 0; emulators.length < numbers.steps;) {
+    const more = fleet.slice(agents, Math.ceil((fleet.length * (emulators.length + 1)) / numbers.steps));
     agents += more.length;
     const beganMs = performance.now();
     const order = {
@@ -116,8 +119,8 @@ async function grow(tier: CoordinatorTier, fleet: readonly Player[]) {
       everyMs: numbers.every * 1_000,
       heartbeatMs: numbers.heartbeat * 1_000,
     };
-    players.push(numbers.simulated > 0 ? simulate(order, over.signal) : startPlayers(order));
-    for (const at of coordinators.keys()) await connected(at, agents);
+    emulators.push(numbers.simulated > 0 ? simulate(order, shutdown.signal) : startEmulator(order));
+    for (const at of coordinators.keys()) await untilConnected(at, agents);
     const joinMs = performance.now() - beganMs;
     await sleep(SETTLE_MS);
     const [own, all] = await Promise.all([costOf([pid]), costOf(familyOf(pid))]);
@@ -126,21 +129,21 @@ async function grow(tier: CoordinatorTier, fleet: readonly Player[]) {
       "joined in s": rounded(joinMs / 1_000, 0),
       "leader % CPU": rounded(own.cpuPercent, 0),
       "leader MB": rounded(own.rssMb, 0),
-      "its workers % CPU": rounded(all.cpuPercent - own.cpuPercent, 0),
-      "their MB": rounded(all.rssMb - own.rssMb, 0),
-      "µs a second for each": rounded(((all.cpuPercent - idle.cpuPercent) * 10_000) / agents, 0),
-      "KB for each": rounded(((all.rssMb - idle.rssMb) * 1_024) / agents, 0),
-      ...(await harmTo(tier)),
+      "workers % CPU": rounded(all.cpuPercent - own.cpuPercent, 0),
+      "workers MB": rounded(all.rssMb - own.rssMb, 0),
+      "CPU µs/s per agent": rounded(((all.cpuPercent - idle.cpuPercent) * 10_000) / agents, 0),
+      "KB per agent": rounded(((all.rssMb - idle.rssMb) * 1_024) / agents, 0),
+      ...(await overloadSignsOf(tier)),
     });
     process.stderr.write(`${JSON.stringify(rows.at(-1))}\n`);
   }
   return rows;
 }
 
-/** It has come last, and so is the last to be told. */
-async function askRealAgent(tier: CoordinatorTier) {
+/** The real agent connects last, so it is also the last to receive each update. */
+async function measureRealAgent(tier: CoordinatorTier) {
   const servers = await Promise.all(Array.from({ length: 2 * numbers.kills + 1 }, () => startWebServer()));
-  for (const server of servers) endings.push(() => server.stop());
+  for (const server of servers) cleanups.push(() => server.stop());
   const [dns, http] = [await freeDnsPort(), await freePort()].map((port) => `127.0.0.1:${port}`);
   const agent = {
     ...{ id: "real", state_dir: "agent", dns, http, tls: await tls.issue("agent", "real") },
@@ -150,13 +153,14 @@ async function askRealAgent(tier: CoordinatorTier) {
   const file = join(tier.folder, "agent.yaml");
   await writeFile(file, JSON.stringify({ agent }));
   const program = runProgram("duck-agent", ["-c", file]);
-  endings.push(() => program.kill());
+  cleanups.push(() => program.kill());
   const resolver = new Resolver();
   resolver.setServers([dns ?? ""]);
   const ports = async (): Promise<readonly number[]> =>
     (await resolver.resolveSrv("web.service.duck")).map(({ port }) => port);
-  const isAll = async (): Promise<boolean> => (await ports().catch(() => [])).length === servers.length;
-  await until(isAll, () => `all servers are found ${program.text()}`, PATIENCE_MS);
+  const hasAllServers = async (): Promise<boolean> =>
+    (await ports().catch(() => [])).length === servers.length;
+  await until(hasAllServers, () => `all servers are found ${program.text()}`, TIMEOUT_MS);
   const { cpuPercent, rssMb } = await costOf([program.pid]);
   const delays = [];
   for (const server of servers.slice(0, numbers.kills)) {
@@ -169,7 +173,7 @@ async function askRealAgent(tier: CoordinatorTier) {
     delays.push(goneMs - Date.parse(since));
   }
   const usage = { "agent % CPU": rounded(cpuPercent), "agent MB": rounded(rssMb, 0) };
-  return [{ ...usage, "cut to DNS, p50 ms": median(delays), "worst ms": Math.max(...delays) }];
+  return [{ ...usage, "decision to DNS, p50 ms": median(delays), "worst ms": Math.max(...delays) }];
 }
 
 async function killLeader(tier: CoordinatorTier) {
@@ -177,23 +181,23 @@ async function killLeader(tier: CoordinatorTier) {
   const at = tier.members.indexOf(leader);
   const killedMs = performance.now();
   await leader.program().kill();
-  await connected(at, 0);
+  await untilConnected(at, 0);
   await leader.start();
-  await connected(at, numbers.agents);
+  await untilConnected(at, numbers.agents);
   const backMs = performance.now() - killedMs;
   const { pid } = leader.program();
   const [own, all] = [usageOf(pid), usageOfAll(familyOf(pid))];
   await sleep(SETTLE_MS);
   const times = {
-    "all back after s": rounded(backMs / 1_000),
-    "its CPU s": rounded(own.cpuMs / 1_000),
-    "its workers' CPU s": rounded((all.cpuMs - own.cpuMs) / 1_000),
+    "all reconnected in s": rounded(backMs / 1_000),
+    "coordinator CPU s": rounded(own.cpuMs / 1_000),
+    "workers CPU s": rounded((all.cpuMs - own.cpuMs) / 1_000),
   };
-  return [{ ...times, ...(await harmTo(tier)), load: loadAverage() }];
+  return [{ ...times, ...(await overloadSignsOf(tier)), load: loadAverage() }];
 }
 
-/** Figures of a tier that does not keep up would look good otherwise. */
-async function harmTo({ members }: CoordinatorTier) {
+/** Lost streams and healthy nodes. Without these, overloaded coordinators would appear to perform well. */
+async function overloadSignsOf({ members }: CoordinatorTier) {
   const lost = members.flatMap(({ program }) =>
     program().events.filter(({ event }) => event === "agent.lost"),
   );
@@ -205,12 +209,12 @@ async function harmTo({ members }: CoordinatorTier) {
   };
 }
 
-async function connected(member: number, agents: number): Promise<void> {
-  const count = (): number => players.reduce((sum, told) => sum + (told()[member] ?? 0), 0);
+async function untilConnected(member: number, agents: number): Promise<void> {
+  const count = (): number => emulators.reduce((sum, counts) => sum + (counts()[member] ?? 0), 0);
   await until(
     () => count() === agents,
     () => `${agents} agents, not ${count()}`,
-    PATIENCE_MS,
+    TIMEOUT_MS,
   );
 }
 
@@ -221,16 +225,16 @@ async function costOf(pids: readonly number[]) {
   return { cpuPercent: (cpuMs - before.cpuMs) / numbers.seconds / 10, rssMb };
 }
 
-/** A process that plays some of the agents. Returns what it told last. */
-function startPlayers(order: PlayersOrder): () => PlayersTold {
-  const child = fork(PLAYERS, [], { execArgv: ["--import", "tsx", "--max-semi-space-size=128"] });
-  const ended = once(child, "exit");
-  let told: PlayersTold = [];
-  child.on("message", (news: PlayersTold) => (told = news));
+/** Forks a process that emulates some of the agents. The returned function gives its latest connection counts. */
+function startEmulator(order: PlayersOrder): () => PlayersTold {
+  const child = fork(EMULATOR_PATH, [], { execArgv: ["--import", "tsx", "--max-semi-space-size=128"] });
+  const exited = once(child, "exit");
+  let counts: PlayersTold = [];
+  child.on("message", (latest: PlayersTold) => (counts = latest));
   child.send(order);
-  endings.push(async () => {
+  cleanups.push(async () => {
     child.kill("SIGKILL");
-    await ended;
+    await exited;
   });
-  return () => told;
+  return () => counts;
 }

@@ -1,8 +1,8 @@
 /**
- * Everything that hears from outside, with messages that are almost right, for as long as one likes.
- * Run: node --import tsx bench/fuzz.ts [--seconds 600] [--seed 1] [--only agents]; an hour: --seconds 3600. What it finds it tells
- * with the seeds of the conversations before it: `--only NAME --seed FIRST` has them again, `--only disks` the starts on damaged files.
- * The programs come from dist/: `npm run build` first. Needs redis-server and openssl.
+ * Fuzzes every network listener with nearly valid messages, then starts the programs on damaged files.
+ * Run `npm run build`, then: node --import tsx bench/fuzz.ts [--seconds 600] [--seed 1] [--only agents]
+ * Each finding lists the seeds of the preceding conversations; `--only NAME --seed FIRST` replays them. `--only disks`
+ * runs only the starts on damaged files. Needs redis-server and openssl.
  */
 import { parseArgs } from "node:util";
 import { startOnDamagedDisks } from "../test/fuzz/damaged-disk.js";
@@ -15,18 +15,18 @@ const { values } = parseArgs({
     only: { type: "string", multiple: true, default: [] },
   },
 });
-/** Starts on damaged files follow the conversations, and take a tenth of their time. */
-const DISKS_SHARE = 10;
+/** The starts on damaged files run for `--seconds` divided by this. */
+const DISKS_TIME_DIVISOR = 10;
 
-const endings: (() => unknown)[] = [];
-const end = async (): Promise<void> => {
-  for (const ending of endings.splice(0).reverse()) await ending();
+const cleanups: (() => unknown)[] = [];
+const cleanUp = async (): Promise<void> => {
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 };
 for (const signal of ["SIGINT", "SIGTERM"] as const)
-  process.once(signal, () => void end().then(() => process.exit(1)));
+  process.once(signal, () => void cleanUp().then(() => process.exit(1)));
 
 try {
-  const t = { after: (ending: unknown) => void endings.push(ending as () => unknown) };
+  const t = { after: (cleanup: unknown) => void cleanups.push(cleanup as () => unknown) };
   const seed = Number(values.seed);
   const durationMs = Number(values.seconds) * 1_000;
   const onLook = (line: string): void =>
@@ -34,24 +34,24 @@ try {
   const counts: string[] = [];
   const findings: string[] = [];
   if (values.only.join() !== "disks") {
-    const found = await fuzz(t, {
+    const result = await fuzz(t, {
       seed,
       durationMs,
       only: values.only,
       longestTurnMs: LONGEST_TURN_MS,
       onLook,
     });
-    counts.push(...[...found.conversations].map(([name, count]) => `${name} ${count}`));
-    findings.push(...found.findings);
+    counts.push(...[...result.conversations].map(([name, count]) => `${name} ${count}`));
+    findings.push(...result.findings);
   }
   if (values.only.length === 0 || values.only.includes("disks")) {
-    const found = await startOnDamagedDisks(t, { seed, durationMs: durationMs / DISKS_SHARE });
-    counts.push(`disks ${found.starts}`);
-    findings.push(...found.findings);
+    const result = await startOnDamagedDisks(t, { seed, durationMs: durationMs / DISKS_TIME_DIVISOR });
+    counts.push(`disks ${result.starts}`);
+    findings.push(...result.findings);
   }
   for (const finding of findings) process.stdout.write(`${finding}\n`);
   process.stdout.write(`${counts.join(", ")}; ${findings.length} findings\n`);
   process.exitCode = findings.length === 0 ? 0 : 1;
 } finally {
-  await end();
+  await cleanUp();
 }

@@ -1,8 +1,7 @@
 /**
- * A Redis dies, and in every second trial the leader of the coordinators dies with it: from the fault to the
- * committed cut, as it arrives at a subscriber of a coordinator that lives.
- * Run: node --import tsx bench/leader-loss.ts [--trials 20] [--json]
- * The programs come from dist/: `npm run build` first. Needs redis-server.
+ * Measures the time from killing a Redis server until a subscriber of a surviving coordinator sees the decision. Every
+ * second trial kills the leader of the coordinators at the same moment.
+ * Run `npm run build`, then: node --import tsx bench/leader-loss.ts [--trials 20] [--json]. Needs redis-server.
  */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -20,17 +19,17 @@ import { loadAverage } from "./support/process-usage.js";
 const { numbers, isJson } = readOptions(process.argv.slice(2), { trials: 20 });
 const FAULTS = ["Redis alone", "Redis and the leader"] as const;
 type Fault = (typeof FAULTS)[number];
-/** A cut that has not come by then is counted as missing. */
-const CUT_WITHIN_MS = 20_000;
-/** The fault falls anywhere between two checks. */
+/** A decision that does not arrive within this time counts as missed. */
+const DECISION_TIMEOUT_MS = 20_000;
+/** The fault is injected at a random point in this interval. */
 const CHECK_EVERY_MS = 1_000;
 
-const endings: (() => Promise<void> | void)[] = [];
-const owner = { after: (ending: () => Promise<void> | void) => void endings.push(ending) };
+const cleanups: (() => Promise<void> | void)[] = [];
+const owner = { after: (cleanup: () => Promise<void> | void) => void cleanups.push(cleanup) };
 const loads = [loadAverage()];
 try {
   const services = [await startRedisService(), await startRedisService(), await startRedisService()];
-  for (const service of services) endings.push(() => service.stop());
+  for (const service of services) cleanups.push(() => service.stop());
   const nodes = services.map(({ port }) => `"127.0.0.1:${port}"`).join(", ");
   const tier = await startCoordinatorTier(owner, {
     yaml: `clusters:
@@ -41,26 +40,26 @@ try {
     policy: {damping: false}`,
   });
   await startAgent(tier);
-  const cuts = new Map<Fault, (number | null)[]>(FAULTS.map((fault) => [fault, []]));
+  const delaysMs = new Map<Fault, (number | null)[]>(FAULTS.map((fault) => [fault, []]));
   for (let trial = 0; trial < numbers.trials; trial++) {
     for (const fault of FAULTS) {
       const service = services[trial % services.length];
-      if (service !== undefined) cuts.get(fault)?.push(await faultToCut(tier, service, fault));
+      if (service !== undefined) delaysMs.get(fault)?.push(await timeDecision(tier, service, fault));
     }
   }
   loads.push(loadAverage());
-  report(cuts);
+  report(delaysMs);
 } finally {
-  for (const ending of endings.reverse()) await ending();
+  for (const cleanup of cleanups.reverse()) await cleanup();
 }
 
-/** Puts all right again before it returns. Null: no cut came. */
-async function faultToCut(
+/** Returns the milliseconds to the decision, or null on timeout. Restarts the killed processes before it returns. */
+async function timeDecision(
   tier: CoordinatorTier,
   service: FaultyService,
   fault: Fault,
 ): Promise<number | null> {
-  await allWell(tier);
+  await untilAllHealthy(tier);
   const leader = await tier.leader();
   const others = tier.members.filter((member) => member !== leader);
   const logs = others.map(({ grpc }) => new EventLog(grpc));
@@ -70,15 +69,19 @@ async function faultToCut(
     service.breakIt("kill"),
     isWithLeader ? leader.program().kill() : Promise.resolve(),
   ]);
-  const cutAtMs = await firstCut(logs, service.port, brokenAtMs);
+  const decidedAtMs = await firstDecisionAtMs(logs, service.port, brokenAtMs);
   for (const log of logs) log.close();
   if (isWithLeader) await leader.start();
   await service.mend("kill");
-  return cutAtMs === null ? null : cutAtMs - brokenAtMs;
+  return decidedAtMs === null ? null : decidedAtMs - brokenAtMs;
 }
 
-async function firstCut(logs: readonly EventLog[], port: number, sinceMs: number): Promise<number | null> {
-  const deadlineMs = sinceMs + CUT_WITHIN_MS;
+async function firstDecisionAtMs(
+  logs: readonly EventLog[],
+  port: number,
+  sinceMs: number,
+): Promise<number | null> {
+  const deadlineMs = sinceMs + DECISION_TIMEOUT_MS;
   while (performance.now() < deadlineMs) {
     const seen = logs.flatMap(
       (log) =>
@@ -92,16 +95,16 @@ async function firstCut(logs: readonly EventLog[], port: number, sinceMs: number
   return null;
 }
 
-/** All coordinators answer and follow one leader, and all of them say that every Redis is healthy. */
-async function allWell(tier: CoordinatorTier): Promise<void> {
-  const says = async ({ id }: TierProcess): Promise<boolean> => {
+/** Waits until every coordinator responds and reports every Redis server as healthy. */
+async function untilAllHealthy(tier: CoordinatorTier): Promise<void> {
+  const reportsAllHealthy = async ({ id }: TierProcess): Promise<boolean> => {
     const { code, out } = await tier.ask(id, "nodes", "list", "cache", "-o", "json");
     const rows = code === 0 ? (JSON.parse(out) as { readonly state: string }[]) : [];
     return rows.length > 0 && rows.every(({ state }) => state === "healthy");
   };
   await eventually("every Redis healthy for every coordinator", async () => {
-    const answers = await Promise.all(tier.members.map(says));
-    return answers.every((isWell) => isWell);
+    const answers = await Promise.all(tier.members.map(reportsAllHealthy));
+    return answers.every((isHealthy) => isHealthy);
   });
 }
 
@@ -110,25 +113,28 @@ async function startAgent(tier: CoordinatorTier): Promise<void> {
   const coordinators = tier.members.map(({ grpc }) => `"${grpc}"`).join(", ");
   await writeFile(file, `agent: {id: a1, state_dir: agent, coordinators: [${coordinators}]}\n`);
   const program = runProgram("duck-agent", ["-c", file]);
-  endings.push(() => program.kill());
+  cleanups.push(() => program.kill());
 }
 
-function report(cuts: ReadonlyMap<Fault, readonly (number | null)[]>): void {
+function report(delaysMs: ReadonlyMap<Fault, readonly (number | null)[]>): void {
   if (isJson) {
-    process.stdout.write(`${JSON.stringify({ loads, cuts: Object.fromEntries(cuts) }, null, 2)}\n`);
+    process.stdout.write(`${JSON.stringify({ loads, cuts: Object.fromEntries(delaysMs) }, null, 2)}\n`);
     return;
   }
   process.stdout.write(`Load average ${loads.join(" to ")}\n`);
-  const rows = [...cuts].map(([fault, all]) => {
-    const came = all.filter((value) => value !== null);
+  const rows = [...delaysMs].map(([fault, all]) => {
+    const measured = all.filter((value) => value !== null);
     return [
       fault,
       String(all.length),
-      String(all.length - came.length),
-      ...[0.5, 0.9, 1].map((share) => String(rounded(percentile(came, share)))),
+      String(all.length - measured.length),
+      ...[0.5, 0.9, 1].map((share) => String(rounded(percentile(measured, share)))),
     ];
   });
   process.stdout.write(
-    textTable(["Killed with SIGKILL → committed cut, ms", "trials", "missed", "p50", "p90", "worst"], rows),
+    textTable(
+      ["Killed with SIGKILL → committed decision, ms", "trials", "missed", "p50", "p90", "worst"],
+      rows,
+    ),
   );
 }

@@ -1,4 +1,4 @@
-/** How fast changes are made durable: `node --import tsx bench/log.ts [DIRECTORY]`. The directory says which disk. */
+/** Measures durable writes to the log: `node --import tsx bench/log.ts [DIRECTORY]`. DIRECTORY selects the disk. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -20,7 +20,7 @@ await inDirectory(async (dir) => {
   const log = await openSingleMemberLog({ ...shared, dir, memberId: "bench" });
   const payload = new Uint8Array(ENTRY_BYTES).fill(120);
   for (const callers of [1, 64, 512]) {
-    await measure(`log.propose, ${callers} at once`, callers, () => log.propose(payload));
+    await measure(`log.propose, ${callers} concurrent`, callers, () => log.propose(payload));
     await dropEntries(log);
   }
   await log.close();
@@ -34,7 +34,7 @@ await inDirectory(async (dir) => {
   const replica = await openReplica({ ...shared, log, snapshotEntries: 10_000, onFailure });
   let at = 0;
   for (const callers of [1, 64, 512]) {
-    await measure(`replica.propose, ${callers} at once`, callers, () =>
+    await measure(`replica.propose, ${callers} concurrent`, callers, () =>
       replica.propose(agentFound(at++ % 100), "bench"),
     );
   }
@@ -42,7 +42,7 @@ await inDirectory(async (dir) => {
   await log.close();
 });
 
-// Taken in turns, so that a busy moment of the disk meets both.
+// Interleaved, so that other disk load affects both equally.
 for (const batch of [1, 64, 100]) {
   await inDirectory(async (dir) => {
     const level = new ClassicLevel<string, Uint8Array>(join(dir, "level"), { valueEncoding: "view" });

@@ -1,8 +1,8 @@
 /**
- * What open pages cost: CPU of a coordinator while many readers follow its events and nodes change all the time, how late
- * the readers hear of it, and whether a killed server is noticed as soon as without them.
- * Run: node --import tsx bench/page.ts [--readers 1000] [--changes 100] [--seconds 10] [--kills 5] [--json]
- * The programs come from dist/: `npm run build` first.
+ * Measures the cost of many open web UIs while nodes change constantly: the coordinator's CPU, the event delay, and
+ * whether a killed server is detected as fast as with a single reader.
+ * Run `npm run build`, then: node --import tsx bench/page.ts [--readers 1000] [--changes 100] [--seconds 10] [--kills
+ * 5] [--json]
  */
 import { once } from "node:events";
 import { connect } from "node:net";
@@ -24,12 +24,12 @@ const { numbers, isJson } = readOptions(process.argv.slice(2), {
 });
 const NODES = 50;
 const READERS = fileURLToPath(new URL("./support/page-readers.mjs", import.meta.url));
-const BACK_WITHIN_MS = 10_000;
+const RECOVERY_TIMEOUT_MS = 10_000;
 
 type Phase = {
   readonly readers: number;
   readonly changesPerSecond: number;
-  /** Of one core, percent. */
+  /** Percent of one core. */
   readonly cpu: number;
   readonly delayP50Ms: number;
   readonly delayP99Ms: number;
@@ -44,14 +44,14 @@ const tier = await startTier(`clusters:
   idle: {type: tcp, pass_without_checks: true, nodes: [${fillers}]}
 `);
 try {
-  const made = await runDuckctl(["-s", tier.address, "access", "create", "bench", "--role", "admin"]);
-  const token = made.out.trim();
+  const created = await runDuckctl(["-s", tier.address, "access", "create", "bench", "--role", "admin"]);
+  const token = created.out.trim();
   const phases = [await measure(tier, token, 1), await measure(tier, token, numbers.readers)];
   if (isJson) console.log(JSON.stringify(phases));
   else
     console.log(
       textTable(
-        ["readers", "changes/s", "CPU %", "delay p50", "delay p99", "killed to cut", "cut off"],
+        ["readers", "changes/s", "CPU %", "delay p50", "delay p99", "kill to decision", "disconnected"],
         phases.map((each) => Object.values(each).map((value) => String(rounded(value)))),
       ),
     );
@@ -63,7 +63,7 @@ try {
 async function measure({ httpAddress, coordinator }: Tier, token: string, readers: number): Promise<Phase> {
   const delays: number[] = [];
   let onDown: (atMs: number) => void = () => undefined;
-  const reader = await follow(httpAddress, token, (text) => {
+  const reader = await subscribe(httpAddress, token, (text) => {
     for (const [, time = ""] of text.matchAll(/data: \{"index":\d+,"at":"([^"]+)"/g))
       delays.push(Date.now() - Date.parse(time));
     const [, downAt] = /"at":"([^"]+)"[^\n]*healthy → down/.exec(text) ?? [];
@@ -76,7 +76,7 @@ async function measure({ httpAddress, coordinator }: Tier, token: string, reader
   });
   await once(others.child, "message");
   const end = new AbortController();
-  const changing = change(httpAddress, token, end.signal);
+  const changing = toggleNodes(httpAddress, token, end.signal);
   const before = usageOf(coordinator.pid).cpuMs;
   const startedMs = performance.now();
   const detections: number[] = [];
@@ -85,7 +85,7 @@ async function measure({ httpAddress, coordinator }: Tier, token: string, reader
     const brokenAtMs = Date.now();
     await service.breakIt("kill");
     detections.push((await decided) - brokenAtMs);
-    await healthyAgain(service, httpAddress, token);
+    await restartService(service, httpAddress, token);
   }
   await sleep(Math.max(0, startedMs + numbers.seconds * 1_000 - performance.now()));
   const seconds = (performance.now() - startedMs) / 1_000;
@@ -108,7 +108,7 @@ async function measure({ httpAddress, coordinator }: Tier, token: string, reader
   };
 }
 
-async function follow(address: string, token: string, onText: (text: string) => void): Promise<Socket> {
+async function subscribe(address: string, token: string, onText: (text: string) => void): Promise<Socket> {
   const [host = "", port = ""] = address.split(":");
   const socket = connect(Number(port), host);
   await once(socket, "connect");
@@ -118,36 +118,36 @@ async function follow(address: string, token: string, onText: (text: string) => 
   return socket;
 }
 
-/** Takes nodes out of rotation and back, so often a second. @returns how often. */
-async function change(address: string, token: string, signal: AbortSignal): Promise<number> {
+/** Disables and enables nodes, `--changes` times per second, until aborted. Returns the number of changes. */
+async function toggleNodes(address: string, token: string, signal: AbortSignal): Promise<number> {
   const headers = { "content-type": "application/json", authorization: `Bearer ${token}` };
-  const running = new Set<Promise<unknown>>();
+  const inFlight = new Set<Promise<unknown>>();
   let done = 0;
   const startedMs = performance.now();
   for (let at = 0; !signal.aborted; at++) {
-    const word = Math.floor(at / NODES) % 2 === 0 ? "disable" : "enable";
-    const url = `http://${address}/api/v1/nodes/idle/10.255.0.${(at % NODES) + 1}:80/${word}`;
-    const work = fetch(url, { method: "POST", headers, body: "{}" }).then(async (answer) => {
-      if (!answer.ok) throw new Error(`${url}: ${await answer.text()}`);
-      await answer.arrayBuffer();
+    const action = Math.floor(at / NODES) % 2 === 0 ? "disable" : "enable";
+    const url = `http://${address}/api/v1/nodes/idle/10.255.0.${(at % NODES) + 1}:80/${action}`;
+    const work = fetch(url, { method: "POST", headers, body: "{}" }).then(async (response) => {
+      if (!response.ok) throw new Error(`${url}: ${await response.text()}`);
+      await response.arrayBuffer();
       done++;
     });
-    running.add(work);
-    void work.finally(() => running.delete(work));
+    inFlight.add(work);
+    void work.finally(() => inFlight.delete(work));
     await sleep(Math.max(0, startedMs + ((at + 1) * 1_000) / numbers.changes - performance.now()));
   }
-  await Promise.all(running);
+  await Promise.all(inFlight);
   return done;
 }
 
-async function healthyAgain({ mend, port }: FaultyService, address: string, token: string): Promise<void> {
+async function restartService({ mend, port }: FaultyService, address: string, token: string): Promise<void> {
   await mend("kill");
   const headers = { authorization: `Bearer ${token}` };
-  const deadlineMs = performance.now() + BACK_WITHIN_MS;
+  const deadlineMs = performance.now() + RECOVERY_TIMEOUT_MS;
   while (performance.now() < deadlineMs) {
-    const answer = await fetch(`http://${address}/api/v1/nodes/web/127.0.0.1:${port}`, { headers });
-    if (((await answer.json()) as { readonly state: string }).state === "healthy") return;
+    const response = await fetch(`http://${address}/api/v1/nodes/web/127.0.0.1:${port}`, { headers });
+    if (((await response.json()) as { readonly state: string }).state === "healthy") return;
     await sleep(100);
   }
-  throw new Error(`127.0.0.1:${port} is not healthy again after ${BACK_WITHIN_MS} ms`);
+  throw new Error(`127.0.0.1:${port} is not healthy again after ${RECOVERY_TIMEOUT_MS} ms`);
 }
