@@ -20,7 +20,7 @@ const KILLS = 4;
 const CALL_TIMEOUT_MS = 60_000;
 
 longTest(
-  "killing leaders during a stream of changes causes no error, and each change is applied exactly once",
+  "when leaders are killed during a stream of changes, no call fails and each change is applied exactly once",
   async (t) => {
     const tier = await startCoordinatorTier(t, { yaml: "clusters: {web: {type: tcp}}" });
     await tier.settled();

@@ -1,4 +1,6 @@
-/** What becomes of a trigger's command when the coordinator that began it is killed, or handed over, in a tier of three. */
+/**
+ * What happens to a trigger's command when the leader that started it is killed or stopped, with three coordinators.
+ */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -20,7 +22,7 @@ type Run = {
 const WAITS = "while [ ! -e go ]; do sleep 0.05; done";
 
 longTest(
-  "a killed leader's command goes on, is not repeated by its successor, and is recorded when its host is back",
+  "a killed leader's command keeps running, is not repeated by the new leader, and is recorded when its coordinator is back",
   async (t) => {
     const { tier, begun } = await startRun(
       t,
@@ -65,7 +67,7 @@ longTest(
 );
 
 longTest(
-  "a run whose coordinator does not come back is given up at its time limit, and the next one goes on",
+  "a run whose coordinator does not come back fails at its timeout, and the next run proceeds",
   async (t) => {
     const { tier, begun } = await startRun(t, `timeout: 10s, commands: ['echo x >> begun; ${WAITS}']`);
 
@@ -85,7 +87,7 @@ longTest(
   },
 );
 
-test("a leader that is told to stop records its run, and hands over", async (t) => {
+test("a leader that gets SIGTERM records its run and transfers the leadership", async (t) => {
   const { tier, begun } = await startRun(t, `commands: ['echo x >> begun; ${WAITS}; echo last words']`);
 
   const old = await tier.leader();
@@ -108,11 +110,11 @@ test("a leader that is told to stop records its run, and hands over", async (t) 
   assert.ok(old.program().events.some(({ event }) => event === "tier.handed_over"));
 });
 
-/** A tier whose leader's trigger command has begun. */
+/** Starts the coordinators and waits until the leader's trigger command is running. */
 async function startRun(t: TestContext, action: string) {
   const tier = await startCoordinatorTier(t, {
     yaml: `clusters: {web: {type: tcp, pass_without_checks: true, triggers: [{name: t, on: [nodes], do: [{type: shell, cwd: FOLDER, ${action}}]}]}}`,
-    // Whoever began the run still leads when it is struck, also on a busy machine.
+    // A long election timeout keeps the same leader until the test stops it, even on a busy machine.
     raft: () => (IS_IN_ETCD ? "" : "election_timeout: 3s"),
   });
   await tier.settled();
@@ -122,7 +124,7 @@ async function startRun(t: TestContext, action: string) {
   return { tier, begun };
 }
 
-/** Whoever leads by then: one that just went may still be asked first. */
+/** Retries, because the request may first go to a leader that has just stopped. */
 async function addNode(tier: CoordinatorTier, addr: string): Promise<void> {
   await eventually(`${addr} is added`, async () => {
     const { code } = await tier.duckctl("nodes", "add", "web", addr, "--if-absent");
@@ -130,7 +132,7 @@ async function addNode(tier: CoordinatorTier, addr: string): Promise<void> {
   });
 }
 
-/** In the order of their events. */
+/** Returns the runs in the order of their events. */
 async function runsOf(tier: CoordinatorTier): Promise<readonly Run[]> {
   const { out } = await tier.duckctl("triggers", "runs", "web", "-o", "json");
   const runs = JSON.parse(out || "[]") as Run[];

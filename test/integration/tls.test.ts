@@ -1,4 +1,6 @@
-/** Real programs over mutual TLS: on loopback, on an address of this host, with each kind of wrong certificate, and renewed. */
+/**
+ * The built programs over mutual TLS: on loopback and other addresses, with invalid certificates, and across renewals.
+ */
 import assert from "node:assert/strict";
 import { request as httpsRequest } from "node:https";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -117,22 +119,22 @@ test("coordinator, agent and duckctl work together over mutual TLS, each in its 
     /does not allow this request with the certificate ".*agent-a1.*": it is for agent "a1", but ControlService requires a certificate for a client/,
   );
   assert.match(denied.err, /try: .*duckctl tls issue client NAME/);
-  // Whoever may open the coordinator's socket on this host needs no certificate.
+  // A local user who can open the coordinator's Unix socket needs no certificate.
   const plain = await duckctl(null, "status");
   assert.equal(plain.code, 0, plain.err);
 });
 
-test("an agent speaks under the name in its certificate and no other", async (t) => {
+test("an agent can only use the ID in its certificate", async (t) => {
   const { grpc } = await startCoordinator(t, await tier.issue("member", "c1"));
 
-  // It does not even start with another one's.
+  // The agent refuses to start with another agent's certificate.
   const files = await tier.issue("agent", "a2");
   const agent = startAgent(t, grpc, files);
   assert.equal(await agent.ended, 2);
   assert.match(agent.text(), /is for agent "a2", but must be for agent "a1"/);
   assert.match(agent.text(), /Set id: a2, or issue a certificate: duckctl tls issue agent a1/);
 
-  // And a program that is less honest gets no further than its hello.
+  // A client that skips this check is refused at its hello.
   const tls = await tier.open(files, "agent");
   const client = createGrpcClient(AgentService, grpc, { tls });
   atEnd(t, () => {
@@ -155,53 +157,53 @@ test("an agent speaks under the name in its certificate and no other", async (t)
   );
 });
 
-longTest("each kind of wrong certificate of an agent is told on both sides", async (t) => {
-  const { grpc, program } = await startCoordinator(t, await tier.issue("member", "c1"));
-  const cases = [
-    {
-      files: await tier.issue("agent", "old", { wallMs: Date.now() - 10 * DAY_MS }),
-      id: "old",
-      words: /expired at/,
-    },
-    {
-      files: await tier.issue("agent", "young", { wallMs: Date.now() + 10 * DAY_MS }),
-      id: "young",
-      words: /is not valid before/,
-    },
-    {
-      files: await foreign.issue("agent", "mallory", { ca: `${foreign.ca}${tier.ca}` }),
-      id: "mallory",
-      words: /is signed by "clusterduck CA test \w+", which is not a trusted CA/,
-    },
-  ];
-
-  for (const { files, id, words } of cases) {
-    const agent = startAgent(t, grpc, files, id);
-    const ended = await agent.event((line) => line.event === "stream.ended");
-    const { message, hint } = ended["error"] as { message: string; hint: string };
-
-    assert.match(message, words);
-    assert.ok(message.includes(files.cert) && hint !== "", message);
-    await agent.kill();
-  }
-  const told = await program.event((line) => line.event === "tls.refused");
-  assert.match(JSON.stringify(told), /agent \\"old\\".*duckctl tls renew/);
-});
-
 longTest(
-  "an agent that trusts another authority refuses the coordinator, and says which file to mend",
+  "each kind of invalid agent certificate is reported by both the agent and the coordinator",
   async (t) => {
-    const { grpc } = await startCoordinator(t, await tier.issue("member", "c1"));
-    const files = await foreign.issue("agent", "a1");
+    const { grpc, program } = await startCoordinator(t, await tier.issue("member", "c1"));
+    const cases = [
+      {
+        files: await tier.issue("agent", "old", { wallMs: Date.now() - 10 * DAY_MS }),
+        id: "old",
+        words: /expired at/,
+      },
+      {
+        files: await tier.issue("agent", "young", { wallMs: Date.now() + 10 * DAY_MS }),
+        id: "young",
+        words: /is not valid before/,
+      },
+      {
+        files: await foreign.issue("agent", "mallory", { ca: `${foreign.ca}${tier.ca}` }),
+        id: "mallory",
+        words: /is signed by "clusterduck CA test \w+", which is not a trusted CA/,
+      },
+    ];
 
-    const ended = await startAgent(t, grpc, files).event((line) => line.event === "stream.ended");
+    for (const { files, id, words } of cases) {
+      const agent = startAgent(t, grpc, files, id);
+      const ended = await agent.event((line) => line.event === "stream.ended");
+      const { message, hint } = ended["error"] as { message: string; hint: string };
 
-    const { message } = ended["error"] as { message: string };
-    assert.match(message, /Cannot trust .*: its certificate is not signed by a CA in ".*agent-a1.*\.ca"/);
+      assert.match(message, words);
+      assert.ok(message.includes(files.cert) && hint !== "", message);
+      await agent.kill();
+    }
+    const logged = await program.event((line) => line.event === "tls.refused");
+    assert.match(JSON.stringify(logged), /agent \\"old\\".*duckctl tls renew/);
   },
 );
 
-longTest("a coordinator does not start with certificates that cannot work", async (t) => {
+longTest("an agent that trusts another CA refuses the coordinator, and names the file to fix", async (t) => {
+  const { grpc } = await startCoordinator(t, await tier.issue("member", "c1"));
+  const files = await foreign.issue("agent", "a1");
+
+  const ended = await startAgent(t, grpc, files).event((line) => line.event === "stream.ended");
+
+  const { message } = ended["error"] as { message: string };
+  assert.match(message, /Cannot trust .*: its certificate is not signed by a CA in ".*agent-a1.*\.ca"/);
+});
+
+longTest("a coordinator does not start with unusable certificates", async (t) => {
   const home = folder(t);
   const [good, agent, other] = [
     await tier.issue("member", "c1"),
@@ -230,7 +232,7 @@ longTest("a coordinator does not start with certificates that cannot work", asyn
   }
 });
 
-test("beyond loopback gRPC and HTTP want certificates, and probes do not", async (t) => {
+test("on a non-loopback address gRPC and HTTP require a client certificate, except for the liveness probe", async (t) => {
   const host = localAddresses().find((address) => !address.includes(":"));
   if (host === undefined) {
     t.skip("this host has no address beyond loopback");
@@ -250,9 +252,9 @@ test("beyond loopback gRPC and HTTP want certificates, and probes do not", async
   const port = Number(http.split(":").at(-1));
   const live = await get({ host, port, path: "/livez", ca: tier.ca });
   assert.deepEqual(live, { code: 200, body: "ok\n" });
-  const stranger = await get({ host, port, path: "/metrics", ca: tier.ca });
-  assert.equal(stranger.code, 401);
-  assert.match(stranger.body, /none was presented.*\n.*duckctl tls issue client/);
+  const anonymous = await get({ host, port, path: "/metrics", ca: tier.ca });
+  assert.equal(anonymous.code, 401);
+  assert.match(anonymous.body, /none was presented.*\n.*duckctl tls issue client/);
   const { cert, key } = { cert: readFileSync(admin.cert), key: readFileSync(admin.key) };
   const metrics = await get({ host, port, path: "/metrics", ca: tier.ca, cert, key });
   assert.equal(metrics.code, 200);
@@ -260,7 +262,7 @@ test("beyond loopback gRPC and HTTP want certificates, and probes do not", async
 });
 
 longTest(
-  "all addresses: others are told one that they can reach, and the certificate is for it",
+  "a coordinator on the wildcard address advertises a reachable address that its certificate covers",
   async (t) => {
     const host = localAddresses().find((address) => !address.includes(":"));
     if (host === undefined) {
@@ -287,7 +289,7 @@ longTest(
   },
 );
 
-test("new certificates are taken by SIGHUP and by themselves, and no stream breaks", async (t) => {
+test("renewed certificates are loaded on SIGHUP and automatically, without breaking any stream", async (t) => {
   const memberFiles = await tier.issue("member", "c1");
   const agentFiles = await tier.issue("agent", "a1");
   const { grpc, program, duckctl } = await startCoordinator(t, memberFiles);
@@ -300,13 +302,13 @@ test("new certificates are taken by SIGHUP and by themselves, and no stream brea
     { lifetimeMs: 40 * DAY_MS },
   );
   program.signal("SIGHUP");
-  await until(() => reloadedEnds(program).length === 1, "the coordinator has reloaded");
-  // The agent's file is seen without a signal.
+  await until(() => reloadedExpiries(program).length === 1, "the coordinator has reloaded");
+  // The agent detects its changed file without a signal.
   await tier.replace(agentFiles, { role: "agent", name: "a1", cluster: "test" }, { lifetimeMs: 40 * DAY_MS });
   await agent.event((line) => line.event === "tls.reloaded");
 
-  const [ends = ""] = reloadedEnds(program);
-  assert.ok(Date.parse(ends) > Date.now() + 39 * DAY_MS, ends);
+  const [expiry = ""] = reloadedExpiries(program);
+  assert.ok(Date.parse(expiry) > Date.now() + 39 * DAY_MS, expiry);
   const status = await duckctl(admin, "agents", "list");
   assert.match(status.out, /a1 .*connected/);
   assert.deepEqual(
@@ -319,7 +321,7 @@ test("new certificates are taken by SIGHUP and by themselves, and no stream brea
   );
 });
 
-longTest("an agent whose certificate ended connects as soon as it is renewed", async (t) => {
+longTest("an agent whose certificate has expired connects as soon as it is renewed", async (t) => {
   const { grpc } = await startCoordinator(t, await tier.issue("member", "c1"));
   const files = await tier.issue("agent", "a1", { wallMs: Date.now() - 10 * DAY_MS });
   const agent = startAgent(t, grpc, files);
@@ -332,7 +334,7 @@ longTest("an agent whose certificate ended connects as soon as it is renewed", a
   await agent.event(isConnected);
 });
 
-longTest("a broken certificate is refused at a reload, and the one before goes on", async (t) => {
+longTest("a reload refuses an invalid certificate and keeps the previous one", async (t) => {
   const files = await tier.issue("member", "c1");
   const { program, duckctl } = await startCoordinator(t, files);
   const key = readFileSync(files.key);
@@ -348,13 +350,13 @@ longTest("a broken certificate is refused at a reload, and the one before goes o
   await program.event((line) => line.event === "config.reloaded");
 });
 
-test("a coordinator's own certificate asks how it is, and is no operator's", async (t) => {
+test("a coordinator's own certificate can read its status, but cannot act as an operator", async (t) => {
   const files = await tier.issue("member", "c1");
   const { duckctl } = await startCoordinator(t, files);
 
-  const asked = await duckctl(files, "status");
-  assert.notEqual(asked.code, 7, asked.err);
-  assert.match(asked.out, /c1/);
+  const ownStatus = await duckctl(files, "status");
+  assert.notEqual(ownStatus.code, 7, ownStatus.err);
+  assert.match(ownStatus.out, /c1/);
   for (const words of [
     ["nodes", "add", "web", "127.0.0.1:9"],
     ["coordinators", "list"],
@@ -366,7 +368,7 @@ test("a coordinator's own certificate asks how it is, and is no operator's", asy
 });
 
 longTest(
-  "a reload fails with the reason for a broken certificate, and what runs goes on with the former one",
+  "the reload command fails with the reason for an invalid certificate, and the daemon keeps the previous one",
   async (t) => {
     const home = folder(t);
     const [member, agent] = [await tier.issue("member", "c1"), await tier.issue("agent", "a1")];
@@ -402,7 +404,7 @@ agent: {id: a1, coordinators: ["127.0.0.1:1"], state_dir: state, pid_file: a1.pi
 );
 
 longTest(
-  "the embedded form has an agent certificate of its own, and says so when it lacks one",
+  "the embedded agent needs its own certificate, and the error says so when it is missing",
   async (t) => {
     const home = folder(t);
     const file = join(home, "clusterduck.yaml");
@@ -423,7 +425,7 @@ agent: {id: a1, state_dir: agent${tls}}\n`;
   },
 );
 
-longTest("duck-coordinator status asks with the coordinator's own certificate", async (t) => {
+longTest("duck-coordinator status authenticates with the coordinator's own certificate", async (t) => {
   const home = folder(t);
   const file = join(home, "clusterduck.yaml");
   const port = await freePort();
@@ -442,8 +444,8 @@ longTest("duck-coordinator status asks with the coordinator's own certificate", 
   assert.equal(await status.ended, 0, status.text());
 });
 
-/** When the certificates that a program has reloaded end. */
-function reloadedEnds(program: RunningProgram): readonly string[] {
+/** Returns the expiry times of the certificates that a program has reloaded. */
+function reloadedExpiries(program: RunningProgram): readonly string[] {
   return program.events
     .filter(({ event }) => event === "tls.reloaded")
     .map((line) => String(line["not_after"]));
@@ -467,7 +469,7 @@ function get(options: {
   });
 }
 
-test("a connection ends with its certificate, and no later one goes on from it", async (t) => {
+test("a connection is closed when its certificate expires, and its TLS session cannot be resumed", async (t) => {
   const { grpc, program } = await startCoordinator(t, await tier.issue("member", "c1"));
   const files = await tier.issue("client", "temp", {
     wallMs: Date.now() + 6_000 - DAY_MS,
@@ -486,7 +488,7 @@ test("a connection ends with its certificate, and no later one goes on from it",
   assert.equal(second.isSessionReused(), false);
 });
 
-longTest("connections end with the authority that their certificates are of", async (t) => {
+longTest("a connection is closed when its certificate's CA is removed from the trusted ones", async (t) => {
   const files = await foreign.issue("member", "c1", { ca: `${foreign.ca}${tier.ca}` });
   const { grpc, program } = await startCoordinator(t, files);
   const of = async (from: TestTlsTier): Promise<TLSSocket> => {
@@ -506,7 +508,7 @@ longTest("connections end with the authority that their certificates are of", as
   assert.equal(after.destroyed, false);
 });
 
-/** As gRPC does it, without a word. */
+/** Opens a TLS connection as a gRPC client would, but sends nothing. */
 function openConnection(t: TestContext, address: string, files: TlsConfig, session?: Buffer): TLSSocket {
   const [host, port] = address.split(":");
   const [ca, cert, key] = [files.ca, files.cert, files.key].map((file) => readFileSync(file));

@@ -21,7 +21,7 @@ type Run = {
   readonly startedAt: string;
 };
 
-/** A cluster without checks: adding a node is an event at once, whatever the machine's load. */
+/** The cluster has no checks, so adding a node causes an event immediately, regardless of the machine's load. */
 async function tierWith(
   t: TestContext,
   trigger: string,
@@ -51,7 +51,7 @@ async function runsWhen(tier: TestTier, isDone: (runs: readonly Run[]) => boolea
 
 const hasEnded = (run: Run | undefined): boolean => run?.outcome === "succeeded" || run?.outcome === "failed";
 
-test("a command can tell people how all stands, in the words of the status", async (t) => {
+test("a command gets the status headline in $HEADLINE", async (t) => {
   const tier = await tierWith(
     t,
     `{name: tell, on: [active], do: [{type: shell, commands: ['echo "$HEADLINE"']}]}`,
@@ -60,7 +60,7 @@ test("a command can tell people how all stands, in the words of the status", asy
   await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
   const [run] = await runsWhen(tier, ([newest]) => hasEnded(newest));
 
-  // It gets traffic before it is judged.
+  // The node enters rotation before its first verdict, so either headline is possible.
   assert.match(run?.outputTail ?? "", /^(0 of 1 node checked, 1 unknown|The only node is healthy)\.\n$/);
 });
 
@@ -82,7 +82,7 @@ test("a run records exit code and the end of its output, and duckctl shows both"
   assert.match(status.out, /warning: trigger web\/t: Run .* failed: Command/);
 });
 
-test("a run gets the seed's variables, its own env, and the whole event on standard input", async (t) => {
+test("a run gets the legacy variables, its own env, and the whole event on standard input", async (t) => {
   const tier = await tierWith(
     t,
     `{name: t, on: [active], env: {A: trigger, B: trigger}, do: [{type: shell, cwd: FOLDER, env: {A: action}, commands:
@@ -123,7 +123,7 @@ test("inherit_env passes on the coordinator's environment", async (t) => {
   assert.equal(run?.outputTail, "it is duck\n");
 });
 
-test("a command that outlives its timeout is ended with all its children, and says so", async (t) => {
+test("a command that exceeds its timeout is killed with all its children, and the error says so", async (t) => {
   const tier = await tierWith(
     t,
     `{name: t, on: [active], do: [{type: shell, cwd: FOLDER, timeout: 500ms, commands:
@@ -138,11 +138,11 @@ test("a command that outlives its timeout is ended with all its children, and sa
   assert.ok(!existsSync(join(tier.folder, "never")));
   const child = readFileSync(join(tier.folder, "child"), "utf8").trim();
   const state = (): Promise<string> => readFile(`/proc/${child}/stat`, "utf8").catch(() => "gone");
-  // Well before it would end by itself.
+  // The limit is well below the child's own 60 seconds.
   await until(async () => /^gone$|\) Z /.test(await state()), "its child has ended", 20_000);
 });
 
-test("a failed run is tried again as often as retries say, and then counts by its last attempt", async (t) => {
+test("a failed run is retried up to `retries` times, and its last attempt determines the outcome", async (t) => {
   const tier = await tierWith(
     t,
     `{name: t, on: [active], do: [{type: shell, cwd: FOLDER, retries: 2, commands:
@@ -158,7 +158,7 @@ test("a failed run is tried again as often as retries say, and then counts by it
   );
 });
 
-test("a throttled trigger joins the events in between into one run with the newest state", async (t) => {
+test("a throttled trigger merges the events in between into one run with the latest state", async (t) => {
   const tier = await tierWith(
     t,
     `{name: t, on: [nodes], throttle: 1500ms, do: [{type: shell, cwd: FOLDER, commands: ['echo $nodes_count >> counts']}]}`,
@@ -176,7 +176,7 @@ test("a throttled trigger joins the events in between into one run with the newe
   assert.ok((second ?? 0) - (first ?? 0) >= 1_500);
 });
 
-test("the runs of one trigger go in the order of their events, one after the other", async (t) => {
+test("the runs of one trigger execute sequentially, in the order of their events", async (t) => {
   const tier = await tierWith(
     t,
     `{name: t, on: [nodes], do: [{type: shell, cwd: FOLDER, commands:
@@ -193,7 +193,7 @@ test("the runs of one trigger go in the order of their events, one after the oth
   assert.equal(readFileSync(join(tier.folder, "order"), "utf8"), "1\n2\n3\n4\n5\n");
 });
 
-test("a run as another user has that user's rights, and an unknown user fails it with a word", async (t) => {
+test("a command runs as its configured user, and an unknown user fails the run with an explanation", async (t) => {
   if (process.getuid?.() !== 0) {
     t.skip("only root may change users");
     return;
@@ -217,7 +217,7 @@ test("a run as another user has that user's rights, and an unknown user fails it
   assert.match(failed?.error ?? "", /Cannot run as user "no-such": no such account/);
 });
 
-test("a command whose directory is not there fails with the directory's name", async (t) => {
+test("a command whose directory does not exist fails with the directory's name", async (t) => {
   const tier = await tierWith(
     t,
     `{name: t, on: [nodes], do: [{type: shell, cwd: FOLDER/none, commands: ['true']}]}`,
@@ -229,7 +229,7 @@ test("a command whose directory is not there fails with the directory's name", a
   assert.match(run?.error ?? "", /Cannot run in cwd ".*\/none": no such directory/);
 });
 
-test("a run whose coordinator stops is ended, recorded, and not repeated after a restart", async (t) => {
+test("a run is stopped and recorded when its coordinator stops, and is not repeated after a restart", async (t) => {
   const tier = await tierWith(
     t,
     `{name: t, on: [nodes], do: [{type: shell, cwd: FOLDER, commands: ['echo x >> begun; sleep 60']}]}`,

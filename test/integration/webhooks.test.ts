@@ -1,4 +1,4 @@
-/** A coordinator whose triggers post to a receiver, and what people see of it with duckctl. */
+/** Webhook triggers of a real coordinator, and how duckctl shows them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -12,7 +12,7 @@ type Plan = {
   readonly event: string;
 };
 
-test("an event reaches a receiver that fails at first, and nobody is shown what only the two know", async (t) => {
+test("a webhook is retried until it succeeds, and no output reveals its URL path or secret", async (t) => {
   const { url, received } = await startReceiver(t, [answer(503), answer(200, "thanks for /hooks/T0K3N")]);
   const tier = await startTestTier({
     yaml: `
@@ -51,7 +51,7 @@ clusters:
   for (const text of shown) assert.doesNotMatch(text, /T0K3N|whsec_/);
 });
 
-test("a trigger is tried before it is needed: planned, as a test, and for real", async (t) => {
+test("a trigger can be tried as a dry run, as a test, and as a real run", async (t) => {
   const { url, received } = await startReceiver(t, [answer(204)]);
   const tier = await startTestTier({
     yaml: `
@@ -90,8 +90,8 @@ clusters:
   assert.equal(beforeTest, 0);
   assert.match(tested.out, /succeeded +204 No Content\n.*skipped +Commands are not run in a test/);
   assert.deepEqual(JSON.parse(afterTest.out), []);
-  const told = received.map(({ body }) => (JSON.parse(body) as { test?: string }).test);
-  assert.deepEqual(told, ["This is a test, not a real event", undefined]);
+  const testNotes = received.map(({ body }) => (JSON.parse(body) as { test?: string }).test);
+  assert.deepEqual(testNotes, ["This is a test, not a real event", undefined]);
   assert.match(run.out, /^trigger web\/tell started as run \d+\.0; /);
   assert.match(out, /10\.0\.0\.1:80/);
 });

@@ -48,7 +48,7 @@ const reasonOf = async (check: Check, timeoutMs?: number) => {
   return observation.outcome === "passed" ? "passed" : observation.reason;
 };
 
-test("the original's flow passes: send_json, then expect_json with match and skip_forward", async (context) => {
+test("the original clusterduck's flow passes: send_json, then expect_json with match and skip_forward", async (context) => {
   const { address } = await serve(context, (socket) => {
     socket.on("message", (data: Buffer) => {
       const { op } = JSON.parse(data.toString()) as { op: string };
@@ -125,12 +125,12 @@ test("path, headers, subprotocol and the URL's host reach the server", async (co
   assert.deepEqual(seen, ["/live?room=1", "chat.example", "quack", "v2.chat", "Basic"]);
 });
 
-test("a handshake whose lines end with LF alone, or go on in the next one, is a handshake", async (context) => {
+test("a handshake with bare LF line endings or folded headers is accepted", async (context) => {
   const server = createTcpServer((socket) => {
     socket
       .on("error", () => undefined)
-      .once("data", (asked) => {
-        const key = /sec-websocket-key: (\S+)/i.exec(asked.toString())?.[1] ?? "";
+      .once("data", (request) => {
+        const key = /sec-websocket-key: (\S+)/i.exec(request.toString())?.[1] ?? "";
         const accept = createHash("sha1")
           .update(`${key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`)
           .digest("base64");
@@ -145,7 +145,7 @@ test("a handshake whose lines end with LF alone, or go on in the next one, is a 
   assert.equal(observation.outcome, "passed", JSON.stringify(observation));
 });
 
-test("each way to refuse has its reason", async (context) => {
+test("each kind of failure has its own reason", async (context) => {
   const closing = await serve(context, (socket) => socket.close(1008, "go away"));
   const big = await serve(context, (socket) => socket.send("x".repeat(5_000)));
   const httpOnly = createServer((_request, response) => void response.writeHead(404).end());
@@ -181,7 +181,7 @@ test("each way to refuse has its reason", async (context) => {
   assert.equal(await reasonOf(makeCheck(context, closing.address, { subprotocol: "unknown" })), "closed");
 });
 
-test("waiting in vain ends at the signal, says for what, and takes the connection along", async (context) => {
+test("a wait for a message times out when the signal aborts, names what was expected, and closes the connection", async (context) => {
   let ticks = 0;
   const { address, sockets } = await serve(context, (socket) => {
     const timer = setInterval(() => socket.send('{"tick":1}', () => ticks++), 10);
@@ -191,11 +191,11 @@ test("waiting in vain ends at the signal, says for what, and takes the connectio
     flow: [{ expect_json: { match: ["tock", "exists"], skip_forward: true } }],
   });
 
-  const patience = new AbortController();
-  const running = check.run(patience.signal);
+  const timeout = new AbortController();
+  const running = check.run(timeout.signal);
   await until(() => ticks >= 10, "some messages have gone by");
   const startMs = performance.now();
-  patience.abort();
+  timeout.abort();
   const observation = await running;
 
   assert.ok(performance.now() - startMs < 5_000);
@@ -207,7 +207,7 @@ test("waiting in vain ends at the signal, says for what, and takes the connectio
   await until(() => sockets.size === 0, "the connection is closed");
 });
 
-test("a handshake that nobody answers times out at the signal", async (context) => {
+test("an unanswered handshake times out when the signal aborts", async (context) => {
   const mute = createTcpServer((socket) => void socket.on("error", () => undefined));
   mute.listen(0, "127.0.0.1");
   await once(mute, "listening");
@@ -250,7 +250,7 @@ test("a flood of messages while a ping is awaited ends the run instead of fillin
   assert.ok(sent < 20_000, `the server sent ${sent} messages`);
 });
 
-test("each run has a session of its own, and says goodbye", async (context) => {
+test("each run opens its own session and closes it with code 1000", async (context) => {
   const codes: number[] = [];
   const { address, connections } = await serve(context, (socket) =>
     socket.on("close", (code) => codes.push(code)),
@@ -265,7 +265,7 @@ test("each run has a session of its own, and says goodbye", async (context) => {
   assert.equal(connections(), 2);
 });
 
-test("a persistent session is used again, its loss is reported, and a race with its end is excused", async (context) => {
+test("a persistent session is reused, its loss is reported, and a close that races with a run does not fail it", async (context) => {
   let losses = 0;
   const sessions: WebSocket[] = [];
   let isRacing = false;
@@ -294,7 +294,7 @@ test("a persistent session is used again, its loss is reported, and a race with 
   assert.equal(losses, 1);
 });
 
-test("over TLS the certificate must be for the URL's host, and its end is warned of", async (context) => {
+test("over TLS the certificate must match the URL's host, and an upcoming expiry is a warning", async (context) => {
   const authority = createAuthority();
   atEnd(context, () => authority.remove());
   const leaf = authority.issue(["DNS:duck.test"], { days: 3 });
@@ -318,7 +318,7 @@ test("over TLS the certificate must be for the URL's host, and its end is warned
   assert.deepEqual(names, ["duck.test", "goose.test"]);
 });
 
-test("close() ends a run under way and leaves no connection", async (context) => {
+test("close() ends a run in flight and leaves no connection", async (context) => {
   const { address, sockets } = await serve(context, () => undefined);
   const check = makeCheck(context, address, { flow: [{ expect: "never" }] });
 

@@ -1,4 +1,4 @@
-/** Holders of one good certificate each, who want more than it is for: against the built programs over TLS. */
+/** A peer with a valid certificate cannot exceed its permissions. Uses the built programs over TLS. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { TestContext } from "node:test";
@@ -33,11 +33,13 @@ before(async () => {
 });
 after(() => tls.remove());
 
-/** Stands for another host. The kernel refuses TCP connections to a multicast address, so no check leaves this host. */
+/**
+ * Stands in for another host. The kernel refuses TCP connections to a multicast address, so no check leaves this host.
+ */
 const ELSEWHERE = "239.255.0.1";
 const YAML = `clusters: {web: {type: http, nodes: ["127.0.0.1:1"], health_checks: [{type: tcp, every: 1h}]}}`;
 
-test("a coordinator that never joined is not followed, whatever it claims to lead", async (t) => {
+test("a coordinator that never joined is not accepted as the leader", async (t) => {
   const tier = await startCoordinatorTier(t, { size: 1, yaml: YAML, tls });
   await tier.settled();
   const added = {
@@ -56,7 +58,7 @@ test("a coordinator that never joined is not followed, whatever it claims to lea
   assert.match(end, /"mallory" is not a member/);
 });
 
-test("an agent brings down no nodes of other hosts, whatever it says that it saw or where it is", async (t) => {
+test("an agent cannot mark nodes of other hosts down, whatever observations or addresses it claims", async (t) => {
   const service = await startTcpServer(t);
   const node = { cluster: "web", addr: service };
   const tier = await startCoordinatorTier(t, {
@@ -80,7 +82,7 @@ test("an agent brings down no nodes of other hosts, whatever it says that it saw
   assert.deepEqual(mallory.assigned(), []);
 });
 
-test("an agent that numbers its observations without an end is sent away", async (t) => {
+test("an agent that exceeds the limit for observation numbers is disconnected", async (t) => {
   const tier = await startCoordinatorTier(t, { size: 1, yaml: YAML, tls });
   const mallory = await connectAgent(t, tier.of("c1").grpc, {});
   const node = { cluster: "web", addr: "127.0.0.1:1" };
@@ -90,7 +92,7 @@ test("an agent that numbers its observations without an end is sent away", async
   assert.match(await mallory.ended, /has the number 65537, expected at most 65536/);
 });
 
-test("an agent gets no secrets of a cluster that its own nodes are not let into", async (t) => {
+test("an agent gets no secrets of a cluster that has not admitted its nodes", async (t) => {
   const tier = await startCoordinatorTier(t, {
     size: 1,
     yaml: `clusters: {cache: {type: redis, nodes: ["127.0.0.1:1"], health_checks: [{type: basic, password: s3cret}]}}`,
@@ -114,7 +116,7 @@ test("an agent gets no secrets of a cluster that its own nodes are not let into"
   assert.doesNotMatch(inspect(mallory.assigned(), { depth: null }), /s3cret/);
 });
 
-test("an agent that is asked for another opinion is told no secrets of a cluster that is none of its business", async (t) => {
+test("an agent that is asked for a second opinion gets no secrets of a cluster in which it has no nodes", async (t) => {
   const checks = "[{type: basic, password: s3cret, every: 200ms}, {type: tcp, every: 200ms}]";
   const tier = await startCoordinatorTier(t, {
     size: 1,
@@ -127,9 +129,9 @@ test("an agent that is asked for another opinion is told no secrets of a cluster
   atEnd(t, () => clearInterval(keepAlive));
   await until(() => mallory.probed().length > 0, "mallory is asked");
 
-  const told = inspect(mallory.probed(), { depth: null });
-  assert.match(told, /'tcp'/);
-  assert.doesNotMatch(told, /s3cret/);
+  const probes = inspect(mallory.probed(), { depth: null });
+  assert.match(probes, /'tcp'/);
+  assert.doesNotMatch(probes, /s3cret/);
 });
 
 async function stateOf(tier: CoordinatorTier, addr: string): Promise<string> {
@@ -145,19 +147,19 @@ async function startTcpServer(t: TestContext): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** An agent with a good certificate that says what it likes. */
+/** Connects as an agent with a valid certificate, and lets the test choose its messages. */
 async function connectAgent(
   t: TestContext,
   address: string,
   hello: MessageInitShape<typeof HelloSchema>,
 ): Promise<{
   readonly report: (report: ObservationReport, number?: number) => void;
-  /** With the coordinator's last words. */
+  /** Resolves with the coordinator's error message when the stream ends. */
   readonly ended: Promise<string>;
-  /** Resolves when everything that it has said so far was taken. */
+  /** Resolves when the coordinator has acknowledged all observations sent so far. */
   readonly acknowledged: () => Promise<void>;
   readonly assigned: () => readonly unknown[];
-  /** What it was asked to look at because somebody doubted it. */
+  /** The nodes that the agent was asked to probe for a second opinion. */
   readonly probed: () => readonly unknown[];
 }> {
   const source = await tls.open(await tls.issue("agent", "mallory"), "agent");
@@ -170,9 +172,9 @@ async function connectAgent(
   });
   const queue: MessageInitShape<typeof ConnectRequestSchema>["message"][] = [];
   const wakeup = new Wakeup();
-  let [sent, taken] = [0, -1];
+  let [sent, acknowledgedSequence] = [0, -1];
   const [assigned, probed]: [unknown[], unknown[]] = [[], []];
-  const say = (message: (typeof queue)[number]): void => {
+  const send = (message: (typeof queue)[number]): void => {
     queue.push(message);
     wakeup.wake();
   };
@@ -184,10 +186,10 @@ async function connectAgent(
     }
   };
   const own = { agentId: "mallory", bootId: "b1", version: VERSION, networkIdentity: "elsewhere" };
-  say({ case: "hello", value: { ...own, ...hello } });
+  send({ case: "hello", value: { ...own, ...hello } });
   const listen = async (): Promise<void> => {
     for await (const { message } of client.call.connect(frames(), { signal: ended.signal })) {
-      if (message.case === "acknowledgement") taken = Number(message.value.sequence);
+      if (message.case === "acknowledgement") acknowledgedSequence = Number(message.value.sequence);
       if (message.case === "assignment") assigned.push(...message.value.nodes);
       if (message.case === "probe") probed.push(message.value.node);
     }
@@ -195,7 +197,7 @@ async function connectAgent(
   return {
     ended: listen().then(() => "", messageOf),
     report: (report, number = 0) =>
-      say({
+      send({
         case: "observations",
         value: {
           sequence: BigInt(++sent),
@@ -203,15 +205,15 @@ async function connectAgent(
         },
       }),
     acknowledged: async () => {
-      say({ case: "heartbeat", value: { sequence: 1n } });
-      await until(() => taken >= sent, "mallory was heard");
+      send({ case: "heartbeat", value: { sequence: 1n } });
+      await until(() => acknowledgedSequence >= sent, "mallory was heard");
     },
     assigned: () => assigned,
     probed: () => probed,
   };
 }
 
-/** Tells member c1 that mallory leads a later term, and what is committed in it. Resolves with what came of it. */
+/** Sends c1 committed entries from mallory, who claims to be the leader of a later term. Resolves with the outcome. */
 async function claimToLead(
   t: TestContext,
   address: string,
@@ -232,10 +234,10 @@ async function claimToLead(
       messages: [{ kind: "append", from: "mallory", to: "c1", term, previous, entries, commit }],
     }),
   });
-  let tell: (last: Position) => void = () => undefined;
-  const last = new Promise<Position>((resolve) => (tell = resolve));
+  let resolveLast: (last: Position) => void = () => undefined;
+  const last = new Promise<Position>((resolve) => (resolveLast = resolve));
   const frames = async function* () {
-    // The refusal of a place that c1 cannot have tells where its log ends.
+    // c1 rejects a position beyond its log, and the rejection reveals where the log ends.
     yield append({ index: 1_000_000, term }, 0, []);
     const previous = await last;
     const entries = payloads.map((payload, at) => ({
@@ -250,7 +252,7 @@ async function claimToLead(
       for (const message of decodeEnvelope(envelope).messages) {
         if (message.kind !== "appendReply") continue;
         if (message.isAccepted) return "it is followed";
-        tell(message.hint);
+        resolveLast(message.hint);
       }
     }
     return "the stream ended";

@@ -1,7 +1,7 @@
 /**
- * Three members whose log is in an etcd of three: members of both are killed, stopped and cut off again and again while
- * clients write and read. What the clients saw must be linearizable. SEED=7 draws other faults, SECONDS=600 goes on for
- * longer.
+ * Three members store their log in a three-node etcd. Members of both are repeatedly killed, paused and partitioned
+ * while clients write and read. The clients' history must be linearizable. SEED=7 selects other faults, and SECONDS=600
+ * runs longer.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -20,17 +20,17 @@ const MEMBERS = ["c1", "c2", "c3"];
 
 const problem = await namespacesProblem();
 
-test("what clients saw of a log in etcd is linearizable, whoever is killed or stands still", (context) =>
-  strikeAll(context, null));
+test("a log in etcd is linearizable while processes are killed and paused", (context) =>
+  runWithFaults(context, null));
 
 test(
-  "what clients saw of a log in etcd is linearizable, whoever is cut off",
+  "a log in etcd is linearizable under network partitions",
   { skip: problem ?? false },
   async (context) => {
     const hosts = [...MEMBERS, "e0", "e1", "e2"];
     const network = await createNetwork(hosts);
     atEnd(context, () => network.close());
-    await strikeAll(context, { network, hosts });
+    await runWithFaults(context, { network, hosts });
   },
 );
 
@@ -49,8 +49,8 @@ test("etcd's keep-alive enforcement does not close the watches of an idle coordi
   );
 });
 
-/** With a network, hosts are cut off; without one, processes are killed and stopped. */
-async function strikeAll(
+/** Partitions hosts if a network is given. Otherwise kills and pauses processes. */
+async function runWithFaults(
   context: TestContext,
   place: { readonly network: Network; readonly hosts: readonly string[] } | null,
 ): Promise<void> {
@@ -72,27 +72,27 @@ async function strikeAll(
   await assertLinearizable(context, { members, others, seconds: SECONDS });
 }
 
-/** Each host, to be cut off from all others. */
+/** Returns one victim per host, whose fault partitions it from all other hosts. */
 function linksOf(network: Network, hosts: readonly string[]): readonly Victim[] {
-  const away = new Set<string>();
-  const become = (): Promise<void> =>
+  const partitioned = new Set<string>();
+  const applyPartitions = (): Promise<void> =>
     network.become({
       ...FAIR,
-      cuts: [...away].flatMap((host) =>
+      cuts: [...partitioned].flatMap((host) =>
         hosts
           .filter((other) => other !== host)
           .flatMap((other) => [[host, other] as const, [other, host] as const]),
       ),
     });
   return hosts.map((host) => {
-    const cut = (): Promise<void> => {
-      away.add(host);
-      return become();
+    const partition = (): Promise<void> => {
+      partitioned.add(host);
+      return applyPartitions();
     };
     const heal = (): Promise<void> => {
-      away.delete(host);
-      return become();
+      partitioned.delete(host);
+      return applyPartitions();
     };
-    return { kill: cut, stop: cut, heal };
+    return { kill: partition, stop: partition, heal };
   });
 }

@@ -1,4 +1,4 @@
-/** Services, callers and triggers that take all they can get: against the built programs over TLS. */
+/** Services, clients and triggers cannot exhaust the resources of the built programs. Uses TLS. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -21,7 +21,7 @@ import { until } from "../support/until.js";
 
 const EMPTY = "clusters: {web: {type: tcp}}";
 
-test("a service that answers a pattern with a megabyte freezes none of its watchers", async (t) => {
+test("a one-megabyte response to a regular expression check does not freeze its observers", async (t) => {
   let body = "a".repeat(1024 * 1024);
   const service = await startFakeServer((socket) =>
     socket.on("data", () => socket.write(`HTTP/1.1 200 OK\r\ncontent-length: ${body.length}\r\n\r\n${body}`)),
@@ -44,14 +44,14 @@ test("a service that answers a pattern with a megabyte freezes none of its watch
   assert.equal(await agent.ended, 0);
 });
 
-test("of thousands of streams on one connection a hundred are open at a time", async (t) => {
+test("at most a hundred of thousands of streams on one connection are open at a time", async (t) => {
   const { tier, connectAs } = await startForAgents(t);
-  // It does not wait to hear how many it may have.
+  // The client opens its streams without waiting for the server's limit.
   const session = await connectAs("a1", { peerMaxConcurrentStreams: 20_000 });
 
   let taken = 0;
   const streams = Array.from({ length: 2_000 }, () =>
-    say(session, framed(Buffer.alloc(0), 1)).on("response", () => taken++),
+    openStream(session, framed(Buffer.alloc(0), 1)).on("response", () => taken++),
   );
 
   await until(() => streams.filter(({ destroyed }) => !destroyed).length <= 100, "the others are refused");
@@ -60,16 +60,16 @@ test("of thousands of streams on one connection a hundred are open at a time", a
 });
 
 for (const [at, holder] of ["a coordinator", "a worker"].entries())
-  test(`an agent that talks and does not listen cannot fill ${holder}`, async (t) => {
+  test(`an agent that sends but never reads cannot exhaust the memory of ${holder}`, async (t) => {
     const { tier, coordinator, startAgent, connectAs } = await startForAgents(t, `, stream_workers: ${at}`);
     await startAgent("a0");
     if (at > 0) await coordinator.event(({ event }) => event === "worker.started");
-    const deaf = { settings: { initialWindowSize: 0 }, maxSessionMemory: 1_000 };
-    const session = await connectAs("a1", deaf, OFFERS[at]);
+    const neverReading = { settings: { initialWindowSize: 0 }, maxSessionMemory: 1_000 };
+    const session = await connectAs("a1", neverReading, OFFERS[at]);
     const streams: ClientHttp2Stream[] = [];
-    // Each is taken over by the next, and can never be told so.
+    // Each stream is superseded by the next, but cannot be notified because its window is zero.
     while (streams.length < 4) {
-      const stream = say(session, helloOf("a1"));
+      const stream = openStream(session, helloOf("a1"));
       await once(stream, "response");
       streams.push(stream);
     }
@@ -82,7 +82,7 @@ for (const [at, holder] of ["a coordinator", "a worker"].entries())
     await succeed(tier, "nodes", "list");
   });
 
-test("an agent that says hello without end leaves the others their turns", async (t) => {
+test("an agent that floods hellos is rate limited and does not block other agents", async (t) => {
   const { connectAs } = await startForAgents(t);
   const sessions = await Promise.all(Array.from({ length: 10 }, () => connectAs("a1")));
   const other = await connectAs("a2");
@@ -90,7 +90,7 @@ test("an agent that says hello without end leaves the others their turns", async
 
   for (const session of sessions)
     for (let count = 0; count < 100; count++)
-      say(session, helloOf("a1")).on("response", (headers) => {
+      openStream(session, helloOf("a1")).on("response", (headers) => {
         if (decodeURI(String(headers["grpc-message"])).includes("reconnecting too often")) refusals++;
       });
 
@@ -98,10 +98,10 @@ test("an agent that says hello without end leaves the others their turns", async
     () => refusals > 500,
     () => `most are refused, not ${refusals}`,
   );
-  await once(say(other, helloOf("a2")), "data");
+  await once(openStream(other, helloOf("a2")), "data");
 });
 
-test("strangers keep no connection, not by going on from an earlier one either, and operators get in", async (t) => {
+test("connections without a certificate are closed, even with a resumed TLS session, and operators can still connect", async (t) => {
   const { tier, tls, member } = await startInstallation(t, EMPTY);
   const open = (session?: Buffer) => {
     const socket = connectTls({ ...parseAddress(member.grpc), ca: tls.ca, ALPNProtocols: ["h2"], session });
@@ -114,13 +114,13 @@ test("strangers keep no connection, not by going on from an earlier one either, 
       .on("close", () => resolve(undefined)),
   );
 
-  const strangers = Array.from({ length: 200 }, () => open(ticket));
+  const anonymous = Array.from({ length: 200 }, () => open(ticket));
 
-  await until(() => strangers.every(({ destroyed }) => destroyed), "all are sent away");
+  await until(() => anonymous.every(({ destroyed }) => destroyed), "all are sent away");
   await succeed(tier, "nodes", "list");
 });
 
-test("followers of events that stand still keep no coordinator from stopping", async (t) => {
+test("a stalled event subscriber does not prevent a coordinator from stopping", async (t) => {
   const nodes = Array.from({ length: 1_000 }, (_, at) => `10.100.100.100:${10_000 + at}`);
   const { tier, coordinator, startDuckctl } = await startInstallation(
     t,
@@ -130,7 +130,7 @@ test("followers of events that stand still keep no coordinator from stopping", a
   const follower = await startDuckctl("events", "--follow", "--since", "1h");
   await once(follower.stdout, "data", { signal: AbortSignal.timeout(60_000) });
   follower.kill("SIGSTOP");
-  // Each names all that are active: more than its stream takes unread.
+  // Each event lists all nodes in rotation, which overflows the buffer of the unread stream.
   for (const addr of nodes.slice(0, 20)) await succeed(tier, "nodes", "disable", "web", addr);
 
   coordinator.signal("SIGTERM");
@@ -139,7 +139,7 @@ test("followers of events that stand still keep no coordinator from stopping", a
   assert.equal(await coordinator.ended, 0);
 });
 
-test("behind a trigger that hangs only ten runs wait", async (t) => {
+test("at most ten runs queue behind a trigger that hangs", async (t) => {
   const trigger =
     "{on: active, do: [{type: shell, timeout: 5m, commands: ['while [ -d FOLDER ]; do sleep 1; done']}]}";
   const { tier } = await startInstallation(
@@ -155,7 +155,7 @@ test("behind a trigger that hangs only ten runs wait", async (t) => {
   assert.ok(waiting > 0 && waiting <= 10, `${waiting} wait`);
 });
 
-/** An installation, and connections to it with agents' certificates that do as the test likes. */
+/** Starts an installation, with a function that opens raw HTTP/2 connections to it with agent certificates. */
 async function startForAgents(t: TestContext, settings = "") {
   const installation = await startInstallation(t, EMPTY, settings);
   const { tls, member } = installation;
@@ -177,7 +177,7 @@ async function startForAgents(t: TestContext, settings = "") {
   return { ...installation, connectAs };
 }
 
-function say(session: ClientHttp2Session, first: Buffer): ClientHttp2Stream {
+function openStream(session: ClientHttp2Session, first: Buffer): ClientHttp2Stream {
   const path = "/clusterduck.v1.AgentService/Connect";
   const stream = session.request({ ":method": "POST", ":path": path, "content-type": "application/grpc" });
   stream.on("error", () => undefined).write(first);

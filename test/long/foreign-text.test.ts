@@ -1,4 +1,4 @@
-/** What services and their checks send or leave behind reaches nobody unchecked: against the built programs over TLS. */
+/** Untrusted text and files from services and checks cannot cause harm. Uses the built programs over TLS. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -21,7 +21,7 @@ function written(folder: string, name: string): Promise<string> {
   return until(() => existsSync(file) && readFileSync(file, "utf8"), `${name} is written`);
 }
 
-test("an error with a NUL and an escape sequence starts its trigger, and writes to nobody's clipboard", async (t) => {
+test("an error with a NUL and an escape sequence still runs its trigger, and duckctl prints no control characters", async (t) => {
   const redis = await startFakeServer((socket) =>
     socket.on("data", (commands) =>
       socket.write(
@@ -44,7 +44,7 @@ test("an error with a NUL and an escape sequence starts its trigger, and writes 
   }
 });
 
-test("a trigger starts with more nodes than an environment holds, and reads them all", async (t) => {
+test("a trigger runs with more nodes than fit in the environment, and gets all of them on standard input", async (t) => {
   const host = Array.from({ length: 4 }, () => "a".repeat(55)).join(".");
   const nodes = Array.from({ length: 700 }, (_, at) => `${host}.invalid:${at + 1_000}`);
 
@@ -74,7 +74,7 @@ test("an exec check leaves no child in the background", async (t) => {
   await until(() => identify(pid) === null, "the child has ended");
 });
 
-test("what a neighbour has left, a pid file or a link in a draft's place, turns no program against others", async (t) => {
+test("a planted pid file or symlink cannot make a program affect other processes or files", async (t) => {
   const balancer =
     '{type: haproxy, name: edge, mode: file, bind: "127.0.0.1:1", path: FOLDER/edge.cfg, reload: {command: "true"}}';
   const { tier, coordinator } = await startInstallation(
@@ -87,14 +87,14 @@ test("what a neighbour has left, a pid file or a link in a draft's place, turns 
   await holds("10.0.0.1:80");
   await succeed(tier, "wait", "balancers", "--timeout", "1m");
 
-  await t.test("a draft follows no link", async () => {
+  await t.test("writing the temporary file does not follow a symlink", async () => {
     writeFileSync(at("precious"), "untouched");
     symlinkSync(at("precious"), at(".edge.cfg.clusterduck-new"));
     await succeed(tier, "nodes", "add", "web", "10.0.0.2:80");
     await holds("10.0.0.2:80");
     assert.equal(readFileSync(at("precious"), "utf8"), "untouched");
   });
-  await t.test("stop ends no process that did not write the pid file", async () => {
+  await t.test("stop does not signal a process that did not write the pid file", async () => {
     writeFileSync(at("agent.pid"), `${coordinator.pid}\n`);
     writeFileSync(at("agent.yaml"), "agent: {id: a1, state_dir: a1, pid_file: agent.pid}");
     const stop = runProgram("duck-agent", ["stop", "-c", at("agent.yaml")]);

@@ -6,11 +6,11 @@ import { effort } from "../support/effort.js";
 
 const SEED = Number(process.env["SEED"] ?? 1);
 
-test("whatever comes from outside, coordinators and agents live, answer soon, stay small and tell the truth", async (t) => {
+test("under fuzzed input, coordinators and agents stay alive, responsive, within their memory limits and correct", async (t) => {
   const durationMs = effort("SECONDS", { usual: 60, all: 60 }) * 1_000;
   const { findings, conversations } = await fuzz(t, {
     ...{ seed: SEED, durationMs, only: [] },
-    // A slow machine takes longer for the same: bench/fuzz.ts holds them to the 100 that are the goal.
+    // Allows for a slow machine. bench/fuzz.ts enforces the target of 100 ms.
     longestTurnMs: 400,
     onLook: (line) => t.diagnostic(line),
   });
@@ -19,7 +19,7 @@ test("whatever comes from outside, coordinators and agents live, answer soon, st
   for (const [name, count] of conversations) assert.ok(count > 10, `${name}: ${count} conversations`);
 });
 
-test("a coordinator whose files were changed starts, or says which file is wrong and what helps", async (t) => {
+test("a coordinator with damaged files either starts, or names the damaged file and the remedy", async (t) => {
   const { starts, findings } = await startOnDamagedDisks(t, { seed: SEED, durationMs: 20_000 });
 
   assert.deepEqual(findings, []);

@@ -12,15 +12,15 @@ import { startTier } from "../../bench/support/tier.js";
 import { atEnd } from "../support/at-end.js";
 import { until } from "../support/until.js";
 
-test("200 healthy services stay healthy while every CPU of the host is taken", async () => {
+test("200 healthy services stay healthy while every CPU of the host is saturated", async () => {
   const result = await countFalseFailures({ checks: 200, durationMs: 20_000, hogs: 2 });
 
   assert.deepEqual(result.falseFailures, []);
-  // An observer that looked at nothing would have found no fault either.
+  // An observer that ran no checks would also report no failure.
   assert.ok(result.runs >= 200, `only ${result.runs} runs`);
 });
 
-test("beside processes that take every CPU new servers are judged by their answers, and a stopped one is down", async (context) => {
+test("while every CPU is saturated, new servers get the right state and a paused one is marked down", async (context) => {
   for (let hog = 0; hog < 4; hog++) {
     const program = await startProgram({
       command: process.execPath,
@@ -32,9 +32,9 @@ test("beside processes that take every CPU new servers are judged by their answe
   const broken = createServer((_request, response) => response.writeHead(500).end()).listen(0, "127.0.0.1");
   atEnd(context, () => broken.close().closeAllConnections());
   await once(broken, "listening");
-  const [well, stopped] = [await startWebService(), await startWebService()];
-  for (const service of [well, stopped]) atEnd(context, () => service.stop());
-  const ports = [well.port, stopped.port, (broken.address() as AddressInfo).port];
+  const [healthy, stopped] = [await startWebService(), await startWebService()];
+  for (const service of [healthy, stopped]) atEnd(context, () => service.stop());
+  const ports = [healthy.port, stopped.port, (broken.address() as AddressInfo).port];
   const tier = await startTier(`clusters:
   web:
     type: http
@@ -50,12 +50,12 @@ test("beside processes that take every CPU new servers are judged by their answe
       (port) =>
         log.events.findLast((each) => each.type === "state" && each.addr.endsWith(`:${port}`))?.to ?? "",
     );
-  const become = (wanted: readonly string[]): Promise<unknown> =>
+  const untilStates = (wanted: readonly string[]): Promise<unknown> =>
     until(() => states().join() === wanted.join(), `${wanted.join()}`, 60_000);
 
-  await become(["healthy", "healthy", "down"]);
+  await untilStates(["healthy", "healthy", "down"]);
   await stopped.breakIt("stop");
-  await become(["healthy", "down", "down"]);
+  await untilStates(["healthy", "down", "down"]);
 
   const changes = log.events.filter(({ type }) => type === "state");
   assert.equal(changes.length, 4, changes.map(({ message }) => message).join("\n"));

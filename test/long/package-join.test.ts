@@ -1,4 +1,4 @@
-/** From a bare Debian to a service that the tier knows, with the package and one command. */
+/** Sets up a bare Debian host with the package and one command, and registers its service as a node. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { copyFileSync, writeFileSync } from "node:fs";
@@ -13,7 +13,7 @@ const CONFIG = `# of the coordinator
 clusters: { web: { type: http, health_checks: [{ type: tcp }] } }
 coordinator: { id: c1, stream_workers: 1, tls: { ca: ${TLS}/ca.crt, cert: ${TLS}/member-c1.crt, key: ${TLS}/member-c1.key } }
 `;
-/** As docs/how-to/discovery.md has it. */
+/** The configuration from docs/how-to/discovery.md. */
 const RESOLVED = "[Resolve]\nDNS=\nDNS=127.0.0.1:8600\nDomains=~duck\n";
 const NETWORK = `link add eth0 type veth peer name eth1
 link set eth0 up
@@ -24,7 +24,7 @@ const WEB_SERVER = "/usr/lib/clusterduck/examples/first-run/web-server.mjs";
 
 const problem = debianHostProblem();
 
-test("the package and one command make a service of a bare host a node, which its programs find", async (t) => {
+test("the package and one command register a bare host's service as a node, which local programs find by DNS", async (t) => {
   if (problem !== null) return t.skip(problem);
   const { root, run } = await startDebianHost(t);
   copyFileSync(debianPackage(), join(root, "opt", "clusterduck.deb"));
@@ -48,7 +48,7 @@ test("the package and one command make a service of a bare host a node, which it
 
   const found = (): string => run("getent hosts web.service.duck || true");
   const isFound = (): boolean => /^127\.0\.0\.1 +web\.service\.duck$/m.test(found());
-  // It asks no server at all on a host that has nothing but loopback.
+  // systemd-resolved queries no server on a host that has only a loopback interface.
   execFileSync("nsenter", [`--net=${join(root, "../ns/net")}`, "ip", "-batch", "-"], { input: NETWORK });
   run("mkdir /etc/systemd/resolved.conf.d");
   writeFileSync(join(root, "etc/systemd/resolved.conf.d/clusterduck.conf"), RESOLVED);

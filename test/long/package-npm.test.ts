@@ -1,4 +1,4 @@
-/** The tarball of `npm pack` is all that a host with Node needs: none of this checkout's modules is there. */
+/** The tarball from `npm pack` is all that a host with Node needs, without this checkout's node_modules. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, rmSync } from "node:fs";
@@ -11,7 +11,7 @@ import { assertProgramsWork, npm } from "../support/npm-install.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
-test("the programs and the page work when npm has installed the tarball", async (t) => {
+test("the programs and the web UI work after npm has installed the tarball", async (t) => {
   const folder = await temporaryFolder(t);
   const tarball = npm(ROOT, "pack", "--ignore-scripts", "--pack-destination", folder);
 

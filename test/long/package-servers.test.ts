@@ -1,4 +1,4 @@
-/** Servers that clusterduck runs on a host of systemd's outlive the agent: its restart, its death and its upgrade. */
+/** On a systemd host, supervised servers survive their agent's restart, crash and upgrade. */
 import assert from "node:assert/strict";
 import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -33,13 +33,13 @@ agent:
 `;
 
 const STATE = "/var/lib/clusterduck/coordinator";
-/** Runs until the file `go` exists, if the file `slow` does. */
+/** If the file `slow` exists, runs until the file `go` exists. */
 const TRIGGER = `cd ${STATE}; [ -e slow ] || exit 0
 echo started >> trigger.log; until [ -e go ]; do sleep 0.1; done; rm go slow; echo finished >> trigger.log`;
 
 const problem = debianHostProblem();
 
-test("servers go on while their agent is restarted, killed and upgraded, and end when they are told to", async (t) => {
+test("servers keep running while their agent is restarted, killed and upgraded, and stop on request", async (t) => {
   if (problem !== null) return t.skip(problem);
   const { root, run } = await startDebianHost(t);
   copyFileSync(debianPackage(), join(root, "opt", "clusterduck.deb"));
@@ -63,22 +63,22 @@ test("servers go on while their agent is restarted, killed and upgraded, and end
   const before = servers();
   assert.equal(before.trim().split("\n").length, 2, before);
 
-  for (const upset of [
+  for (const disruption of [
     "systemctl restart duck-agent",
     "systemctl kill --signal SIGKILL --kill-who main duck-agent",
     "dpkg -i /opt/clusterduck.deb",
   ]) {
     const former = agent();
-    run(upset);
+    run(disruption);
     await until(
       () => agent() !== former && run("systemctl is-active duck-agent || true") === "active\n",
-      upset,
+      disruption,
     );
     await until(
       () => run("duck-agent status 2>&1 || true").match(/serving +yes/g)?.length === 2,
-      () => `${upset}: ${run("duck-agent status 2>&1 || true")}`,
+      () => `${disruption}: ${run("duck-agent status 2>&1 || true")}`,
     );
-    assert.deepEqual([servers(), nodes()], [before, both], upset);
+    assert.deepEqual([servers(), nodes()], [before, both], disruption);
   }
   assert.doesNotMatch(run("duckctl events --type state"), /→ (down|unknown)/);
 
@@ -113,7 +113,8 @@ test("servers go on while their agent is restarted, killed and upgraded, and end
   run(`touch ${STATE}/slow; duckctl triggers run saving slow > /dev/null 2>&1 &`);
   await becomes(`cat ${STATE}/trigger.log`, "started\nfinished\nstarted\n");
 
-  // Both stops outlast TimeoutStopSec: they go on until a control unit with the same limit, stopped last, has timed out.
+  // Both stops must outlast TimeoutStopSec. A control unit with the same limit, stopped later, shows when that limit
+  // has passed.
   const slow = "duck-coordinator duck-server@saving";
   run(`systemctl start duck-server@saving
     systemd-run --unit control --property TimeoutStopSec=4s --property KillSignal=SIGCONT sleep infinity

@@ -1,4 +1,4 @@
-/** The Debian package on a host that has neither Node nor npm, from its installation until nothing is left of it. */
+/** The Debian package, from installation to purge, on a host that has neither Node nor npm. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
@@ -9,7 +9,7 @@ import { temporaryFolder } from "../support/at-end.js";
 import { debianHostProblem, debianPackage, startDebianHost } from "../support/debian-host.js";
 import { until } from "../support/until.js";
 
-/** Long enough that a process of its own reads it, and with users' modules, which have one each as well. */
+/** Large enough to be parsed in a child process. The user's modules also run in child processes. */
 const CONFIG = `# ${"-".repeat(4_000)}
 clusters:
   web:
@@ -45,7 +45,7 @@ export const action = {
 
 const problem = debianHostProblem();
 
-test("the package works without Node, keeps its configuration when upgraded, and leaves nothing", async (t) => {
+test("the package works without Node, keeps its configuration when upgraded, and leaves nothing after a purge", async (t) => {
   if (problem !== null) return t.skip(problem);
   const packages = await buildPackages(await temporaryFolder(t));
   const { root, run } = await startDebianHost(t);
@@ -67,10 +67,11 @@ test("the package works without Node, keeps its configuration when upgraded, and
   run(`systemd-run --quiet --unit=web /usr/lib/clusterduck/clusterduck ${WEB_SERVER} 8081`);
   run("systemctl enable --now duck-coordinator duck-agent");
   const nodes = (): string => run("duckctl nodes list web -o name --state up 2>&1 || true");
-  const told = (): string => run("cd /var/lib/clusterduck/coordinator; cat by-shell by-module 2>&1 || true");
+  const triggerOutput = (): string =>
+    run("cd /var/lib/clusterduck/coordinator; cat by-shell by-module 2>&1 || true");
   await until(
-    () => told() === '["127.0.0.1:8081"]\n127.0.0.1:8081',
-    () => `triggers ran: ${told()}${nodes()}`,
+    () => triggerOutput() === '["127.0.0.1:8081"]\n127.0.0.1:8081',
+    () => `triggers ran: ${triggerOutput()}${nodes()}`,
   );
 
   const pids = (): string => run("systemctl show --value --property MainPID duck-agent duck-coordinator");
@@ -82,7 +83,7 @@ test("the package works without Node, keeps its configuration when upgraded, and
   assert.equal(run("systemctl is-active duck-agent duck-coordinator"), "active\nactive\n");
   assert.notEqual(pids(), pidsBefore);
 
-  // Without systemd a watchdog keeps it, which is the same file once more.
+  // Without systemd, a watchdog process supervises the agent. It runs from the same executable.
   run("printf 'agent: { state_dir: /opt/agent }' > /opt/agent.yaml; duck-agent -d -c /opt/agent.yaml 2>&1");
   assert.match(run("duck-agent stop -c /opt/agent.yaml 2>&1"), /^duck-agent \(pid \d+\) has stopped$/m);
 
@@ -113,11 +114,11 @@ test("the package works without Node, keeps its configuration when upgraded, and
 
 const WEB_SERVER = "/usr/lib/clusterduck/examples/first-run/web-server.mjs";
 
-/** But for what dpkg, systemd and the tools for users write of their own work. */
+/** Lists all files, except the records of dpkg, systemd and the user account tools. */
 const LIST_FILES = `find / -xdev \\( -path /var/lib/dpkg -o -path /var/log -o -path /var/lib/systemd -o -path /tmp \\
   -o -path /var/tmp -o -path /var/cache -o -path '/etc/*-' \\) -prune -o -print | sort`;
 
-/** The one of this tree, and the same as a later version. */
+/** Returns this tree's package, and a copy of it with a later version. */
 async function buildPackages(folder: string): Promise<Readonly<Record<string, string>>> {
   const first = debianPackage();
   const [tree, second] = [join(folder, "tree"), join(folder, "second.deb")];

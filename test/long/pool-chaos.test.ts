@@ -1,4 +1,6 @@
-/** Three real redis-server on three agents, which a coordinator keeps alive while servers and agents are killed at random. */
+/**
+ * A coordinator keeps three real Redis servers running on three agents, while servers and agents are killed at random.
+ */
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,12 +19,12 @@ import type { RunningProgram } from "../support/program.js";
 import { until } from "../support/until.js";
 
 const WANTED = 3;
-/** As a service manager would start an agent again. */
+/** Simulates a service manager's delay before it restarts an agent. */
 const RESTART_MS = 500;
 const BACK_WITHIN_MS = 3_000;
 const SECONDS = effort("SECONDS", { usual: 60, all: 60 });
 
-test(`a pool is whole again within ${BACK_WITHIN_MS} ms, whoever is killed`, async (t) => {
+test(`a pool is complete again within ${BACK_WITHIN_MS} ms after a server or an agent is killed`, async (t) => {
   const check = "{type: basic, every: 200ms, commands: [[PING]]}";
   const pool = `min_active_nodes: ${WANTED}, pool: {start: redis, max_per_agent: 2}`;
   const folder = temporaryFolder(t);
@@ -52,14 +54,14 @@ test(`a pool is whole again within ${BACK_WITHIN_MS} ms, whoever is killed`, asy
     await delay(RESTART_MS);
     await start(agent);
   };
-  /** All that agents have noted so far: what they forget while it runs is an orphan. */
+  /** Every server that an agent has ever recorded, so that orphans are counted too. */
   const seen = new Map<string, ProcessId>();
   const running = (): readonly ProcessId[] => {
     for (const { server } of agents.flatMap(({ notes }) => notes.all()))
       if (server !== null) seen.set(`${server.pid} ${server.start}`, server);
     return [...seen.values()].filter(isRunning);
   };
-  const isWhole = async (): Promise<boolean> => {
+  const isComplete = async (): Promise<boolean> => {
     const { nodes } = await control.listNodes({ cluster: "cache" });
     const servers = running();
     assert.ok(servers.length <= WANTED, `${servers.length} servers run`);
@@ -73,8 +75,8 @@ test(`a pool is whole again within ${BACK_WITHIN_MS} ms, whoever is killed`, asy
   atEnd(t, () => Promise.all(agents.map(async ({ program }) => program?.kill())));
 
   await Promise.all(agents.map(start));
-  await until(isWhole, "the pool is whole");
-  assert.ok(worksBelow(folder));
+  await until(isComplete, "the pool is whole");
+  assert.ok(hasProcessIn(folder));
   const tookMs: number[] = [];
   let byClockMs = 0;
   const endMs = performance.now() + SECONDS * 1_000;
@@ -84,14 +86,14 @@ test(`a pool is whole again within ${BACK_WITHIN_MS} ms, whoever is killed`, asy
     const server = running()[Math.floor(Math.random() * WANTED)];
     assert.ok(agent !== undefined && server !== undefined, `${running().length} servers run`);
     const what = Math.random();
-    const [startedMs, waitedBeforeMs] = [performance.now(), waitedMs()];
+    const [startedMs, waitedBeforeMs] = [performance.now(), cpuWaitMs()];
     if (what < 0.7) process.kill(server.pid, "SIGKILL");
     const isBack = what > 0.4 ? restart(agent) : undefined;
-    // A process that is killed is there until it has had a processor to end on.
-    await until(async () => (what >= 0.7 || !isRunning(server)) && isWhole(), "the pool is whole again");
-    const wholeMs = performance.now() - startedMs;
-    byClockMs = Math.max(byClockMs, wholeMs);
-    tookMs.push(wholeMs - (waitedMs() - waitedBeforeMs));
+    // A killed process still exists until it gets CPU time to exit.
+    await until(async () => (what >= 0.7 || !isRunning(server)) && isComplete(), "the pool is whole again");
+    const elapsedMs = performance.now() - startedMs;
+    byClockMs = Math.max(byClockMs, elapsedMs);
+    tookMs.push(elapsedMs - (cpuWaitMs() - waitedBeforeMs));
     await isBack;
   }
   const longestMs = Math.round(Math.max(...tookMs));
@@ -103,11 +105,11 @@ test(`a pool is whole again within ${BACK_WITHIN_MS} ms, whoever is killed`, asy
   const yaml = `clusters: {cache: {type: redis, health_checks: [${check}]}}`;
   await control.applyConfig({ yaml });
   await until(() => running().length === 0, "nothing is left when the pool is given up");
-  await until(() => !worksBelow(folder), "nor one that no agent has noted");
+  await until(() => !hasProcessIn(folder), "nor one that no agent has noted");
 });
 
-/** Whether any process has its working directory there, as the servers of a pool do. */
-function worksBelow(folder: string): boolean {
+/** Whether any process has its working directory below the folder, as the servers of a pool do. */
+function hasProcessIn(folder: string): boolean {
   return readdirSync("/proc").some((pid) => {
     try {
       return readlinkSync(`/proc/${pid}/cwd`).startsWith(folder);
@@ -117,8 +119,10 @@ function worksBelow(folder: string): boolean {
   });
 }
 
-/** How long programs of this machine had to wait for a processor, since it was started: that is nobody's fault here. */
-function waitedMs(): number {
+/**
+ * The total time that processes on this machine have waited for a CPU since boot. It is excluded from the measurement.
+ */
+function cpuWaitMs(): number {
   const total = /^some .*total=(\d+)/.exec(readFileSync("/proc/pressure/cpu", "utf8"))?.[1];
   return Number(total ?? 0) / 1_000;
 }

@@ -11,7 +11,7 @@ import { startManagedRedis } from "../support/managed-redis.js";
 import { until } from "../support/until.js";
 
 const AOF = { appendonly: "yes", appendfsync: "always" };
-/** Longer than a lease and the failsafe together. There is no event for what must not happen. */
+/** Longer than a lease plus the failsafe. A fixed wait, because no event signals that something did not happen. */
 const LEASES_OVER_MS = 4_000;
 
 async function listFailovers(cluster: { succeed(...args: string[]): Promise<string> }) {

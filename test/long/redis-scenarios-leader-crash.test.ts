@@ -1,4 +1,4 @@
-/** Sentinel's scenarios again, each with a leader that is killed at a step of the failover. */
+/** Runs Sentinel's scenarios while the coordinators' leader is killed at a step of the failover. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
@@ -17,7 +17,7 @@ const LAST_STEPS_MS = 1_000;
 /** Resolves when a step is done, or with false when `signal` aborts. */
 type Step = (stage: Stage, leader: string, signal: AbortSignal) => Promise<boolean>;
 
-/** After which the leader of the coordinators dies, and so in the middle of the next one: the first is while it fences. */
+/** The steps after which the leader is killed, so that it dies during the next step. After the first, it is fencing. */
 const STEPS = {
   election: committed("failover.started"),
   promotion: seenInRoles((roles) => roles.some(([role]) => role === "master")),
@@ -32,15 +32,15 @@ for (let round = 0; round < effort("ROUNDS", { usual: 1, all: 1 }); round++) {
     const steps = Object.entries(STEPS);
     let killed = 0;
     for (const [at, scenario] of SCENARIOS.entries()) {
-      // In the first round the switchover gets the earliest step, where it has most to lose.
+      // In the first round the switchover gets the earliest step, where it has the most to lose.
       const [moment, step] = steps[(at + round + 1) % steps.length] as [string, Step];
       await t.test(`${scenario.name}; crash after ${moment}`, async (context) => {
         const stage = await stageFor(scenario, context);
-        const hasStruck = await killAfter(step, stage);
+        const wasKilled = await killAfter(step, stage);
         try {
           await play(scenario, stage);
         } finally {
-          if (await hasStruck()) killed++;
+          if (await wasKilled()) killed++;
         }
       });
     }
@@ -49,20 +49,22 @@ for (let round = 0; round < effort("ROUNDS", { usual: 1, all: 1 }); round++) {
   });
 }
 
-/** SIGKILL to the leader. Returns what waits until it is back, and tells whether it came to that. */
+/**
+ * Kills the leader after `step`. Returns a function that waits for its restart and resolves to whether it was killed.
+ */
 async function killAfter(step: Step, stage: Stage): Promise<() => Promise<boolean>> {
   const leader = await stage.tier.leader();
   const ending = new AbortController();
-  const struck = step(stage, leader.grpc, ending.signal).then(async (isSo) => {
-    if (!isSo) return false;
+  const killing = step(stage, leader.grpc, ending.signal).then(async (isReached) => {
+    if (!isReached) return false;
     await leader.program().kill();
     await leader.start();
     return true;
   });
   return () => {
-    // A scenario may be over before the last steps are, and in some there is nobody to re-point.
+    // A scenario may end before its last steps do, and some have no replica to reconfigure.
     const timer = setTimeout(() => ending.abort(), LAST_STEPS_MS);
-    return struck.finally(() => clearTimeout(timer));
+    return killing.finally(() => clearTimeout(timer));
   };
 }
 
@@ -74,7 +76,7 @@ function committed(type: string): Step {
       for await (const { event } of control.call.watchEvents(request, { signal }))
         if (event?.type === type) return true;
     } catch {
-      // The scenario has killed it, or is over.
+      // The scenario has killed the leader, or has ended.
     } finally {
       control.close();
     }
@@ -82,7 +84,7 @@ function committed(type: string): Step {
   };
 }
 
-/** @param isDone Gets what those that were replicas answer to ROLE, and their ports. */
+/** @param isDone Receives the ROLE replies and the ports of the servers that started as replicas. */
 function seenInRoles(isDone: (roles: readonly unknown[][], ports: readonly number[]) => boolean): Step {
   return async ({ servers: [, ...others], client }, _leader, signal) => {
     const ports = others.map(({ port }) => port);

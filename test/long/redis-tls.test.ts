@@ -1,4 +1,4 @@
-/** Three Redis servers over IPv6, TLS and a user who may do no more than the docs say: a dead primary is replaced all the same. */
+/** Failover works with three Redis servers over IPv6 and TLS, and a user with only the documented permissions. */
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -14,10 +14,12 @@ import { createTlsTier } from "../support/tls.js";
 import { until } from "../support/until.js";
 
 const GUIDE = "docs/how-to/failover-readiness.md";
-/** Where the agent beside the first choice stood still, another one has replaced it, and the next failover waits a minute. */
-const PATIENCE_MS = 120_000;
+/**
+ * If the first primary's agent stalled, that primary has already been replaced, and the next failover waits a minute.
+ */
+const WAIT_MS = 120_000;
 
-test("over IPv6 and TLS, with a user of few rights, a primary is chosen, guarded and replaced", async (t) => {
+test("over IPv6 and TLS with a restricted user, a primary is chosen, replaced and demoted", async (t) => {
   const authority = await createTlsTier();
   atEnd(t, () => authority.remove());
   const files = await authority.issue("member", "redis", { hosts: ["::1", "127.0.0.1"] });
@@ -69,39 +71,42 @@ test("over IPv6 and TLS, with a user of few rights, a primary is chosen, guarded
     atEnd(t, () => client.disconnect());
     return client;
   });
-  const ask = (name: "get" | "set" | "info", ...args: string[]): Promise<readonly unknown[]> =>
+  const callAll = (name: "get" | "set" | "info", ...args: string[]): Promise<readonly unknown[]> =>
     Promise.all(clients.map((each) => each.call(name, ...args).catch(() => "")));
-  /** Resolves with who takes writes. Written until others have it: a busy machine may change the primary at any time. */
-  const isReplicated = (key: string): Promise<number> =>
+  /**
+   * Writes until two servers have the key, because a busy machine may change the primary at any time. Resolves with the
+   * primary's 1-based position.
+   */
+  const untilReplicated = (key: string): Promise<number> =>
     until(
       async () => {
-        const at = (await ask("set", key, "1")).indexOf("OK");
-        const having = (await ask("get", key)).filter((value) => value === "1");
+        const at = (await callAll("set", key, "1")).indexOf("OK");
+        const having = (await callAll("get", key)).filter((value) => value === "1");
         return at >= 0 && having.length >= 2 && at + 1;
       },
       `two have ${key}`,
-      PATIENCE_MS,
+      WAIT_MS,
     );
 
-  await isReplicated("before");
+  await untilReplicated("before");
   await until(
     async () => ((await tier.duckctl("nodes", "list")).out.match(/ replica /g)?.length ?? 0) === 2,
     "two replicas",
   );
-  const first = await isReplicated("before");
+  const first = await untilReplicated("before");
   await servers[first - 1]?.kill("SIGSTOP");
-  await isReplicated("after");
+  await untilReplicated("after");
   await servers[first - 1]?.kill("SIGCONT");
 
   await until(
     async () =>
-      (await ask("info", "replication")).filter((text) =>
+      (await callAll("info", "replication")).filter((text) =>
         /role:slave[^]*master_link_status:up/.test(String(text)),
       ).length === 2,
     "the old one follows",
   );
   const values = await until(async () => {
-    const answers = await ask("get", "before");
+    const answers = await callAll("get", "before");
     return !answers.includes("") && answers;
   }, "all answer");
   assert.deepEqual(values, ["1", "1", "1"]);

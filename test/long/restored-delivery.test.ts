@@ -1,4 +1,4 @@
-/** Proxies refuse what is older than what they have; what a coordinator orders that began anew is not. */
+/** Proxies refuse bundles with an older fencing token, but must accept those of a restored coordinator. */
 import assert from "node:assert/strict";
 import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { runProgram } from "../support/program.js";
 
 type Balancer = { readonly proxies: readonly { readonly state: string; readonly error: string }[] };
 
-test("a proxy takes the orders of a coordinator that was restored after it had been started again several times, and its log is lost", async (t) => {
+test("a proxy accepts bundles from a coordinator that lost its log and was restored from a snapshot several terms old", async (t) => {
   const folder = temporaryFolder(t);
   const yaml = coordinatorYaml(`
 clusters: {web: {type: tcp}}
@@ -20,17 +20,17 @@ balancers:
   edge: {type: haproxy, clusters: [web], mode: file, path: ${folder}/haproxy.cfg, program: /bin/true, bind: ["127.0.0.1:4444"], reload: none}`);
   const snapshot = join(folder, "saved.snapshot");
   let coordinator = await startCoordinatorProgram(t, yaml, folder);
-  await serves(coordinator, "127.0.0.1:1");
+  await addAndAwaitDelivery(coordinator, "127.0.0.1:1");
   const saved = await duckctl(coordinator, "snapshot", "save", snapshot);
   assert.equal(saved.code, 0, saved.err);
   for (const at of [2, 3]) {
     await stop(coordinator);
     coordinator = await startCoordinatorProgram(t, yaml, folder);
-    await serves(coordinator, `127.0.0.1:${at}`);
+    await addAndAwaitDelivery(coordinator, `127.0.0.1:${at}`);
   }
   const { term } = await coordinator.control.getStatus({});
   await stop(coordinator);
-  // Lost, and with it what terms there have been.
+  // Delete the log, which also loses the record of past terms.
   const data = join(folder, "data");
   const log = (await readdir(data)).filter((name) => /\.(wal|snap)$/.test(name));
   await Promise.all(log.map((name) => rm(join(data, name))));
@@ -38,13 +38,13 @@ balancers:
   await restore(coordinator, snapshot);
   coordinator = await startCoordinatorProgram(t, yaml, folder);
 
-  await serves(coordinator, "127.0.0.1:9");
+  await addAndAwaitDelivery(coordinator, "127.0.0.1:9");
   assert.doesNotMatch(await readFile(join(folder, "haproxy.cfg"), "utf8"), /127\.0\.0\.1:3/);
   const restored = await coordinator.control.getStatus({});
   assert.ok(restored.term > term + 2n ** 19n, `${restored.term}`);
 });
 
-async function serves(coordinator: CoordinatorProgram, addr: string): Promise<void> {
+async function addAndAwaitDelivery(coordinator: CoordinatorProgram, addr: string): Promise<void> {
   const added = await duckctl(coordinator, "nodes", "add", "web", addr);
   assert.equal(added.code, 0, added.err);
   await eventually(`the proxy has ${addr}`, async () => {

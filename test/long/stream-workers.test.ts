@@ -1,4 +1,4 @@
-/** Agents whose connections a worker holds are agents like any other, whatever happens to it or to its coordinator. */
+/** Agents that connect through a stream worker behave like any other, even when the worker or its coordinator fails. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -37,7 +37,7 @@ async function start(t: TestContext, workers = 1) {
   return { ...installation, web, worker };
 }
 
-/** The line that tells of an event for the `count`th time. */
+/** Waits for the `count`th log line with this event name. */
 function logged({ events }: RunningProgram, name: string, count = 1) {
   return until(() => events.filter(({ event }) => event === name)[count - 1] ?? null, `${name} ${count}`);
 }
@@ -47,7 +47,7 @@ async function call(address: string, source: TlsSource): Promise<void> {
   for await (const _ of connectGrpc(source)(address, nothing(), new AbortController().signal));
 }
 
-test("a worker that dies or stands still is replaced, and what its agents see counts as before", async (t) => {
+test("a worker that dies or hangs is replaced, and its agents' observations still count", async (t) => {
   const { tier, web, coordinator, startAgent, worker } = await start(t);
   const agent = await startAgent("a1", { nodes: [{ cluster: "web", addr: web.addr }] });
   const shows = (words: RegExp) =>
@@ -72,12 +72,12 @@ test("a worker that dies or stands still is replaced, and what its agents see co
   assert.equal(identify(await worker(3)), null);
 });
 
-test("heartbeats that tell nothing new keep an agent; a worker neither speaks for its coordinator nor outlives it", async (t) => {
+test("unchanged heartbeats keep an agent connected, and a worker neither responds for a paused coordinator nor outlives it", async (t) => {
   const { coordinator, startAgent, worker } = await start(t);
   const quiet = await startAgent("quiet");
 
   (await startAgent("frozen")).signal("SIGSTOP");
-  // By then the other one has said nothing new for even longer.
+  // By then the quiet agent has sent only unchanged heartbeats for even longer.
   assert.equal((await logged(coordinator, "agent.lost"))["agent"], "frozen");
   assert.ok(!quiet.events.some(({ wasWelcomed }) => wasWelcomed === true));
 
@@ -88,7 +88,7 @@ test("heartbeats that tell nothing new keep an agent; a worker neither speaks fo
   await until(() => identify(pid) === null, "the worker has ended");
 });
 
-test("a worker keeps only so much for a coordinator that stands still", async (t) => {
+test("a worker buffers only a limited amount for a paused coordinator", async (t) => {
   const { tls, member, coordinator } = await start(t);
   const source = await tls.open(await tls.issue("agent", "a1"), "agent");
   atEnd(t, () => source.close());
@@ -130,7 +130,7 @@ test("a worker keeps only so much for a coordinator that stands still", async (t
 });
 
 for (const workers of [0, 1]) {
-  test(`with ${workers} workers only an agent that has stopped is said to have`, async (t) => {
+  test(`with ${workers} workers, only an agent that shut down cleanly is reported as stopped`, async (t) => {
     const { coordinator, startAgent } = await start(t, workers);
 
     await (await startAgent("killed")).kill();
@@ -141,7 +141,7 @@ for (const workers of [0, 1]) {
   });
 }
 
-test("a worker refuses whom its coordinator would, and follows its certificates", async (t) => {
+test("a worker refuses the same peers as its coordinator, and picks up its renewed certificates", async (t) => {
   const { tls, member, coordinator, startAgent } = await start(t);
   const other = await createTlsTier();
   atEnd(t, () => other.remove());

@@ -1,4 +1,4 @@
-/** Many at once: writers of the configuration beside writers of nodes, a burst of trigger runs, clients that never finish. */
+/** Concurrency and load: configuration changes during node changes, a burst of trigger runs, and slow clients. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
@@ -14,7 +14,7 @@ import { atEnd } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
 import { runDuckctl } from "../support/test-tier.js";
 
-test("configurations applied by several people beside nodes that come and go: no change is lost, and a late one is a conflict", async (t) => {
+test("concurrent configuration and node changes lose no update, and a stale revision is a conflict", async (t) => {
   const { control, addrs } = await startCoordinatorProgram(
     t,
     coordinatorYaml("clusters: {web: {type: http}}"),
@@ -58,10 +58,10 @@ test("configurations applied by several people beside nodes that come and go: no
   }
 });
 
-/** Of one trigger: as many may wait before later events join them. */
+/** The runs per trigger. This many can queue before later events are merged into them. */
 const RUNS = 10;
 
-test("a thousand runs at once: not more go together than there is room for, none is lost, and each cluster's go in order", async (t) => {
+test("a thousand simultaneous runs respect the concurrency limit, none is lost, and each cluster's runs stay in order", async (t) => {
   const folder = temporaryFolder(t);
   const names = Array.from({ length: 100 }, (_, at) => `c${at}`);
   const trigger = `{name: t, on: [nodes], do: [{type: shell, cwd: ${folder}, commands: ['echo + >> log; echo $nodes_count >> $CLUSTER; sleep 0.05; echo - >> log']}]}`;
@@ -98,7 +98,7 @@ test("a thousand runs at once: not more go together than there is room for, none
   t.diagnostic(`at most ${most} together`);
 });
 
-test("four hundred clients that send a byte now and then keep nobody else waiting", async (t) => {
+test("four hundred clients that send one byte at a time do not delay other clients", async (t) => {
   const { grpc, http, addrs } = await startCoordinatorProgram(
     t,
     coordinatorYaml("clusters: {web: {type: http}}"),

@@ -1,4 +1,6 @@
-/** Several files that belong together, written by an agent that its labels choose: whatever happens, all or none are new. */
+/**
+ * An agent, selected by its labels, writes several template files that belong together. Either all are updated or none.
+ */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
@@ -10,7 +12,7 @@ import { runProgram } from "../support/program.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
-test("an agent with the label keeps two files of one generation over refusals, kill -9 and a person's edit", async (t) => {
+test("an agent with the label keeps two files at the same generation through rejections, kill -9 and a manual edit", async (t) => {
   const tier = await startTestTier({
     yaml: `
 clusters:
@@ -66,14 +68,14 @@ agent:
   await mkdir(join(folder, "app"));
   await becomes(2, "1 2");
 
-  // Refused by its check.
+  // The check command rejects the new files.
   await tier.duckctl("nodes", "add", "idle", "127.0.0.1:666");
   await failed(/The new file was rejected: check command ".*" exited with code 1/);
   assert.deepEqual([await text("app/count"), await text("ports")], ["2\n", "1 2 \n"]);
   await tier.duckctl("nodes", "remove", "idle", "127.0.0.1:666", "--yes");
   await tier.duckctl("wait", "balancers", "app");
 
-  // Killed between writing and reloading.
+  // The agent is killed between writing and reloading.
   await writeFile(join(folder, "hang"), "");
   await tier.duckctl("nodes", "disable", "idle", "127.0.0.1:1", "--yes");
   await until(() => existsSync(join(folder, "hangs")), "the reload runs");

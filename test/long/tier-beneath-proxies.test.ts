@@ -1,4 +1,4 @@
-/** What the users of proxies notice when the coordinators beneath them die: nothing. */
+/** Clients of the proxies are not affected when the coordinators die. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -15,11 +15,11 @@ import { asked, isLeftAlone, startWebServer } from "../support/web-server.js";
 
 const KINDS = ["haproxy", "nginx", "envoy"] as const;
 
-test("the leader dies, then the whole tier, and no request fails behind HAProxy, nginx or Envoy", async (t) => {
+test("no request fails behind HAProxy, nginx or Envoy when the leader dies, and then all coordinators", async (t) => {
   const [first, second] = await Promise.all([startWebServer(), startWebServer()]);
   atEnd(t, () => Promise.all([first.stop(), second.stop()]));
   const ports = { haproxy: await freePort(), nginx: await freePort(), envoy: await freePort() };
-  // Envoy's own file asks for a balancer of this name.
+  // Envoy's bootstrap file requests the load balancer named "edge".
   const nameOf = (kind: (typeof KINDS)[number]): string => (kind === "envoy" ? "edge" : kind);
   const balancers = KINDS.map((kind) => {
     const { balancer, file } = SERVED_PROXIES[kind];
@@ -34,23 +34,23 @@ test("the leader dies, then the whole tier, and no request fails behind HAProxy,
     balancers: [${balancers.join(", ")}]`,
   });
   await tier.settled();
-  const told = (...args: readonly string[]): Promise<string> => succeed(tier, ...args);
-  await told("wait", "nodes", "web", "--timeout", "1m");
+  const duckctl = (...args: readonly string[]): Promise<string> => succeed(tier, ...args);
+  await duckctl("wait", "nodes", "web", "--timeout", "1m");
   const files = ["haproxy.cfg", "nginx.conf"].map((name) => join(tier.folder, name));
   await until(() => files.every((file) => existsSync(file)), "the proxies' files");
   for (const kind of KINDS) {
     const proxy = await SERVED_PROXIES[kind].start(tier);
     atEnd(t, () => proxy.stop());
-    await told("wait", "balancers", nameOf(kind), "--timeout", "1m");
+    await duckctl("wait", "balancers", nameOf(kind), "--timeout", "1m");
   }
   const loads = KINDS.map((kind) => ({ kind, load: startSteadyLoad(ports[kind]) }));
   atEnd(t, () => Promise.all(loads.map(({ load }) => load.stop())));
   const drainAndReturn = async (): Promise<void> => {
-    await told("nodes", "drain", "web", first.addr, "--yes", "--timeout", "1m");
-    await told("wait", "balancers", "--timeout", "1m");
+    await duckctl("nodes", "drain", "web", first.addr, "--yes", "--timeout", "1m");
+    await duckctl("wait", "balancers", "--timeout", "1m");
     await isLeftAlone(first, second);
-    await told("nodes", "undrain", "web", first.addr, "--timeout", "1m");
-    await told("wait", "balancers", "--timeout", "1m");
+    await duckctl("nodes", "undrain", "web", first.addr, "--timeout", "1m");
+    await duckctl("wait", "balancers", "--timeout", "1m");
     await asked(first, 1);
   };
 
@@ -70,7 +70,7 @@ test("the leader dies, then the whole tier, and no request fails behind HAProxy,
       `${kind}: ${load.fresh.requests} requests on fresh connections, ${load.kept.requests} on kept ones: ${load.kept.failures.length} failed`,
     );
     assert.deepEqual(load.fresh.failures, [], kind);
-    // A reload of nginx ends idle connections.
+    // A reload of nginx closes idle connections.
     if (SERVED_PROXIES[kind].keepsConnections) assert.deepEqual(load.kept.failures, [], kind);
   }
 });

@@ -1,4 +1,4 @@
-/** The clock of a coordinator's host is set, forward and back, while it runs. */
+/** The wall clock of a coordinator's host jumps forward and back while it runs. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -17,26 +17,26 @@ const IDS = ["c1", "c2", "c3"];
 
 type Listed = { readonly addr: string; readonly state: string; readonly overlay?: string };
 
-test("a day forward and two days back: the same leader, and nothing is decided early or late", async (t) => {
+test("clock jumps of a day forward and two days back change neither the leader nor any deadline", async (t) => {
   const { tier, clocks, servers, dead } = await startShiftable(t);
   const leader = await tier.leader();
   const before = await termOf(tier);
 
   for (const [at, shiftMs] of [DAY_MS, -DAY_MS, 0].entries()) {
     await clockOf(clocks, leader.id).set(leader.program(), shiftMs);
-    await tellAll(tier, "nodes", "add", "quiet", `10.0.0.${at + 2}:80`);
+    await runCommand(tier, "nodes", "add", "quiet", `10.0.0.${at + 2}:80`);
 
-    await endsInTime(tier, `quiet/10.0.0.${at + 2}:80`);
+    await assertExpiresOnTime(tier, `quiet/10.0.0.${at + 2}:80`);
     const server = servers[at];
-    if (server !== undefined) await isNoticed(tier, server);
-    await promisesHold(tier, dead);
+    if (server !== undefined) await stopAndAwaitDown(tier, server);
+    await assertDeadlinesKept(tier, dead);
   }
 
   assert.equal((await tier.leader()).id, leader.id);
   assert.equal(await termOf(tier), before);
 });
 
-test("whoever takes over with a clock that was set a day forward keeps what was promised", async (t) => {
+test("a new leader whose clock is a day ahead keeps the existing deadlines", async (t) => {
   const { tier, clocks, dead } = await startShiftable(t);
   const leader = await tier.leader();
   const next = IDS.find((id) => id !== leader.id) ?? "";
@@ -46,13 +46,16 @@ test("whoever takes over with a clock that was set a day forward keeps what was 
     const { code } = await tier.duckctl("coordinators", "transfer-leader", next);
     return code === 0;
   });
-  await tellAll(tier, "nodes", "add", "quiet", "10.0.0.2:80");
+  await runCommand(tier, "nodes", "add", "quiet", "10.0.0.2:80");
 
-  await endsInTime(tier, "quiet/10.0.0.2:80");
-  await promisesHold(tier, dead);
+  await assertExpiresOnTime(tier, "quiet/10.0.0.2:80");
+  await assertDeadlinesKept(tier, dead);
 });
 
-/** With a node under maintenance for an hour, and one that is down and would be removed after an hour. */
+/**
+ * Starts coordinators with adjustable clocks, a node in maintenance for an hour, and a down node that is purged after
+ * an hour.
+ */
 async function startShiftable(t: Parameters<typeof startCoordinatorTier>[0]) {
   const servers = await Promise.all([startWebServer(), startWebServer()]);
   t.after(() => Promise.all(servers.map((server) => server.stop())));
@@ -73,7 +76,7 @@ async function startShiftable(t: Parameters<typeof startCoordinatorTier>[0]) {
     purge_unavailable: 1h
     policy: {removal_budget: 100%}
   quiet: {type: tcp, nodes: ["10.0.0.1:80"]}`,
-    // A busy machine is no reason for another leader.
+    // A long election timeout, so that a busy machine does not cause an election.
     raft: () => "election_timeout: 5s",
     env: (id) => ({ ...process.env, ...clockOf(clocks, id).env }),
   });
@@ -83,19 +86,19 @@ async function startShiftable(t: Parameters<typeof startCoordinatorTier>[0]) {
     const [gone] = await nodesOf(tier, "gone");
     return web.every(({ state }) => state === "healthy") && gone?.state === "down";
   });
-  await tellAll(tier, "nodes", "maintenance", "quiet/10.0.0.1:80", "--for", "1h", "--yes");
+  await runCommand(tier, "nodes", "maintenance", "quiet/10.0.0.1:80", "--for", "1h", "--yes");
   return { tier, clocks, servers, dead };
 }
 
-/** An overlay for some seconds lasts about as long. */
-async function endsInTime(tier: CoordinatorTier, node: string): Promise<void> {
+/** Asserts that a three-second maintenance override lasts about that long. */
+async function assertExpiresOnTime(tier: CoordinatorTier, node: string): Promise<void> {
   const begunMs = performance.now();
-  await tellAll(tier, "nodes", "maintenance", node, "--for", "3s", "--yes");
+  await runCommand(tier, "nodes", "maintenance", node, "--for", "3s", "--yes");
   const addr = node.split("/")[1];
   const overlay = async (): Promise<string> =>
     (await nodesOf(tier, "quiet")).find((each) => each.addr === addr)?.overlay ?? "";
   const first = await overlay();
-  // On a busy machine it may be over before the first answer.
+  // On a busy machine the override may expire before the first response.
   if (performance.now() - begunMs < 3_000) assert.equal(first, "maintenance");
 
   await eventually(`the end of the maintenance of ${node}`, async () => (await overlay()) === "");
@@ -105,14 +108,14 @@ async function endsInTime(tier: CoordinatorTier, node: string): Promise<void> {
   assert.ok(lastedMs < 20_000, `it ended only after ${lastedMs} ms`);
 }
 
-async function isNoticed(tier: CoordinatorTier, server: WebServer): Promise<void> {
+async function stopAndAwaitDown(tier: CoordinatorTier, server: WebServer): Promise<void> {
   await server.stop();
   await eventually(`${server.addr} down`, async () =>
     (await nodesOf(tier, "web")).some(({ addr, state }) => addr === server.addr && state === "down"),
   );
 }
 
-async function promisesHold(tier: CoordinatorTier, dead: string): Promise<void> {
+async function assertDeadlinesKept(tier: CoordinatorTier, dead: string): Promise<void> {
   const quiet = await nodesOf(tier, "quiet");
   assert.equal(quiet.find(({ addr }) => addr === "10.0.0.1:80")?.overlay, "maintenance");
   assert.deepEqual(
@@ -121,7 +124,7 @@ async function promisesHold(tier: CoordinatorTier, dead: string): Promise<void> 
   );
 }
 
-async function tellAll(tier: CoordinatorTier, ...args: readonly string[]): Promise<void> {
+async function runCommand(tier: CoordinatorTier, ...args: readonly string[]): Promise<void> {
   const { code, err } = await tier.duckctl(...args);
   assert.equal(code, 0, err);
 }

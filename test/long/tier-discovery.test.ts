@@ -1,4 +1,4 @@
-/** Members and agents learn from the tier where its members are, also those that joined after they were configured. */
+/** Coordinators and agents discover all members of the tier, including those that joined after they were configured. */
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
 import { startWebServer } from "../support/web-server.js";
 
-test("an agent that was told of c1 alone works with c2 to c4 when c1 is gone, and after its own restart", async (t) => {
+test("an agent that is configured with only c1 works with c2 to c4 after c1 is removed, also after its own restart", async (t) => {
   const server = await startWebServer();
   t.after(() => server.stop());
   const tier = await startCoordinatorTier(t, {
@@ -29,7 +29,7 @@ test("an agent that was told of c1 alone works with c2 to c4 when c1 is gone, an
   await connected(agent, [tier.of("c1"), tier.of("c2"), tier.of("c3")]);
 
   const fourth = await tier.prepare("c4");
-  // In etcd it adds itself.
+  // With etcd, a new coordinator registers itself.
   if (!IS_IN_ETCD) {
     const token = (await succeed(tier, "tokens", "create", "c4", "-o", "name")).trim();
     const args = ["join", tier.of("c3").raft, "--token", token, "-c", fourth.file];
@@ -49,7 +49,7 @@ test("an agent that was told of c1 alone works with c2 to c4 when c1 is gone, an
   await first.program().ended;
   await agentIs(tier, "connected");
 
-  // Its configuration names nobody that there is any more.
+  // The agent's configuration now lists only a removed coordinator.
   agent.signal("SIGTERM");
   assert.equal(await agent.ended, 0);
   await agentIs(tier, "lost");
@@ -57,7 +57,7 @@ test("an agent that was told of c1 alone works with c2 to c4 when c1 is gone, an
   await connected(agent, [tier.of("c2"), tier.of("c3"), fourth]);
   await agentIs(tier, "connected");
 
-  // And it is the agent's eyes that the tier sees with.
+  // The coordinators still use the agent's observations.
   await server.stop();
   await eventually("the node is down", async () => {
     const { out } = await tier.ask("c4", "nodes", "list", "web", "-o", "json");

@@ -1,4 +1,7 @@
-/** A coordinator whose disk is full steps aside: everybody can say so, and why. Needs root for a disk of its own. */
+/**
+ * A coordinator whose disk is full stops taking part, and every coordinator reports why. Needs root to mount a small
+ * disk.
+ */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
@@ -27,8 +30,8 @@ const LOW = /^The file system of ".*data" is nearly full: 0 bytes of 201\.3 MB f
 const FULL =
   /^Disk full since \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC: Cannot extend the log in ".*data": [\d.]+ \w+ free, [\d.]+ \w+ needed/;
 
-test("a member whose disk is full is shown with that, wherever one asks, until there is room", async (t) => {
-  // Each new leadership learns of it anew, and tells of it again.
+test("every coordinator reports a member's full disk until space is freed", async (t) => {
+  // Avoid elections, because each new leader logs the problem again.
   const disks = await tierOnSmallDisks(t, "election_timeout: 5s");
   if (disks === null) return;
   const { tier, fill, free } = disks;
@@ -66,10 +69,10 @@ test("a member whose disk is full is shown with that, wherever one asks, until t
     assert.match(status.hint, /Free space/);
     assert.equal(status.severity, "warning");
   }
-  // On a busy machine another one may lead by now.
+  // On a busy machine the leader may have changed by now.
   const leading = await tier.leader();
-  const words = (await problemsOf(tier, leading.id)).find(({ subject }) => subject === "coordinators");
-  assert.match(words?.message ?? "", /is running but has been unavailable since .*disk full/);
+  const tierProblem = (await problemsOf(tier, leading.id)).find(({ subject }) => subject === "coordinators");
+  assert.match(tierProblem?.message ?? "", /is running but has been unavailable since .*disk full/);
   await eventually("the headline names the full disk", async () =>
     (await tier.ask(leading.id, "status")).out.includes(`Coordinator ${follower.id} has a full disk.`),
   );
@@ -97,7 +100,7 @@ test("a member whose disk is full is shown with that, wherever one asks, until t
   assert.equal(logged().length, 1);
 });
 
-test("with the disks of a majority full nobody leads, and each of them says that it is its own disk", async (t) => {
+test("when a majority of the disks are full there is no leader, and each affected coordinator reports its own disk", async (t) => {
   const disks = await tierOnSmallDisks(t);
   if (disks === null) return;
   const { tier, fill, free } = disks;
@@ -120,7 +123,7 @@ test("with the disks of a majority full nobody leads, and each of them says that
     assert.match((await tier.ask(id, "status")).out, new RegExp(`Coordinator ${id} has a full disk\\.`));
     const { out } = await tier.ask(id, "coordinators", "list", "--stale", "-o", "wide");
     assert.match(out, new RegExp(`${id} +\\w+ +disk-full`));
-    // Until its write has hung for an election timeout, the other one still confirms a leader.
+    // The other coordinator still confirms the leader until its write has been blocked for an election timeout.
     await eventually(`${id} warns that its answer may be old`, async () =>
       /Disk full since/.test((await tier.ask(id, "coordinators", "list")).err),
     );
@@ -170,17 +173,17 @@ async function tierOnSmallDisks(
 }
 
 /**
- * Changes that stay large when they are packed, until these members need another segment. With the disks of a
- * majority full, nobody answers the last one.
+ * Applies large, incompressible changes until these members need another log segment. If a majority of the disks are
+ * full, the last change gets no response.
  */
 async function fillLog(tier: CoordinatorTier, full: readonly string[]): Promise<void> {
   const file = join(tier.folder, "large.yaml");
-  const isOutOfRoom = (id: string): boolean =>
+  const isDiskFull = (id: string): boolean =>
     tier
       .of(id)
       .program()
       .events.some(({ event }) => event === "raft.disk_full");
-  for (let change = 1; !full.every(isOutOfRoom); change++) {
+  for (let change = 1; !full.every(isDiskFull); change++) {
     assert.ok(change <= 20, "twenty large changes left room");
     const lines = Array.from({ length: 4 * 1024 }, () => `# ${randomBytes(768).toString("base64")}`);
     writeFileSync(file, `clusters: {web: {type: http}, more${change}: {type: http}}\n${lines.join("\n")}\n`);

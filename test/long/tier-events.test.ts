@@ -1,4 +1,4 @@
-/** Whoever follows events goes on at another coordinator when theirs is killed. */
+/** An event subscriber resumes at another coordinator when its own is killed. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -11,9 +11,9 @@ import { readChanges } from "../support/event-source.js";
 import type { ToldChange } from "../support/event-source.js";
 
 const KILLS = effort("ROUNDS", { usual: 1, all: 3 });
-const PAST = ["index", "at", "events"];
+const IMMUTABLE_FIELDS = ["index", "at", "events"];
 
-test("the coordinator that one reads from is killed: another one tells the rest, all of it and once", async (t) => {
+test("when a subscriber's coordinator is killed, another one sends the remaining events exactly once", async (t) => {
   const tier = await startCoordinatorTier(t, { yaml: "clusters: {web: {type: tcp}}" });
   await tier.settled();
   const end = new AbortController();
@@ -37,52 +37,56 @@ test("the coordinator that one reads from is killed: another one tells the rest,
   const last = Math.max(...(await Promise.all(tier.members.map(({ http }) => indexOf(http)))));
   for (const { http, id } of tier.members) {
     await eventually("all know all", async () => (await indexOf(http)) >= last);
-    const kept = await listOf(http);
+    const stored = await listOf(http);
     await eventually(
       "the reader, too",
-      async () => (reader.heard.at(-1)?.index ?? 0) >= (kept.at(-1)?.index ?? 0),
+      async () => (reader.heard.at(-1)?.index ?? 0) >= (stored.at(-1)?.index ?? 0),
     );
-    // The tier may have told of itself since: who leads, and who is back.
-    const upTo = Math.max(last, kept.at(-1)?.index ?? 0);
-    assert.deepEqual(reader.heard.filter(({ index }) => index <= upTo).map(past), kept.map(past), id);
+    // The coordinators may have added events about themselves since, such as an election or a member's return.
+    const upTo = Math.max(last, stored.at(-1)?.index ?? 0);
+    assert.deepEqual(
+      reader.heard.filter(({ index }) => index <= upTo).map(immutablePart),
+      stored.map(immutablePart),
+      id,
+    );
   }
   t.diagnostic(`${reader.heard.length} changes over ${KILLS} killed coordinators`);
 });
 
-test("leaders are killed under who follows with duckctl, and under who was away: all is told, once and in order", async (t) => {
+test("duckctl events --follow prints every event once and in order across killed leaders, also when resumed with --since", async (t) => {
   const tier = await startCoordinatorTier(t, { yaml: "clusters: {web: {type: tcp}}" });
   await tier.settled();
   const end = new AbortController();
   t.after(() => end.abort());
   const steady = startFollower(tier, end.signal);
-  const guest = startFollower(tier, end.signal);
+  const resuming = startFollower(tier, end.signal);
   const writer = startWriter(tier, end.signal);
 
   for (let kill = 0; kill < KILLS; kill++) {
-    const before = Math.min(steady.told.length, guest.told.length);
+    const before = Math.min(steady.told.length, resuming.told.length);
     await eventually("both hear", async () =>
-      [steady, guest].every(({ told }) => told.length >= before + 10),
+      [steady, resuming].every(({ told }) => told.length >= before + 10),
     );
-    assert.equal(await guest.leave(), 130);
+    assert.equal(await resuming.leave(), 130);
     const leader = await tier.leader();
     await leader.program().kill();
     const after = steady.told.length;
     await eventually("another one leads, and it goes on", async () => steady.told.length >= after + 5);
-    guest.comeBack();
+    resuming.comeBack();
     await leader.start();
   }
   await writer.stop();
 
-  const kept = await eventually("both know all", async () => {
+  const stored = await eventually("both know all", async () => {
     const { out } = await tier.duckctl("events", "-o", "json");
     const ids = idsOf(JSON.parse(out || "[]") as CloudEvent[]);
-    return [steady, guest].every(({ told }) => told.length >= ids.length) && ids;
+    return [steady, resuming].every(({ told }) => told.length >= ids.length) && ids;
   });
-  for (const { told } of [steady, guest]) assert.deepEqual(idsOf(told).slice(0, kept.length), kept);
-  t.diagnostic(`${kept.length} events over ${KILLS} killed leaders`);
+  for (const { told } of [steady, resuming]) assert.deepEqual(idsOf(told).slice(0, stored.length), stored);
+  t.diagnostic(`${stored.length} events over ${KILLS} killed leaders`);
 });
 
-/** `duckctl events --follow`, which goes on after the last event that it has told when it comes back. */
+/** Runs `duckctl events --follow`. After `comeBack`, it resumes from the last event that it printed. */
 function startFollower({ members }: CoordinatorTier, signal: AbortSignal) {
   const told: CloudEvent[] = [];
   const env = { DUCK_SERVER: members.map(({ grpc }) => grpc).join(",") };
@@ -113,7 +117,7 @@ function idsOf(events: readonly CloudEvent[]): readonly string[] {
   return events.map(({ id }) => id);
 }
 
-/** As an `EventSource` with several addresses would. */
+/** Reads the event stream like an `EventSource` that fails over between several addresses. */
 function startReader(tier: CoordinatorTier, signal: AbortSignal) {
   const heard: ToldChange[] = [];
   let at = 0;
@@ -123,14 +127,14 @@ function startReader(tier: CoordinatorTier, signal: AbortSignal) {
       try {
         for await (const change of readChanges(source().http, heard.at(-1)?.index ?? 0)) heard.push(change);
       } catch {
-        // Killed, or not back yet: the next one.
+        // This coordinator was killed or has not restarted yet. Try the next one.
       }
     }
   })();
   return { heard, source: () => source().id };
 }
 
-/** Adds and removes a node for as long as it may. */
+/** Alternately adds and removes a node until it is stopped. */
 function startWriter(tier: CoordinatorTier, signal: AbortSignal) {
   const stopping = new AbortController();
   const done = (async () => {
@@ -157,7 +161,7 @@ async function listOf(http: string): Promise<readonly ToldChange[]> {
   return (await answer.json()) as ToldChange[];
 }
 
-/** What a change is for good: how its nodes stand now is another matter. */
-function past(change: ToldChange): object {
-  return Object.fromEntries(Object.entries(change).filter(([name]) => PAST.includes(name)));
+/** Returns the immutable fields of a change, without the current state of its nodes. */
+function immutablePart(change: ToldChange): object {
+  return Object.fromEntries(Object.entries(change).filter(([name]) => IMMUTABLE_FIELDS.includes(name)));
 }

@@ -1,6 +1,7 @@
 /**
- * What tiers are to do whoever keeps their log: the same tests, with their state in an etcd of three. Any other test of a
- * tier is run so by DUCK_TESTS_STORE=etcd; those about a majority, about joining, or about a member's log are of our own raft.
+ * Runs the tests that do not depend on the log store again, with the state in a three-node etcd. Set
+ * DUCK_TESTS_STORE=etcd to run any other tier test this way. Tests of the quorum, of joining or of a member's log apply
+ * only to the built-in Raft.
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -10,7 +11,7 @@ import { fileURLToPath } from "node:url";
 import { compiled } from "../support/test-program.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-/** With a pattern where only some tests of a file are meant. */
+/** Each file, with a pattern for the titles of the tests to run. */
 const FILES = [
   ["test/integration/tier-failover.test.ts", "."],
   ["test/integration/tier-requests.test.ts", "leaders are killed"],

@@ -1,4 +1,6 @@
-/** What a coordinator that began anew, or came back from an older copy, and the tier that goes on make of each other. */
+/**
+ * A coordinator that was restored, recovered or reverted to an older copy must not disturb the tier that kept running.
+ */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { cp, readdir, readFile, rm, writeFile } from "node:fs/promises";
@@ -24,29 +26,29 @@ type Row = {
 type Status = { readonly leaderId: string; readonly term: string };
 
 const YAML = "clusters: {web: {type: tcp}}";
-/** For tests that count on one leader: a busy machine is no reason for another. */
+/** For tests that need a stable leader. The long timeout keeps a busy machine from causing an election. */
 const STEADY = { yaml: YAML, raft: () => "election_timeout: 5s" };
 const INCARNATION = /incarnation [0-9a-f]{16}\) of coordinator tier/;
 
-test("a snapshot restored on one member of a living tier takes nothing from the others: both sides refuse and say so", async (t) => {
+test("restoring a snapshot on one member of a running tier does not affect the others, and both sides report the mismatch", async (t) => {
   const tier = await startCoordinatorTier(t, STEADY);
   await tier.settled();
   const file = join(tier.folder, "saved.snapshot");
   const saved = await tier.duckctl("snapshot", "save", file);
   assert.equal(saved.code, 0, saved.err);
   const leader = await tier.leader();
-  const restored = await stopped(tier.members.find(({ id }) => id !== leader.id));
+  const restored = await stopMember(tier.members.find(({ id }) => id !== leader.id));
   assert.equal((await tier.ask(leader.id, "nodes", "add", "web", "10.0.0.1:80")).code, 0);
   const before = await statusOf(tier, leader.id);
 
-  const asked = command(t, restored, "snapshot", "restore", file);
-  assert.equal(await asked.ended, 2, asked.text());
+  const unconfirmed = command(t, restored, "snapshot", "restore", file);
+  assert.equal(await unconfirmed.ended, 2, unconfirmed.text());
   assert.match(
-    asked.text(),
+    unconfirmed.text(),
     /Nothing was changed: this command needs confirmation[\s\S]*only if you have permanently lost "c\d", "c\d"/,
   );
-  const agreed = command(t, restored, "snapshot", "restore", file, "--yes");
-  assert.equal(await agreed.ended, 0, agreed.text());
+  const confirmed = command(t, restored, "snapshot", "restore", file, "--yes");
+  assert.equal(await confirmed.ended, 0, confirmed.text());
   await restored.start();
   const refused = await restored.program().event(({ event }) => event === "raft.peer_refused");
   assert.match(String(refused["problem"]), INCARNATION);
@@ -69,7 +71,7 @@ test("a snapshot restored on one member of a living tier takes nothing from the 
   assert.match(row.problem ?? "", INCARNATION);
   const started = await restored.program().event(({ event }) => event === "coordinator.started");
   assert.ok(Number(started["term"]) > 2 ** 20, String(started["term"]));
-  // Time for an election, had the restored one deposed anybody.
+  // Long enough for an election, in case the restored member had deposed the leader.
   await delay(2_500);
   const added = await tier.ask(leader.id, "nodes", "add", "web", "10.0.0.2:80");
   assert.equal(added.code, 0, added.err);
@@ -78,7 +80,7 @@ test("a snapshot restored on one member of a living tier takes nothing from the 
   assert.equal(nodes.out, "web/10.0.0.1:80\nweb/10.0.0.2:80\n");
 });
 
-test("a coordinator that had founded a tier of its own goes on with the snapshot of another", async (t) => {
+test("a coordinator that founded its own tier can restore another tier's snapshot", async (t) => {
   const [lost, founded] = await Promise.all(
     [1, 2].map(() => startCoordinatorTier(t, { yaml: YAML, size: 1 })),
   );
@@ -87,7 +89,7 @@ test("a coordinator that had founded a tier of its own goes on with the snapshot
   assert.equal((await lost.duckctl("nodes", "add", "web", "10.0.0.7:80")).code, 0);
   const file = join(lost.folder, "saved.snapshot");
   assert.equal((await lost.duckctl("snapshot", "save", file)).code, 0);
-  const again = await stopped(founded.of("c1"));
+  const again = await stopMember(founded.of("c1"));
 
   const restored = command(t, again, "snapshot", "restore", file);
   assert.equal(await restored.ended, 0, restored.text());
@@ -97,12 +99,12 @@ test("a coordinator that had founded a tier of its own goes on with the snapshot
   assert.match((await founded.duckctl("nodes", "list", "web", "-o", "name")).out, /web\/10\.0\.0\.7:80/);
 });
 
-test("members that come back after recover-quorum was done without them have no part in what it began", async (t) => {
+test("members that return after recover-quorum ran without them are kept out of the new incarnation", async (t) => {
   const tier = await startCoordinatorTier(t, STEADY);
   await tier.settled();
   const [first, second, third] = tier.members;
   assert.ok(first !== undefined && second !== undefined && third !== undefined);
-  await Promise.all(tier.members.map((member) => stopped(member)));
+  await Promise.all(tier.members.map((member) => stopMember(member)));
 
   const recovered = command(t, first, "recover-quorum", "--yes");
   assert.equal(await recovered.ended, 0, recovered.text());
@@ -121,7 +123,7 @@ test("members that come back after recover-quorum was done without them have no 
   const before = await statusOf(tier, old.id);
   assert.ok(Number(before.term) < 2 ** 20, before.term);
 
-  // Whoever joins is told which incarnation it is let into.
+  // A joining member receives the incarnation of the tier that admits it.
   const token = (await tier.ask("c1", "tokens", "create", "c4", "-o", "name")).out.trim();
   const fourth = await tier.prepare("c4");
   const joined = command(t, fourth, "join", first.raft, "--token", token);
@@ -137,11 +139,11 @@ test("members that come back after recover-quorum was done without them have no 
   assert.equal((await tier.ask(old.id, "nodes", "list", "-o", "name")).out.trim(), "");
 });
 
-test("a member that comes back from an older copy of its directory is told of, with the remedy", async (t) => {
+test("a member that restarts from an older copy of its data directory is reported, with the remedy", async (t) => {
   const tier = await startCoordinatorTier(t, STEADY);
   await tier.settled();
   const leader = await tier.leader();
-  const member = await stopped(tier.members.find(({ id }) => id !== leader.id));
+  const member = await stopMember(tier.members.find(({ id }) => id !== leader.id));
   const data = join(member.folder, "data");
   const copy = join(tier.folder, "copy");
   await cp(data, copy, { recursive: true });
@@ -159,12 +161,12 @@ test("a member that comes back from an older copy of its directory is told of, w
   await cp(copy, data, { recursive: true });
   await member.start();
 
-  // On a busy host somebody may have met it while it began, and told of that first.
-  const isDenial = ({ event, message }: LoggedEvent): boolean =>
+  // On a busy host the leader may first report another problem from the member's startup.
+  const isLostEntriesReport = ({ event, message }: LoggedEvent): boolean =>
     event === "tier.member_problem" && /has lost log entries/.test(String(message));
-  const told = await leader.program().event(isDenial);
-  assert.match(String(told["message"]), /has lost log entries that it acknowledged.*an older copy/);
-  assert.match(String(told["hint"]), new RegExp(`duckctl coordinators remove ${member.id}\\. Then`));
+  const logged = await leader.program().event(isLostEntriesReport);
+  assert.match(String(logged["message"]), /has lost log entries that it acknowledged.*an older copy/);
+  assert.match(String(logged["hint"]), new RegExp(`duckctl coordinators remove ${member.id}\\. Then`));
   const row = (await rowsOf(tier, leader.id)).find(({ id }) => id === member.id);
   assert.match(row?.problem ?? "", /has lost log entries that it acknowledged/);
   const status = await tier.ask(leader.id, "status");
@@ -172,19 +174,19 @@ test("a member that comes back from an older copy of its directory is told of, w
     status.out,
     new RegExp(`warning: coordinator ${member.id}: .*has lost log entries that it acknowledged`),
   );
-  // Some looks later it was told once.
+  // The problem is still logged only once after several more polls.
   await delay(1_200);
-  const times = leader.program().events.filter(isDenial).length;
+  const times = leader.program().events.filter(isLostEntriesReport).length;
   assert.equal(times, 1);
 });
 
-test("a damaged log of a tier's member is not to be restored but replaced, says the one who looks; and a restore asks", async (t) => {
+test("log verify advises replacing a member with a damaged log, and restoring a snapshot there needs confirmation", async (t) => {
   const tier = await startCoordinatorTier(t, { yaml: YAML, size: 1 });
   await tier.settled();
   const [only] = tier.members;
   const file = join(tier.folder, "saved.snapshot");
   assert.equal((await tier.duckctl("snapshot", "save", file)).code, 0);
-  const member = await stopped(only);
+  const member = await stopMember(only);
   const data = join(member.folder, "data");
   const alone = command(t, member, "snapshot", "restore", file);
   assert.equal(await alone.ended, 0, alone.text());
@@ -195,14 +197,14 @@ test("a damaged log of a tier's member is not to be restored but replaced, says 
     await printed(member, "log", "verify"),
     /DAMAGED: .*\nIf the other coordinators have a quorum, replace this one.*Only if the others are lost too/,
   );
-  const asked = command(t, member, "snapshot", "restore", file);
-  assert.equal(await asked.ended, 2, asked.text());
-  assert.match(asked.text(), /--yes only if you have permanently lost the other coordinators/);
-  const agreed = command(t, member, "snapshot", "restore", file, "--yes");
-  assert.equal(await agreed.ended, 0, agreed.text());
+  const unconfirmed = command(t, member, "snapshot", "restore", file);
+  assert.equal(await unconfirmed.ended, 2, unconfirmed.text());
+  assert.match(unconfirmed.text(), /--yes only if you have permanently lost the other coordinators/);
+  const confirmed = command(t, member, "snapshot", "restore", file, "--yes");
+  assert.equal(await confirmed.ended, 0, confirmed.text());
 });
 
-test("that there is a log is noted before it is opened, so that a wiped disk cannot be taken for a new one", async (t) => {
+test("tier.json records that a log exists before it is opened, so that a wiped disk is not mistaken for a new one", async (t) => {
   const tier = await startCoordinatorTier(t, { yaml: YAML, size: 1, isStarted: false });
   const [only] = tier.members;
   assert.ok(only);
@@ -216,11 +218,11 @@ test("that there is a log is noted before it is opened, so that a wiped disk can
   assert.deepEqual([started["cluster_id"], clusterId !== ""], [clusterId, true]);
 });
 
-test("a member whose tier.json is gone does not begin anew by itself: it says what helps, and that does", async (t) => {
+test("a member without its tier.json refuses to start and names the remedy, and restoring the file works", async (t) => {
   const tier = await startCoordinatorTier(t, { yaml: YAML });
   await tier.settled();
   const leader = await tier.leader();
-  const member = await stopped(tier.members.find(({ id }) => id !== leader.id));
+  const member = await stopMember(tier.members.find(({ id }) => id !== leader.id));
   const path = join(member.folder, "data", "tier.json");
   const backup = await readFile(path, "utf8");
   await rm(path);
@@ -241,7 +243,7 @@ test("a member whose tier.json is gone does not begin anew by itself: it says wh
   );
 });
 
-async function stopped(member: TierProcess | undefined): Promise<TierProcess> {
+async function stopMember(member: TierProcess | undefined): Promise<TierProcess> {
   assert.ok(member);
   member.program().signal("SIGTERM");
   await member.program().ended;
@@ -258,7 +260,7 @@ function command(t: TestContext, member: TierProcess, ...args: readonly string[]
 async function printed({ file }: TierProcess, ...args: readonly string[]): Promise<string> {
   const program = fileURLToPath(new URL("../../bin/duck-coordinator.js", import.meta.url));
   return new Promise((resolve) => {
-    // It exits with an error where there is a problem.
+    // The command exits with an error if it finds a problem, so ignore the exit code.
     execFile(process.execPath, [program, ...args, "-c", file], (_error, out) => resolve(out));
   });
 }

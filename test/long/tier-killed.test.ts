@@ -1,4 +1,4 @@
-/** Each kind of proxy serves on while its coordinators are killed, and follows them when they are back. */
+/** Each kind of proxy keeps serving while the coordinators are killed, and gets updates again when they return. */
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -29,7 +29,8 @@ clusters:
       - {name: edge, bind: "127.0.0.1:${port}", slow_start: 0s, ${proxy.balancer.replace("PORT", String(await freePort()))}}
 `,
     });
-    const told = (...args: readonly string[]): Promise<string> => succeed(tier, ...args, "--timeout", "1m");
+    const duckctl = (...args: readonly string[]): Promise<string> =>
+      succeed(tier, ...args, "--timeout", "1m");
     const type = /type: \w+/.exec(proxy.balancer)?.[0] ?? "";
     const proxies = proxy.file === "" ? "{}" : `{edge: {${type}, ${proxy.file}}}`;
     const file = join(tier.folder, "agent.yaml");
@@ -41,21 +42,21 @@ clusters:
     const agent = runProgram("duck-agent", ["-c", file]);
     atEnd(t, () => agent.kill());
     await tier.settled();
-    await told("wait", "nodes", "web");
+    await duckctl("wait", "nodes", "web");
     await eventually("a file, and nobody to take it", async () => {
       const { out } = await tier.duckctl("balancers", "list", "edge");
       return proxy.file === "" || / (failed|in sync) /.test(out);
     });
     const running = await proxy.start(tier);
     atEnd(t, () => running.stop());
-    await told("wait", "balancers", "edge");
+    await duckctl("wait", "balancers", "edge");
     const load = startSteadyLoad(port);
     atEnd(t, () => load.stop());
 
     const leader = await tier.leader();
     await leader.program().kill();
-    await told("nodes", "drain", "web", first.addr, "--yes");
-    await told("wait", "balancers", "edge");
+    await duckctl("nodes", "drain", "web", first.addr, "--yes");
+    await duckctl("wait", "balancers", "edge");
     await isLeftAlone(first, second);
     await leader.start();
 
@@ -64,9 +65,9 @@ clusters:
     await Promise.all(tier.members.map((member) => member.start()));
     await tier.settled();
     await isLeftAlone(first, second);
-    await told("nodes", "undrain", "web", first.addr);
+    await duckctl("nodes", "undrain", "web", first.addr);
     await asked(first, 1);
-    await told("wait", "balancers", "edge");
+    await duckctl("wait", "balancers", "edge");
 
     await load.stop();
     assert.deepEqual(load.fresh.failures, []);

@@ -1,11 +1,11 @@
-/** Proxies beside the coordinators of one tier: whoever is asked tells of all of them. */
+/** Every leader reports the local proxies of all coordinators. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
 import { until } from "../support/until.js";
 
-test("the proxy beside a coordinator that does not lead is in the ledger, by the name of that one", async (t) => {
+test("a follower's local proxy is listed under that follower's name", async (t) => {
   const tier = await startCoordinatorTier(t, {
     yaml: `
 clusters: {web: {type: http, nodes: ["127.0.0.1:1"], pass_without_checks: true}}
@@ -13,7 +13,7 @@ balancers: {list: {type: template, clusters: web, template: "{{ cluster.name }}"
 `,
   });
   await tier.settled();
-  /** Who has the file: of three on one host there is one. */
+  /** The latest output. Only one of the three coordinators on this host manages the file. */
   let out = "";
   const writers = async (): Promise<readonly string[]> => {
     ({ out } = await tier.duckctl("balancers", "list", "-o", "json"));

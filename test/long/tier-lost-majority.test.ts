@@ -1,4 +1,4 @@
-/** What operators are told while a majority of the coordinators is away, and afterwards. */
+/** What operators see while the coordinators have no quorum, and afterwards. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -8,7 +8,7 @@ import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js
 const YAML = `clusters: {web: {type: tcp, nodes: ["127.0.0.1:1"]}}`;
 
 for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
-  test(`after ${signal} of two of three the third says at once who is missing, answers, and takes no change`, async (t) => {
+  test(`after ${signal} of two of three coordinators, the third names them, serves stale reads and refuses changes`, async (t) => {
     const tier = await startCoordinatorTier(t, { yaml: YAML });
     await tier.settled();
     const leader = await eventually("the leader is on record", async () => {
@@ -18,19 +18,19 @@ for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
         found
       );
     });
-    const [other, left] = tier.members.filter((member) => member !== leader);
-    assert.ok(other !== undefined && left !== undefined);
+    const [other, survivor] = tier.members.filter((member) => member !== leader);
+    assert.ok(other !== undefined && survivor !== undefined);
     await eventually("the last one knows the nodes", async () =>
-      (await tier.ask(left.id, "nodes", "list", "--stale")).out.includes("127.0.0.1:1"),
+      (await tier.ask(survivor.id, "nodes", "list", "--stale")).out.includes("127.0.0.1:1"),
     );
 
-    // The leader last, or the two others begin an election.
+    // Stop the leader last, or the other two would start an election.
     for (const { program } of [other, leader]) {
       program().signal(signal);
       atEnd(t, () => void program().signal("SIGCONT"));
     }
     const status = await eventually("it has lost its leader", async () => {
-      const { out } = await tier.ask(left.id, "status");
+      const { out } = await tier.ask(survivor.id, "status");
       assert.doesNotMatch(out, /[23] of 3 voting coordinators are reachable/);
       return /no leader/.test(out) && out;
     });
@@ -41,15 +41,15 @@ for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
         new RegExp(`${id} \\(\\S+\\) has been unreachable since \\d\\d:\\d\\d:\\d\\d UTC`),
       );
     assert.match(status, /1 of 3 voting coordinators is reachable, a quorum needs 2/);
-    assert.match(status, new RegExp(`Showing stale data from ${left.id} as of`));
-    for (const question of [["nodes", "list"], ["clusters", "list"], ["events"], ["explain", "web"]]) {
-      const { code, out, err } = await tier.ask(left.id, ...question);
+    assert.match(status, new RegExp(`Showing stale data from ${survivor.id} as of`));
+    for (const query of [["nodes", "list"], ["clusters", "list"], ["events"], ["explain", "web"]]) {
+      const { code, out, err } = await tier.ask(survivor.id, ...query);
       assert.equal(code, 0, err);
       assert.match(out, /web/);
       assert.match(
         err,
         new RegExp(
-          `has been unreachable since .*\\n {2}showing stale data from ${left.id} as of .* ago\\)\\n$`,
+          `has been unreachable since .*\\n {2}showing stale data from ${survivor.id} as of .* ago\\)\\n$`,
         ),
       );
     }
@@ -58,7 +58,7 @@ for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
     assert.match(change.err, /No leader .* has been unreachable since .*a quorum needs 2/);
 
     if (signal === "SIGSTOP") {
-      // A leader that stood still may go on in its term.
+      // A paused leader may continue in its term, so there may be no new election to check.
       for (const { program } of [leader, other]) program().signal("SIGCONT");
       await eventually(
         "it takes changes again",

@@ -1,4 +1,4 @@
-/** duckctl with several servers, of which the first is of no use, and changes whose outcome nobody knows. */
+/** duckctl tries the next server when the first is unusable, and reports changes whose outcome is unknown. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -9,29 +9,29 @@ import type { CliResult } from "../support/duckctl.js";
 
 const YAML = "clusters: {web: {type: tcp}}";
 
-test("a coordinator that was removed is passed over by changes and questions; a lost answer is called unknown", async (t) => {
-  // Its leader is to go on for as long as duckctl waits.
+test("duckctl skips a removed coordinator for changes and reads, and reports a lost response as an unknown outcome", async (t) => {
+  // The leader must stay in office for as long as duckctl waits.
   const raft = () => (IS_IN_ETCD ? "" : "election_timeout: 5s");
   const tier = await startCoordinatorTier(t, { yaml: YAML, raft });
   await tier.settled();
   const [first, second] = [tier.of("c1"), tier.of("c2")];
-  const ask = (...args: readonly string[]): Promise<CliResult> =>
+  const duckctl = (...args: readonly string[]): Promise<CliResult> =>
     runDuckctl(["-s", `${first.grpc},${second.grpc}`, ...args]);
   assert.equal((await tier.ask("c2", "coordinators", "remove", "c1", "--yes")).code, 0);
   await eventually("c1 has no leader any more", async () =>
     /no leader/i.test((await tier.ask("c1", "status", "--stale")).out),
   );
-  // It may have led, and where nobody leads duckctl does not wait.
+  // c1 may have been the leader, and duckctl does not wait while there is none.
   await eventually("c2 has one", async () => (await tier.ask("c2", "clusters", "list")).err === "");
 
-  const added = await ask("nodes", "add", "web", "10.0.0.1:80");
-  const listed = await ask("nodes", "list", "web", "-o", "name");
-  const tree = await ask("ls", "clusters");
+  const added = await duckctl("nodes", "add", "web", "10.0.0.1:80");
+  const listed = await duckctl("nodes", "list", "web", "-o", "name");
+  const tree = await duckctl("ls", "clusters");
 
   assert.deepEqual([added.code, listed.code, tree.code], [0, 0, 0], added.err + listed.err + tree.err);
   assert.match(listed.out, /10\.0\.0\.1:80/);
 
-  // There a write needs no other coordinator.
+  // With etcd, a write does not need another coordinator.
   if (IS_IN_ETCD) return;
   const leader = await tier.leader(["c2", "c3"]);
   const follower = tier.of(leader.id === "c2" ? "c3" : "c2");
@@ -44,24 +44,25 @@ test("a coordinator that was removed is passed over by changes and questions; a 
 });
 
 for (const role of ["leader", "follower"]) {
-  test(`a ${role} that hears nobody any more is passed over as long as the next one has a leader`, async (t) => {
+  test(`duckctl skips an isolated ${role} as long as the next server has a leader`, async (t) => {
     if (IS_IN_ETCD) return t.skip("with etcd one coordinator suffices to lead");
     const tier = await startCoordinatorTier(t, { yaml: YAML });
     await tier.settled();
     const alone = await startCoordinatorTier(t, { yaml: YAML });
     await alone.settled();
     const leader = await alone.leader();
-    const isLeft = ({ id }: { readonly id: string }): boolean => (id === leader.id) === (role === "leader");
-    const left = alone.members.find(isLeft) ?? leader;
-    const lost = alone.members.filter((member) => member !== left);
-    // What it sees is what a member sees that is cut off.
+    const isSurvivor = ({ id }: { readonly id: string }): boolean =>
+      (id === leader.id) === (role === "leader");
+    const survivor = alone.members.find(isSurvivor) ?? leader;
+    const lost = alone.members.filter((member) => member !== survivor);
+    // To the survivor, this looks the same as a partition.
     await Promise.all(lost.map((member) => member.program().kill()));
-    const servers = [left.grpc, tier.of("c2").grpc];
+    const servers = [survivor.grpc, tier.of("c2").grpc];
 
     const added = await runDuckctl(["-s", servers.join(","), "nodes", "add", "web", "10.0.0.1:80"]);
-    const nobody = await runDuckctl([
+    const staleRead = await runDuckctl([
       "-s",
-      [left, ...lost].map(({ grpc }) => grpc).join(","),
+      [survivor, ...lost].map(({ grpc }) => grpc).join(","),
       "nodes",
       "list",
       "web",
@@ -69,11 +70,11 @@ for (const role of ["leader", "follower"]) {
 
     assert.equal(added.code, 0, added.err);
     assert.match((await tier.duckctl("nodes", "list", "web", "-o", "name")).out, /10\.0\.0\.1:80/);
-    assert.equal(nobody.code, 0);
+    assert.equal(staleRead.code, 0);
     assert.match(
-      nobody.err,
+      staleRead.err,
       new RegExp(`No leader in term \\d+: ${lost[0]?.id ?? ""} .*has been unreachable`),
     );
-    assert.match(nobody.err, new RegExp(`showing stale data from ${left.id} as of`));
+    assert.match(staleRead.err, new RegExp(`showing stale data from ${survivor.id} as of`));
   });
 }

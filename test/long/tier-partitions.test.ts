@@ -1,7 +1,7 @@
 /**
- * Five real coordinators on hosts (network namespaces) of their own, under partitions, loss, kills, pauses and a
- * full disk. SEED=7 draws other faults, SECONDS=600 goes on for longer; test/endurance/partitions-program.ts
- * does the same and shows each fault as it strikes.
+ * Five real coordinators, each in its own network namespace, under partitions, packet loss, kills, pauses and a full
+ * disk. SEED=7 selects other faults, and SECONDS=600 runs longer. test/endurance/partitions-program.ts runs the same
+ * test and prints each fault as it happens.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -17,12 +17,12 @@ test(
   "under partitions, kills and a full disk nothing acknowledged is lost, and what clients see is linearizable",
   { skip: problem ?? false },
   async (context) => {
-    const struck: string[] = [];
+    const faults: string[] = [];
     try {
       const report = await runUnderFaults({
         seed: SEED,
         durationMs: SECONDS * 1_000,
-        tell: (line) => struck.push(line),
+        tell: (line) => faults.push(line),
       });
 
       context.diagnostic(JSON.stringify(report));
@@ -31,7 +31,7 @@ test(
       assert.ok(report.takenByAllMs < HEALS_WITHIN_MS);
     } catch (thrown) {
       const command = `SEED=${SEED} SECONDS=${SECONDS} node --import tsx test/endurance/partitions-program.ts`;
-      throw new Error(`repeat: ${command}\n${struck.join("\n")}`, { cause: thrown });
+      throw new Error(`repeat: ${command}\n${faults.join("\n")}`, { cause: thrown });
     }
   },
 );

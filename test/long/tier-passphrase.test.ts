@@ -1,4 +1,4 @@
-/** Coordinators that know one passphrase: they found a tier, join it, and nobody else does. */
+/** Coordinators that share a passphrase can found and join a tier, and all others are refused. */
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -25,7 +25,7 @@ const YAML = "clusters: {web: {type: tcp}}";
 const RIGHT = "quack quack quack 1";
 const WRONG = "quack quack quack 2";
 
-test("three that know one passphrase found a tier, over TLS; a fourth joins by being started, and a wrong one is told why", async (t) => {
+test("three coordinators with one passphrase found a tier over TLS, a fourth joins on startup, and a wrong passphrase is refused", async (t) => {
   const tls = await createTlsTier();
   t.after(() => tls.remove());
   const tier = await startCoordinatorTier(t, {
@@ -35,7 +35,7 @@ test("three that know one passphrase found a tier, over TLS; a fourth joins by b
   });
   await tier.settled();
 
-  // With any member's address: this one is a follower or the leader.
+  // Any member's address works, whether it is a follower or the leader.
   const fourth = await tier.prepare("c4", { bootstrap: [tier.of("c2").raft] });
   fourth.launch();
   await fourth.program().event(({ event }) => event === "tier.joined");
@@ -49,11 +49,11 @@ test("three that know one passphrase found a tier, over TLS; a fourth joins by b
   assert.match(refused.text(), /Coordinator "c5" has the wrong passphrase/);
   assert.match(refused.text(), /passphrase_file/);
   assert.equal((await rowsOf(tier)).length, 4);
-  // The passphrase is nowhere in what the tier shares.
+  // The passphrase is not part of the replicated configuration.
   assert.doesNotMatch((await tier.duckctl("config", "show")).out, /quack/);
 });
 
-test("a founder with another passphrase is waited for in words, and founds with the others once it is right", async (t) => {
+test("the founders report a member with the wrong passphrase while they wait, and form the tier once it is corrected", async (t) => {
   const tier = await startCoordinatorTier(t, {
     yaml: YAML,
     isStarted: false,
@@ -62,13 +62,15 @@ test("a founder with another passphrase is waited for in words, and founds with 
   for (const member of tier.members) member.launch();
   const third = tier.of("c3");
 
-  // Whichever of the others it meets first.
-  const words =
+  // The message names c1 or c3, depending on which side made contact first.
+  const waitingMessage =
     /waiting for 1 more of 3 coordinators; found: c1, c2; .*Coordinator "c[13]" has the wrong passphrase/;
   await tier
     .of("c1")
     .program()
-    .event(({ event, ...fields }) => event === "tier.waiting" && words.test(String(fields["message"])));
+    .event(
+      ({ event, ...fields }) => event === "tier.waiting" && waitingMessage.test(String(fields["message"])),
+    );
   third.program().signal("SIGTERM");
   await third.program().ended;
   await writeFile(third.file, (await readFile(third.file, "utf8")).replace(WRONG, RIGHT));
@@ -81,7 +83,7 @@ test("a founder with another passphrase is waited for in words, and founds with 
   assert.equal((await rowsOf(tier)).length, 3);
 });
 
-test("without the passphrase a token is not enough; a passphrase where there is none, and neither, are refused", async (t) => {
+test("a tier with a passphrase refuses a join without it, even with a valid token", async (t) => {
   const tier = await startCoordinatorTier(t, {
     yaml: YAML,
     size: 1,
@@ -98,7 +100,7 @@ test("without the passphrase a token is not enough; a passphrase where there is 
   assert.equal(await withToken.ended, 7);
   assert.match(withToken.text(), /A passphrase is required, but coordinator "c2" has none/);
 
-  // From a file, and with the token on top.
+  // Join with the passphrase from a file, plus the token.
   const text = await readFile(second.file, "utf8");
   await writeFile(join(second.folder, "passphrase"), `${RIGHT}\n`);
   await writeFile(second.file, text.replace("type: raft", "type: raft, passphrase_file: passphrase"));
@@ -106,7 +108,7 @@ test("without the passphrase a token is not enough; a passphrase where there is 
   assert.equal(await joined.ended, 0, joined.text());
 });
 
-test("who guesses is not listened to any more, and others of the same user are told to wait", async (t) => {
+test("after five wrong passphrases, further attempts by the same user are blocked for a while", async (t) => {
   const tier = await startCoordinatorTier(t, {
     yaml: YAML,
     size: 1,
@@ -114,7 +116,7 @@ test("who guesses is not listened to any more, and others of the same user are t
   });
   await tier.settled();
   const guess = async (id: string) => command(t, await tier.prepare(id), "join", tier.of("c1").raft);
-  // Side by side: a guess is remembered for a minute only.
+  // Run concurrently, because a wrong guess is remembered for only a minute.
   for (const run of await Promise.all(["c2", "c3", "c4", "c5", "c6"].map(guess))) {
     assert.equal(await run.ended, 7, run.text());
     assert.match(run.text(), /has the wrong passphrase/);
@@ -129,7 +131,7 @@ test("who guesses is not listened to any more, and others of the same user are t
   );
 });
 
-test("whoever stands between with another certificate of the tier passes nothing on, and is found out", async (t) => {
+test("a man in the middle with another valid member certificate is detected and cannot relay a join", async (t) => {
   const tls = await createTlsTier();
   t.after(() => tls.remove());
   const tier = await startCoordinatorTier(t, {
@@ -141,9 +143,9 @@ test("whoever stands between with another certificate of the tier passes nothing
   await tier.settled();
   const victim = await tier.prepare("c2");
   // The man in the middle has stolen the new coordinator's own certificate, and one more.
-  const between = await manBetween(t, tls, tier.of("c1").raft);
+  const interceptor = await startInterceptor(t, tls, tier.of("c1").raft);
 
-  const run = command(t, victim, "join", between.address);
+  const run = command(t, victim, "join", interceptor.address);
 
   assert.equal(await run.ended, 7, run.text());
   assert.match(
@@ -152,29 +154,29 @@ test("whoever stands between with another certificate of the tier passes nothing
   );
   assert.equal((await rowsOf(tier)).length, 1);
 
-  // What was overheard is worth nothing either: a nonce answers once, and only for what was asked.
-  const overheard = between.requests.at(-1);
-  assert.ok(overheard !== undefined);
-  await assert.rejects(between.replay(overheard), {
+  // A replay fails too: a nonce is valid only once, and only for its own request.
+  const intercepted = interceptor.requests.at(-1);
+  assert.ok(intercepted !== undefined);
+  await assert.rejects(interceptor.replay(intercepted), {
     code: "NOT_ADMITTED",
     message: /challenge has expired or was already used/,
   });
 });
 
-test("a certificate of the tier does not make anybody a member that passes others on", async (t) => {
+test("a valid member certificate is not enough to forward join requests without being a member", async (t) => {
   const tls = await createTlsTier();
   t.after(() => tls.remove());
   const tier = await startCoordinatorTier(t, { yaml: YAML, size: 1, tls });
   await tier.settled();
-  const between = await manBetween(t, tls, tier.of("c1").raft);
+  const interceptor = await startInterceptor(t, tls, tier.of("c1").raft);
 
-  await assert.rejects(between.forward("c9"), {
+  await assert.rejects(interceptor.forward("c9"), {
     code: "PERMISSION_DENIED",
     message: /"c2" is not a member of this coordinator tier/,
   });
 });
 
-async function manBetween(
+async function startInterceptor(
   t: TestContext,
   tls: Awaited<ReturnType<typeof createTlsTier>>,
   target: string,

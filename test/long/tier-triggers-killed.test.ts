@@ -1,4 +1,4 @@
-/** Triggers of every kind and many events, while coordinators are killed at random. */
+/** Triggers of every kind process many events while coordinators are killed at random. */
 import assert from "node:assert/strict";
 import { closeSync, mkdirSync, openSync, readSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,16 +19,16 @@ import { answer, startReceiver } from "../support/receiver.js";
 import type { Received } from "../support/receiver.js";
 import { until } from "../support/until.js";
 
-/** `ROUNDS=100` is 10,000 events over 100 killed coordinators. */
+/** `ROUNDS=100` gives 10,000 events and 100 killed coordinators. */
 const KILLS = effort("ROUNDS", { usual: 2, all: 4 });
 const EVENTS_PER_KILL = 100;
-/** Where ten runs of a trigger wait, later events join them. */
+/** Stays below ten queued runs per trigger, at which later events would be merged. */
 const WAITING_MAX = 8;
-const PATIENCE_MS = 300_000;
+const WAIT_MS = 300_000;
 
 const NOTE = `'echo "$CLUSTER $EVENT_INDEX" >> begun'`;
 const SHELL = `type: shell, cwd: FOLDER, timeout: 1m`;
-/** One cluster for each, with one trigger: its runs go one after the other. */
+/** Triggers that run once per event. Each gets its own cluster, so its runs are sequential. */
 const ONCE: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
     ["s1", "s2", "s3", "s4"].map((name) => [name, `on: nodes, do: {${SHELL}, commands: [${NOTE}]}`]),
@@ -38,7 +38,7 @@ const ONCE: Readonly<Record<string, string>> = {
   webhook: `on: nodes, do: {type: webhook, url: "URL"}`,
   notify: `on: nodes, do: {type: notify, via: url, url: "URL"}`,
 };
-/** Each host is told the newest, and nothing twice. */
+/** Triggers that run on every host. Each host must get the latest event, and none twice. */
 const ON_HOSTS: Readonly<Record<string, string>> = {
   coordinators: `on: nodes, run_on: coordinators, do: {${SHELL}, inherit_env: true, commands: ['echo "$CLUSTER-$ID $EVENT_INDEX" >> begun']}`,
   agents: `on: nodes, run_on: agents, do: {type: command, name: note}`,
@@ -48,7 +48,7 @@ export const apiVersion = 1;
 export const action = { run: ({ cluster, index }) => appendFileSync("begun", \`\${cluster} \${index}\\n\`) };
 `;
 
-test("coordinators are killed under triggers: each event's action begins once, and in order", async (t) => {
+test("each event's action starts exactly once and in order while coordinators are killed", async (t) => {
   const { url, received } = await startReceiver(t, [answer(204)]);
   const lanes = { ...ONCE, ...ON_HOSTS };
   const tier = await startCoordinatorTier(t, {
@@ -71,7 +71,7 @@ test("coordinators are killed under triggers: each event's action begins once, a
   );
   atEnd(t, () => client.close());
   const random = seededRandom(Number(process.env["SEED"] ?? 1));
-  const begun = new Begun(join(tier.folder, "begun"), received);
+  const begun = new StartedActions(join(tier.folder, "begun"), received);
   const wanted = new Map(Object.keys(lanes).map((lane) => [lane, [] as string[]]));
   const total = (): number => [...wanted.values()].reduce((sum, { length }) => sum + length, 0);
 
@@ -79,14 +79,14 @@ test("coordinators are killed under triggers: each event's action begins once, a
     [...wanted].map(async ([lane, indexes]) => {
       while (indexes.length < (KILLS * EVENTS_PER_KILL) / wanted.size) {
         const waiting = (): number => (lane in ONCE ? indexes.length - begun.by(lane).length : 0);
-        await until(() => waiting() < WAITING_MAX, `${lane}: actions begin`, PATIENCE_MS);
+        await until(() => waiting() < WAITING_MAX, `${lane}: actions begin`, WAIT_MS);
         indexes.push(await change(client, lane, indexes.length % 2 === 0));
       }
     }),
   );
   const killing = async (): Promise<void> => {
     for (let kill = 0; kill < KILLS; kill++) {
-      await until(() => total() >= (kill + 0.5) * EVENTS_PER_KILL, "changes go on", PATIENCE_MS);
+      await until(() => total() >= (kill + 0.5) * EVENTS_PER_KILL, "changes go on", WAIT_MS);
       await delay(random() * 300);
       const victim = tier.members[Math.floor(random() * tier.members.length)] ?? assert.fail();
       await victim.program().kill();
@@ -94,7 +94,7 @@ test("coordinators are killed under triggers: each event's action begins once, a
       await until(
         () => events.some(({ event }) => event === "coordinator.started"),
         `${victim.id} is back`,
-        PATIENCE_MS,
+        WAIT_MS,
       );
     }
   };
@@ -102,13 +102,9 @@ test("coordinators are killed under triggers: each event's action begins once, a
 
   for (const lane of Object.keys(ONCE)) {
     const indexes = wanted.get(lane) ?? [];
-    await until(
-      () => begun.by(lane).length >= indexes.length,
-      `${lane}: the last action begins`,
-      PATIENCE_MS,
-    );
+    await until(() => begun.by(lane).length >= indexes.length, `${lane}: the last action begins`, WAIT_MS);
     const runs = await until(async () => {
-      // Not all are kept.
+      // The run history is bounded, so only the latest runs are listed.
       const { runs: newest } = await client.control.listRuns({ cluster: lane, limit: EVENTS_PER_KILL });
       return newest.every(({ outcome }) => outcome === "succeeded") && newest.toReversed();
     }, `${lane}: every run is recorded`);
@@ -121,23 +117,23 @@ test("coordinators are killed under triggers: each event's action begins once, a
   }
   for (const place of ["agents", ...tier.members.map(({ id }) => `coordinators-${id}`)]) {
     const newest = wanted.get(place.replace(/-.*/, ""))?.at(-1);
-    await until(() => begun.by(place).at(-1) === newest, `${place}: the newest is told`, PATIENCE_MS);
-    const told = begun.by(place).map(Number);
+    await until(() => begun.by(place).at(-1) === newest, `${place}: the newest is told`, WAIT_MS);
+    const started = begun.by(place).map(Number);
     assert.deepEqual(
-      told,
-      [...new Set(told)].toSorted((one, other) => one - other),
+      started,
+      [...new Set(started)].toSorted((one, other) => one - other),
       place,
     );
   }
   t.diagnostic(`${total()} events over ${KILLS} killed coordinators`);
 });
 
-/** The indexes of the events whose actions have begun, in this order. */
-class Begun {
+/** Tracks the indexes of the events whose actions have started, in starting order. */
+class StartedActions {
   readonly #path: string;
   readonly #received: readonly Received[];
   readonly #indexes = new Map<string, string[]>();
-  /** How much of the file, and of what was received, is known. */
+  /** How much of the file and of the received requests has been processed. */
   #bytes = 0;
   #posted = 0;
 
@@ -147,7 +143,7 @@ class Begun {
     closeSync(openSync(path, "a"));
   }
 
-  /** `place`: a cluster, or one of its hosts. */
+  /** @param place A cluster, or one of its hosts. */
   by(place: string): readonly string[] {
     for (const { body } of this.#received.slice(this.#posted)) {
       const { cluster, index } = JSON.parse(body) as { readonly cluster: string; readonly index: number };
@@ -185,10 +181,13 @@ async function startAgent(t: TestContext, { folder, members }: CoordinatorTier):
   await program.event(({ event }) => event === "stream.connected");
 }
 
-/** The index of the entry that it made. On a busy machine two coordinators may be away at once: it waits for them. */
+/**
+ * Adds or removes the node and returns the log index. It retries, because on a busy machine two coordinators may be
+ * down together.
+ */
 function change({ control }: TierClient, cluster: string, isAdded: boolean): Promise<string> {
   const node = { cluster, addr: "10.0.0.1:80" };
-  const call = { timeoutMs: PATIENCE_MS };
+  const call = { timeoutMs: WAIT_MS };
   const attempt = async (): Promise<string | null> => {
     try {
       const { index } = isAdded
@@ -196,13 +195,13 @@ function change({ control }: TierClient, cluster: string, isAdded: boolean): Pro
         : await control.removeNode({ node }, call);
       return String(index);
     } catch (thrown) {
-      // These say that nothing has happened.
-      const isUndone = thrown instanceof ClusterduckError && UNDONE.includes(thrown.code);
-      if (!isUndone) throw thrown;
+      // These errors guarantee that the change was not applied.
+      const isNotApplied = thrown instanceof ClusterduckError && NOT_APPLIED_CODES.includes(thrown.code);
+      if (!isNotApplied) throw thrown;
       return null;
     }
   };
-  return until(attempt, `${cluster}: a change is taken`, PATIENCE_MS);
+  return until(attempt, `${cluster}: a change is taken`, WAIT_MS);
 }
 
-const UNDONE: readonly string[] = ["UNREACHABLE", "NOT_LEADER"];
+const NOT_APPLIED_CODES: readonly string[] = ["UNREACHABLE", "NOT_LEADER"];

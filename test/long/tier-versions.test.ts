@@ -1,4 +1,4 @@
-/** A tier of two versions: the older program is built from these sources with a lower feature level. */
+/** A tier with two versions. The older program is built from these sources with a lower feature level. */
 import { FEATURE_LEVEL } from "../../coordinator/state/features.js";
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -20,13 +20,13 @@ type Status = {
   readonly coordinators: readonly { id: string; state: string; version: string; featureLevel: number }[];
 };
 
-test("two versions work together, the level rises with the last upgrade, and then an old one is refused", async (t) => {
+test("two versions work together, the feature level rises after the last upgrade, and an old version is then refused", async (t) => {
   const older = await olderPrograms(t, { version: OLD, featureLevel: 0 });
   const isOld = new Set(["c1", "c2"]);
   const tier = await startCoordinatorTier(t, {
     yaml: "clusters: {web: {type: tcp}}",
     programs: (id) => (isOld.has(id) ? older : undefined),
-    // At level 0 a change that meets an election is not made again.
+    // At level 0, a change that is interrupted by an election is not retried.
     raft: () => "election_timeout: 5s",
   });
   await tier.settled(0);
@@ -39,12 +39,12 @@ test("two versions work together, the level rises with the last upgrade, and the
     const added = await tier.ask(id, "nodes", "add", "web", `10.0.0.${at + 1}:80`);
     assert.equal(added.code, 0, added.err);
   }
-  // A newer leader holds back what an older member would not understand.
+  // A newer leader does not use features that an older member would not understand.
   await eventually(
     "c3 leads",
     async () => (await tier.duckctl("coordinators", "transfer-leader", "c3")).code === 0,
   );
-  assert.match(await repeated(t, tier.of("c3"), "10.0.1.1:80"), /^CONFLICT/);
+  assert.match(await addTwice(t, tier.of("c3"), "10.0.1.1:80"), /^CONFLICT/);
 
   await upgrade(tier.of("c1"), isOld);
   await eventually(
@@ -57,12 +57,12 @@ test("two versions work together, the level rises with the last upgrade, and the
   await upgrade(tier.of("c2"), isOld);
   await eventually("the level rises", async () => (await statusOf(tier)).featureLevel === FEATURE_LEVEL);
   await eventually("all know it", async () => {
-    const told = await Promise.all(
+    const levels = await Promise.all(
       tier.members.map(async ({ id }) => (await statusOf(tier, id)).featureLevel),
     );
-    return told.every((level) => level === FEATURE_LEVEL);
+    return levels.every((level) => level === FEATURE_LEVEL);
   });
-  assert.equal(await repeated(t, tier.of("c1"), "10.0.1.2:80"), "the same index");
+  assert.equal(await addTwice(t, tier.of("c1"), "10.0.1.2:80"), "the same index");
 
   await eventually(
     "c3 has applied it",
@@ -87,19 +87,19 @@ test("two versions work together, the level rises with the last upgrade, and the
   isOld.delete("c3");
   await third.start();
 
-  const stranger = await tier.prepare("c4");
+  const newcomer = await tier.prepare("c4");
   if (IS_IN_ETCD) {
     isOld.add("c4");
-    assert.notEqual(await stranger.launch().ended, 0);
+    assert.notEqual(await newcomer.launch().ended, 0);
     assert.match(
-      stranger.program().text(),
+      newcomer.program().text(),
       new RegExp(`Upgrade this coordinator to version ${escaped(VERSION)}`, "i"),
     );
     assert.doesNotMatch(levelsOf(await statusOf(tier)), /c4/, "who was refused counts as no voter");
     return;
   }
   const { out } = await tier.duckctl("tokens", "create", "c4", "-o", "name");
-  const args = ["join", tier.of("c1").raft, "--token", out.trim(), "-c", stranger.file];
+  const args = ["join", tier.of("c1").raft, "--token", out.trim(), "-c", newcomer.file];
   const join = runProgram("duck-coordinator", args, process.env, [], older);
   assert.notEqual(await join.ended, 0);
   assert.match(
@@ -127,8 +127,8 @@ function levelsOf({ coordinators }: Status): string {
     .join(" ");
 }
 
-/** Adds a node twice under one request id: what the second attempt is told. */
-async function repeated(t: TestContext, member: TierProcess, addr: string): Promise<string> {
+/** Adds a node twice with the same request ID, and describes the result of the second attempt. */
+async function addTwice(t: TestContext, member: TierProcess, addr: string): Promise<string> {
   const client = createGrpcClient(ControlService, member.grpc);
   atEnd(t, () => client.close());
   const request = { node: { cluster: "web", addr }, requestId: `r-${addr.replaceAll(/[.:]/g, "-")}` };
