@@ -171,6 +171,16 @@ describe("error texts of grpc-js", () => {
     assert.equal(await check(t, port, { tls: true }), "failed/tls");
   });
 
+  test("the gRPC check recognizes an expired certificate", async (t) => {
+    const authority = createAuthority();
+    atEnd(t, () => authority.remove());
+    const port = await listen(t, createTlsServer(authority.issue(["IP:127.0.0.1"], { days: 0 })));
+    const options = { tls: { ca_file: authority.caFile } };
+
+    // The certificate expires in the second in which it was issued.
+    await until(async () => (await check(t, port, options)) === "failed/certificateExpiry", "it has expired");
+  });
+
   // Provoking this error would query the host's resolver.
   test("a failed DNS lookup is reported with the text that the gRPC check expects", () => {
     assert.match(grpcSource(), /details: `Name resolution failed/);
