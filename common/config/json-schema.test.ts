@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CHECK_OPTIONS } from "./checks/index.js";
+import { CHECK_SCHEMAS } from "./checks/index.js";
 import { configJsonSchema } from "./json-schema.js";
 import type { JsonObject, JsonValue } from "./model.js";
 
@@ -34,7 +34,7 @@ test("the JSON Schema describes what the file says, not what is made of it", () 
     "oneOf"
   ] as readonly JsonObject[];
   const types = checks.map((check) => ((check["properties"] as JsonObject)["type"] as JsonObject)["const"]);
-  assert.deepEqual(types, Object.keys(CHECK_OPTIONS));
+  assert.deepEqual(types, Object.keys(CHECK_SCHEMAS));
   assert.deepEqual(checks[0]?.["required"], ["type"]);
 });
 

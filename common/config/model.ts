@@ -120,7 +120,7 @@ export type CheckConfig = {
   /** Unique in its cluster: the `name` given, or the type, numbered when it repeats. */
   readonly id: string;
   readonly type: CheckType;
-  /** Options of the type, already checked by the schema of that type (`checks/options.ts`). */
+  /** Options of the type, already checked by the schema of that type (`checks/index.ts`). */
   readonly options: JsonObject;
   readonly everyMs: number;
   /** Time between two looks while the check fails, shorter than `everyMs`; left out: the same. */

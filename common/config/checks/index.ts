@@ -13,18 +13,6 @@ import { websocketOptions } from "./websocket.js";
 
 const DEFAULTS = CONFIG_DEFAULTS.check;
 
-/** Every check type with the schema of its options. A new type is one line here and one in `typed` below. */
-export const CHECK_OPTIONS = {
-  basic: basicOptions,
-  info: infoOptions,
-  http: httpOptions,
-  websocket: websocketOptions,
-  tcp: tcpOptions,
-  grpc: grpcOptions,
-  exec: execOptions,
-  module: moduleOptions,
-} as const satisfies Readonly<Record<CheckType, z.ZodObject>>;
-
 const common = {
   name: name
     .optional()
@@ -57,17 +45,20 @@ const common = {
 
 const COMMON_KEYS: ReadonlySet<string> = new Set(["type", ...Object.keys(common)]);
 
-// `safeExtend` keeps what the option schemas check across their keys.
-const typed = [
-  basicOptions.safeExtend({ type: z.literal("basic"), ...common }),
-  infoOptions.safeExtend({ type: z.literal("info"), ...common }),
-  httpOptions.safeExtend({ type: z.literal("http"), ...common }),
-  websocketOptions.safeExtend({ type: z.literal("websocket"), ...common }),
-  tcpOptions.safeExtend({ type: z.literal("tcp"), ...common }),
-  grpcOptions.safeExtend({ type: z.literal("grpc"), ...common }),
-  execOptions.safeExtend({ type: z.literal("exec"), ...common }),
-  moduleOptions.safeExtend({ type: z.literal("module"), ...common }),
-] as const;
+/** The schema of each check type. `safeExtend` keeps the refinements that compare several options. */
+export const CHECK_SCHEMAS = {
+  basic: basicOptions.safeExtend({ type: z.literal("basic"), ...common }),
+  info: infoOptions.safeExtend({ type: z.literal("info"), ...common }),
+  http: httpOptions.safeExtend({ type: z.literal("http"), ...common }),
+  websocket: websocketOptions.safeExtend({ type: z.literal("websocket"), ...common }),
+  tcp: tcpOptions.safeExtend({ type: z.literal("tcp"), ...common }),
+  grpc: grpcOptions.safeExtend({ type: z.literal("grpc"), ...common }),
+  exec: execOptions.safeExtend({ type: z.literal("exec"), ...common }),
+  module: moduleOptions.safeExtend({ type: z.literal("module"), ...common }),
+} satisfies { readonly [Type in CheckType]: z.ZodType<{ type: Type }> };
+
+type CheckSchema = (typeof CHECK_SCHEMAS)[CheckType];
+const typed = Object.values(CHECK_SCHEMAS) as [CheckSchema, ...CheckSchema[]];
 
 export type NamelessCheck = Omit<CheckConfig, "id"> & { readonly name: string | undefined };
 
