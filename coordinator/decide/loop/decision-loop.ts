@@ -1,36 +1,31 @@
 /**
- * Owns the decider: feeds it what agents and this coordinator's own probes saw, commits its cuts while this
- * coordinator leads, and keeps the own schedule pointed at the nodes that nobody else looks at.
+ * Drives the decider: feeds it reports and votes, and commits its decisions while this coordinator is the leader. The
+ * same timer drives the check dispatcher and the leader's chores.
  */
 import type { Schedule } from "../../../checks/schedule.js";
 import type { Clock } from "../../../common/clock.js";
 import { messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logger.js";
 import type { Ballot, BallotEvidence, Transition } from "../../../common/model/cut.js";
-import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { Facts, ObservationReport } from "../../../common/model/observation.js";
-import { arrivalMs, restMs } from "../../observe/fleet.js";
 import type { Fleet } from "../../observe/fleet.js";
-import { chooseObservers } from "../../observe/observers.js";
 import { Decider } from "../decider.js";
-import type { NodeJudgement, ProbeWish } from "../decider.js";
+import type { NodeJudgement } from "../decider.js";
 import type { Evidence } from "../evidence.js";
 import { certificatesOf } from "../certificates.js";
 import type { NodeCertificates } from "../certificates.js";
 import { ballotEvidence, explain, factsOf, warningsOf } from "../explain.js";
 import type { Explanation } from "../explain.js";
-import { agentChores, nodeChores } from "../housekeeping.js";
-import type { Chore } from "../housekeeping.js";
-import { isOwnDuty } from "../node-judge.js";
-import { poolChores } from "../pools/plan.js";
-import { scheduledNode } from "../probe-planner.js";
 import type { Verdict } from "../verdict.js";
 import { ownObserver } from "../world.js";
 import type { MemberVote, Now } from "../world.js";
 import type { Leadership, ReplicatedLog } from "../../log/replicated-log.js";
 import type { Replica } from "../../log/replica/replica.js";
 import { definitionOf } from "../../state/commands.js";
+import { AgentAbsences } from "./agent-absences.js";
+import { CheckDispatcher } from "./check-dispatcher.js";
+import { ChoreRunner } from "./chore-runner.js";
 
 export type DecisionLoopOptions = {
   readonly coordinatorId: string;
@@ -79,20 +74,10 @@ export type MemberVotes = {
   forget(voter: string): void;
 };
 
-/** A command that failed or was refused is not tried again before. Milliseconds. */
-const RETRY_MS = 2_000;
 /** What is still wanted after a cut failed is proposed again after this time. Milliseconds. */
 const CUT_RETRY_MS = 250;
-/** Somebody has changed a service, and its checks are to see it soon. Milliseconds. */
-const LOOK_MS = 500;
 /** Of the nodes of one cut, in the log: a line that names hundreds is read by nobody. */
 const NODES_NAMED = 20;
-/** Where all hosts start again, the servers that their agents kept are not replaced by empty ones before. Milliseconds. */
-const FIRST_MEETING_MS = 60_000;
-/** Overlays and purges are looked for this often. Milliseconds. */
-const NODE_CHORES_MS = 1_000;
-/** While nothing is committed and no agent comes or goes, or all come at once, chores rest so many times as long. */
-const CALM_RESTS = 4;
 
 export function startDecisionLoop(options: DecisionLoopOptions): DecisionLoop {
   return new RunningLoop(options);
@@ -102,18 +87,10 @@ class RunningLoop implements DecisionLoop {
   readonly #options: DecisionLoopOptions;
   readonly #own: string;
   readonly #decider: Decider;
-  readonly #startedAtMs: number;
-  /** When agents were lost, monotonic. One that was never here is away since the start. */
-  readonly #lostAtMs = new Map<string, number>();
-  /** Chores on their way, or waiting until they may be tried again. */
-  readonly #choresNotBeforeMs = new Map<string, number>();
+  readonly #absences: AgentAbsences;
+  readonly #checks: CheckDispatcher;
+  readonly #chores: ChoreRunner;
   readonly #unsubscribe: readonly (() => void)[];
-  #isAssignmentDue = true;
-  #assignAtMs = Number.NEGATIVE_INFINITY;
-  /** Since the chores were last done, more has happened than that time passed. */
-  #hasNews = true;
-  #choresDoneMs = Number.NEGATIVE_INFINITY;
-  #nodeChoresAtMs = Number.NEGATIVE_INFINITY;
   #wakeAtMs = Infinity;
   #cancelWake: () => void = () => undefined;
   readonly #closing = new AbortController();
@@ -122,7 +99,11 @@ class RunningLoop implements DecisionLoop {
     const { coordinatorId, replica, fleet, log, clock } = options;
     this.#options = options;
     this.#own = ownObserver(coordinatorId);
-    this.#startedAtMs = clock.monotonicMs();
+    const startedAtMs = clock.monotonicMs();
+    const wakeAt = (atMs: number): void => this.#wakeAt(atMs);
+    this.#absences = new AgentAbsences(replica.state, startedAtMs);
+    this.#checks = new CheckDispatcher({ ...options, absences: this.#absences, wakeAt });
+    this.#chores = new ChoreRunner({ ...options, absences: this.#absences, wakeAt });
     this.#decider = new Decider(
       {
         coordinatorId,
@@ -132,14 +113,14 @@ class RunningLoop implements DecisionLoop {
         zoneOf: (node) => this.#zoneOf(node),
         mayProbe: (node) => fleet.canReach(node),
       },
-      this.#startedAtMs,
+      startedAtMs,
     );
     this.#unsubscribe = [fleet.listen(this.#fleetListener()), ...this.#listenToLog()];
     for (const session of fleet.sessions()) {
-      if (session.isConnected) this.#decider.observerFound(session.id, session.bootId, this.#startedAtMs);
+      if (session.isConnected) this.#decider.observerFound(session.id, session.bootId, startedAtMs);
       this.#decider.heartbeat(session.id, session.selfDoubt);
     }
-    this.#wakeAt(this.#startedAtMs);
+    this.#wakeAt(startedAtMs);
   }
 
   ownReports(reports: readonly ObservationReport[]): void {
@@ -197,16 +178,7 @@ class RunningLoop implements DecisionLoop {
   }
 
   look(nodes: readonly NodeRef[]): void {
-    const { replica, schedule, fleet } = this.#options;
-    for (const node of nodes) {
-      const record = replica.state.nodes.get(nodeKey(node));
-      const cluster = replica.state.config.value.clusters[node.cluster];
-      if (record === undefined || cluster === undefined) continue;
-      const scheduled = scheduledNode(record, cluster);
-      const agent = fleet.agentBeside(record);
-      if (agent !== null) fleet.probe(agent, scheduled, LOOK_MS);
-      if (fleet.canReach(record)) schedule.probe(scheduled, LOOK_MS);
-    }
+    for (const node of nodes) this.#checks.recheck(node);
   }
 
   close(): void {
@@ -224,15 +196,15 @@ class RunningLoop implements DecisionLoop {
         if (this.#options.replica.state.poolServers.size > 0) this.#wakeAt(this.#nowMs());
       },
       onFound: (session) => {
-        this.#lostAtMs.delete(session.id);
+        this.#absences.lostAtMs.delete(session.id);
         this.#decider.observerFound(session.id, session.bootId, this.#nowMs());
         this.#decider.heartbeat(session.id, session.selfDoubt);
-        this.#reassign();
+        this.#invalidate();
       },
       onLost: (session) => {
-        this.#lostAtMs.set(session.id, this.#nowMs());
+        this.#absences.lostAtMs.set(session.id, this.#nowMs());
         this.#decider.observerLost(session.id, this.#nowMs());
-        this.#reassign();
+        this.#invalidate();
       },
     };
   }
@@ -248,13 +220,14 @@ class RunningLoop implements DecisionLoop {
       log.onLeadership(follow),
       replica.onReplaced(() => {
         this.#decider.replaced();
-        this.#reassign();
+        this.#invalidate();
       }),
       replica.onApplied(({ command, result }) => {
         if (command !== null && !definitionOf(command).updates.decider) return;
         if (result.isAccepted) this.#decider.committed(command);
-        if (command?.type === "removeAgent" && result.isAccepted) this.#lostAtMs.delete(command.agentId);
-        this.#reassign();
+        if (command?.type === "removeAgent" && result.isAccepted)
+          this.#absences.lostAtMs.delete(command.agentId);
+        this.#invalidate();
       }),
     ];
   }
@@ -264,8 +237,9 @@ class RunningLoop implements DecisionLoop {
     this.#wakeAt(this.#nowMs());
   }
 
-  #reassign(): void {
-    this.#isAssignmentDue = this.#hasNews = true;
+  #invalidate(): void {
+    this.#checks.invalidate();
+    this.#chores.invalidate();
     this.#wakeAt(this.#nowMs());
   }
 
@@ -283,45 +257,14 @@ class RunningLoop implements DecisionLoop {
   #run(): void {
     if (this.#closing.signal.aborted) return;
     const { schedule } = this.#options;
-    if (this.#isAssignmentDue) this.#assign();
+    this.#checks.assign(this.#nowMs());
     this.#decider.heartbeat(this.#own, schedule.selfDoubt());
     const step = this.#decider.tick(this.#now());
-    for (const wish of step.probes) this.#probe(wish);
+    for (const wish of step.probes) this.#checks.probe(wish);
     if (step.voted.length > 0) this.#options.onVoted?.(step.voted);
     if (step.cut !== null) void this.#commit(step.cut);
-    if (this.#options.log.leadership().isLeader) this.#doChores();
+    if (this.#options.log.leadership().isLeader) this.#chores.run();
     this.#wakeAt(step.nextTickAtMs);
-  }
-
-  /** Looks for itself, and asks agents that stand elsewhere to look too. */
-  #probe({ node, durationMs }: ProbeWish): void {
-    const { schedule, fleet } = this.#options;
-    if (fleet.canReach(node.node)) schedule.probe(node, durationMs);
-    for (const agent of chooseObservers(node.node, fleet.observersElsewhere(node.node)))
-      fleet.probe(agent, node, durationMs);
-  }
-
-  #assign(): void {
-    const nowMs = this.#nowMs();
-    if (nowMs < this.#assignAtMs) return this.#wakeAt(this.#assignAtMs);
-    const { replica, schedule, fleet } = this.#options;
-    const { nodes, agents, config } = replica.state;
-    this.#assignAtMs = nowMs + restMs(nodes.size + agents.size);
-    const areArriving = nowMs < this.#arrivedAtMs();
-    this.#isAssignmentDue = areArriving;
-    const connected = this.#connectedAgents();
-    const isThere = (id: string): boolean =>
-      connected.has(id) || (areArriving && agents.get(id)?.state === "connected" && !this.#lostAtMs.has(id));
-    const mine = [...nodes.values()].flatMap((record) => {
-      const cluster = config.value.clusters[record.cluster];
-      if (cluster === undefined || cluster.checks.length === 0) return [];
-      const agent = fleet.agentBeside(record);
-      if (!isOwnDuty(record, agent !== null && isThere(agent)) || !fleet.canReach(record)) return [];
-      const zone = this.#zoneOf(record);
-      // A zone that is lost as a whole is not this observer's own fault.
-      return [{ ...scheduledNode(record, cluster), ...(zone === "" ? {} : { zone }) }];
-    });
-    schedule.assign(mine);
   }
 
   async #commit(cut: readonly Transition[]): Promise<void> {
@@ -345,51 +288,6 @@ class RunningLoop implements DecisionLoop {
     this.#wakeAt(this.#nowMs());
   }
 
-  #doChores(): void {
-    const { replica, fleet } = this.#options;
-    const { nowMs, leaderNowMs } = this.#now();
-    const isPressing = this.#hasNews && nowMs >= this.#arrivedAtMs();
-    const dueMs = this.#choresDoneMs + restMs(replica.state.agents.size) * (isPressing ? 1 : CALM_RESTS);
-    if (nowMs < dueMs) return this.#wakeAt(dueMs);
-    this.#choresDoneMs = nowMs;
-    this.#hasNews = false;
-    const awaySinceMs = (agentId: string): number => this.#lostAtMs.get(agentId) ?? this.#arrivedAtMs();
-    const sessions = fleet.sessions();
-    const chores = [
-      ...agentChores(replica.state, sessions, awaySinceMs, nowMs),
-      ...poolChores({
-        ...{ state: replica.state, agents: sessions, nowMs: leaderNowMs },
-        awayMs: (agentId) => nowMs - (this.#lostAtMs.get(agentId) ?? this.#startedAtMs + FIRST_MEETING_MS),
-      }),
-    ];
-    if (nowMs >= this.#nodeChoresAtMs) {
-      this.#nodeChoresAtMs = nowMs + NODE_CHORES_MS;
-      chores.push(...nodeChores(replica.state, leaderNowMs));
-    }
-    for (const [key, atMs] of this.#choresNotBeforeMs) if (atMs <= nowMs) this.#choresNotBeforeMs.delete(key);
-    for (const chore of chores) if (!this.#choresNotBeforeMs.has(chore.key)) void this.#doChore(chore);
-  }
-
-  async #doChore({ key, command }: Chore): Promise<void> {
-    const { replica, logger } = this.#options;
-    this.#choresNotBeforeMs.set(key, Infinity);
-    let problem = "";
-    try {
-      const { result } = await replica.propose(command, "leader");
-      if (!result.isAccepted) problem = result.message;
-    } catch (thrown) {
-      problem = messageOf(thrown);
-    }
-    if (problem === "") {
-      this.#choresNotBeforeMs.delete(key);
-      // The next one may have waited for it.
-      this.#wakeAt(this.#nowMs());
-      return;
-    }
-    logger.warn("chore.failed", { chore: key, command: command.type, message: problem });
-    this.#choresNotBeforeMs.set(key, this.#nowMs() + RETRY_MS);
-  }
-
   #evidence(node: NodeRef): readonly Evidence[] {
     return this.#decider.evidenceOf(node, this.#now());
   }
@@ -405,19 +303,8 @@ class RunningLoop implements DecisionLoop {
     return agent === null ? "" : (replica.state.agents.get(agent)?.zone ?? "");
   }
 
-  /** By when all agents can have found this coordinator after its start. */
-  #arrivedAtMs(): number {
-    return this.#startedAtMs + arrivalMs(this.#options.replica.state.agents.size);
-  }
-
-  #connectedAgents(): ReadonlySet<string> {
-    const sessions = this.#options.fleet.sessions().filter((session) => session.isConnected);
-    return new Set(sessions.map((session) => session.id));
-  }
-
   #now(): Now {
-    const nowMs = this.#nowMs();
-    return { nowMs, leaderNowMs: this.#options.clock.wallMs() };
+    return { nowMs: this.#nowMs(), leaderNowMs: this.#options.clock.wallMs() };
   }
 
   #nowMs(): number {

@@ -1,0 +1,93 @@
+/** Proposes the leader's housekeeping commands for agents, pools and nodes, and retries those that fail. */
+import type { Clock } from "../../../common/clock.js";
+import { messageOf } from "../../../common/errors.js";
+import type { Logger } from "../../../common/logger.js";
+import type { Replica } from "../../log/replica/replica.js";
+import { restMs } from "../../observe/fleet.js";
+import type { Fleet } from "../../observe/fleet.js";
+import { agentChores, nodeChores } from "../housekeeping.js";
+import type { Chore } from "../housekeeping.js";
+import { poolChores } from "../pools/plan.js";
+import type { AgentAbsences } from "./agent-absences.js";
+
+type ChoreRunnerOptions = {
+  readonly replica: Replica;
+  readonly fleet: Fleet;
+  readonly absences: AgentAbsences;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Requests a call of `run` by this monotonic time. */
+  readonly wakeAt: (atMs: number) => void;
+};
+
+/** The pause before a failed or rejected command is proposed again. Milliseconds. */
+const RETRY_MS = 2_000;
+/** When all hosts restart, their agents have this long to connect before empty servers replace theirs. Milliseconds. */
+const STARTUP_GRACE_MS = 60_000;
+/** How often to search for node chores, such as expired overrides and nodes to purge. Milliseconds. */
+const NODE_CHORES_MS = 1_000;
+/** Multiplies the pause between rounds while nothing changes, and while the agents are connecting after a start. */
+const IDLE_PAUSE_FACTOR = 4;
+
+export class ChoreRunner {
+  readonly #options: ChoreRunnerOptions;
+  /** By chore, when it may be proposed again. Infinity while it is in flight. */
+  readonly #blockedUntilMs = new Map<string, number>();
+  #hasChanged = true;
+  #lastRoundMs = -Infinity;
+  #nodeChoresAtMs = -Infinity;
+
+  constructor(options: ChoreRunnerOptions) {
+    this.#options = options;
+  }
+
+  /** The state has changed, or an agent has connected or disconnected. */
+  invalidate(): void {
+    this.#hasChanged = true;
+  }
+
+  /** Call it only on the leader. */
+  run(): void {
+    const { replica, fleet, absences, clock, wakeAt } = this.#options;
+    const { state } = replica;
+    const { lostAtMs, startedAtMs, allExpectedAtMs } = absences;
+    const nowMs = clock.monotonicMs();
+    const leaderNowMs = clock.wallMs();
+    const isUrgent = this.#hasChanged && nowMs >= allExpectedAtMs;
+    const dueMs = this.#lastRoundMs + restMs(state.agents.size) * (isUrgent ? 1 : IDLE_PAUSE_FACTOR);
+    if (nowMs < dueMs) return wakeAt(dueMs);
+    this.#lastRoundMs = nowMs;
+    this.#hasChanged = false;
+    const agents = fleet.sessions();
+    const awayMs = (id: string): number => nowMs - (lostAtMs.get(id) ?? startedAtMs + STARTUP_GRACE_MS);
+    const chores = [
+      ...agentChores(state, agents, (id) => lostAtMs.get(id) ?? allExpectedAtMs, nowMs),
+      ...poolChores({ state, agents, nowMs: leaderNowMs, awayMs }),
+    ];
+    if (nowMs >= this.#nodeChoresAtMs) {
+      this.#nodeChoresAtMs = nowMs + NODE_CHORES_MS;
+      chores.push(...nodeChores(state, leaderNowMs));
+    }
+    for (const [key, untilMs] of this.#blockedUntilMs) if (untilMs <= nowMs) this.#blockedUntilMs.delete(key);
+    for (const chore of chores) if (!this.#blockedUntilMs.has(chore.key)) void this.#propose(chore);
+  }
+
+  async #propose({ key, command }: Chore): Promise<void> {
+    const { replica, clock, logger, wakeAt } = this.#options;
+    this.#blockedUntilMs.set(key, Infinity);
+    let problem = "";
+    try {
+      const { result } = await replica.propose(command, "leader");
+      if (!result.isAccepted) problem = result.message;
+    } catch (thrown) {
+      problem = messageOf(thrown);
+    }
+    if (problem === "") {
+      this.#blockedUntilMs.delete(key);
+      // The next chore may depend on this one.
+      return wakeAt(clock.monotonicMs());
+    }
+    logger.warn("chore.failed", { chore: key, command: command.type, message: problem });
+    this.#blockedUntilMs.set(key, clock.monotonicMs() + RETRY_MS);
+  }
+}
