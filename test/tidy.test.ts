@@ -1,4 +1,4 @@
-/** The tree keeps the shape of docs/ARCHITECTURE.md: who may import whom, no cycles, nothing unreferenced. */
+/** Enforces the structure in docs/ARCHITECTURE.md: import direction, no cycles, no unreferenced files. */
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
@@ -24,7 +24,7 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   web: ["common", "proto"],
 };
 
-/** Folders of the coordinator, each of which may import those before it. */
+/** The coordinator's folders. Each may import the ones listed before it. */
 const COORDINATOR_LAYERS = [
   "coordinator/log/raft",
   "coordinator/log",
@@ -50,17 +50,17 @@ for (const [place, folder] of COORDINATOR_LAYERS.entries()) {
   MAY_IMPORT[folder] = [...COORDINATOR_LAYERS.slice(0, place), ...(MAY_IMPORT["coordinator"] ?? [])];
 }
 
-/** The composition root of the embedded form alone knows both programs. */
+/** Only the composition root of `--dev` mode may import both the coordinator and the agent. */
 const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = { "coordinator/main/dev/": ["agent"] };
 
-/** Pure parts reach the world through their arguments only. */
+/** Pure folders get the time, randomness and I/O only through their arguments. */
 const PURE = ["coordinator/log/raft/", "coordinator/state/", "coordinator/decide/", "coordinator/render/"];
-/** Owns what judges, and has the clock and the streams. */
+/** The loop that drives the pure decision code. It owns the clock and the streams. */
 const IMPURE = ["coordinator/decide/loop/"];
-/** What pure parts may run besides themselves; of everything else they may know the types. */
-const PURE_MAY_RUN = /^(common|proto)\/|^coordinator\/(log\/raft|state)\//;
+/** Folders from which pure code may import values. From any other impure folder it may import only types. */
+const PURE_MAY_IMPORT = /^(common|proto)\/|^coordinator\/(log\/raft|state)\//;
 const PURE_BUILTINS = new Set(["node:assert", "node:assert/strict", "node:crypto"]);
-const IMPURE_WORDS =
+const IMPURE_CALLS =
   /\b(Date\.now|new Date\(\)|Math\.random|setTimeout|setInterval|setImmediate|performance\.now|process\.)/;
 
 type Import = { readonly from: string; readonly to: string; readonly isTypeOnly: boolean };
@@ -69,33 +69,35 @@ const sources = listSources(ROOT);
 const imports = sources.flatMap(importsOf);
 
 test("folders import only downwards", () => {
-  const wrong = imports.filter((each) => !isAllowed(each)).map((each) => `${each.from} imports ${each.to}`);
+  const violations = imports
+    .filter((each) => !isAllowed(each))
+    .map((each) => `${each.from} imports ${each.to}`);
 
-  assert.deepEqual(wrong, []);
+  assert.deepEqual(violations, []);
 });
 
-test("pure folders touch neither clock, chance, process nor IO", () => {
-  const wrong = sources.filter(isPure).flatMap((file) => {
+test("pure folders use no clock, randomness, process or I/O", () => {
+  const violations = sources.filter(isPure).flatMap((file) => {
     const text = readFileSync(join(ROOT, file), "utf8");
     const code = text.replaceAll(/\/\*[\s\S]*?\*\/|\/\/.*$/gm, "");
     const builtins = [...code.matchAll(/from "(node:[^"]+)"/g)].map((match) => match[1] ?? "");
-    const word = IMPURE_WORDS.exec(code)?.[1];
+    const word = IMPURE_CALLS.exec(code)?.[1];
     return [
       ...builtins.filter((name) => !PURE_BUILTINS.has(name)).map((name) => `${file} imports ${name}`),
       ...(word === undefined ? [] : [`${file} uses ${word}`]),
     ];
   });
 
-  assert.deepEqual(wrong, []);
+  assert.deepEqual(violations, []);
 });
 
-test("pure folders run nothing but pure code", () => {
-  const wrong = imports.filter(
-    ({ from, to, isTypeOnly }) => isPure(from) && !isPure(to) && !isTypeOnly && !PURE_MAY_RUN.test(to),
+test("pure folders import values only from pure code", () => {
+  const violations = imports.filter(
+    ({ from, to, isTypeOnly }) => isPure(from) && !isPure(to) && !isTypeOnly && !PURE_MAY_IMPORT.test(to),
   );
 
   assert.deepEqual(
-    wrong.map(({ from, to }) => `${from} imports ${to}`),
+    violations.map(({ from, to }) => `${from} imports ${to}`),
     [],
   );
 });
@@ -104,23 +106,23 @@ test("appliers/file/ names no proxy type and imports no driver", () => {
   const isShared = (file: string): boolean => file.startsWith("appliers/file/") && !isTest(file);
   const proxyType = /haproxy|nginx|envoy|"template"|\/template\//i;
 
-  const wrong = sources.filter(isShared).flatMap((file) =>
+  const violations = sources.filter(isShared).flatMap((file) =>
     readFileSync(join(ROOT, file), "utf8")
       .split("\n")
       .flatMap((line, index) => (proxyType.test(line) ? [`${file}:${index + 1}: ${line.trim()}`] : [])),
   );
 
-  assert.deepEqual(wrong, []);
+  assert.deepEqual(violations, []);
 });
 
-test("files do not import each other in circles", () => {
+test("there are no import cycles", () => {
   assert.deepEqual(findCycles(imports), []);
 });
 
 test("production code imports no test", () => {
-  const wrong = imports.filter((each) => !isTestCode(each.from) && isTestCode(each.to));
+  const violations = imports.filter((each) => !isTestCode(each.from) && isTestCode(each.to));
 
-  assert.deepEqual(wrong, []);
+  assert.deepEqual(violations, []);
 });
 
 test("every source file is imported, a program, a test or a bench", () => {
@@ -135,27 +137,27 @@ test("every source file is imported, a program, a test or a bench", () => {
 });
 
 test("files are named in kebab-case", () => {
-  const wrong = sources.filter(
+  const violations = sources.filter(
     (file) => !/^[a-z0-9-]+(\.[a-z-]+)?\.tsx?$/.test(file.split("/").at(-1) ?? ""),
   );
 
-  assert.deepEqual(wrong, []);
+  assert.deepEqual(violations, []);
 });
 
-test("no pattern takes longer than its text is long: whose text it meets, nobody can tell from where it stands", () => {
-  const wrong: string[] = [];
+test("no regular expression takes super-linear time, since any of them may receive untrusted input", () => {
+  const violations: string[] = [];
   for (const file of sources.filter((each) => folderOf(each) !== "" && !isTest(each))) {
     const visitor = new Visitor({
       Literal: (node) => {
         if (!("regex" in node)) return;
         const { pattern: source, flags } = node.regex;
-        if (analyse({ source, flags }).reports.length > 0) wrong.push(`${file}: ${node.raw}`);
+        if (analyse({ source, flags }).reports.length > 0) violations.push(`${file}: ${node.raw}`);
       },
     });
     visitor.visit(parseSync(file, readFileSync(join(ROOT, file), "utf8")).program);
   }
 
-  assert.deepEqual(wrong, []);
+  assert.deepEqual(violations, []);
 });
 
 function isAllowed({ from, to }: Import): boolean {
@@ -200,7 +202,7 @@ function listSources(folder: string): readonly string[] {
 }
 
 function importsOf(file: string): readonly Import[] {
-  return requestsOf(file).flatMap(({ specifier, isTypeOnly }) => {
+  return moduleRequestsOf(file).flatMap(({ specifier, isTypeOnly }) => {
     if (!specifier.startsWith(".")) return [];
     const written = relative(ROOT, resolve(ROOT, dirname(file), specifier)).replace(/\.js$/, ".ts");
     const to = written.endsWith(".ts") && !existsSync(join(ROOT, written)) ? `${written}x` : written;
@@ -208,7 +210,9 @@ function importsOf(file: string): readonly Import[] {
   });
 }
 
-function requestsOf(file: string): readonly { readonly specifier: string; readonly isTypeOnly: boolean }[] {
+function moduleRequestsOf(
+  file: string,
+): readonly { readonly specifier: string; readonly isTypeOnly: boolean }[] {
   const text = readFileSync(join(ROOT, file), "utf8");
   const { staticImports, staticExports, dynamicImports } = parseSync(file, text).module;
   return [
@@ -228,7 +232,7 @@ function requestsOf(file: string): readonly { readonly specifier: string; readon
   ];
 }
 
-/** Depth-first search; each cycle is told once, as its path. */
+/** Depth-first search. Reports each cycle once, as its path. */
 function findCycles(edges: readonly Import[]): readonly string[] {
   const next = groupByFrom(edges);
   const done = new Set<string>();

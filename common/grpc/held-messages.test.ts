@@ -7,14 +7,14 @@ import type { TestContext } from "node:test";
 import { gzipSync } from "node:zlib";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import type { ServerDuplexStream, sendUnaryData } from "@grpc/grpc-js";
-import { framed } from "../../test/fuzz/caller.js";
+import { grpcFrame } from "../../test/fuzz/caller.js";
 import { silentLogger } from "../logger.js";
 import { gate } from "./gate.js";
 import { HeldMessages } from "./held-messages.js";
 
 const MIB = 1024 * 1024;
-const WHOLE = framed(Buffer.alloc(MIB));
-const HALF = framed(Buffer.alloc(MIB), 2 * MIB);
+const WHOLE = grpcFrame(Buffer.alloc(MIB));
+const HALF = grpcFrame(Buffer.alloc(MIB), 2 * MIB);
 
 const GREED: Readonly<Record<string, (from: ClientHttp2Session) => readonly ClientHttp2Stream[]>> = {
   "begins messages and ends none": (from) => times(5, () => send(from, "take", HALF)),
@@ -47,7 +47,7 @@ for (const [words, begin] of Object.entries(GREED))
 
 test("a message that comes byte by byte counts with what its pieces cost", { timeout: 60_000 }, async (t) => {
   const from = session(t, await serve(t, new HeldMessages(MIB / 16)), "127.0.0.1");
-  const call = send(from, "take", framed(Buffer.alloc(0), MIB));
+  const call = send(from, "take", grpcFrame(Buffer.alloc(0), MIB));
   const closed = once(call, "error");
 
   for (let count = 0; count < 1_000 && !call.destroyed; count++)
@@ -62,7 +62,7 @@ test("nothing is unpacked: a few bytes would become many", async (t) => {
   const packed = gzipSync(Buffer.alloc(MIB));
 
   const call = from.request({ ...headersOf("take"), "grpc-encoding": "gzip" }).on("error", () => undefined);
-  call.end(framed(packed, packed.length, 1));
+  call.end(grpcFrame(packed, packed.length, 1));
 
   const [headers] = (await once(call, "response")) as [IncomingHttpHeaders];
   assert.match(decodeURI(String(headers["grpc-message"])), /Compressed requests are not supported/);

@@ -1,4 +1,4 @@
-/** Callers of a tier's API, what they saw, and what was acknowledged to them. */
+/** Concurrent clients of the control API. They record a history for the linearizability check. */
 import { randomBytes } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Control, TierClient } from "../../cli/tier-client.js";
@@ -7,23 +7,23 @@ import { isUnsent } from "../../common/grpc/unsent.js";
 import { seededRandom } from "../../common/random.js";
 import type { Random } from "../../common/random.js";
 import type { Action, Operation } from "../support/linearizability/history.js";
-import type { DistantTier } from "./distant-tier.js";
+import type { NamespaceTier } from "./distant-tier.js";
 
 /**
- * What stands for a register. `overlay`: a node's maintenance with its reason, or none. `node`: a node with its
- * comment, or none. "" is what is read where there is none.
+ * API state that the test treats as a read/write register. For `overlay` the value is a node's maintenance reason, and
+ * for `node` it is the node's comment. The value is "" if the override or the node does not exist.
  */
 type Register = { readonly kind: "overlay" | "node"; readonly addr: string };
 
-const REGISTERS_OF_A_KIND = 2;
-/** After this long others take their place: the history of each stays short enough to be judged. */
+const REGISTERS_PER_KIND = 2;
+/** The clients move to new registers at this interval, so that each history stays short enough to check. */
 const WINDOW_MS = 12_000;
-const CALL_MS = 5_000;
+const CALL_TIMEOUT_MS = 5_000;
 const THINK_MS = 30;
-/** A comment in the configuration, so that the log grows beyond its segments: 480 kB that no compression makes small. */
+/** A YAML comment of 480 kB of random data, which makes the log outgrow its segments despite compression. */
 const BULK = `# bulk ${randomBytes(360_000).toString("base64")}\n`;
 
-/** The section `clusters` for so long a run; nodes with overlays are there from the beginning. */
+/** The `clusters` section for a run of this length. The nodes of `overlay` registers exist from the start. */
 export function clustersFor(durationMs: number): string {
   const windows = Array.from({ length: windowOf(durationMs) + 1 }, (_, window) => window);
   const nodes = windows.flatMap((window) => registersOf(window).filter(({ kind }) => kind === "overlay"));
@@ -39,7 +39,7 @@ function windowOf(atMs: number): number {
 }
 
 function registersOf(window: number): readonly Register[] {
-  const numbers = Array.from({ length: REGISTERS_OF_A_KIND }, (_, number) => number);
+  const numbers = Array.from({ length: REGISTERS_PER_KIND }, (_, number) => number);
   return numbers.flatMap((number) => [
     { kind: "overlay", addr: `10.1.${window}.${number}:80` },
     { kind: "node", addr: `10.2.${window}.${number}:80` },
@@ -47,43 +47,43 @@ function registersOf(window: number): readonly Register[] {
 }
 
 export type ClientsOptions = {
-  readonly tier: DistantTier;
+  readonly tier: NamespaceTier;
   readonly count: number;
   readonly seed: number;
-  /** When no window is left, the last one goes on. */
+  /** After this time the clients keep using the registers of the last window. */
   readonly durationMs: number;
 };
 
 export class Clients {
   readonly history: Operation[] = [];
   /** Nodes of cluster `growing` whose addition was acknowledged. */
-  readonly grown = new Set<string>();
-  /** By error code, and by method. */
+  readonly addedNodes = new Set<string>();
+  /** Number of failed calls by operation and error code. */
   readonly failures = new Map<string, number>();
   acknowledgedWrites = 0;
-  /** When writes were acknowledged with the longest time between them, milliseconds since the start. */
+  /** The longest interval between two acknowledged writes, in milliseconds since the start. */
   longestGap = { fromMs: 0, toMs: 0 };
   readonly #options: ClientsOptions;
-  readonly #beganMs = performance.now();
+  readonly #startedAtMs = performance.now();
   readonly #running: readonly Promise<void>[];
   #lastWriteMs = 0;
-  #isOver = false;
+  #isStopped = false;
 
   constructor(options: ClientsOptions) {
     this.#options = options;
     for (let window = 0; window <= windowOf(options.durationMs); window++) {
-      for (const register of registersOf(window)) this.#beginEmpty(register);
+      for (const register of registersOf(window)) this.#recordInitialValue(register);
     }
     this.#running = Array.from({ length: options.count }, (_, at) => this.#run(at));
   }
 
   get nowMs(): number {
-    return performance.now() - this.#beganMs;
+    return performance.now() - this.#startedAtMs;
   }
 
-  /** Resolves when every operation has its answer or is given up. */
+  /** Resolves when every operation in flight has completed or timed out. */
   async end(): Promise<void> {
-    this.#isOver = true;
+    this.#isStopped = true;
     await Promise.all(this.#running);
   }
 
@@ -92,12 +92,12 @@ export class Clients {
     const random = seededRandom(seed * 1000 + at);
     const ids = tier.members.map(({ id }) => id);
     let connection: TierClient | null = null;
-    for (let number = 1; !this.#isOver; number++) {
+    for (let number = 1; !this.#isStopped; number++) {
       const first = Math.floor(random() * ids.length);
       connection ??= tier.client([...ids.slice(first), ...ids.slice(0, first)]);
-      const isFine = await this.#operate(connection.control, `client${at + 1}`, number, random);
-      // As one who types the next command: a new connection, and another coordinator first.
-      if (!isFine || random() < 0.05) {
+      const isReusable = await this.#operate(connection.control, `client${at + 1}`, number, random);
+      // Like a new duckctl invocation: open a new connection and try the coordinators in another order.
+      if (!isReusable || random() < 0.05) {
         connection.close();
         connection = null;
       }
@@ -106,17 +106,17 @@ export class Clients {
     connection?.close();
   }
 
-  /** Returns whether the connection is worth keeping. */
+  /** Runs one random operation. Returns whether the connection should be reused. */
   #operate(control: Control, client: string, number: number, random: Random): Promise<boolean> {
     const value = `${client}.${number}`;
     const chance = random();
-    if (chance < 0.08) return this.#grow(control, client, number);
-    // More than its segments hold, while one of the members has no room for another.
-    if (chance < (this.#options.tier.smallDisk.isFull ? 0.5 : 0.1)) return this.#bulk(control);
+    if (chance < 0.08) return this.#addUniqueNode(control, client, number);
+    // While the small disk is full, write more, so that its member runs out of preallocated log segments.
+    if (chance < (this.#options.tier.smallDisk.isFull ? 0.5 : 0.1)) return this.#writeBulk(control);
     const window = windowOf(Math.min(this.nowMs, this.#options.durationMs));
     const registers = registersOf(window);
     const register = registers[Math.floor(random() * registers.length)] as Register;
-    const call = { timeoutMs: CALL_MS };
+    const call = { timeoutMs: CALL_TIMEOUT_MS };
     const node = { cluster: register.kind, addr: register.addr };
     const begin = { client, register, invokeMs: this.nowMs };
     if (chance < 0.45) {
@@ -147,7 +147,7 @@ export class Clients {
     });
   }
 
-  /** Notes what was asked and how it ended; `call` gives what was read, or null for a change. */
+  /** Records an operation and its outcome. `call` returns the value that was read, or null for a write. */
   async #record(
     begin: {
       readonly client: string;
@@ -166,46 +166,46 @@ export class Clients {
     try {
       const read = await call();
       note(action.op === "read" ? { op: "read", value: read } : action, "ok");
-      if (action.op !== "read") this.#acknowledged();
+      if (action.op !== "read") this.#countAcknowledged();
       return true;
     } catch (thrown) {
-      const code = this.#failed(action.op, thrown);
-      // That there is no such node is an answer, too: nothing was there to be read or removed.
+      const code = this.#countFailure(action.op, thrown);
+      // NOT_FOUND is a successful read of the empty value: the node did not exist.
       if (register.kind === "node" && code === "NOT_FOUND") note({ op: "read", value: "" }, "ok");
-      else note(action, hasNotHappened(thrown) ? "fail" : "unknown");
+      else note(action, hadNoEffect(thrown) ? "fail" : "unknown");
       return code === "NOT_FOUND" || code === "CONFLICT";
     }
   }
 
-  async #grow(control: Control, client: string, number: number): Promise<boolean> {
+  async #addUniqueNode(control: Control, client: string, number: number): Promise<boolean> {
     const addr = `${client}-${number}.example:80`;
     try {
-      await control.addNode({ node: { cluster: "growing", addr } }, { timeoutMs: CALL_MS });
-      this.grown.add(addr);
-      this.#acknowledged();
+      await control.addNode({ node: { cluster: "growing", addr } }, { timeoutMs: CALL_TIMEOUT_MS });
+      this.addedNodes.add(addr);
+      this.#countAcknowledged();
       return true;
     } catch (thrown) {
-      this.#failed("grow", thrown);
+      this.#countFailure("grow", thrown);
       return false;
     }
   }
 
-  /** Writes much that means nothing, and takes it away again. */
-  async #bulk(control: Control): Promise<boolean> {
+  /** Grows the log by adding a large comment to the configuration and removing it again. */
+  async #writeBulk(control: Control): Promise<boolean> {
     try {
-      const { yaml } = await control.getConfig({}, { timeoutMs: CALL_MS });
+      const { yaml } = await control.getConfig({}, { timeoutMs: CALL_TIMEOUT_MS });
       const bare = yaml.replace(/^# bulk .*\n/gm, "");
-      await control.applyConfig({ yaml: bare + BULK }, { timeoutMs: CALL_MS });
-      await control.applyConfig({ yaml: bare }, { timeoutMs: CALL_MS });
-      this.#acknowledged();
+      await control.applyConfig({ yaml: bare + BULK }, { timeoutMs: CALL_TIMEOUT_MS });
+      await control.applyConfig({ yaml: bare }, { timeoutMs: CALL_TIMEOUT_MS });
+      this.#countAcknowledged();
       return true;
     } catch (thrown) {
-      this.#failed("bulk", thrown);
+      this.#countFailure("bulk", thrown);
       return false;
     }
   }
 
-  #acknowledged(): void {
+  #countAcknowledged(): void {
     const { nowMs } = this;
     this.acknowledgedWrites++;
     const { fromMs, toMs } = this.longestGap;
@@ -215,15 +215,15 @@ export class Clients {
     this.#lastWriteMs = nowMs;
   }
 
-  /** @throws what is no answer of a coordinator, but a mistake of ours. */
-  #failed(what: string, thrown: unknown): string {
+  /** Counts the failure and returns its code. @throws the error itself if it indicates a bug in this test. */
+  #countFailure(what: string, thrown: unknown): string {
     if (!(thrown instanceof ClusterduckError) || thrown.code === "INVALID_ARGUMENT") throw thrown;
     const key = `${what} ${thrown.code}`;
     this.failures.set(key, (this.failures.get(key) ?? 0) + 1);
     return thrown.code;
   }
 
-  #beginEmpty(register: Register): void {
+  #recordInitialValue(register: Register): void {
     const key = keyOf(register);
     this.history.push({
       ...{ client: "setup", key, op: "write", value: "" },
@@ -236,11 +236,11 @@ function keyOf({ kind, addr }: Register): string {
   return `${kind} ${addr}`;
 }
 
-/** Refusals of which the product says that nothing has happened. */
-function hasNotHappened(thrown: unknown): boolean {
+/** Whether the error guarantees that the request had no effect. */
+function hadNoEffect(thrown: unknown): boolean {
   if (!(thrown instanceof ClusterduckError)) return false;
   if (isUnsent(thrown)) return true;
-  // A leader whose disk became full has perhaps sent it to others already.
+  // A leader whose disk filled up may already have replicated the entry.
   if (thrown.code === "DISK_FULL") return !/may take effect/.test(thrown.message);
   return ["CONFLICT", "NOT_FOUND", "NOT_LEADER", "OVERLOADED", "INVALID_ARGUMENT"].includes(thrown.code);
 }

@@ -1,4 +1,4 @@
-/** Coordinators as processes, each on a host (network namespace) of its own; one has a small disk of its own. */
+/** Runs each coordinator as a process in its own network namespace. One of them has a small disk. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,42 +12,42 @@ import type { RunningProgram } from "../support/program.js";
 import { createTlsTier } from "../support/tls.js";
 import { removeOrphanedDisks, SmallDisk } from "../support/small-disk.js";
 
-export type DistantTierOptions = {
+export type NamespaceTierOptions = {
   readonly size: number;
-  /** The section `clusters` of the configuration. */
+  /** The `clusters` section of the configuration. */
   readonly clusters: string;
-  /** Entries between two snapshots: few, so that whoever was away comes back by one. */
+  /** Entries between two snapshots. Keep it low, so that a member that was down catches up by snapshot. */
   readonly snapshotEntries: number;
-  /** The member whose disk can become full. */
+  /** The id of the member whose disk can fill up. */
   readonly smallDiskOf: string;
 };
 
-export type DistantTier = {
-  readonly members: readonly DistantMember[];
+export type NamespaceTier = {
+  readonly members: readonly NamespaceMember[];
   readonly network: Network;
   readonly smallDisk: SmallDisk;
-  /** Whose data lies there. */
-  readonly onSmallDisk: DistantMember;
-  /** Asks the named members, as duckctl does with `--server` naming them in this order. */
+  /** The member whose data directory is on `smallDisk`. */
+  readonly onSmallDisk: NamespaceMember;
+  /** A client that tries the given members in order, like duckctl with `--server`. */
   readonly client: (ids: readonly string[], isStale?: boolean) => TierClient;
-  /** Whoever leads in the newest term that anybody knows; null: nobody. */
-  readonly leader: () => Promise<DistantMember | null>;
+  /** The leader of the highest term that any member reports. Null if no member knows a leader. */
+  readonly leader: () => Promise<NamespaceMember | null>;
   readonly close: () => Promise<void>;
 };
 
 const GRPC_PORT = 7400;
 const RAFT_PORT = 9910;
-/** Six segments and what must stay free beside them. */
+/** Room for six log segments plus the free space that the coordinator requires. */
 const SMALL_DISK_MIB = 80;
-const ASK_MS = 800;
+const QUERY_TIMEOUT_MS = 800;
 
-export function idsOf(size: number): readonly string[] {
+export function memberIdsOf(size: number): readonly string[] {
   return Array.from({ length: size }, (_, at) => `c${at + 1}`);
 }
 
-/** Resolves when all processes are begun; they still have to find each other. */
-export async function startDistantTier(options: DistantTierOptions): Promise<DistantTier> {
-  const ids = idsOf(options.size);
+/** Resolves when all processes have been spawned. They may not have elected a leader yet. */
+export async function startNamespaceTier(options: NamespaceTierOptions): Promise<NamespaceTier> {
+  const ids = memberIdsOf(options.size);
   removeOrphanedDisks();
   const folder = mkdtempSync(join(tmpdir(), `duck-distant-${process.pid}-`));
   const closers: (() => Promise<void> | void)[] = [
@@ -67,7 +67,7 @@ export async function startDistantTier(options: DistantTierOptions): Promise<Dis
     smallDisk.mount();
     closers.push(() => smallDisk.unmount());
     const bootstrap = ids.map((id) => `${network.addressOf(id)}:${RAFT_PORT}`);
-    const members: DistantMember[] = [];
+    const members: NamespaceMember[] = [];
     for (const id of ids) {
       const address = network.addressOf(id);
       const files = await authority.issue("member", id, { hosts: [address] });
@@ -89,12 +89,12 @@ transports:
   - {type: raft, address: "${address}:${RAFT_PORT}", bootstrap: ${JSON.stringify(bootstrap)}}
 `,
       );
-      members.push(new DistantMember({ id, file, dataDir, before: network.on(id) }));
+      members.push(new NamespaceMember({ id, file, dataDir, before: network.on(id) }));
     }
     closers.push(async () => void (await Promise.all(members.map((member) => member.kill()))));
     const servers = new Map(ids.map((id) => [id, `${network.addressOf(id)}:${GRPC_PORT}`]));
-    const client: DistantTier["client"] = (asked, isStale = false) =>
-      createTierClient({ servers: asked.flatMap((id) => servers.get(id) ?? []), tls }, { isStale });
+    const client: NamespaceTier["client"] = (memberIds, isStale = false) =>
+      createTierClient({ servers: memberIds.flatMap((id) => servers.get(id) ?? []), tls }, { isStale });
     const onSmallDisk = members.find(({ id }) => id === options.smallDiskOf);
     if (onSmallDisk === undefined) throw new Error(`No member ${options.smallDiskOf}`);
     for (const member of members) member.launch();
@@ -114,18 +114,18 @@ transports:
 }
 
 async function findLeader(
-  members: readonly DistantMember[],
-  client: DistantTier["client"],
-): Promise<DistantMember | null> {
+  members: readonly NamespaceMember[],
+  client: NamespaceTier["client"],
+): Promise<NamespaceMember | null> {
   const views = await Promise.all(
     members.map(async ({ id }) => {
-      const asking = client([id], true);
+      const connection = client([id], true);
       try {
-        return await asking.control.listCoordinators({}, { timeoutMs: ASK_MS });
+        return await connection.control.listCoordinators({}, { timeoutMs: QUERY_TIMEOUT_MS });
       } catch {
         return null;
       } finally {
-        asking.close();
+        connection.close();
       }
     }),
   );
@@ -141,18 +141,18 @@ type MemberOptions = {
   readonly before: readonly string[];
 };
 
-/** One coordinator, whatever happens to its process. */
-export class DistantMember {
+/** One coordinator, across restarts of its process. */
+export class NamespaceMember {
   readonly id: string;
   readonly dataDir: string;
   readonly #options: MemberOptions;
-  /** Ends that nobody asked for, with the last words. */
-  readonly troubles: string[] = [];
-  /** Starts that ended with a word about the full disk. */
-  refusals = 0;
+  /** Unexpected exits, each with the last output of the process. */
+  readonly unexpectedExits: string[] = [];
+  /** Number of starts that failed with a message about the full disk. */
+  refusedStarts = 0;
   readonly #programs: RunningProgram[] = [];
   #program: RunningProgram | null = null;
-  #isWanted = false;
+  #shouldRun = false;
 
   constructor(options: MemberOptions) {
     this.#options = options;
@@ -170,22 +170,22 @@ export class DistantMember {
     const program = runProgram("duck-coordinator", ["-c", file], process.env, before);
     this.#program = program;
     this.#programs.push(program);
-    this.#isWanted = true;
+    this.#shouldRun = true;
     void program.ended.then((code) => {
       if (this.#program !== program) return;
       this.#program = null;
-      if (!this.#isWanted) return;
+      if (!this.#shouldRun) return;
       const hasStarted = program.events.some(({ event }) => event === "coordinator.started");
       if (!hasStarted && /no space (is )?left|free, .* needed/.test(program.text())) {
-        this.refusals++;
+        this.refusedStarts++;
         return;
       }
       const last = program.events.slice(-5).map((line) => JSON.stringify(line));
-      this.troubles.push(`${this.id} ended with ${code}:\n${program.text()}${last.join("\n")}`);
+      this.unexpectedExits.push(`${this.id} ended with ${code}:\n${program.text()}${last.join("\n")}`);
     });
   }
 
-  /** Resolves when it works, or does not within `limitMs`: a busy machine takes its time. */
+  /** Resolves when the coordinator has started or exited, or after `limitMs`. */
   async started(limitMs: number): Promise<void> {
     const deadlineMs = performance.now() + limitMs;
     const isUp = (): boolean =>
@@ -197,9 +197,9 @@ export class DistantMember {
     this.#program?.signal(signal);
   }
 
-  /** SIGKILL, as when the host loses its power; resolves when it is gone. */
+  /** Sends SIGKILL to simulate a power loss, and resolves when the process has exited. */
   async kill(): Promise<void> {
-    this.#isWanted = false;
+    this.#shouldRun = false;
     const program = this.#program;
     this.#program = null;
     await program?.kill();
@@ -207,14 +207,14 @@ export class DistantMember {
 
   /** SIGTERM; resolves with the exit code. */
   async stop(): Promise<number | null> {
-    this.#isWanted = false;
+    this.#shouldRun = false;
     const program = this.#program;
     program?.signal("SIGTERM");
     return (await program?.ended) ?? null;
   }
 
-  /** All that its processes have said, oldest first, as lines. */
-  words(): string {
+  /** The output of all its processes, oldest first. */
+  output(): string {
     return this.#programs
       .map(({ pid, events, text }) => {
         const lines = events.map((line) => `${JSON.stringify(line)}\n`);
@@ -223,7 +223,7 @@ export class DistantMember {
       .join("");
   }
 
-  /** How often its processes have told this. */
+  /** How often its processes have logged this event. */
   count(event: string): number {
     return this.#programs.reduce(
       (sum, { events }) => sum + events.filter((line) => line.event === event).length,

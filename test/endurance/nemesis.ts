@@ -1,47 +1,50 @@
-/** What goes wrong between and on the hosts of a tier, drawn from a seed. */
+/** Injects network and host faults into the coordinator tier, chosen by a seed (a nemesis, as in Jepsen). */
 import { setTimeout as delay } from "node:timers/promises";
 import type { Random } from "../../common/random.js";
 import { FAIR } from "../support/netns.js";
 import type { Weather } from "../support/netns.js";
-import type { DistantMember, DistantTier } from "./distant-tier.js";
+import type { NamespaceMember, NamespaceTier } from "./distant-tier.js";
 
-type Strike = {
-  readonly tier: DistantTier;
+type FaultContext = {
+  readonly tier: NamespaceTier;
   readonly random: Random;
   /** How long the fault should last. */
   readonly lastsMs: number;
   readonly signal: AbortSignal;
 };
 
-/** Each ends what it began, before it resolves. */
-type Fault = (strike: Strike) => Promise<void>;
+/** Each fault undoes its effect before it resolves. */
+type Fault = (context: FaultContext) => Promise<void>;
 
 type Links = Weather["cuts"];
 
-/** Between the hosts. Only one at a time, as each says what the whole network is like. */
-const NETWORK = {
-  /** Two and three of five: the majority goes on. */
-  split: (strike) => {
-    const ids = shuffled(idsIn(strike), strike.random);
+/** Network faults. Only one runs at a time, because each sets the state of the whole network. */
+const NETWORK_FAULTS = {
+  /** Partitions five members into two and three, so the majority keeps working. */
+  split: (context) => {
+    const ids = shuffled(idsIn(context), context.random);
     const smaller = Math.floor((ids.length - 1) / 2);
-    return cut(strike, between(ids.slice(0, smaller), ids.slice(smaller)));
+    return dropLinks(context, between(ids.slice(0, smaller), ids.slice(smaller)));
   },
-  /** The leader with a minority. */
-  splitWithLeader: async (strike) => {
-    const leader = await someLeader(strike);
+  /** Partitions the leader into a minority. */
+  splitWithLeader: async (context) => {
+    const leader = await leaderOrAny(context);
     const others = shuffled(
-      idsIn(strike).filter((id) => id !== leader.id),
-      strike.random,
+      idsIn(context).filter((id) => id !== leader.id),
+      context.random,
     );
-    const company = Math.floor(strike.random() * Math.ceil(others.length / 2));
-    await cut(strike, between([leader.id, ...others.slice(0, company)], others.slice(company)));
+    const followerCount = Math.floor(context.random() * Math.ceil(others.length / 2));
+    await dropLinks(
+      context,
+      between([leader.id, ...others.slice(0, followerCount)], others.slice(followerCount)),
+    );
   },
-  /** No majority anywhere. */
-  shatter: (strike) => {
-    const ids = shuffled(idsIn(strike), strike.random);
+  /** No partition has a majority. */
+  shatter: (context) => {
+    const ids = shuffled(idsIn(context), context.random);
     const groups = [ids.slice(0, 2), ids.slice(2, 4), ids.slice(4)];
-    return cut(
-      strike,
+    return dropLinks(
+      context,
       groups.flatMap((group) =>
         between(
           group,
@@ -50,92 +53,92 @@ const NETWORK = {
       ),
     );
   },
-  /** What the leader says arrives nowhere, or nothing arrives at it. */
-  halfDeadLeader: async (strike) => {
-    const { id } = await someLeader(strike);
-    const isMute = strike.random() < 0.5;
-    const others = idsIn(strike).filter((other) => other !== id);
-    await cut(
-      strike,
+  /** Drops either all packets from the leader or all packets to it. */
+  halfDeadLeader: async (context) => {
+    const { id } = await leaderOrAny(context);
+    const isMute = context.random() < 0.5;
+    const others = idsIn(context).filter((other) => other !== id);
+    await dropLinks(
+      context,
       others.map((other): Links[number] => (isMute ? [id, other] : [other, id])),
     );
   },
-  oneWay: (strike) => {
-    const all = between(idsIn(strike), idsIn(strike));
-    return cut(
-      strike,
-      all.filter(() => strike.random() < 0.25),
+  oneWay: (context) => {
+    const all = between(idsIn(context), idsIn(context));
+    return dropLinks(
+      context,
+      all.filter(() => context.random() < 0.25),
     );
   },
-  /** A and B, B and C, but not A and C. */
-  bridge: (strike) => {
-    const [, ...rest] = shuffled(idsIn(strike), strike.random);
+  /** A reaches B and B reaches C, but A does not reach C. */
+  bridge: (context) => {
+    const [, ...rest] = shuffled(idsIn(context), context.random);
     const half = Math.floor(rest.length / 2);
-    return cut(strike, between(rest.slice(0, half), rest.slice(half)));
+    return dropLinks(context, between(rest.slice(0, half), rest.slice(half)));
   },
-  /** The leader reaches one other only, which everybody reaches. */
-  bridgeToLeader: async (strike) => {
-    const leader = await someLeader(strike);
+  /** The leader reaches only one follower, which all other members also reach. */
+  bridgeToLeader: async (context) => {
+    const leader = await leaderOrAny(context);
     const [, ...others] = shuffled(
-      idsIn(strike).filter((id) => id !== leader.id),
-      strike.random,
+      idsIn(context).filter((id) => id !== leader.id),
+      context.random,
     );
-    await cut(strike, between([leader.id], others));
+    await dropLinks(context, between([leader.id], others));
   },
-  loss: (strike) => become(strike, { cuts: [], lossPercent: 5 + strike.random() * 35 }),
+  loss: (context) => degradeNetwork(context, { cuts: [], lossPercent: 5 + context.random() * 35 }),
 } satisfies Record<string, Fault>;
 
-/** On the hosts. */
-const HOSTS = {
-  pauseLeader: async (strike) => pause(strike, await someLeader(strike)),
-  pauseAny: (strike) => pause(strike, pick(strike.tier.members, strike.random)),
-  killLeader: async (strike) => kill(strike, [await someLeader(strike)]),
-  /** Whoever comes up is soon killed again. */
-  killStorm: async (strike) => {
-    const endMs = performance.now() + strike.lastsMs;
-    while (performance.now() < endMs && !strike.signal.aborted) {
-      const isLeader = strike.random() < 0.5;
-      const victim = isLeader ? await someLeader(strike) : pick(strike.tier.members, strike.random);
+/** Process and disk faults. */
+const HOST_FAULTS = {
+  pauseLeader: async (context) => pause(context, await leaderOrAny(context)),
+  pauseAny: (context) => pause(context, pick(context.tier.members, context.random)),
+  killLeader: async (context) => kill(context, [await leaderOrAny(context)]),
+  /** Kills and restarts members in quick succession. */
+  killStorm: async (context) => {
+    const endMs = performance.now() + context.lastsMs;
+    while (performance.now() < endMs && !context.signal.aborted) {
+      const isLeader = context.random() < 0.5;
+      const victim = isLeader ? await leaderOrAny(context) : pick(context.tier.members, context.random);
       await victim.kill();
-      await wait(strike, strike.random() * 400);
+      await wait(context, context.random() * 400);
       victim.launch();
-      await wait(strike, strike.random() * 1_500);
+      await wait(context, context.random() * 1_500);
     }
-    await started(strike.tier.members);
+    await waitUntilStarted(context.tier.members);
   },
-  /** The power of the whole site. */
-  killAll: (strike) => kill({ ...strike, lastsMs: strike.lastsMs / 4 }, strike.tier.members),
-  fullDisk: async (strike) => {
-    const { smallDisk, onSmallDisk } = strike.tier;
+  /** A power loss of the whole site. */
+  killAll: (context) => kill({ ...context, lastsMs: context.lastsMs / 4 }, context.tier.members),
+  fullDisk: async (context) => {
+    const { smallDisk, onSmallDisk } = context.tier;
     const before = onSmallDisk.count("raft.disk_full");
     smallDisk.fill();
-    // Its log has room of its own, which what clients write has to use up first.
+    // The log has preallocated space, which the clients' writes must use up first.
     const waitsUntilMs = performance.now() + FILLS_WITHIN_MS;
-    const hasRoom = (): boolean => onSmallDisk.count("raft.disk_full") === before;
-    while (hasRoom() && performance.now() < waitsUntilMs && !strike.signal.aborted) await wait(strike, 50);
-    await wait(strike, strike.lastsMs);
+    const hasSpace = (): boolean => onSmallDisk.count("raft.disk_full") === before;
+    while (hasSpace() && performance.now() < waitsUntilMs && !context.signal.aborted) await wait(context, 50);
+    await wait(context, context.lastsMs);
     smallDisk.free();
   },
-  /** Killed while there is no space: whether it comes up or says why not, it does so once there is some. */
-  killOnFullDisk: async (strike) => {
-    const { smallDisk, onSmallDisk } = strike.tier;
+  /** Restarts a member on a full disk. It may refuse to start, but must start once space is freed. */
+  killOnFullDisk: async (context) => {
+    const { smallDisk, onSmallDisk } = context.tier;
     smallDisk.fill();
-    await wait(strike, strike.lastsMs / 2);
+    await wait(context, context.lastsMs / 2);
     await onSmallDisk.kill();
     onSmallDisk.launch();
-    await wait(strike, strike.lastsMs);
+    await wait(context, context.lastsMs);
     smallDisk.free();
     onSmallDisk.launch();
-    await started([onSmallDisk]);
+    await waitUntilStarted([onSmallDisk]);
   },
 } satisfies Record<string, Fault>;
 
-export type FaultName = keyof typeof NETWORK | keyof typeof HOSTS;
-export type Struck = { readonly name: FaultName; readonly fromMs: number; readonly toMs: number };
+export type FaultName = keyof typeof NETWORK_FAULTS | keyof typeof HOST_FAULTS;
+export type InjectedFault = { readonly name: FaultName; readonly fromMs: number; readonly toMs: number };
 
 export type NemesisOptions = {
-  readonly tier: DistantTier;
-  /** One for each lane, so that the one's pace does not change the other's choices. */
+  readonly tier: NamespaceTier;
+  /** Separate generators, so that the timing of one kind of fault does not change the choices of the other. */
   readonly randoms: readonly [network: Random, hosts: Random];
   readonly durationMs: number;
   readonly tell: (line: string) => void;
@@ -146,71 +149,71 @@ const STARTS_WITHIN_MS = 20_000;
 const FILLS_WITHIN_MS = 40_000;
 const PAUSE_MS = { least: 500, more: 4_000 };
 
-/** Strikes until the time is over; all is well again when this resolves. */
-export async function strike(options: NemesisOptions): Promise<readonly Struck[]> {
+/** Injects faults for `durationMs`. All faults have been undone when this resolves. */
+export async function context(options: NemesisOptions): Promise<readonly InjectedFault[]> {
   const { tier, randoms, durationMs, tell } = options;
-  const struck: Struck[] = [];
-  const beganMs = performance.now();
+  const injected: InjectedFault[] = [];
+  const startedAtMs = performance.now();
   const signal = AbortSignal.timeout(durationMs);
   const lane = async (faults: Readonly<Record<string, Fault>>, random: Random): Promise<void> => {
-    // Each fault once, in an order of the seed's, then all of them again: a short run meets many kinds.
+    // Run each fault once, in seeded order, before repeating any, so that a short run covers many kinds.
     for (let order: string[] = []; !signal.aborted;) {
       if (order.length === 0) order = [...shuffled(Object.keys(faults).sort(), random)];
       const name = order.pop() as FaultName;
       const lastsMs = LASTS_MS.least + random() * LASTS_MS.more;
       const pauseMs = PAUSE_MS.least + random() * PAUSE_MS.more;
-      const fromMs = performance.now() - beganMs;
+      const fromMs = performance.now() - startedAtMs;
       tell(`${(fromMs / 1000).toFixed(1)} s: ${name} for ${(lastsMs / 1000).toFixed(1)} s`);
       await faults[name]?.({ tier, random, lastsMs, signal });
-      struck.push({ name, fromMs, toMs: performance.now() - beganMs });
+      injected.push({ name, fromMs, toMs: performance.now() - startedAtMs });
       await sleep(pauseMs, signal);
     }
   };
-  await Promise.all([lane(NETWORK, randoms[0]), lane(HOSTS, randoms[1])]);
-  return struck;
+  await Promise.all([lane(NETWORK_FAULTS, randoms[0]), lane(HOST_FAULTS, randoms[1])]);
+  return injected;
 }
 
-async function cut(strike: Strike, cuts: Links): Promise<void> {
-  await become(strike, { cuts, lossPercent: 0 });
+async function dropLinks(context: FaultContext, cuts: Links): Promise<void> {
+  await degradeNetwork(context, { cuts, lossPercent: 0 });
 }
 
-async function become(strike: Strike, weather: Weather): Promise<void> {
-  await strike.tier.network.become(weather);
-  await wait(strike, strike.lastsMs);
-  await strike.tier.network.become(FAIR);
+async function degradeNetwork(context: FaultContext, conditions: Weather): Promise<void> {
+  await context.tier.network.become(conditions);
+  await wait(context, context.lastsMs);
+  await context.tier.network.become(FAIR);
 }
 
-async function pause(strike: Strike, member: DistantMember): Promise<void> {
+async function pause(context: FaultContext, member: NamespaceMember): Promise<void> {
   member.signal("SIGSTOP");
-  await wait(strike, strike.lastsMs);
+  await wait(context, context.lastsMs);
   member.signal("SIGCONT");
 }
 
-async function kill(strike: Strike, members: readonly DistantMember[]): Promise<void> {
+async function kill(context: FaultContext, members: readonly NamespaceMember[]): Promise<void> {
   await Promise.all(members.map((member) => member.kill()));
-  await wait(strike, strike.lastsMs);
+  await wait(context, context.lastsMs);
   for (const member of members) member.launch();
-  await started(members);
+  await waitUntilStarted(members);
 }
 
-/** Killing those that are only just starting, again and again, says little of how a tier comes back. */
-async function started(members: readonly DistantMember[]): Promise<void> {
+/** Waits for startup. Repeatedly killing members that are still starting would not test recovery. */
+async function waitUntilStarted(members: readonly NamespaceMember[]): Promise<void> {
   await Promise.all(members.map((member) => member.started(STARTS_WITHIN_MS)));
 }
 
-/** Each way between members of the one and of the other group. */
+/** The links between the two groups, in both directions. */
 function between(some: readonly string[], others: readonly string[]): Links {
   const links = some.flatMap((from) => others.flatMap((to) => [[from, to] as const, [to, from] as const]));
   const distinct = new Map(links.map((link) => [link.join(" "), link]));
   return [...distinct.values()].filter(([from, to]) => from !== to);
 }
 
-function idsIn({ tier }: Strike): readonly string[] {
+function idsIn({ tier }: FaultContext): readonly string[] {
   return tier.members.map(({ id }) => id);
 }
 
-/** Anybody, where nobody leads. */
-async function someLeader({ tier, random }: Strike): Promise<DistantMember> {
+/** The leader, or a random member if there is no leader. */
+async function leaderOrAny({ tier, random }: FaultContext): Promise<NamespaceMember> {
   const other = pick(tier.members, random);
   return (await tier.leader()) ?? other;
 }
@@ -226,7 +229,7 @@ function shuffled<T>(from: readonly T[], random: Random): readonly T[] {
     .map(({ value }) => value);
 }
 
-function wait({ signal }: Strike, ms: number): Promise<void> {
+function wait({ signal }: FaultContext, ms: number): Promise<void> {
   return sleep(ms, signal);
 }
 

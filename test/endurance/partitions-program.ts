@@ -1,11 +1,11 @@
 /**
- * Five coordinators in network namespaces of their own under faults for as long as you like, as root:
+ * Runs five coordinators in separate network namespaces under injected faults. Requires root:
  * SEED=7 SECONDS=600 node --import tsx test/endurance/partitions-program.ts
- * Prints the seed and each fault as it strikes, then one line of JSON. HISTORY=FILE keeps what the clients saw,
- * for other checkers; LOGS=FOLDER what the coordinators logged. Exit 1: something was found; 2: there can be no namespaces here.
+ * Prints the seed, each fault and a JSON report. HISTORY=FILE saves the client history for other checkers, and
+ * LOGS=FOLDER saves the coordinators' logs. Exits with 1 on a violation, and 2 if namespaces are unavailable.
  */
 import { namespacesProblem } from "../support/netns.js";
-import { runUnderFaults, RunFailure } from "./run.js";
+import { runUnderFaults, EnduranceFailure } from "./run.js";
 
 const seed = Number(process.env["SEED"] ?? Math.floor(Math.random() * 1_000_000));
 const seconds = Number(process.env["SECONDS"] ?? "600");
@@ -30,7 +30,7 @@ async function main(): Promise<number> {
     process.stdout.write(`${JSON.stringify(report)}\n`);
     return 0;
   } catch (thrown) {
-    if (!(thrown instanceof RunFailure)) throw thrown;
+    if (!(thrown instanceof EnduranceFailure)) throw thrown;
     process.stdout.write(`found: ${thrown.message}\n`);
     return 1;
   }

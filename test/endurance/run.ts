@@ -1,4 +1,4 @@
-/** A tier under faults and under load, and what must be true of it in the end. */
+/** Runs the coordinators under load and injected faults, then checks durability and consistency. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -10,35 +10,35 @@ import { formatHistory } from "../support/linearizability/history.js";
 import { restore, savedState } from "../support/snapshots.js";
 import { until } from "../support/until.js";
 import { Clients, clustersFor } from "./clients.js";
-import { idsOf, startDistantTier } from "./distant-tier.js";
-import type { DistantMember, DistantTier } from "./distant-tier.js";
-import { strike } from "./nemesis.js";
+import { memberIdsOf, startNamespaceTier } from "./distant-tier.js";
+import type { NamespaceMember, NamespaceTier } from "./distant-tier.js";
+import { context } from "./nemesis.js";
 import type { FaultName } from "./nemesis.js";
 
-export type RunOptions = {
+export type EnduranceOptions = {
   readonly seed: number;
-  /** How long faults strike; finding each other before and healing afterwards come on top of it. */
+  /** How long faults are injected. Startup and recovery take additional time. */
   readonly durationMs: number;
   readonly tell: (line: string) => void;
-  /** Keep the history here, as lines of JSON. */
+  /** Saves the history to this file as JSON lines. */
   readonly historyFile?: string | undefined;
-  /** Keep what the coordinators logged in this folder, which exists. */
+  /** Saves the coordinators' logs in this folder, which must exist. */
   readonly logFolder?: string | undefined;
 };
 
-export type RunReport = {
+export type EnduranceReport = {
   readonly seed: number;
   readonly operations: number;
   readonly acknowledgedWrites: number;
-  /** Strikes of each kind. */
+  /** Number of injected faults of each kind. */
   readonly faults: Partial<Record<FaultName, number>>;
   readonly terms: number;
-  /** Between two acknowledged writes of any client, milliseconds. */
+  /** The longest interval between two acknowledged writes of any clients. */
   readonly longestGapMs: number;
-  /** From the end of the last fault until every coordinator had taken a write, and until all had everything. */
+  /** Time from the last fault until every coordinator had accepted a write, and until all had caught up. */
   readonly takenByAllMs: number;
   readonly caughtUpMs: number;
-  /** How often a member stopped taking entries for want of space, and starts that were refused for it. */
+  /** How often a member stopped accepting entries because its disk was full, and how often it refused to start. */
   readonly fullDisks: number;
   readonly refusedStarts: number;
   readonly snapshots: number;
@@ -46,44 +46,44 @@ export type RunReport = {
   readonly failures: Readonly<Record<string, number>>;
 };
 
-/** What was found to be wrong; the report goes with it. */
-export class RunFailure extends Error {
+/** The run found a violation. If the run completed, the message ends with the report. */
+export class EnduranceFailure extends Error {
   override readonly name = "RunFailure";
 }
 
 const SIZE = 5;
 const CLIENTS = 8;
 const SNAPSHOT_ENTRIES = 400;
-/** After the last fault all coordinators take writes and have everything within this. */
+/** Time after the last fault within which every coordinator must accept a write. Catching up may take twice this. */
 export const HEALS_WITHIN_MS = 20_000;
-const BEGINS_WITHIN_MS = 60_000;
+const STARTS_WITHIN_MS = 60_000;
 
 /** @throws RunFailure */
-export async function runUnderFaults(options: RunOptions): Promise<RunReport> {
+export async function runUnderFaults(options: EnduranceOptions): Promise<EnduranceReport> {
   const { seed, durationMs, tell } = options;
   const random = seededRandom(seed);
-  const smallDiskOf = idsOf(SIZE)[Math.floor(random() * SIZE)] ?? "";
+  const smallDiskOf = memberIdsOf(SIZE)[Math.floor(random() * SIZE)] ?? "";
   const loadMs = durationMs + HEALS_WITHIN_MS;
   const clusters = clustersFor(loadMs);
-  const tier = await startDistantTier({
+  const tier = await startNamespaceTier({
     ...{ size: SIZE, clusters, smallDiskOf },
     snapshotEntries: SNAPSHOT_ENTRIES,
   });
   let clients: Clients | null = null;
   try {
-    await writableOn(tier, BEGINS_WITHIN_MS, "begin");
+    await waitUntilWritable(tier, STARTS_WITHIN_MS, "begin");
     clients = new Clients({ tier, count: CLIENTS, seed, durationMs: loadMs });
     const lanes = [seededRandom(seed + 1_000_003), seededRandom(seed + 2_000_003)] as const;
-    const struck = await strike({ tier, randoms: lanes, durationMs, tell });
-    await Promise.all(tier.members.map((member) => member.started(BEGINS_WITHIN_MS)));
+    const injected = await context({ tier, randoms: lanes, durationMs, tell });
+    await Promise.all(tier.members.map((member) => member.started(STARTS_WITHIN_MS)));
     const healedMs = performance.now();
-    await writableOn(tier, HEALS_WITHIN_MS, "healed");
+    await waitUntilWritable(tier, HEALS_WITHIN_MS, "healed");
     const takenByAllMs = performance.now() - healedMs;
     await clients.end();
-    const caughtUpMs = await allCaughtUp(tier, healedMs);
+    const caughtUpMs = await waitUntilCaughtUp(tier, healedMs);
     if (options.historyFile !== undefined) writeFileSync(options.historyFile, formatHistory(clients.history));
     const problems = [
-      ...tier.members.flatMap(({ troubles }) => troubles),
+      ...tier.members.flatMap(({ unexpectedExits }) => unexpectedExits),
       ...(await lostNodes(tier, clients)),
       ...(await differingStates(tier)),
       ...linearizabilityProblems(clients, options),
@@ -91,49 +91,50 @@ export async function runUnderFaults(options: RunOptions): Promise<RunReport> {
     const terms = await termOf(tier);
     const codes = await Promise.all(tier.members.map((member) => member.stop()));
     if (codes.some((code) => code !== 0)) problems.push(`exit codes at the end: ${codes.join(", ")}`);
-    const logs = await comparedLogs(tier.members);
+    const logs = await compareLogs(tier.members);
     problems.push(...logs.problems);
     const fullDisks = tier.onSmallDisk.count("raft.disk_full");
-    const isFilled = struck.some(({ name, toMs }) => name === "fullDisk" && toMs < durationMs);
+    const isFilled = injected.some(({ name, toMs }) => name === "fullDisk" && toMs < durationMs);
     if (isFilled && fullDisks === 0) problems.push("a full disk kept no member from taking entries");
     const { fromMs, toMs } = clients.longestGap;
-    const report: RunReport = {
+    const report: EnduranceReport = {
       seed,
       operations: clients.history.length,
       acknowledgedWrites: clients.acknowledgedWrites,
-      faults: counts(struck.map(({ name }) => name)),
+      faults: counts(injected.map(({ name }) => name)),
       terms,
       longestGapMs: Math.round(toMs - fromMs),
       takenByAllMs: Math.round(takenByAllMs),
       caughtUpMs: Math.round(caughtUpMs),
       fullDisks,
-      refusedStarts: tier.members.reduce((sum, { refusals }) => sum + refusals, 0),
+      refusedStarts: tier.members.reduce((sum, { refusedStarts }) => sum + refusedStarts, 0),
       snapshots: logs.snapshots,
       comparedEntries: logs.compared,
       failures: Object.fromEntries([...clients.failures].sort()),
     };
-    if (problems.length > 0) throw new RunFailure(`${problems.join("\n\n")}\n${JSON.stringify(report)}`);
+    if (problems.length > 0)
+      throw new EnduranceFailure(`${problems.join("\n\n")}\n${JSON.stringify(report)}`);
     return report;
   } finally {
-    // After a failure they would go on, and their program never end.
+    // After a failure the clients would keep running and prevent the process from exiting.
     await clients?.end().catch(() => undefined);
     const { logFolder } = options;
     if (logFolder !== undefined) {
-      for (const member of tier.members) writeFileSync(join(logFolder, `${member.id}.log`), member.words());
+      for (const member of tier.members) writeFileSync(join(logFolder, `${member.id}.log`), member.output());
     }
     await tier.close();
   }
 }
 
-/** Resolves when each coordinator by itself has taken a write. */
-async function writableOn(tier: DistantTier, withinMs: number, word: string): Promise<void> {
+/** Resolves when a write through each single coordinator has succeeded. */
+async function waitUntilWritable(tier: NamespaceTier, withinMs: number, phase: string): Promise<void> {
   const deadlineMs = performance.now() + withinMs;
   await Promise.all(
     tier.members.map(async ({ id }) => {
       for (let attempt = 1; ; attempt++) {
         const client = tier.client([id]);
         try {
-          const addr = `${word}-${id}.example:80`;
+          const addr = `${phase}-${id}.example:80`;
           await client.control.addNode(
             { node: { cluster: "growing", addr }, isIdempotent: true },
             { timeoutMs: 5_000 },
@@ -141,7 +142,9 @@ async function writableOn(tier: DistantTier, withinMs: number, word: string): Pr
           return;
         } catch (thrown) {
           if (performance.now() > deadlineMs) {
-            throw new RunFailure(`${id} took no write within ${withinMs} ms (${word}): ${String(thrown)}`);
+            throw new EnduranceFailure(
+              `${id} took no write within ${withinMs} ms (${phase}): ${String(thrown)}`,
+            );
           }
           await delay(50);
         } finally {
@@ -152,54 +155,54 @@ async function writableOn(tier: DistantTier, withinMs: number, word: string): Pr
   );
 }
 
-/** Resolves, with the time since, when all have applied the same and nothing more comes. */
-async function allCaughtUp(tier: DistantTier, healedMs: number): Promise<number> {
+/** Waits until all members report the same applied index. Returns the time since `healedMs`. */
+async function waitUntilCaughtUp(tier: NamespaceTier, healedMs: number): Promise<number> {
   for (;;) {
     const indexes = await Promise.all(tier.members.map(({ id }) => appliedIndexOf(tier, id)));
     if (new Set(indexes).size === 1 && indexes[0] !== null) return performance.now() - healedMs;
     if (performance.now() > healedMs + HEALS_WITHIN_MS * 2)
-      throw new RunFailure(`Coordinators have not caught up: ${indexes.join(", ")}`);
+      throw new EnduranceFailure(`Coordinators have not caught up: ${indexes.join(", ")}`);
     await delay(100);
   }
 }
 
-async function appliedIndexOf(tier: DistantTier, id: string): Promise<bigint | null> {
-  return ask(tier, id, async ({ control }) => {
+async function appliedIndexOf(tier: NamespaceTier, id: string): Promise<bigint | null> {
+  return queryMember(tier, id, async ({ control }) => {
     const status = await control.getStatus({}, { timeoutMs: 5_000 });
     return status.appliedIndex;
   });
 }
 
-async function termOf(tier: DistantTier): Promise<number> {
+async function termOf(tier: NamespaceTier): Promise<number> {
   const [first] = tier.members;
-  const term = await ask(tier, first?.id ?? "", async ({ control }) => {
+  const term = await queryMember(tier, first?.id ?? "", async ({ control }) => {
     const status = await control.getStatus({}, { timeoutMs: 5_000 });
     return status.term;
   });
   return Number(term ?? 0n);
 }
 
-/** Every acknowledged node is there, whoever is asked. */
-async function lostNodes(tier: DistantTier, { grown }: Clients): Promise<readonly string[]> {
+/** Checks that every member lists every acknowledged node. */
+async function lostNodes(tier: NamespaceTier, { addedNodes }: Clients): Promise<readonly string[]> {
   const lists = await Promise.all(
     tier.members.map(async ({ id }) => {
-      const nodes = await ask(tier, id, ({ control }) =>
-        control.listNodes({ cluster: "growing" }, { timeoutMs: 10_000 }).then((answer) => answer.nodes),
+      const nodes = await queryMember(tier, id, ({ control }) =>
+        control.listNodes({ cluster: "growing" }, { timeoutMs: 10_000 }).then((response) => response.nodes),
       );
       if (nodes === null) return [`${id} does not list its nodes`];
-      const there = new Set(nodes.map(({ addr }) => addr));
-      const lost = [...grown].filter((addr) => !there.has(addr));
+      const listed = new Set(nodes.map(({ addr }) => addr));
+      const lost = [...addedNodes].filter((addr) => !listed.has(addr));
       return lost.length === 0 ? [] : [`${id} lacks acknowledged nodes: ${lost.join(", ")}`];
     }),
   );
   return lists.flat();
 }
 
-/** The state as each saves it, which is the same at the same index. */
-async function differingStates(tier: DistantTier): Promise<readonly string[]> {
+/** Checks that all members save identical snapshots at the same index. */
+async function differingStates(tier: NamespaceTier): Promise<readonly string[]> {
   const save = () =>
-    Promise.all(tier.members.map(async ({ id }) => ({ id, snapshot: await savedBy(tier, id) })));
-  // The tier still tells of itself: who leads, and who is back.
+    Promise.all(tier.members.map(async ({ id }) => ({ id, snapshot: await snapshotOf(tier, id) })));
+  // The coordinators may still be logging leader changes and recovered members, so wait for equal indexes.
   const atOneIndex = async () => {
     const all = await save();
     return new Set(all.flatMap(({ snapshot }) => snapshot?.index ?? [])).size <= 1 && all;
@@ -217,7 +220,7 @@ async function differingStates(tier: DistantTier): Promise<readonly string[]> {
   });
 }
 
-/** A state is saved as lines. */
+/** The first line in which two saved states differ. */
 function differenceOf(one: string, other: string): string {
   const others = other.split("\n");
   const lines = one.split("\n");
@@ -225,11 +228,11 @@ function differenceOf(one: string, other: string): string {
   return `line ${at + 1}: ${lines[at]?.slice(0, 500)}\n${others[at]?.slice(0, 500)}`;
 }
 
-async function savedBy(
-  tier: DistantTier,
+async function snapshotOf(
+  tier: NamespaceTier,
   id: string,
 ): Promise<{ readonly index: number; readonly state: string } | null> {
-  return ask(
+  return queryMember(
     tier,
     id,
     async ({ control }) => {
@@ -240,19 +243,17 @@ async function savedBy(
   );
 }
 
-function linearizabilityProblems(clients: Clients, { seed }: RunOptions): readonly string[] {
-  const judgement = judge(clients.history, { maxSteps: 20_000_000 });
-  if (judgement.kind === "linearizable") return [];
-  const key = "key" in judgement ? judgement.key : "";
+function linearizabilityProblems(clients: Clients, { seed }: EnduranceOptions): readonly string[] {
+  const result = judge(clients.history, { maxSteps: 20_000_000 });
+  if (result.kind === "linearizable") return [];
+  const key = "key" in result ? result.key : "";
   const file = `/tmp/duck-history-${seed}.jsonl`;
   writeFileSync(file, formatHistory(clients.history.filter((operation) => operation.key === key)));
-  return [
-    `${judgement.kind}: ${JSON.stringify(judgement).slice(-2_000)}\nthe history of "${key}" is in ${file}`,
-  ];
+  return [`${result.kind}: ${JSON.stringify(result).slice(-2_000)}\nthe history of "${key}" is in ${file}`];
 }
 
-/** What the disks hold of one index is the same on all: nothing of it may have been overwritten. */
-async function comparedLogs(members: readonly DistantMember[]): Promise<{
+/** Checks that committed entries with the same index are identical on all disks. */
+async function compareLogs(members: readonly NamespaceMember[]): Promise<{
   readonly problems: readonly string[];
   readonly compared: number;
   readonly snapshots: number;
@@ -280,16 +281,16 @@ async function comparedLogs(members: readonly DistantMember[]): Promise<{
   return { problems, compared, snapshots };
 }
 
-/** Null when it does not answer. */
-async function ask<T>(
-  tier: DistantTier,
+/** Sends a request to one member. Returns null if it fails. */
+async function queryMember<T>(
+  tier: NamespaceTier,
   id: string,
-  question: (client: ReturnType<DistantTier["client"]>) => Promise<T>,
+  request: (client: ReturnType<NamespaceTier["client"]>) => Promise<T>,
   isStale = false,
 ): Promise<T | null> {
   const client = tier.client([id], isStale);
   try {
-    return await question(client);
+    return await request(client);
   } catch {
     return null;
   } finally {
@@ -298,7 +299,7 @@ async function ask<T>(
 }
 
 function counts<T extends string>(names: readonly T[]): Partial<Record<T, number>> {
-  const found: Partial<Record<T, number>> = {};
-  for (const name of [...names].sort()) found[name] = (found[name] ?? 0) + 1;
-  return found;
+  const totals: Partial<Record<T, number>> = {};
+  for (const name of [...names].sort()) totals[name] = (totals[name] ?? 0) + 1;
+  return totals;
 }

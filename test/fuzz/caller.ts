@@ -1,17 +1,17 @@
-/** Calls gRPC methods with whatever bytes it is given, over Node's own HTTP/2. */
+/** A gRPC client that sends arbitrary bytes, built directly on node:http2. */
 import { connect, constants } from "node:http2";
 import type { ClientHttp2Session, SecureClientSessionOptions } from "node:http2";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
 
-/** Protocols by which a connection stays with the coordinator, and by which it goes to a worker. */
-export const OFFERS = [["h2"], ["h2", STREAM_PROTOCOL]];
+/** ALPN offers. The first keeps a connection in the coordinator's main process; the second sends it to a worker. */
+export const ALPN_OFFERS = [["h2"], ["h2", STREAM_PROTOCOL]];
 
-/** Longer than a coordinator takes for any answer that it has at once. */
-const PATIENCE_MS = 500;
+/** Longer than a coordinator needs for any response that does not block. */
+const RESPONSE_TIMEOUT_MS = 500;
 
-export class Caller {
+export class RawGrpcClient {
   readonly #address: string;
   readonly #tls: SecureClientSessionOptions;
   #session: ClientHttp2Session | null = null;
@@ -21,7 +21,7 @@ export class Caller {
     this.#tls = tls;
   }
 
-  /** Sends the frames one after the other, `betweenMs` apart; resolves when the call is over, or has been for a while. */
+  /** Sends the frames `betweenMs` apart. Resolves when the call ends, or cancels it after a short timeout. */
   async call(path: string, frames: readonly Uint8Array[], betweenMs = 0): Promise<void> {
     const stream = this.#open().request({
       ":method": "POST",
@@ -37,7 +37,7 @@ export class Caller {
       if (betweenMs > 0) await delay(betweenMs);
     }
     stream.end();
-    await Promise.race([closed, delay(PATIENCE_MS)]);
+    await Promise.race([closed, delay(RESPONSE_TIMEOUT_MS)]);
     if (!stream.closed) stream.close(constants.NGHTTP2_CANCEL);
   }
 
@@ -48,7 +48,7 @@ export class Caller {
   #open(): ClientHttp2Session {
     if (this.#session === null || this.#session.destroyed || this.#session.closed) {
       const session = connect(`https://${this.#address}`, {
-        // Node's own would offer no other protocol beside HTTP/2.
+        // The default connection of node:http2 offers only h2 in ALPN.
         createConnection: ({ hostname: host, port }) =>
           connectTls({ host, port: Number(port), ALPNProtocols: ["h2"], ...this.#tls }),
       });
@@ -59,8 +59,8 @@ export class Caller {
   }
 }
 
-/** A message with what stands before it: whether it is compressed, and its length, which may be another one. */
-export function framed(message: Uint8Array, length = message.length, isCompressed = 0): Buffer {
+/** Adds the gRPC frame header: the compression flag and the length, which may be deliberately wrong. */
+export function grpcFrame(message: Uint8Array, length = message.length, isCompressed = 0): Buffer {
   const frame = Buffer.alloc(5 + message.length, isCompressed);
   frame.writeUInt32BE(length, 1);
   frame.set(message, 5);

@@ -1,6 +1,6 @@
 import { seededRandom } from "../../common/random.js";
 
-/** Choices that the same seed makes again. */
+/** Random choices that are reproducible from a seed. */
 export class Chance {
   readonly #random: () => number;
 
@@ -8,7 +8,7 @@ export class Chance {
     this.#random = seededRandom(seed);
   }
 
-  /** A whole number of at least 0, and less than `end`. */
+  /** An integer from 0 to `end`, exclusive. */
   below(end: number): number {
     return Math.floor(this.#random() * end);
   }
@@ -17,13 +17,13 @@ export class Chance {
     return this.below(count) === 0;
   }
 
-  /** @throws Error where there is nothing to choose from. */
+  /** @throws Error if `choices` is empty. */
   pick<Choice>(choices: readonly Choice[]): Choice {
     if (choices.length === 0) throw new Error("Nothing to choose from");
     return choices[this.below(choices.length)] as Choice;
   }
 
-  /** Mostly small, sometimes up to `max`: what is large costs time that many small ones could have. */
+  /** A size up to `max`, biased towards small values, because one large input takes as long as many small ones. */
   size(max: number): number {
     return this.below(1 + Math.floor(max ** this.#random()));
   }

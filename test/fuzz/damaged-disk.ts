@@ -1,4 +1,4 @@
-/** A coordinator that starts on files which somebody else has changed: it works, or says which file is wrong and what helps. */
+/** Starts a coordinator on corrupted files. It must either start or exit with an error and a hint. */
 import { cp, readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
@@ -11,25 +11,25 @@ import type { RunningProgram } from "../support/program.js";
 import { Chance } from "./chance.js";
 import { mangled } from "./mangle.js";
 
-const PATIENCE_MS = 60_000;
-/** Segments end with zeros, which nobody reads. */
-const LAST_BYTE_MIN = 64;
+const START_TIMEOUT_MS = 60_000;
+/** Segments end in unread zero padding, which is not worth corrupting. At least this many bytes are candidates. */
+const CORRUPTIBLE_BYTES_MIN = 64;
 
-/** One start after the other, each with another file that is wrong. @returns what should not have happened */
+/** Starts the coordinator repeatedly, each time with one corrupted file, and returns the problems found. */
 export async function startOnDamagedDisks(
   t: Pick<TestContext, "after">,
   { seed, durationMs }: { readonly seed: number; readonly durationMs: number },
 ): Promise<{ readonly starts: number; readonly findings: readonly string[] }> {
-  const whole = await startCoordinatorProgram(t, coordinatorYaml("clusters: {web: {type: http}}"));
+  const original = await startCoordinatorProgram(t, coordinatorYaml("clusters: {web: {type: http}}"));
   for (let at = 0; at < 20; at++)
-    await whole.control.addNode({ node: { cluster: "web", addr: `10.0.0.${at}:80` } });
-  const snapshot = join(whole.folder, "saved.snapshot");
-  await runDuckctl(["-s", whole.grpc, "snapshot", "save", snapshot]);
-  whole.program.signal("SIGTERM");
-  await whole.program.ended;
-  const data = join(whole.folder, "data");
-  const kept = join(whole.folder, "kept");
-  await cp(data, kept, { recursive: true });
+    await original.control.addNode({ node: { cluster: "web", addr: `10.0.0.${at}:80` } });
+  const snapshot = join(original.folder, "saved.snapshot");
+  await runDuckctl(["-s", original.grpc, "snapshot", "save", snapshot]);
+  original.program.signal("SIGTERM");
+  await original.program.ended;
+  const data = join(original.folder, "data");
+  const backup = join(original.folder, "kept");
+  await cp(data, backup, { recursive: true });
   const findings: string[] = [];
   let running: RunningProgram | null = null;
   atEnd(t, () => running?.kill());
@@ -38,14 +38,14 @@ export async function startOnDamagedDisks(
   for (; performance.now() < deadlineMs; starts++) {
     const chance = new Chance(seed + starts);
     await rm(data, { recursive: true });
-    await cp(kept, data, { recursive: true });
+    await cp(backup, data, { recursive: true });
     const isRestore = chance.oneIn(3);
     const file = isRestore
-      ? join(whole.folder, "damaged.snapshot")
+      ? join(original.folder, "damaged.snapshot")
       : join(data, chance.pick(await filesIn(data)));
     await damage(isRestore ? snapshot : file, file, chance);
     const args = isRestore ? ["snapshot", "restore", "--yes", file] : [];
-    running = runProgram("duck-coordinator", [...args, "-c", whole.file]);
+    running = runProgram("duck-coordinator", [...args, "-c", original.file]);
     const problem = await problemOf(running);
     await running.kill();
     if (problem !== null) findings.push(`disk ${seed + starts}: ${file}: ${problem}`);
@@ -63,11 +63,11 @@ async function filesIn(folder: string): Promise<readonly string[]> {
 async function damage(from: string, to: string, chance: Chance): Promise<void> {
   const bytes = await readFile(from);
   let end = bytes.length;
-  while (end > LAST_BYTE_MIN && bytes[end - 1] === 0) end--;
+  while (end > CORRUPTIBLE_BYTES_MIN && bytes[end - 1] === 0) end--;
   await writeFile(to, Buffer.concat([mangled(bytes.subarray(0, end), chance), bytes.subarray(end)]));
 }
 
-/** Null: it came up, or refused with words that help. */
+/** Null if the program started, succeeded, or failed with an error message that includes a hint. */
 async function problemOf(program: RunningProgram): Promise<string | null> {
   const isStarted = program
     .event(({ event }) => event === "coordinator.started")
@@ -78,7 +78,7 @@ async function problemOf(program: RunningProgram): Promise<string | null> {
   const outcome = await Promise.race([
     isStarted,
     program.ended,
-    delay(PATIENCE_MS, "hangs" as const, { ref: false }),
+    delay(START_TIMEOUT_MS, "hangs" as const, { ref: false }),
   ]);
   const text = program.text();
   if (outcome === "hangs") return `it hangs: ${text}`;

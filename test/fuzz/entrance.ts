@@ -1,12 +1,12 @@
 import type { Chance } from "./chance.js";
 import type { Target } from "./target.js";
 
-/** One way by which bytes come from outside. */
-export type Entrance = {
+/** One interface through which the programs receive external input. */
+export type FuzzInterface = {
   readonly name: string;
-  /** One conversation, short, and different for each chance. @throws Error for an answer that may not be. */
+  /** Runs one short exchange, determined by `chance`. @throws Error if a response is not acceptable. */
   readonly talk: (chance: Chance) => Promise<void>;
   readonly close: () => void;
 };
 
-export type OpenEntrance = (target: Target) => Promise<Entrance>;
+export type OpenInterface = (target: Target) => Promise<FuzzInterface>;

@@ -1,12 +1,12 @@
 /**
- * Talks to the real programs through every entrance at once, with messages that are almost right, and watches them: they
- * live, no turn of theirs takes long, their memory does not grow, and afterwards they tell the truth.
+ * Sends almost valid messages to all interfaces of the real programs concurrently. Checks that the programs stay alive,
+ * never block the event loop for long, do not leak memory, and still report the correct state afterwards.
  */
 import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { until } from "../support/until.js";
 import { Chance } from "./chance.js";
-import type { Entrance, OpenEntrance } from "./entrance.js";
+import type { FuzzInterface, OpenInterface } from "./entrance.js";
 import { openAgents } from "./entrances/agent.js";
 import { openConfigurations } from "./entrances/configuration.js";
 import { openDiscovery } from "./entrances/discovery.js";
@@ -21,107 +21,110 @@ import type { Target } from "./target.js";
 import { usageOf } from "./watched.js";
 import type { Usage } from "./watched.js";
 
-const ENTRANCES: readonly OpenEntrance[] = [
+const INTERFACES: readonly OpenInterface[] = [
   ...[openAgents, openMembers, openEnvoys, openOperators],
   ...[openHttp, openSentinel, openConfigurations, openRaw, openDiscovery, openJoins, openReceivers],
 ];
 
 export type FuzzOptions = {
-  /** Of the first conversation at every entrance; the next one has the next number. */
+  /** The seed of the first conversation on each interface. Each later conversation uses the next number. */
   readonly seed: number;
   readonly durationMs: number;
-  /** Names of entrances; empty: all. */
+  /** Names of the interfaces to fuzz. Empty means all. */
   readonly only: readonly string[];
-  /** Processor time of one turn, beyond which it is a finding. */
+  /** An event loop turn that uses more CPU time than this is a finding. */
   readonly longestTurnMs: number;
   readonly onLook: (line: string) => void;
 };
 
 export type FuzzReport = {
-  /** What should not have happened, with the seeds under which it did. */
+  /** The problems found, each with the seeds that reproduce it. */
   readonly findings: readonly string[];
-  /** By entrance. */
+  /** Number of conversations by interface. */
   readonly conversations: ReadonlyMap<string, number>;
-  /** By program, oldest first. */
+  /** Resource usage samples by program, oldest first. */
   readonly usage: ReadonlyMap<string, readonly Usage[]>;
 };
 
-/** What is asked of a coordinator. */
+/** The limit that a coordinator must meet. */
 export const LONGEST_TURN_MS = 100;
-/** Conversations at one time at each entrance. */
+/** Concurrent conversations on each interface. */
 const LANES = 4;
-const LOOKS = 12;
-const LOOK_EVERY_MAX_MS = 10_000;
+const SAMPLES = 12;
+const SAMPLE_INTERVAL_MAX_MS = 10_000;
 
 export async function fuzz(t: Pick<TestContext, "after">, options: FuzzOptions): Promise<FuzzReport> {
   const { seed, durationMs, only, longestTurnMs, onLook } = options;
   const target = await startTarget(t, seed);
-  const entrances = (await Promise.all(ENTRANCES.map((open) => open(target)))).filter(
+  const interfaces = (await Promise.all(INTERFACES.map((open) => open(target)))).filter(
     ({ name }) => only.length === 0 || only.includes(name),
   );
   const findings: string[] = [];
   const usage = new Map<string, Usage[]>([...target.pids.keys()].map((name) => [name, []]));
-  const next = new Map(entrances.map(({ name }) => [name, seed]));
+  const next = new Map(interfaces.map(({ name }) => [name, seed]));
   const deadlineMs = performance.now() + durationMs;
   let isOver = (): boolean => performance.now() >= deadlineMs || findings.length > 20;
-  // The start is no part of it.
+  // Discard the first sample, which covers startup.
   for (const pid of target.pids.values()) await usageOf(pid, target.watchFolder);
 
-  const talks = Array.from({ length: LANES }, () => entrances)
+  const workers = Array.from({ length: LANES }, () => interfaces)
     .flat()
-    .map(async (entrance) => {
+    .map(async (fuzzed) => {
       while (!isOver()) {
-        const number = next.get(entrance.name) ?? seed;
-        next.set(entrance.name, number + 1);
-        await talk(entrance, number, findings);
+        const number = next.get(fuzzed.name) ?? seed;
+        next.set(fuzzed.name, number + 1);
+        await talk(fuzzed, number, findings);
       }
     });
   let before = new Map(next);
-  let told = 0;
+  let reportedCount = 0;
   while (!isOver()) {
-    await delay(Math.min(durationMs / LOOKS, LOOK_EVERY_MAX_MS));
+    await delay(Math.min(durationMs / SAMPLES, SAMPLE_INTERVAL_MAX_MS));
     const since = [...before].map(([name, from]) => `${name} ${from} to ${next.get(name)}`).join(", ");
     before = new Map(next);
     for (const [name, pid] of target.pids) {
-      const found = await usageOf(pid, target.watchFolder).catch(() => null);
-      if (found === null) {
+      const sample = await usageOf(pid, target.watchFolder).catch(() => null);
+      if (sample === null) {
         isOver = () => true;
         findings.push(
           `${name} is gone after ${since}:\n${target.programs.get(name)?.text().slice(-4_000) ?? ""}`,
         );
       } else {
-        usage.get(name)?.push(found);
-        if (found.longestTurnMs > longestTurnMs)
+        usage.get(name)?.push(sample);
+        if (sample.longestTurnMs > longestTurnMs)
           findings.push(
             [
-              `${name}: a turn of ${Math.round(found.longestTurnMs)} ms within ${since}`,
-              ...found.stacks,
+              `${name}: a turn of ${Math.round(sample.longestTurnMs)} ms within ${since}`,
+              ...sample.stacks,
             ].join("\n  "),
           );
       }
     }
-    onLook([describe(usage), ...findings.slice(told)].join("\n"));
-    told = findings.length;
+    onLook([describe(usage), ...findings.slice(reportedCount)].join("\n"));
+    reportedCount = findings.length;
   }
-  await Promise.all(talks);
-  for (const { close } of entrances) close();
-  findings.push(...growthOf(usage), ...(await whatIsWrongAfter(target)));
+  await Promise.all(workers);
+  for (const { close } of interfaces) close();
+  findings.push(...findLeaks(usage), ...(await checkFinalState(target)));
   const conversations = new Map([...next].map(([name, number]) => [name, number - seed]));
   return { findings, conversations, usage };
 }
 
-async function talk({ name, talk: say }: Entrance, number: number, findings: string[]): Promise<void> {
+async function talk({ name, talk: run }: FuzzInterface, number: number, findings: string[]): Promise<void> {
   try {
-    await say(new Chance(number));
+    await run(new Chance(number));
   } catch (thrown) {
     findings.push(`${name} ${number}: ${String(thrown)}`);
   }
 }
 
-/** Histories fill at first. After the middle, the least that a program holds is no more than the most until then, and a fifth. */
-function growthOf(usage: FuzzReport["usage"]): readonly string[] {
-  return [...usage].flatMap(([name, seen]) => {
-    const held = seen.map(({ heldBytes }) => heldBytes);
+/**
+ * Detects leaks. Bounded histories fill up at first, so memory counts as growing only if the minimum of the second half
+ * of the run exceeds the maximum of the first half by 20%.
+ */
+function findLeaks(usage: FuzzReport["usage"]): readonly string[] {
+  return [...usage].flatMap(([name, samples]) => {
+    const held = samples.map(({ heldBytes }) => heldBytes);
     const middle = Math.floor(held.length / 2);
     const [before, after] = [Math.max(...held.slice(0, middle)), Math.min(...held.slice(middle))];
     return middle > 0 && after > 1.2 * before ? [`${name} grows: ${held.join(", ")} bytes`] : [];
@@ -130,48 +133,50 @@ function growthOf(usage: FuzzReport["usage"]): readonly string[] {
 
 function describe(usage: FuzzReport["usage"]): string {
   return [...usage]
-    .map(([name, seen]) => {
-      const { longestTurnMs = 0, heldBytes = 0, rssBytes = 0 } = seen.at(-1) ?? {};
+    .map(([name, samples]) => {
+      const { longestTurnMs = 0, heldBytes = 0, rssBytes = 0 } = samples.at(-1) ?? {};
       return `${name}: ${Math.round(longestTurnMs)} ms, ${Math.round(heldBytes / 1e6)} of ${Math.round(rssBytes / 1e6)} MB`;
     })
     .join("; ");
 }
 
-/** They wrote nothing but their log, and still know how things stand. */
-async function whatIsWrongAfter({
+/** Checks that the programs printed only log events, logged no errors, and still report the correct state. */
+async function checkFinalState({
   tier,
   programs,
   well,
   members,
   played,
 }: Target): Promise<readonly string[]> {
-  const wrong = [...programs].flatMap(([name, { text, events }]) => [
+  const problems = [...programs].flatMap(([name, { text, events }]) => [
     ...(text() === "" ? [] : [`${name} wrote: ${text().slice(0, 4_000)}`]),
-    // It was so when they began, and one of them was taken away.
+    // `tier.no_leader` is expected at startup and when a member is stopped.
     ...events
       .filter(
         ({ level, event }) => (level === "error" && event !== "tier.no_leader") || event === "worker.lost",
       )
       .map((line) => `${name}: ${JSON.stringify(line).slice(0, 2_000)}`),
   ]);
-  const ask = async (
+  const expectOutput = async (
     what: string,
     args: readonly string[],
     isTrue: (out: string) => boolean,
   ): Promise<void> => {
     for (const { id } of members) {
       let last = "";
-      const look = async (): Promise<boolean> => {
+      const poll = async (): Promise<boolean> => {
         const { out, err } = await tier.ask(id, ...args);
         last = `${out}${err}`;
         return isTrue(out);
       };
-      await until(look, "").catch(() => void wrong.push(`${id} does not say ${what}, but ${last}`));
+      await until(poll, "").catch(() => void problems.push(`${id} does not say ${what}, but ${last}`));
     }
   };
-  await ask("that the well node is healthy", ["nodes", "get", "well", well], (out) =>
+  await expectOutput("that the well node is healthy", ["nodes", "get", "well", well], (out) =>
     out.includes("healthy"),
   );
-  await ask("who is missing", ["status"], (out) => new RegExp(`${played}.* (missing|unreachable)`).test(out));
-  return wrong;
+  await expectOutput("who is missing", ["status"], (out) =>
+    new RegExp(`${played}.* (missing|unreachable)`).test(out),
+  );
+  return problems;
 }

@@ -1,4 +1,4 @@
-/** A service that checks look at: what it answers is mangled on its way, cut into pieces, or never comes. */
+/** A faulty service for health checks to probe. Its responses are corrupted, fragmented or dropped. */
 import { createServer, connect } from "node:net";
 import type { Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
@@ -10,12 +10,12 @@ import type { Chance } from "./chance.js";
 import { mangled } from "./mangle.js";
 
 const FLOOD = Buffer.alloc(64 * 1024, "a1\n");
-/** More than any check reads. */
+/** Enough chunks to exceed the read limit of every check. */
 const FLOOD_PIECES = 40;
 
 /**
- * Stands between a check and a server that is well. @param tls beyond it, what is mangled is inside of TLS.
- * @returns the port where checks find it
+ * Starts a corrupting proxy in front of the healthy server on `port`, and returns the proxy's port. With `tls`, the
+ * proxy terminates TLS, so the corrupted bytes are inside a valid TLS session.
  */
 export async function startHostileService(
   t: Pick<TestContext, "after">,
@@ -32,12 +32,12 @@ export async function startHostileService(
     };
     client.on("error", end).on("close", end).pipe(server);
     server.on("error", end).on("close", () => client.end());
-    // Some connections stay well for a while, so that what comes later in a conversation has its turn.
-    let honest = chance.oneIn(2) ? chance.size(20) : 0;
-    server.on("data", (answer: Buffer) => {
-      if (honest-- > 0) return void client.write(answer);
-      if (seen.length < 50) seen.push(answer);
-      void tell(client, answer, chance, seen);
+    // Some connections pass the first responses unchanged, so that later protocol steps are fuzzed too.
+    let intactResponses = chance.oneIn(2) ? chance.size(20) : 0;
+    server.on("data", (response: Buffer) => {
+      if (intactResponses-- > 0) return void client.write(response);
+      if (seen.length < 50) seen.push(response);
+      void sendCorrupted(client, response, chance, seen);
     });
   };
   const server = tls === null ? createServer(serve) : createTlsServer(tls, serve);
@@ -47,8 +47,13 @@ export async function startHostileService(
   return address.port;
 }
 
-async function tell(client: Socket, answer: Buffer, chance: Chance, seen: readonly Buffer[]): Promise<void> {
-  // Node 20 never closes a socket that is reset after its end, and then does nothing else.
+async function sendCorrupted(
+  client: Socket,
+  response: Buffer,
+  chance: Chance,
+  seen: readonly Buffer[],
+): Promise<void> {
+  // Node 20 never closes a socket that is reset after it has ended, and the process then hangs.
   if (client.destroyed || client.writableEnded) return;
   switch (chance.below(12)) {
     case 0:
@@ -58,22 +63,22 @@ async function tell(client: Socket, answer: Buffer, chance: Chance, seen: readon
     case 2:
       return;
     case 3:
-      if (!chance.oneIn(10)) return void client.write(answer);
+      if (!chance.oneIn(10)) return void client.write(response);
       for (let at = 0; at < FLOOD_PIECES && !client.destroyed; at++) if (!client.write(FLOOD)) await delay(2);
       return;
     case 4:
-      // The answer to another question.
+      // Replay the response to another request.
       return void client.write(chance.pick(seen));
     case 5: {
-      const wrong = mangled(answer, chance, seen);
-      for (const byte of wrong.subarray(0, 30)) {
+      const corrupted = mangled(response, chance, seen);
+      for (const byte of corrupted.subarray(0, 30)) {
         if (client.destroyed) return;
         client.write(Buffer.of(byte));
         await delay(1);
       }
-      return void client.write(wrong.subarray(30));
+      return void client.write(corrupted.subarray(30));
     }
     default:
-      return void client.write(mangled(answer, chance, seen));
+      return void client.write(mangled(response, chance, seen));
   }
 }

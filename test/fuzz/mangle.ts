@@ -1,8 +1,8 @@
-/** What is valid, made wrong in the ways that readers of bytes and of text get wrong. */
+/** Mutates valid input in ways that commonly break binary and text parsers. */
 import type { Chance } from "./chance.js";
 
-/** Numbers at the edge of what some reader holds. */
-export const EDGES: readonly number[] = [
+/** Boundary values of common numeric types. */
+export const EDGE_NUMBERS: readonly number[] = [
   0,
   1,
   -1,
@@ -22,8 +22,8 @@ export const EDGES: readonly number[] = [
   Number.NaN,
 ];
 
-/** Texts at the edge of what some reader takes; a lone surrogate, as bytes, is in `PIECES`. */
-export const TEXTS: readonly string[] = [
+/** Strings that commonly break parsers. Lone surrogates are in `SPECIAL_BYTES`. */
+export const EDGE_STRINGS: readonly string[] = [
   ...["", " ", "\0", "\r\n", "\n", "\u001b[2J", "\u202e", "\u2028", "\ufeff", "😀".repeat(20), "ﷺ", "ß"],
   ...[
     "__proto__",
@@ -53,20 +53,20 @@ export const TEXTS: readonly string[] = [
   ...["0", "-0", "-1", "1e999", "NaN", "99999999999999999999999", "0x7f", "1_000", "١"],
 ];
 
-/** Runs of bytes that mean something to some protocol. */
-const PIECES: readonly Buffer[] = [
-  // Lone surrogates, an overlong slash, a byte that no UTF-8 has.
+/** Byte sequences with a special meaning in some protocol. */
+const SPECIAL_BYTES: readonly Buffer[] = [
+  // Lone surrogates, an overlong slash, and a byte that is invalid in UTF-8.
   ...["eda080", "edbfbf", "c0af", "ff", "00", "0d0a", "0a", "0d0a0d0a"],
-  // The largest varint, one that never ends, and lengths of 2 GiB and 4 GiB.
+  // The largest varint, an unterminated varint, and lengths of 2 GiB and 4 GiB.
   ...["ffffffffffffffffff01", "ffffffffffffffffffffffff", "ffffffff07", "7fffffff", "ffffffff"],
 ].map((hex) => Buffer.from(hex, "hex"));
 
 const LONGEST_RUN = 64 * 1024;
 
-/** Others of its kind, to take pieces from, may be given. */
+/** Applies a few random mutations. Some of them splice in parts of `others`. */
 export function mangled(bytes: Uint8Array, chance: Chance, others: readonly Uint8Array[] = [bytes]): Buffer {
   let result: Buffer = Buffer.from(bytes);
-  for (let count = 1 + chance.size(8); count > 0; count--) result = once(result, chance, others);
+  for (let count = 1 + chance.size(8); count > 0; count--) result = mutateOnce(result, chance, others);
   return result;
 }
 
@@ -75,7 +75,7 @@ export function mangledText(text: string, chance: Chance, others: readonly strin
   return mangled(Buffer.from(text), chance, bytes);
 }
 
-function once(bytes: Buffer, chance: Chance, others: readonly Uint8Array[]): Buffer {
+function mutateOnce(bytes: Buffer, chance: Chance, others: readonly Uint8Array[]): Buffer {
   const at = chance.below(bytes.length + 1);
   const length = Math.min(bytes.length - at, chance.size(bytes.length + 1));
   const put = (piece: Uint8Array, replaced = 0): Buffer =>
@@ -97,20 +97,20 @@ function once(bytes: Buffer, chance: Chance, others: readonly Uint8Array[]): Buf
       return put(other.subarray(from, from + chance.size(other.length)), length);
     }
     case 6:
-      return put(chance.pick(PIECES), chance.below(2) * length);
+      return put(chance.pick(SPECIAL_BYTES), chance.below(2) * length);
     case 7:
-      return put(Buffer.from(chance.pick(TEXTS)), chance.below(2) * length);
+      return put(Buffer.from(chance.pick(EDGE_STRINGS)), chance.below(2) * length);
     case 8:
       return withOtherNumber(bytes, at, chance);
     default: {
-      // Nested, or only long: openings of JSON, YAML and RESP, or what stands here.
+      // Repeat one character, to produce deep nesting in JSON, YAML or RESP, or just a long token.
       const piece = chance.pick([..."[{(<\"'- *$9a", ..."\0\n"].map((each) => Buffer.from(each)));
       return put(Buffer.alloc(chance.size(LONGEST_RUN), piece));
     }
   }
 }
 
-/** Digits, such as a length or a status, become another number. */
+/** Replaces the next run of digits, such as a length or a status code, with a boundary value. */
 function withOtherNumber(bytes: Buffer, from: number, chance: Chance): Buffer {
   const isDigit = (at: number): boolean => (bytes[at] ?? 0) >= 0x30 && (bytes[at] ?? 0) <= 0x39;
   let start = from;
@@ -119,7 +119,7 @@ function withOtherNumber(bytes: Buffer, from: number, chance: Chance): Buffer {
   while (end < bytes.length && isDigit(end)) end++;
   return Buffer.concat([
     bytes.subarray(0, start),
-    Buffer.from(String(chance.pick(EDGES))),
+    Buffer.from(String(chance.pick(EDGE_NUMBERS))),
     bytes.subarray(end),
   ]);
 }

@@ -1,23 +1,23 @@
-/** Messages of any type of the contract: most of what they say fits, some of it does not. */
+/** Generates random protobuf messages of any type. Most field values are plausible and some are not. */
 import { ScalarType, create, toBinary } from "@bufbuild/protobuf";
 import type { DescField, DescMessage } from "@bufbuild/protobuf";
 import type { Chance } from "./chance.js";
-import { EDGES, TEXTS, mangled } from "./mangle.js";
+import { EDGE_NUMBERS, EDGE_STRINGS, mangled } from "./mangle.js";
 
-/** What fields hold that mean something to whoever reads them, by the name of the field. */
+/** Meaningful values by field name, which get a message past the receiver's first validation. */
 export type Vocabulary = Readonly<Record<string, readonly unknown[]>>;
 
-const DEEPEST = 6;
-const LONGEST_LIST = 300;
+const DEPTH_MAX = 6;
+const LIST_LENGTH_MAX = 300;
 
-/** A message as it goes over the wire, in every third case with wrong bytes. */
+/** An encoded random message. One in three is also corrupted at the byte level. */
 export function messageBytes(
   desc: DescMessage,
   chance: Chance,
-  words: Vocabulary,
-  given: object = {},
+  vocabulary: Vocabulary,
+  overrides: object = {},
 ): Buffer {
-  const init = { ...anyMessage(desc, chance, words, 0), ...given };
+  const init = { ...anyMessage(desc, chance, vocabulary, 0), ...overrides };
   const bytes = toBinary(desc, create(desc, init));
   return chance.oneIn(3) ? mangled(bytes, chance) : Buffer.from(bytes);
 }
@@ -25,64 +25,67 @@ export function messageBytes(
 export function anyMessage(
   desc: DescMessage,
   chance: Chance,
-  words: Vocabulary,
+  vocabulary: Vocabulary,
   depth: number,
 ): Record<string, unknown> {
   const message: Record<string, unknown> = {};
   for (const member of desc.members) {
     if (member.kind === "field") {
-      // A field that is not there is another one that is wrong.
-      if (!chance.oneIn(8) && depth < DEEPEST)
-        message[member.localName] = fieldValue(member, chance, words, depth);
-    } else if (depth < DEEPEST) {
+      // Sometimes omit the field, since a missing field is also invalid input.
+      if (!chance.oneIn(8) && depth < DEPTH_MAX)
+        message[member.localName] = fieldValue(member, chance, vocabulary, depth);
+    } else if (depth < DEPTH_MAX) {
       const field = chance.pick(member.fields);
-      message[member.localName] = { case: field.localName, value: fieldValue(field, chance, words, depth) };
+      message[member.localName] = {
+        case: field.localName,
+        value: fieldValue(field, chance, vocabulary, depth),
+      };
     }
   }
   return message;
 }
 
-function fieldValue(field: DescField, chance: Chance, words: Vocabulary, depth: number): unknown {
-  const known = words[field.localName];
-  // Fields of one name may be numbers here and texts there.
+function fieldValue(field: DescField, chance: Chance, vocabulary: Vocabulary, depth: number): unknown {
+  const known = vocabulary[field.localName];
+  // The same field name can be a number in one message and a string in another.
   const isNumber = field.fieldKind === "scalar" && field.scalar !== ScalarType.STRING;
   const fits = field.fieldKind !== "enum" && !(isNumber && typeof known?.[0] === "string");
   if (known !== undefined && fits && !chance.oneIn(6)) return chance.pick(known);
   const items = <Item>(make: () => Item): Item[] =>
-    Array.from({ length: chance.oneIn(20) ? chance.size(LONGEST_LIST) : chance.below(4) }, make);
+    Array.from({ length: chance.oneIn(20) ? chance.size(LIST_LENGTH_MAX) : chance.below(4) }, make);
   const item = (): unknown => {
-    if (field.message !== undefined) return messageValue(field.message, chance, words, depth);
+    if (field.message !== undefined) return messageValue(field.message, chance, vocabulary, depth);
     return field.scalar === undefined ? chance.below(8) : scalar(field.scalar, chance);
   };
   if (field.fieldKind === "list") return items(item);
-  if (field.fieldKind === "map") return Object.fromEntries(items(() => [chance.pick(TEXTS), item()]));
+  if (field.fieldKind === "map") return Object.fromEntries(items(() => [chance.pick(EDGE_STRINGS), item()]));
   return field.fieldKind === "enum" && chance.oneIn(4) ? 0x7fff_ffff : item();
 }
 
-function messageValue(desc: DescMessage, chance: Chance, words: Vocabulary, depth: number): unknown {
-  // These two are plain JSON in our messages.
+function messageValue(desc: DescMessage, chance: Chance, vocabulary: Vocabulary, depth: number): unknown {
+  // The generated code represents these two types as plain JSON.
   if (desc.typeName === "google.protobuf.Struct") return anyObject(chance, 0);
   if (desc.typeName === "google.protobuf.Value") return anyJson(chance, 0);
-  return anyMessage(desc, chance, words, depth + 1);
+  return anyMessage(desc, chance, vocabulary, depth + 1);
 }
 
 export function anyObject(chance: Chance, depth: number): Record<string, unknown> {
-  const names = ["weight", "backup", "comment", "cookie", "down", ...TEXTS];
+  const names = ["weight", "backup", "comment", "cookie", "down", ...EDGE_STRINGS];
   return Object.fromEntries(
     Array.from({ length: chance.below(4) }, () => [chance.pick(names), anyJson(chance, depth + 1)]),
   );
 }
 
 function anyJson(chance: Chance, depth: number): unknown {
-  switch (chance.below(depth > DEEPEST ? 4 : 6)) {
+  switch (chance.below(depth > DEPTH_MAX ? 4 : 6)) {
     case 0:
       return null;
     case 1:
       return chance.oneIn(2);
     case 2:
-      return chance.pick(EDGES.filter(Number.isFinite));
+      return chance.pick(EDGE_NUMBERS.filter(Number.isFinite));
     case 3:
-      return chance.pick(TEXTS);
+      return chance.pick(EDGE_STRINGS);
     case 4:
       return Array.from({ length: chance.below(4) }, () => anyJson(chance, depth + 1));
     default:
@@ -92,20 +95,24 @@ function anyJson(chance: Chance, depth: number): unknown {
 
 function scalar(type: ScalarType, chance: Chance): unknown {
   const within = (least: number, most: number): number =>
-    chance.pick([...EDGES.filter((each) => Number.isInteger(each) && each >= least && each <= most), 2, 3]);
+    chance.pick([
+      ...EDGE_NUMBERS.filter((each) => Number.isInteger(each) && each >= least && each <= most),
+      2,
+      3,
+    ]);
   switch (type) {
     case ScalarType.BOOL:
       return chance.oneIn(2);
     case ScalarType.STRING:
       return chance.oneIn(20)
         ? chance.pick(["a", "é", "\0"]).repeat(chance.size(100_000))
-        : chance.pick(TEXTS);
+        : chance.pick(EDGE_STRINGS);
     case ScalarType.BYTES:
       return Buffer.alloc(chance.size(100_000), chance.below(256));
     case ScalarType.DOUBLE:
-      return chance.pick(EDGES);
+      return chance.pick(EDGE_NUMBERS);
     case ScalarType.FLOAT:
-      return chance.pick(EDGES.filter((each) => !Number.isFinite(each) || Math.abs(each) < 1e38));
+      return chance.pick(EDGE_NUMBERS.filter((each) => !Number.isFinite(each) || Math.abs(each) < 1e38));
     case ScalarType.UINT32:
     case ScalarType.FIXED32:
       return within(0, 0xffff_ffff);

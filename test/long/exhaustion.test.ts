@@ -12,7 +12,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { parseAddress } from "../../common/model/address.js";
 import { VERSION } from "../../common/version.js";
 import { ConnectRequestSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import { OFFERS, framed } from "../fuzz/caller.js";
+import { ALPN_OFFERS, grpcFrame } from "../fuzz/caller.js";
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { startFakeServer } from "../support/fake-server.js";
@@ -51,7 +51,7 @@ test("at most a hundred of thousands of streams on one connection are open at a 
 
   let taken = 0;
   const streams = Array.from({ length: 2_000 }, () =>
-    openStream(session, framed(Buffer.alloc(0), 1)).on("response", () => taken++),
+    openStream(session, grpcFrame(Buffer.alloc(0), 1)).on("response", () => taken++),
   );
 
   await until(() => streams.filter(({ destroyed }) => !destroyed).length <= 100, "the others are refused");
@@ -65,7 +65,7 @@ for (const [at, holder] of ["a coordinator", "a worker"].entries())
     await startAgent("a0");
     if (at > 0) await coordinator.event(({ event }) => event === "worker.started");
     const neverReading = { settings: { initialWindowSize: 0 }, maxSessionMemory: 1_000 };
-    const session = await connectAs("a1", neverReading, OFFERS[at]);
+    const session = await connectAs("a1", neverReading, ALPN_OFFERS[at]);
     const streams: ClientHttp2Stream[] = [];
     // Each stream is superseded by the next, but cannot be notified because its window is zero.
     while (streams.length < 4) {
@@ -74,7 +74,7 @@ for (const [at, holder] of ["a coordinator", "a worker"].entries())
       streams.push(stream);
     }
 
-    const long = framed(Buffer.alloc(8 * 1024 * 1024));
+    const long = grpcFrame(Buffer.alloc(8 * 1024 * 1024));
     const older = streams.slice(0, 3);
     for (const stream of older) for (let count = 0; count < 12; count++) stream.write(long);
 
@@ -186,7 +186,7 @@ function openStream(session: ClientHttp2Session, first: Buffer): ClientHttp2Stre
 
 function helloOf(id: string): Buffer {
   const value = { agentId: id, bootId: "boot", host: id, version: VERSION, firstSequence: 1n };
-  return framed(
+  return grpcFrame(
     toBinary(ConnectRequestSchema, create(ConnectRequestSchema, { message: { case: "hello", value } })),
   );
 }

@@ -1,15 +1,15 @@
 /** What agents say on their stream. */
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { methodPath } from "../../../common/grpc/service.js";
-import { Caller, framed, OFFERS } from "../caller.js";
-import type { OpenEntrance } from "../entrance.js";
+import { RawGrpcClient, grpcFrame, ALPN_OFFERS } from "../caller.js";
+import type { OpenInterface } from "../entrance.js";
 import { anyMessage, messageBytes } from "../messages.js";
 import { wordsFor } from "../words.js";
 
-export const openAgents: OpenEntrance = async (target) => {
+export const openAgents: OpenInterface = async (target) => {
   const certificate = await target.certificate("agent", "a2");
   const callers = target.members.flatMap(({ grpc }) =>
-    OFFERS.map((ALPNProtocols) => new Caller(grpc, { ...certificate, ALPNProtocols })),
+    ALPN_OFFERS.map((ALPNProtocols) => new RawGrpcClient(grpc, { ...certificate, ALPNProtocols })),
   );
   const words = wordsFor(target);
   const { input } = AgentService.method.connect;
@@ -21,7 +21,7 @@ export const openAgents: OpenEntrance = async (target) => {
       const first = { message: { case: "hello", value: anyMessage(hello, chance, words, 1) } };
       const messages = [messageBytes(input, chance, {}, chance.oneIn(10) ? {} : first)];
       for (let count = chance.size(50); count > 0; count--) messages.push(messageBytes(input, chance, words));
-      const frames = messages.map((message) => framed(message));
+      const frames = messages.map((message) => grpcFrame(message));
       await chance.pick(callers).call(methodPath(AgentService.method.connect), frames, chance.below(3));
     },
     close: () => callers.forEach((caller) => caller.close()),

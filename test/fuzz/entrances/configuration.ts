@@ -3,15 +3,15 @@ import { readFileSync, readdirSync } from "node:fs";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { methodPath } from "../../../common/grpc/service.js";
 import { ApplyConfigRequestSchema, ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { Caller, framed } from "../caller.js";
-import type { OpenEntrance } from "../entrance.js";
+import { RawGrpcClient, grpcFrame } from "../caller.js";
+import type { OpenInterface } from "../entrance.js";
 import { mangledText } from "../mangle.js";
 
 const EXAMPLES = new URL("../../../examples/", import.meta.url);
 
-export const openConfigurations: OpenEntrance = async (target) => {
+export const openConfigurations: OpenInterface = async (target) => {
   const certificate = await target.certificate("client", "fuzz");
-  const callers = target.members.map(({ grpc }) => new Caller(grpc, certificate));
+  const callers = target.members.map(({ grpc }) => new RawGrpcClient(grpc, certificate));
   const texts = [readFileSync(target.members[0]?.file ?? "", "utf8"), ...exampleTexts()];
   return {
     name: "configurations",
@@ -22,7 +22,7 @@ export const openConfigurations: OpenEntrance = async (target) => {
         isDryRun: true,
         withRendered: chance.oneIn(2),
       });
-      const frame = framed(toBinary(ApplyConfigRequestSchema, request));
+      const frame = grpcFrame(toBinary(ApplyConfigRequestSchema, request));
       await chance.pick(callers).call(methodPath(ControlService.method.applyConfig), [frame]);
     },
     close: () => callers.forEach((caller) => caller.close()),

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { encode } from "dns-packet";
 import type { Chance } from "../chance.js";
-import type { OpenEntrance } from "../entrance.js";
+import type { OpenInterface } from "../entrance.js";
 import { mangled, mangledText } from "../mangle.js";
 import { send } from "./raw.js";
 
@@ -30,7 +30,7 @@ const QUESTION_BYTES_MAX = 60_000;
 const ANSWER_BYTES_MAX = 1_232;
 const ANSWERED_MS = 30;
 
-export const openDiscovery: OpenEntrance = async ({ discovery: { dns, http, agentCheck }, well }) => ({
+export const openDiscovery: OpenInterface = async ({ discovery: { dns, http, agentCheck }, well }) => ({
   name: "discovery",
   talk: async (chance) => {
     if (chance.oneIn(5)) {

@@ -1,7 +1,7 @@
 /** The page's interface, probes and metrics. */
 import { connect } from "node:net";
 import { ROUTES } from "../../../coordinator/api/http/routes.js";
-import type { OpenEntrance } from "../entrance.js";
+import type { OpenInterface } from "../entrance.js";
 import { mangledText } from "../mangle.js";
 import { anyObject } from "../messages.js";
 import { send } from "./raw.js";
@@ -15,7 +15,7 @@ const PAGES = [
   "/api/v1/openapi.json",
 ];
 
-export const openHttp: OpenEntrance = async ({ members, token }) => {
+export const openHttp: OpenInterface = async ({ members, token }) => {
   const requests = [...PAGES.map((path) => ["GET", path] as const), ...ROUTES.map(requestOf)];
   return {
     name: "HTTP",

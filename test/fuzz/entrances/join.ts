@@ -6,16 +6,16 @@ import type { KeyPair } from "../../../common/tls/issue.js";
 import { AgentJoinService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { succeed } from "../../support/duckctl.js";
 import { changedCertificate } from "../../support/odd-certificate.js";
-import { Caller, framed } from "../caller.js";
+import { RawGrpcClient, grpcFrame } from "../caller.js";
 import type { Chance } from "../chance.js";
-import type { OpenEntrance } from "../entrance.js";
+import type { OpenInterface } from "../entrance.js";
 import { mangledText } from "../mangle.js";
 import { messageBytes } from "../messages.js";
 
 /** Of DER: kinds of texts, times and alternative names. */
 const TAGS = [0x0c, 0x13, 0x17, 0x18, 0x1e, 0x81, 0x82, 0x86, 0x87, 0x88, 0xa0, 0xa4];
 
-export const openJoins: OpenEntrance = async ({ tier, members }) => {
+export const openJoins: OpenInterface = async ({ tier, members }) => {
   const token = (
     await succeed(tier, "agents", "add", "j*", "--uses", "9", "--valid", "1d", "-o", "name")
   ).trim();
@@ -36,9 +36,9 @@ export const openJoins: OpenEntrance = async ({ tier, members }) => {
       };
       const shown = { key, cert: chance.pick([cert, odd, odd, `${cert}${odd}`]) };
       const tls = { rejectUnauthorized: false, ...(canBeShown(shown) ? shown : {}) };
-      const caller = new Caller(chance.pick(members).grpc, tls);
+      const caller = new RawGrpcClient(chance.pick(members).grpc, tls);
       const method = chance.pick(AgentJoinService.methods);
-      await caller.call(methodPath(method), [framed(messageBytes(method.input, chance, words))]);
+      await caller.call(methodPath(method), [grpcFrame(messageBytes(method.input, chance, words))]);
       caller.close();
     },
     close: () => undefined,

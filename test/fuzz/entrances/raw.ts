@@ -5,14 +5,14 @@ import { connect as connectTcp, createServer } from "node:net";
 import type { AddressInfo, Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
-import type { OpenEntrance } from "../entrance.js";
-import { framed, OFFERS } from "../caller.js";
+import type { OpenInterface } from "../entrance.js";
+import { grpcFrame, ALPN_OFFERS } from "../caller.js";
 import { mangled } from "../mangle.js";
 
 /** As long as such a connection stays, if it is left alone. */
 const STAY_MS = 30;
 
-export const openRaw: OpenEntrance = async (target) => {
+export const openRaw: OpenInterface = async (target) => {
   const certificate = await target.certificate("client", "fuzz");
   const call = await recordedCall();
   const hello = Buffer.from(`16030100c8010000c40303${"ab".repeat(200)}`, "hex");
@@ -23,7 +23,7 @@ export const openRaw: OpenEntrance = async (target) => {
       const port = Number(chance.pick(places).split(":")[1]);
       const isEncrypted = !chance.oneIn(4);
       const socket = isEncrypted
-        ? connectTls({ ...certificate, host: "127.0.0.1", port, ALPNProtocols: chance.pick(OFFERS) })
+        ? connectTls({ ...certificate, host: "127.0.0.1", port, ALPNProtocols: chance.pick(ALPN_OFFERS) })
         : connectTcp({ host: "127.0.0.1", port });
       await send(socket, mangled(isEncrypted ? call : hello, chance, [call, hello]));
     },
@@ -53,7 +53,7 @@ async function recordedCall(): Promise<Buffer> {
   session
     .request(headers)
     .on("error", () => undefined)
-    .end(framed(Buffer.alloc(0)));
+    .end(grpcFrame(Buffer.alloc(0)));
   const [socket] = (await once(server, "connection")) as [Socket];
   const heard: Buffer[] = [];
   socket.on("error", () => undefined).on("data", (bytes: Buffer) => heard.push(bytes));

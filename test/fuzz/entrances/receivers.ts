@@ -1,11 +1,11 @@
 /** What receivers of webhooks and mails answer (../services.ts): the coordinators are asked to write to them. */
 import assert from "node:assert/strict";
-import type { OpenEntrance } from "../entrance.js";
+import type { OpenInterface } from "../entrance.js";
 
 /** Of all that is told of three answers, which may have had megabytes. Characters. */
 const TOLD_MAX = 256 * 1024;
 
-export const openReceivers: OpenEntrance = async ({ tier, members }) => {
+export const openReceivers: OpenInterface = async ({ tier, members }) => {
   const write = (id: string) => tier.ask(id, "triggers", "test", "all");
   assert.match((await write((await tier.leader()).id)).out, /http:.*https:.*mail/s);
   return {

@@ -1,6 +1,6 @@
 /** Clients of Redis Sentinel. */
 import { connect } from "node:net";
-import type { OpenEntrance } from "../entrance.js";
+import type { OpenInterface } from "../entrance.js";
 import { mangledText } from "../mangle.js";
 import { send } from "./raw.js";
 
@@ -29,7 +29,7 @@ const COMMANDS = LINES.map((line) => {
   return `*${words.length}\r\n${words.join("")}`;
 });
 
-export const openSentinel: OpenEntrance = async ({ sentinelPort }) => ({
+export const openSentinel: OpenInterface = async ({ sentinelPort }) => ({
   name: "Sentinel",
   talk: async (chance) => {
     const asked = Array.from({ length: 1 + chance.size(200) }, () =>

@@ -7,8 +7,8 @@ import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import { TierService } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
 import { AggregatedDiscoveryService } from "../../../proto/gen/envoy/service/discovery/v3/ads_pb.js";
 import { LoadReportingService } from "../../../proto/gen/envoy/service/load_stats/v3/lrs_pb.js";
-import { Caller, framed } from "../caller.js";
-import type { OpenEntrance } from "../entrance.js";
+import { RawGrpcClient, grpcFrame } from "../caller.js";
+import type { OpenInterface } from "../entrance.js";
 import { messageBytes } from "../messages.js";
 import type { Vocabulary } from "../messages.js";
 import { wordsFor } from "../words.js";
@@ -53,19 +53,21 @@ function opening(
   role: TlsRole,
   place: "grpc" | "raft",
   more: Vocabulary,
-): OpenEntrance {
+): OpenInterface {
   const methods = services.flatMap((service) => service.methods);
   return async (target) => {
     const holder = role === "member" ? target.played : role === "balancer" ? "edge" : "fuzz";
     const certificate = await target.certificate(role, holder);
-    const callers = target.members.map((member) => new Caller(member[place], certificate));
+    const callers = target.members.map((member) => new RawGrpcClient(member[place], certificate));
     const words = { ...wordsFor(target), ...more };
     return {
       name,
       talk: async (chance) => {
         const method = chance.pick(methods);
         const count = method.methodKind === "bidi_streaming" ? 1 + chance.size(30) : 1;
-        const frames = Array.from({ length: count }, () => framed(messageBytes(method.input, chance, words)));
+        const frames = Array.from({ length: count }, () =>
+          grpcFrame(messageBytes(method.input, chance, words)),
+        );
         await chance.pick(callers).call(methodPath(method), frames, chance.below(3));
       },
       close: () => callers.forEach((caller) => caller.close()),
