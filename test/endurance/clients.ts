@@ -7,7 +7,7 @@ import { isUnsent } from "../../common/grpc/unsent.js";
 import { seededRandom } from "../../common/random.js";
 import type { Random } from "../../common/random.js";
 import type { Action, Operation } from "../support/linearizability/history.js";
-import type { NamespaceTier } from "./distant-tier.js";
+import type { NamespaceTier } from "./namespace-tier.js";
 
 /**
  * API state that the test treats as a read/write register. For `overlay` the value is a node's maintenance reason, and

@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { Random } from "../../common/random.js";
 import { FAIR } from "../support/netns.js";
 import type { Weather } from "../support/netns.js";
-import type { NamespaceMember, NamespaceTier } from "./distant-tier.js";
+import type { NamespaceMember, NamespaceTier } from "./namespace-tier.js";
 
 type FaultContext = {
   readonly tier: NamespaceTier;

@@ -10,8 +10,8 @@ import { formatHistory } from "../support/linearizability/history.js";
 import { restore, savedState } from "../support/snapshots.js";
 import { until } from "../support/until.js";
 import { Clients, clustersFor } from "./clients.js";
-import { memberIdsOf, startNamespaceTier } from "./distant-tier.js";
-import type { NamespaceMember, NamespaceTier } from "./distant-tier.js";
+import { memberIdsOf, startNamespaceTier } from "./namespace-tier.js";
+import type { NamespaceMember, NamespaceTier } from "./namespace-tier.js";
 import { context } from "./nemesis.js";
 import type { FaultName } from "./nemesis.js";
 

@@ -12,7 +12,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { parseAddress } from "../../common/model/address.js";
 import { VERSION } from "../../common/version.js";
 import { ConnectRequestSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import { ALPN_OFFERS, grpcFrame } from "../fuzz/caller.js";
+import { ALPN_OFFERS, grpcFrame } from "../fuzz/raw-grpc-client.js";
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { startFakeServer } from "../support/fake-server.js";

@@ -1,7 +1,7 @@
 /** What agents say on their stream. */
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { methodPath } from "../../../common/grpc/service.js";
-import { RawGrpcClient, grpcFrame, ALPN_OFFERS } from "../caller.js";
+import { RawGrpcClient, grpcFrame, ALPN_OFFERS } from "../raw-grpc-client.js";
 import type { OpenInterface } from "../entrance.js";
 import { anyMessage, messageBytes } from "../messages.js";
 import { wordsFor } from "../words.js";

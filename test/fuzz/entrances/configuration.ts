@@ -3,7 +3,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { methodPath } from "../../../common/grpc/service.js";
 import { ApplyConfigRequestSchema, ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { RawGrpcClient, grpcFrame } from "../caller.js";
+import { RawGrpcClient, grpcFrame } from "../raw-grpc-client.js";
 import type { OpenInterface } from "../entrance.js";
 import { mangledText } from "../mangle.js";
 

@@ -6,7 +6,7 @@ import type { KeyPair } from "../../../common/tls/issue.js";
 import { AgentJoinService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { succeed } from "../../support/duckctl.js";
 import { changedCertificate } from "../../support/odd-certificate.js";
-import { RawGrpcClient, grpcFrame } from "../caller.js";
+import { RawGrpcClient, grpcFrame } from "../raw-grpc-client.js";
 import type { Chance } from "../chance.js";
 import type { OpenInterface } from "../entrance.js";
 import { mangledText } from "../mangle.js";

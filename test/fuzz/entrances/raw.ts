@@ -6,7 +6,7 @@ import type { AddressInfo, Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import type { OpenInterface } from "../entrance.js";
-import { grpcFrame, ALPN_OFFERS } from "../caller.js";
+import { grpcFrame, ALPN_OFFERS } from "../raw-grpc-client.js";
 import { mangled } from "../mangle.js";
 
 /** As long as such a connection stays, if it is left alone. */
