@@ -52,7 +52,7 @@ function asNobody(
 }
 
 async function otherUserProblem(): Promise<string | false> {
-  if (process.getuid?.() !== 0) return "only root can become somebody else";
+  if (process.getuid?.() !== 0) return "only root can switch users";
   const { code, err } = await asNobody("127.0.0.1:1", ["version"]);
   return code === 0 ? false : `user nobody cannot run duckctl here: ${err}`;
 }
@@ -286,7 +286,7 @@ test("a one-time code signs a browser in to the web UI, and cross-site requests 
   const auditLog = await until(async () => {
     const { out } = await root("audit", "list");
     return /unknown session at 127\.0\.0\.1 +refused/.test(out) && out;
-  }, "the session that has ended is in the trail");
+  }, "the audit log has the ended session");
   assert.match(auditLog, /another website at 127\.0\.0\.1 +refused/);
   assert.match(auditLog, /refused +GET \/api\/v1\/nodes\/web\/127\.0\.0\.1:9\/disable .* use POST/);
   assert.match(

@@ -136,7 +136,10 @@ test("a restarted coordinator first receives the latest observation of each node
   const { schedule } = await startAgent(t, { coordinators: [one.address, two.address] });
   await until(() => schedule.assigned.length === 2, "the assignment");
   for (let count = 0; count < 20; count += 1) schedule.pass([LOCAL_ADDR, "127.0.0.1:7002"]);
-  await until(() => two.heard.reports.length === 40 && two.heard.heartbeats > 1, "both hear everything");
+  await until(
+    () => two.heard.reports.length === 40 && two.heard.heartbeats > 1,
+    "the second coordinator has all reports",
+  );
   const beats = two.heard.heartbeats;
   await until(() => two.heard.heartbeats > beats + 1, "receipts are back");
 
@@ -218,7 +221,7 @@ test("probe requests reach the agent, and the agent's observer overload reaches 
   );
 
   await until(() => schedule.probed.length === 1, "the probe");
-  await until(() => fleet.sessions()[0]?.selfDoubt.level === 3, "the doubt");
+  await until(() => fleet.sessions()[0]?.selfDoubt.level === 3, "the overload is reported");
   assert.deepEqual(schedule.probed, ["192.0.2.7:80"]);
   assert.deepEqual(fleet.sessions()[0]?.selfDoubt, schedule.doubt);
 });
@@ -557,7 +560,7 @@ test("an agent polls its proxies and reports configuration drift once", async (t
   runs = "other";
   await until(() => heard.events.length === 3, "the drift");
   const pollsBefore = pollCount;
-  await until(() => pollCount > pollsBefore + 3, "further looks, which tell nothing new");
+  await until(() => pollCount > pollsBefore + 3, "more polls without a change");
 
   assert.deepEqual(heard.events, ["found a1", "a1 unchanged web g1", "a1 unchanged web g1"]);
 });

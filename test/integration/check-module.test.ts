@@ -48,7 +48,7 @@ async function startCheckModule(t: TestContext) {
   const untilResponding = (): Promise<unknown> =>
     until(async () => (await runOnce(passingCheck)).outcome === "passed", "the module answers");
   await untilResponding();
-  return { checkOf, works: untilResponding };
+  return { checkOf, untilResponding };
 }
 
 const detailOf = (seen: Observation): string => (seen.outcome === "passed" ? "" : seen.detail);
@@ -72,7 +72,7 @@ test("a module's result determines the outcome, and an error in the module itsel
 });
 
 test("a module that hangs or exits is restarted, and the affected checks are inconclusive", async (t) => {
-  const { checkOf, works: untilResponding } = await startCheckModule(t);
+  const { checkOf, untilResponding } = await startCheckModule(t);
 
   const [ended, concurrent] = await Promise.all([runOnce(checkOf(7)), runOnce(checkOf(8))]);
   await untilResponding();

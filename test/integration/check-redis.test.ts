@@ -254,7 +254,7 @@ test("a closed port fails as refused, and so does a killed server in the first r
   const checker = check(t, "basic", redis.addr, {}, () => losses++);
   assert.equal(summary(await run(checker)), "passed");
   await redis.kill("SIGKILL");
-  await until(() => losses === 1, "the loss of the idle connection was told");
+  await until(() => losses === 1, "the loss of the idle connection is reported");
 
   assert.equal(summary(await run(checker)), "failed/refused");
 });

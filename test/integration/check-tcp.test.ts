@@ -109,7 +109,7 @@ test("a persistent check keeps one connection, reports its loss, and replaces it
   assert.equal(echo.accepted(), 1);
 
   for (const socket of echo.sockets) socket.destroy();
-  await until(() => losses === 1, "the loss was told");
+  await until(() => losses === 1, "the loss is reported");
   assert.equal(summary(await run(checker)), "passed");
   assert.equal(echo.accepted(), 2);
 

@@ -206,7 +206,7 @@ clusters:
 
   const diff = await duckctl("config", "diff", file);
   assert.deepEqual([diff.code, diff.out], [0, ""], diff.err);
-  await eventually("the balancers that nobody takes", async () => {
+  await eventually("the status reports the load balancers without a proxy", async () => {
     const { out } = await duckctl("status");
     return (
       /balancer nowhere: No agent manages this load balancer: add "nowhere" to agent\.proxies/.test(out) &&

@@ -116,14 +116,14 @@ longTest(
       const goneMs = Date.now();
 
       const isDecision = ({ event }: LoggedEvent): boolean => event === "cut.committed";
-      await until(() => program.events.slice(known).some(isDecision), "the cut is logged");
+      await until(() => program.events.slice(known).some(isDecision), "the decision is logged");
       const decision = program.events.slice(known).find(isDecision);
       latenessMs.push(goneMs - Date.parse(String(decision?.["time"])));
       flapping = await startWebServer(flapping.port);
     }
 
     const sorted = latenessMs.sort((left, right) => left - right);
-    t.diagnostic(`from the cut to the answer: ${sorted.join(", ")} ms`);
+    t.diagnostic(`from the decision to the DNS response: ${sorted.join(", ")} ms`);
     // Other load on the machine only adds latency, so the fastest round measures clusterduck's own.
     assert.ok((sorted[0] ?? Infinity) < 200, sorted.join(", "));
   },

@@ -61,7 +61,7 @@ longTest("an Envoy with a certificate keeps getting updates after its coordinato
   await until(async () => await getsNoTraffic(port, first), `no more requests at ${first.addr}`);
   await until(
     async () => /^edge +envoy +e1 +in sync /m.test((await tier.duckctl("balancers", "list")).out),
-    "another coordinator's word",
+    "another coordinator reports Envoy as in sync",
   );
 
   const tls = await authority.open(await authority.issue("balancer", "other"), "balancer");
@@ -120,7 +120,7 @@ balancers: {edge: {type: envoy, algorithm: ${algorithm}, clusters: [${names.join
     await apply(["web"]);
     await until(
       async () => (await get(ports.shop).catch(() => 0)) !== 200,
-      "nobody at the port of what is gone",
+      "the removed cluster's port stops serving",
     );
     await apply(["web", "shop"]);
     // Envoy would wait 15 seconds for a cluster whose endpoints do not arrive.

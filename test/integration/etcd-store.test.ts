@@ -28,7 +28,9 @@ longTest(
     t.diagnostic(`leader killed to an accepted write: ${Math.round(performance.now() - killedAtMs)} ms`);
     const words =
       /Without a quorum, failed nodes cannot be marked down.*\nerror: coordinators: .*Failed nodes stay in rotation/s;
-    await eventually("the word on the majority", async () => words.test((await tier.duckctl("status")).out));
+    await eventually("the status reports the lost quorum", async () =>
+      words.test((await tier.duckctl("status")).out),
+    );
     for (const member of tier.members) await member.program().kill();
     for (const member of tier.members) member.launch();
 

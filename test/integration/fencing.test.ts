@@ -145,7 +145,7 @@ longTest(
             () => true,
             () => false,
           ),
-      "it leads again",
+      "the primary accepts writes again",
     );
   },
 );

@@ -89,5 +89,5 @@ clusters:
       (thrown: { readonly code: number }) => thrown.code,
     );
     return error === status.UNAVAILABLE;
-  }, "calls to what is gone fail at once");
+  }, "calls to the removed cluster fail as unavailable");
 });

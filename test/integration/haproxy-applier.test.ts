@@ -406,7 +406,7 @@ test("a file rendered for many hosts gets this host's stats socket, so that stat
   });
 });
 
-test("with reload none the operator is told to reload, until HAProxy runs the file", async (t) => {
+test("with reload: none, the error asks for a manual reload until HAProxy has loaded the file", async (t) => {
   const { front, webs, haproxy, make } = await serving(t, { webs: 1 });
   const applier = make({
     reload: { kind: "none" },

@@ -80,7 +80,7 @@ test("a manual edit of the file is recorded as drift and reverted", async (t) =>
       replica.proposed.some(
         (each) => each.type === "recordDelivery" && each.delivery.error.includes("differs"),
       ),
-    "the difference is told",
+    "the drift is recorded",
   );
   await becomes(delivery, "converged");
 

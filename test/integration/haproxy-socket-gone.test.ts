@@ -18,7 +18,7 @@ import { until } from "../support/until.js";
 import { startWebServer, type WebServer } from "../support/web-server.js";
 
 const signal = new AbortController().signal;
-const skip = isOlderThanTwo(5) ? "HAProxy 2.4 makes its stats socket anew at a reload" : false;
+const skip = isOlderThanTwo(5) ? "HAProxy 2.4 recreates its stats socket on a reload" : false;
 
 test("the master socket is used when the stats socket has been deleted", { skip }, async (t) => {
   const { apply, applier, haproxy, answering, socket, webs } = await withStatsSocket(

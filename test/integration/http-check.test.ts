@@ -482,7 +482,7 @@ test("a service that handles one connection at a time gets a warning, and the ch
     return warnings.some((text) => text.includes("handles no other client"));
   }, "it was noticed");
 
-  await until(() => server.sockets.size === 0, "nobody holds a connection");
+  await until(() => server.sockets.size === 0, "the check holds no connection");
   for (let run = 0; run < 3; run++) assert.equal((await runOnce(check)).outcome, "passed");
 });
 

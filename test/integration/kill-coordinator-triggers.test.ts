@@ -158,7 +158,7 @@ for (const retries of [0, 1]) {
       await started.program.kill();
       process.kill(note?.keeper.pid ?? 0, "SIGKILL");
       await until(() => identify(note?.keeper.pid ?? 0) === null, "the keeper is gone", WAIT_MS);
-      assert.ok(identify(shell) !== null, "nobody has ended the command yet");
+      assert.ok(identify(shell) !== null, "the command is still running");
       const run = await endedRun(await again());
 
       await until(() => identify(shell) === null, "the command has ended", WAIT_MS);

@@ -51,13 +51,13 @@ const bulkString = (lines: readonly string[]): string => {
 };
 
 const SITUATIONS: Readonly<Record<string, Situation>> = {
-  "patroni/patroni 1569: headers end with the connection": {
+  "patroni/patroni 1569: the headers end when the connection closes": {
     type: "http",
     options: { method: "OPTIONS" },
     answer: "HTTP/1.0 200 OK\r\n",
     isClosed: true,
   },
-  "hashicorp/consul 869: an empty body, again and again on one connection": {
+  "hashicorp/consul 869: repeated empty bodies on one connection": {
     type: "http",
     answer: `${OK}Content-Length: 0\r\n\r\n`,
   },
@@ -73,7 +73,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
     type: "http",
     answer: `${OK}HTTP/1.1 404 Invalid file path (hint: use "Accept: text/html")\r\nContent-Length: 2\r\n\r\nok`,
   },
-  "prometheus/blackbox_exporter 684, elastic/beats 28303: a compressed body, and text looked for in it": {
+  "prometheus/blackbox_exporter 684, elastic/beats 28303: expect_body on a compressed body": {
     type: "http",
     options: { expect_body: { json: ["status", "eq", "ok"] } },
     answer: Buffer.concat([
@@ -81,39 +81,39 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
       COMPRESSED,
     ]),
   },
-  "phpservermon/phpservermon 251: a radio's stream never ends": {
+  "phpservermon/phpservermon 251: an endless audio stream": {
     type: "http",
     answer: `${OK}Content-Type: audio/mpeg\r\n\r\nla la la`,
     timeoutMs: 500,
   },
-  "snoyberg/http-client 521: early hints before the answer": {
+  "snoyberg/http-client 521: 103 Early Hints before the response": {
     type: "http",
     answer: `HTTP/1.1 103 Early Hints\r\nLink: </a.css>; rel=preload\r\n\r\n${OK}Content-Length: 2\r\n\r\nok`,
   },
-  "cherrypy/cheroot 282: a kept connection is reset just when it is used": {
+  "cherrypy/cheroot 282: a keep-alive connection is reset when it is reused": {
     type: "http",
     answer: (_request, socket) => {
       if (socket.bytesWritten > 0) socket.resetAndDestroy();
       else socket.write(`${OK}Content-Length: 2\r\n\r\nok`);
     },
   },
-  "openSUSE/xinetd 14, acassen/keepalived 180: a script of xinetd never reads the question, and a reset follows its answer":
+  "openSUSE/xinetd 14, acassen/keepalived 180: an xinetd script never reads the request, so a reset follows its response":
     {
       type: "http",
       answer: `${OK}Content-Type: text/plain\r\nConnection: close\r\nContent-Length: 40\r\n\r\nPercona XtraDB Cluster Node is synced.\r\n`,
       isReset: true,
     },
-  "haproxy/haproxy 1079: a shell's echo ends each line twice, so that most headers are body": {
+  "haproxy/haproxy 1079: a shell's echo doubles the line endings, so most headers end up in the body": {
     type: "http",
     options: { expect_body: "Primary" },
     answer: `${OK}\nContent-Type: text/plain\r\n\nContent-Length: 8\r\n\n\r\n\nPrimary\r\n\n`,
     isReset: true,
   },
-  "louislam/uptime-kuma 4899: a header that goes on in the next line": {
+  "louislam/uptime-kuma 4899: a header that is folded onto the next line": {
     type: "http",
     answer: `${OK}Content-Security-Policy: default-src 'self';\r\n  img-src *\r\nContent-Length: 2\r\n\r\nok`,
   },
-  "sparklemotion/mechanize 138, apify/crawlee 1067: a Content-Encoding that is none": {
+  "sparklemotion/mechanize 138, apify/crawlee 1067: an invalid Content-Encoding": {
     type: "http",
     options: { expect_body: "ok" },
     answer: `${OK}Content-Encoding: UTF-8, none\r\nContent-Length: 2\r\n\r\nok`,
@@ -123,13 +123,13 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
     options: { expect_body: { regex: "^# HELP" } },
     answer: `${OK}Content-Length: 12\r\n\r\n\uFEFF# HELP up`,
   },
-  "redis/ioredis 284, redis/node-redis 704: twemproxy hangs up on CLIENT and INFO": {
+  "redis/ioredis 284, redis/node-redis 704: twemproxy closes the connection on CLIENT and INFO": {
     type: "info",
     answer: (request, socket) =>
       /CLIENT|INFO|ROLE/.test(request) ? socket.destroy() : redis({ other: "+PONG" })(request, socket),
     word: /only PING is checked/,
   },
-  "redis/RedisDesktopManager 5270: a user without the right to INFO": {
+  "redis/RedisDesktopManager 5270: a user without permission for INFO": {
     type: "info",
     answer: redis({
       INFO: "-NOPERM this user has no permissions to run the 'info' command",
@@ -147,7 +147,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
       other: "+OK",
     }),
   },
-  "oliver006/redis_exporter 371: KeyDB with several primaries, of which one is gone": {
+  "oliver006/redis_exporter 371: KeyDB with several primaries, one of which is down": {
     type: "info",
     answer: redis({
       INFO: bulkString(["role:active-replica", "master_link_status:up", "master_1_link_status:down"]),

@@ -153,6 +153,6 @@ async function startPrometheus(t: TestContext, target: string) {
       }),
     );
     return groups.length > 0 && groups.every(({ lastEvaluation }) => !lastEvaluation.startsWith("0001"));
-  }, "Prometheus looks at the rules");
+  }, "Prometheus evaluates the rules");
   return callApi;
 }

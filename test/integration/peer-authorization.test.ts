@@ -206,7 +206,7 @@ async function connectAgent(
       }),
     acknowledged: async () => {
       send({ case: "heartbeat", value: { sequence: 1n } });
-      await until(() => acknowledgedSequence >= sent, "mallory was heard");
+      await until(() => acknowledgedSequence >= sent, "mallory's observations are acknowledged");
     },
     assigned: () => assigned,
     probed: () => probed,

@@ -75,7 +75,7 @@ longTest(
     const next = await until(async () => {
       const now = await primary();
       return now === former ? null : now;
-    }, "another one leads, and the former one follows it");
+    }, "another server is the primary, and the former one is a replica");
     assert.equal(await client(next).get("a"), "1");
 
     const duckctl = async (...args: readonly string[]) =>

@@ -58,7 +58,7 @@ async function privateHostsFile(folder: string, ...ips: readonly string[]) {
   // No DNS server listens there, so lookups fail with "try again" rather than "no such name".
   await writeFile(resolver, "nameserver 127.0.0.1\n");
   const own = `mount --bind ${hosts} /etc/hosts && mount --bind ${resolver} /etc/resolv.conf && exec "$0" "$@"`;
-  return { lead: resolveTo, before: ["unshare", "-m", "sh", "-c", own] };
+  return { resolveTo, before: ["unshare", "-m", "sh", "-c", own] };
 }
 
 test(
@@ -66,7 +66,7 @@ test(
   { skip: needsRoot },
   async (t) => {
     const folder = await temporaryFolder(t, "duck-pl-");
-    const { lead: resolveTo, before: withNames } = await privateHostsFile(folder, "127.0.0.11");
+    const { resolveTo, before: withNames } = await privateHostsFile(folder, "127.0.0.11");
     const before = await serveText(t, "before", { host: "127.0.0.11", port: 0 });
     const port = await freePort();
     const path = join(folder, "haproxy.cfg");
@@ -123,7 +123,7 @@ test(
   async (t) => {
     const folder = await temporaryFolder(t, "duck-pl-");
     const unreachable = "2001:db8::1";
-    const { lead: resolveTo, before: withNames } = await privateHostsFile(folder, unreachable, "127.0.0.11");
+    const { resolveTo, before: withNames } = await privateHostsFile(folder, unreachable, "127.0.0.11");
     const first = await serveText(t, "first", { host: "127.0.0.11", port: 0 });
     const ports = { haproxy: await freePort(), nginx: await freePort() };
     const path = (name: string) => join(folder, name);

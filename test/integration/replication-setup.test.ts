@@ -55,7 +55,10 @@ longTest(
     // The server with its own data does not block a failover.
     await primary.kill("SIGKILL");
     const next = client(t, replica);
-    await until(async () => (await next.set("after", "1").catch(() => "")) === "OK", "the replica leads");
+    await until(
+      async () => (await next.set("after", "1").catch(() => "")) === "OK",
+      "the replica is promoted",
+    );
     await tier.eventually(["failovers", "show"], (seen) =>
       seen.out.includes(`ms  ${replica.addr} is the primary`),
     );
@@ -85,7 +88,10 @@ longTest(
     const [first, second] = await servers(t, [{ config }, { config }]);
     await startTier(t, [first, second]);
     const one = client(t, first);
-    await until(async () => (await one.set("data", "1").catch(() => "")) === "OK", "the first leads");
+    await until(
+      async () => (await one.set("data", "1").catch(() => "")) === "OK",
+      "the first is the primary",
+    );
     const other = client(t, second);
     await until(async () => (await other.get("data")) === "1", "the second has the data");
 
@@ -93,7 +99,10 @@ longTest(
     const back = await startRedis({ port: first.port, config });
     atEnd(t, () => back.stop());
 
-    await until(async () => (await other.set("more", "1").catch(() => "")) === "OK", "the second leads");
+    await until(
+      async () => (await other.set("more", "1").catch(() => "")) === "OK",
+      "the second is the primary",
+    );
     await until(async () => (await one.get("data").catch(() => "")) === "1", "the first has the data again");
   },
 );
@@ -119,7 +128,10 @@ longTest(
         () => true,
         () => false,
       );
-    await until(async () => (await Promise.all(both.map(acceptsWrite))).includes(true), "one of them leads");
+    await until(
+      async () => (await Promise.all(both.map(acceptsWrite))).includes(true),
+      "one of them is promoted",
+    );
   },
 );
 

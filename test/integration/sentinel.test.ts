@@ -130,7 +130,10 @@ test("a client with the password can query and trigger a switchover, and the pas
   await until(async () => (await client.set("after", "1").catch(() => "")) === "OK", "the client writes on");
   assert.deepEqual(await client.config("GET", "port"), ["port", String(next.port)]);
   await old.kill("SIGKILL");
-  await until(async () => /^-NOGOODSLAVE /.test(await send("SENTINEL failover cache")), "nobody can lead");
+  await until(
+    async () => /^-NOGOODSLAVE /.test(await send("SENTINEL failover cache")),
+    "no replica can be promoted",
+  );
 });
 
 test("with a certificate, the port accepts only TLS", async (t) => {
@@ -185,13 +188,13 @@ test("an agent gives the same replies as the coordinators, even after it restart
   await until(
     async () =>
       /^ReplyError: NOQUORUM 0 usable/.test(String(await sentinel("ckquorum", "cache").catch(String))),
-    "the agent knows that nobody decides",
+    "the agent reports that there is no quorum",
   );
   await untilPrimaryIs(next);
   const storedPrimary = new RegExp(`"primary":{"host":"127.0.0.1","port":${next.port},`);
   await until(
     () => storedPrimary.test(readFileSync(join(folder, "agent", "assignment.json"), "utf8")),
-    "it is kept",
+    "the agent has stored the primary",
   );
   await agent.kill();
   start();

@@ -59,7 +59,9 @@ balancers:
   const leader = await tier.leader();
   const killedAtMs = performance.now();
   await Promise.all([leader.program().kill(), second.kill("SIGKILL")]);
-  await eventually("the cut", async () => (await nodesOf(tier)).some(({ state }) => state === "down"));
+  await eventually("the node is marked down", async () =>
+    (await nodesOf(tier)).some(({ state }) => state === "down"),
+  );
   t.diagnostic(`leader and Redis killed to cut seen: ${Math.round(performance.now() - killedAtMs)} ms`);
   await eventually("HAProxy converged again", () => isConverged(tier));
   await eventually(

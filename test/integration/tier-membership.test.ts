@@ -63,7 +63,7 @@ test("a fourth coordinator joins with a token, catches up and votes; a removed I
     return out.split("\n").length === 6 && out;
   });
   assert.match(seen, /10\.0\.0\.5:80/);
-  await eventually("the status tells of four", async () =>
+  await eventually("the status reports four voters", async () =>
     /4 voting coordinators tolerate no more failures than 3/.test((await tier.duckctl("status")).out),
   );
 
@@ -417,7 +417,7 @@ longTest(
     });
     await Promise.all([tier.of("c2").program().kill(), tier.of("c3").program().kill()]);
 
-    const status = await eventually("the words", async () => {
+    const status = await eventually("the status reports that there is no leader", async () => {
       const { out } = await tier.ask("c1", "status");
       return /No leader in term \d+: c2 .*c3/.test(out) && out;
     });

@@ -75,7 +75,7 @@ longTest("without a quorum, every page shows the age of its data and that there 
     yaml: `clusters: {web: {type: http, nodes: ["${server.addr}"], health_checks: [{type: http, url: /health, every: 200ms}]}}`,
   });
   await tier.settled();
-  await eventually("the node is judged", async () =>
+  await eventually("the node is healthy", async () =>
     (await tier.duckctl("nodes", "list", "web")).out.includes("healthy"),
   );
   const browser = await startBrowser(t);

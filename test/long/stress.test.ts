@@ -52,7 +52,7 @@ test("concurrent configuration and node changes lose no update, and a stale revi
     Array.from({ length: 10 }, (_, at) => `10.0.${number}.${at * 2}:80`),
   );
   assert.deepEqual([...(await addrs())].sort(), kept.sort());
-  assert.ok(conflicts.length > 0, "nobody was in anybody's way");
+  assert.ok(conflicts.length > 0, "no revision conflict occurred");
   for (const { message } of conflicts) {
     assert.match(message, /^Cannot apply .*revision \d+.* (at revision|current revision is) \d+$/);
   }

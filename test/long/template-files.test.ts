@@ -43,7 +43,7 @@ agent:
       type: template
       path: {count: app/count, ports: ports, later: later}
       check: "! grep -q 666 $FILES/ports && grep -q . $FILES/count"
-      # A reload that hangs is given up by whoever was killed, and takes nothing.
+      # While the hang file exists, the reload blocks. It then fails without loading the files.
       reload:
         command: "if test -e ${folder}/hang; then touch ${folder}/hangs; while test -e ${folder}/hang; do sleep 0.1; done; exit 1; fi;
           cat ${folder}/app/count ${folder}/ports > ${folder}/taken"

@@ -112,7 +112,7 @@ test("when a majority of the disks are full there is no leader, and each affecte
 
   for (const id of full) {
     const problem = await eventually(
-      `${id} says why nobody leads`,
+      `${id} says why there is no leader`,
       async () => (await problemsOf(tier, id)).find(({ message }) => message.startsWith("No leader")) ?? null,
     );
     assert.match(

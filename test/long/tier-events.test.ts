@@ -23,12 +23,12 @@ test("when a subscriber's coordinator is killed, another one sends the remaining
 
   for (let kill = 0; kill < KILLS; kill++) {
     const before = reader.heard.length;
-    await eventually("changes are told", async () => reader.heard.length >= before + 10);
+    await eventually("changes arrive", async () => reader.heard.length >= before + 10);
     const source = tier.of(reader.source());
     await source.program().kill();
-    await eventually("its last words are read", async () => reader.source() !== source.id);
+    await eventually("the reader switches to another coordinator", async () => reader.source() !== source.id);
     const after = reader.heard.length;
-    await eventually("another one tells", async () => reader.heard.length > after);
+    await eventually("another coordinator sends changes", async () => reader.heard.length > after);
     assert.notEqual(reader.source(), source.id);
     await source.start();
   }

@@ -43,7 +43,7 @@ clusters:
     atEnd(t, () => agent.kill());
     await tier.settled();
     await duckctl("wait", "nodes", "web");
-    await eventually("a file, and nobody to take it", async () => {
+    await eventually("the proxy's file is written", async () => {
       const { out } = await tier.duckctl("balancers", "list", "edge");
       return proxy.file === "" || / (failed|in sync) /.test(out);
     });

@@ -32,5 +32,5 @@ balancers: {list: {type: template, clusters: web, template: "{{ cluster.name }}"
     async () => (await tier.duckctl("coordinators", "transfer-leader", other)).code === 0,
   );
 
-  assert.equal(await until(onlyWriter, "the new leader tells of one as well"), before);
+  assert.equal(await until(onlyWriter, "the new leader also lists one proxy"), before);
 });

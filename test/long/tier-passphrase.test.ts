@@ -196,7 +196,7 @@ async function startInterceptor(
   const [own, stolen] = await Promise.all([open("c1"), open("c2")]);
   const peers = new MemberClients(() => null, stolen);
   const requests: JoinRequest[] = [];
-  const unused = async (): Promise<never> => assert.fail("nobody calls that");
+  const unused = async (): Promise<never> => assert.fail("unexpected call");
   const service = bindService(
     TierService,
     {

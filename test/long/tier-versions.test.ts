@@ -31,7 +31,7 @@ test("two versions work together, the feature level rises after the last upgrade
   });
   await tier.settled(0);
   await eventually(
-    "all have told their version",
+    "all have reported their version",
     async () => levelsOf(await statusOf(tier)) === `c1:0 c2:0 c3:${FEATURE_LEVEL}`,
   );
 
@@ -48,7 +48,7 @@ test("two versions work together, the feature level rises after the last upgrade
 
   await upgrade(tier.of("c1"), isOld);
   await eventually(
-    "c1 tells its level",
+    "c1 reports its feature level",
     async () => levelsOf(await statusOf(tier)) === `c1:${FEATURE_LEVEL} c2:0 c3:${FEATURE_LEVEL}`,
   );
   assert.equal((await tier.duckctl("nodes", "add", "web", "10.0.0.4:80")).code, 0);
