@@ -13,8 +13,7 @@ import { backupsIn } from "../failover/backups.js";
 import { Failovers } from "../failover/failovers.js";
 import { ownerOf } from "../members/identity.js";
 import type { OwnIdentity } from "../members/identity.js";
-import { createFleet } from "../observe/agent-streams.js";
-import type { FleetServer } from "../observe/agent-streams.js";
+import { FleetServer } from "../observe/agent-streams.js";
 import { Declarations } from "../observe/declarations.js";
 import { Readiness } from "../readiness/readiness.js";
 import { primariesFor } from "../sentinel/primaries.js";
@@ -177,7 +176,7 @@ function startFleet(
   const { replica, log } = opened;
   const { id, version, networkIdentity } = identity.self();
   const { agentHeartbeatMs: everyMs } = options.file.config.coordinator;
-  return createFleet({
+  return new FleetServer({
     coordinatorId: id,
     version,
     networkIdentity,

@@ -15,8 +15,8 @@ import { nodeKey } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import { networkIdentity } from "../../common/net/host-identity.js";
 import { systemRandom } from "../../common/random.js";
-import { createFleet } from "../../coordinator/observe/agent-streams.js";
-import type { FleetOptions, FleetServer } from "../../coordinator/observe/agent-streams.js";
+import { FleetServer } from "../../coordinator/observe/agent-streams.js";
+import type { FleetOptions } from "../../coordinator/observe/agent-streams.js";
 import type { DeclaredNode } from "../../coordinator/observe/agent-hello.js";
 import type { FleetTuning } from "../../coordinator/observe/fleet.js";
 import type { AppliedEntry } from "../../coordinator/log/replica/replica.js";
@@ -164,7 +164,7 @@ export async function startCoordinator(
   },
 ): Promise<HandCoordinator> {
   const { state, id = "c1", port = 0, heard = new Heard() } = options;
-  const fleet = createFleet({
+  const fleet = new FleetServer({
     coordinatorId: id,
     version: "1.0.0",
     networkIdentity: options.networkIdentity ?? networkIdentity(),

@@ -1,0 +1,172 @@
+import { create } from "@bufbuild/protobuf";
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { Clock } from "../../common/clock.js";
+import { RefusalLog } from "../../common/grpc/refusals.js";
+import type { Logger } from "../../common/logger.js";
+import type { PoolOrder } from "../../common/model/pool.js";
+import { encodePoolOrders } from "../../common/wire/pool.js";
+import { toUint64 } from "../../common/wire/values.js";
+import { PrimariesSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { AppliedEntry, Replica } from "../log/replica/replica.js";
+import { definitionOf } from "../state/commands.js";
+import { isWanted } from "../state/pool-servers.js";
+import { listed } from "../state/state.js";
+import type { AgentConnection, MessageSources, Response } from "./agent-connection.js";
+import type { AgentHello } from "./agent-hello.js";
+import type { FleetAgent } from "./agent.js";
+import type { Plan } from "./assignment.js";
+import { Broadcast } from "./broadcast.js";
+import { arrivalMs, restMs } from "./fleet.js";
+import { mayKnow } from "./may-declare.js";
+import type { ServicesSource, ServicesTold } from "./services-told.js";
+
+export interface PrimariesSource {
+  readonly current: () => MessageInitShape<typeof PrimariesSchema>;
+  /** Calls `listener` when the primaries change or can be sent again. The returned function unsubscribes. */
+  readonly onChange: (listener: () => void) => () => void;
+}
+
+export type PublisherOptions = {
+  readonly coordinatorId: string;
+  readonly replica: Pick<Replica, "state">;
+  /** All coordinators, for agents that know only one. */
+  readonly members: () => { id: string; agentAddress: string }[];
+  readonly primaries: PrimariesSource;
+  readonly services: ServicesSource;
+  /** Whether this coordinator knows a leader. Without one, agents fall back to their local verdicts. */
+  readonly isLed: () => boolean;
+  readonly clock: Clock;
+  readonly logger: Logger;
+};
+
+type Topic = "assignment" | "members" | "poolOrders" | "primaries" | "services";
+
+/** Keeps agents up to date: marks a topic as due on their connections when it changes, and builds its message. */
+export class AgentPublisher {
+  readonly #options: PublisherOptions;
+  readonly #plan: Pick<Plan, "workOf" | "unshownOf">;
+  readonly #agents: ReadonlyMap<string, FleetAgent>;
+  readonly #broadcasts: Readonly<Record<Topic, Broadcast<FleetAgent>>>;
+  readonly #refusals: RefusalLog;
+  readonly #closing = new AbortController();
+  /** New connections that wait for their first list of services. */
+  readonly #awaitingServices = new Set<AgentConnection>();
+  /** Null until the first agent needs the topic. */
+  #unsubscribePrimaries: (() => void) | null = null;
+  #unsubscribeServices: (() => void) | null = null;
+
+  constructor(options: PublisherOptions, plan: Plan, agents: ReadonlyMap<string, FleetAgent>) {
+    this.#options = options;
+    this.#plan = plan;
+    this.#agents = agents;
+    this.#refusals = new RefusalLog(options.logger);
+    const toAll = (send: (agent: FleetAgent) => unknown): Broadcast<FleetAgent> =>
+      new Broadcast(options.clock, () => agents.values(), send);
+    this.#broadcasts = {
+      assignment: toAll(({ connection }) => connection?.sendAssignment()),
+      members: toAll(({ connection }) => connection?.sendMembers()),
+      poolOrders: toAll(({ connection }) => connection?.sendPoolOrders()),
+      primaries: toAll(({ hello, connection }) => hello.answersSentinel && connection?.sendPrimaries()),
+      services: toAll(({ hello, connection }) => {
+        if (hello.answersDiscovery && connection !== null && !this.#awaitingServices.has(connection))
+          connection.sendServices();
+      }),
+    };
+  }
+
+  welcome({ heartbeatIntervalMs }: FleetAgent): Response {
+    const { coordinatorId, members, replica } = this.#options;
+    const { clusterId, term } = replica.state;
+    const value = { clusterId, coordinatorId, members: members(), heartbeatIntervalMs, term: toUint64(term) };
+    return { message: { case: "welcome", value } };
+  }
+
+  /** Without a leader, no primaries or services are sent: a partitioned coordinator may know less than the agent. */
+  sourcesFor(agent: FleetAgent, sentServices: ServicesTold): MessageSources {
+    const { members, services, replica, isLed } = this.#options;
+    return {
+      primaries: () => (isLed() ? this.#primaries(agent) : null),
+      services: () => (isLed() ? sentServices.next(replica.state, services.current()) : null),
+      poolOrders: () => {
+        // All coordinators apply the same log, so the agent follows the orders with the highest index.
+        const orders = { index: replica.state.index, servers: this.#poolOrders(agent.hello.id) };
+        return { message: { case: "poolOrders", value: encodePoolOrders(orders) } };
+      },
+      assignment: () => this.#assignment(agent),
+      members: () => ({ message: { case: "members", value: { members: members() } } }),
+      isLed,
+    };
+  }
+
+  /** Sends a new connection the optional topics that its agent needs. */
+  sendInitialState(hello: AgentHello, connection: AgentConnection): void {
+    const { primaries, services } = this.#options;
+    if (hello.serverCommands.length > 0 || this.#poolOrders(hello.id).length > 0) connection.sendPoolOrders();
+    if (hello.answersSentinel) {
+      this.#unsubscribePrimaries ??= primaries.onChange(() => this.#broadcasts.primaries.send());
+      connection.sendPrimaries();
+    }
+    if (hello.answersDiscovery) {
+      this.#unsubscribeServices ??= services.onChange(() => this.#broadcasts.services.send());
+      this.#sendInitialServices(connection);
+    }
+  }
+
+  sendAssignments(agentIds: ReadonlySet<string> | readonly string[] | "all"): void {
+    if (agentIds === "all") this.#broadcasts.assignment.send();
+    else for (const id of agentIds) this.#agents.get(id)?.connection?.sendAssignment();
+  }
+
+  /** Sends the members and the pool orders if `applied` changed them. Null: a snapshot has replaced the state. */
+  onStateChange(applied: AppliedEntry | null): void {
+    const command = applied?.result.isAccepted === true ? applied.command : null;
+    if (applied === null || command?.type === "setMember" || command?.type === "removeMember")
+      this.#broadcasts.members.send();
+    if (applied === null || (command !== null && definitionOf(command).updates.pools))
+      this.#broadcasts.poolOrders.send();
+  }
+
+  close(): void {
+    this.#closing.abort();
+    for (const broadcast of Object.values(this.#broadcasts)) broadcast.close();
+    this.#unsubscribePrimaries?.();
+    this.#unsubscribeServices?.();
+  }
+
+  /** A large state is slow to encode, so agents that connect at about the same time share one message. */
+  #sendInitialServices(connection: AgentConnection): void {
+    if (this.#awaitingServices.add(connection).size > 1) return;
+    const { nodes, agents } = this.#options.replica.state;
+    const waitMs = Math.min(restMs(4 * nodes.size), arrivalMs(agents.size));
+    void this.#options.clock.sleep(waitMs, this.#closing.signal).then(() => {
+      for (const each of this.#awaitingServices) each.sendServices();
+      this.#awaitingServices.clear();
+    });
+  }
+
+  #assignment(agent: FleetAgent): Response | null {
+    const { id } = agent.hello;
+    // These nodes are checked remotely, which is slower, and impossible if only their own host can reach them.
+    const unconfirmed = this.#plan.unshownOf(id);
+    if (unconfirmed.length > 0) {
+      const message = `Agent "${id}" claims to be on the host of ${listed(unconfirmed)}, but neither its source address nor its certificate confirms that`;
+      const hint = `duckctl tls issue agent ${id} --host ADDRESS --replace, where ADDRESS is the address of these nodes`;
+      this.#refusals.tell(message, "agent.place_not_shown", { agent: id, message, hint });
+    }
+    return agent.nextAssignment(this.#plan.workOf(id), this.#options.replica.state.index);
+  }
+
+  #primaries(agent: FleetAgent): Response {
+    const value = create(PrimariesSchema, this.#options.primaries.current());
+    value.clusters = value.clusters.filter(({ name }) => mayKnow(agent.shown, name));
+    return { message: { case: "primaries", value } };
+  }
+
+  #poolOrders(agentId: string): readonly PoolOrder[] {
+    return [...this.#options.replica.state.poolServers.values()]
+      .filter((server) => server.agentId === agentId && isWanted(server))
+      .map(({ id, cluster, command, isSpare, phase }) => {
+        return { id, cluster, command, isSpare, isReplaced: phase === "missing" };
+      });
+  }
+}

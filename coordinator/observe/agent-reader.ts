@@ -1,0 +1,89 @@
+/** The inbound half of an agent's stream: decodes its messages and passes them to the fleet's listeners. */
+import type { Clock } from "../../common/clock.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import type { Logger } from "../../common/logger.js";
+import { nodeKey } from "../../common/model/node.js";
+import { decodeOutcome } from "../../common/wire/bundle.js";
+import { decodeLeaseRequest } from "../../common/wire/lease.js";
+import { invalid } from "../../common/wire/values.js";
+import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import { decodeEnd } from "../../triggers/order.js";
+import type { AgentConnection } from "./agent-connection.js";
+import type { FleetAgent } from "./agent.js";
+import type { Plan } from "./assignment.js";
+import type { FleetListener, FleetTuning } from "./fleet.js";
+
+type ReaderOptions = {
+  readonly plan: Pick<Plan, "beside" | "isWorkOf">;
+  readonly listeners: ReadonlySet<FleetListener>;
+  readonly tuning: Pick<FleetTuning, "acknowledgeEvery">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+};
+
+/** Reads until the connection ends. Never rejects: an error ends the connection. */
+export async function readAgentMessages(
+  agent: FleetAgent,
+  connection: AgentConnection,
+  requests: AsyncIterator<ConnectRequest>,
+  options: ReaderOptions,
+): Promise<void> {
+  try {
+    for (;;) {
+      const next = await requests.next();
+      if (connection.ended.aborted) return;
+      if (next.done === true) throw new ClusterduckError("STOPPING", "the agent stopped");
+      handleMessage(agent, next.value, options);
+    }
+  } catch (thrown) {
+    // The iterator also throws when this coordinator has ended the stream.
+    if (connection.ended.aborted) return;
+    if (thrown instanceof ClusterduckError) return connection.end(thrown);
+    options.logger.error("agent.message_failed", { agent: agent.hello.id, error: thrown });
+    connection.end(new ClusterduckError("COMMAND_FAILED", `Cannot process a message: ${messageOf(thrown)}`));
+  }
+}
+
+function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: ReaderOptions): void {
+  const { plan, listeners, tuning, clock, logger } = options;
+  const { id } = agent.hello;
+  agent.lastHeardMs = clock.monotonicMs();
+  switch (message.case) {
+    case "observations": {
+      const batch = agent.takeBatch(message.value, agent.lastHeardMs, tuning.acknowledgeEvery);
+      if (batch === null) return;
+      if (batch.missing > 0) logger.warn("agent.batches_dropped", { agent: id, batches: batch.missing });
+      // An agent can report on any node. Only the nodes that it was assigned or asked to probe count.
+      const requested = batch.reports.filter(
+        ({ node, takenAtMs }) => plan.isWorkOf(id, node) || agent.isProbing(nodeKey(node), takenAtMs),
+      );
+      for (const listener of listeners) listener.onReports?.(id, requested);
+      return;
+    }
+    case "heartbeat":
+      agent.takeHeartbeat(message.value);
+      for (const listener of listeners) listener.onHeartbeat?.(id, agent.selfDoubt);
+      return;
+    case "applied": {
+      const outcome = decodeOutcome(message.value);
+      for (const listener of listeners) listener.onApplied?.(id, outcome);
+      return;
+    }
+    case "leaseRequest": {
+      const { askedAtMs, nodes } = decodeLeaseRequest(message.value);
+      const local = nodes.filter(({ node }) => plan.beside(node) === id);
+      agent.guards = local.flatMap(({ node, state }) => (state === "unable" ? [] : [nodeKey(node)]));
+      for (const listener of listeners) listener.onLeaseRequest?.(id, askedAtMs, local);
+      return;
+    }
+    case "runEnded": {
+      const end = decodeEnd(message.value);
+      for (const listener of listeners) listener.onRunEnded?.(id, end);
+      return;
+    }
+    case "hello":
+      throw invalid("a second hello on one stream");
+    default:
+    // A newer agent may send message types that this version does not know.
+  }
+}
