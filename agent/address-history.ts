@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { localAddresses } from "../common/net/host-identity.js";
 
 /** Temporary IPv6 addresses change daily, so the oldest are forgotten. */
 const FORMER_MAX = 64;
@@ -15,4 +16,14 @@ export function withAddresses(history: AddressHistory, current: readonly string[
   if (isDeepStrictEqual(history.current, current)) return history;
   const former = [...history.current, ...history.former].filter((address) => !current.includes(address));
   return { current, former: former.slice(0, FORMER_MAX) };
+}
+
+/** Like `withAddresses`, with the addresses that the host has now. */
+export function withLocalAddresses(history: AddressHistory): AddressHistory {
+  try {
+    return withAddresses(history, localAddresses());
+  } catch {
+    // Reading them needs a free file descriptor. The next poll tries again.
+    return history;
+  }
 }

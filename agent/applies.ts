@@ -104,10 +104,6 @@ export class Applies {
     }
   }
 
-  get proxies(): ReadonlyMap<string, DeclaredProxy> {
-    return this.#proxies;
-  }
-
   states(): readonly ProxyState[] {
     return [...this.#proxies].map(
       ([balancer, { kind }]) =>

@@ -45,3 +45,8 @@ export function mergeAssignments(work: readonly CoordinatorWork[]): readonly Sch
   const byRevision = [...counted].sort((one, other) => one.held.revision - other.held.revision);
   return [...new Map(byRevision.flatMap(({ held }) => [...held.nodes])).values()];
 }
+
+/** Compares by identity: an incremental assignment keeps the objects of unchanged nodes. */
+export function isSameAssignment(before: readonly ScheduledNode[], after: readonly ScheduledNode[]): boolean {
+  return before.length === after.length && before.every((node, at) => node === after[at]);
+}

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Welcome } from "../proto/gen/clusterduck/v1/agent_pb.js";
 import type { Logger } from "../common/logger.js";
+import type { ObservationReport } from "../common/model/observation.js";
 import type { CoordinatorStream } from "./stream.js";
 
 export type CoordinatorsOptions = {
@@ -11,6 +12,9 @@ export type CoordinatorsOptions = {
   readonly onNamed: () => void;
   readonly logger: Logger;
 };
+
+/** The first results of a streak decide a failure or a recovery. Later ones can wait to be batched. */
+const URGENT_STREAK_MAX = 10;
 
 type Entry = {
   readonly stream: CoordinatorStream;
@@ -37,6 +41,17 @@ export class Coordinators {
 
   streams(): readonly CoordinatorStream[] {
     return [...this.#entries.values()].map(({ stream }) => stream);
+  }
+
+  /** Sends observations to every coordinator. */
+  report(reports: readonly ObservationReport[]): void {
+    const isUrgent = reports.some(isUrgentReport);
+    for (const { stream } of this.#entries.values()) stream.report(reports, isUrgent);
+  }
+
+  /** Sends every coordinator a new hello, on a new stream that replaces the current one. */
+  resendHello(): void {
+    for (const stream of this.streams()) stream.introduceAgain();
   }
 
   /** The addresses that coordinators have named, beyond those of the configuration. */
@@ -124,4 +139,8 @@ export class Coordinators {
     if (this.#signal === null) return;
     entry.running = entry.stream.run(AbortSignal.any([this.#signal, entry.stopping.signal]));
   }
+}
+
+function isUrgentReport(report: ObservationReport): boolean {
+  return report.isDoubt || report.hasProcessExited || report.consecutive <= URGENT_STREAK_MAX;
 }

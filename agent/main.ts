@@ -2,9 +2,9 @@ import { createAppliers } from "../appliers/registry.js";
 import { createCheck } from "../checks/registry.js";
 import { createSchedule } from "../checks/schedule/create.js";
 import { openTlsSource } from "../common/tls/source.js";
-import type { AgentParts, RunningAgent } from "./agent.js";
-import { runAgentOf } from "./agent.js";
 import { stayKnown } from "./join/stay-known.js";
+import type { AgentParts, RunningAgent } from "./parts.js";
+import { runAgentOf } from "./run-agent.js";
 import { connectGrpc } from "./stream.js";
 
 /** A test may bring its own parts. */

@@ -138,6 +138,7 @@ export class StreamSession {
     else this.#cancelFlush ??= this.#options.clock.after(COLLECT_MS, () => this.#flush());
   }
 
+  /** For a change in the heartbeat's content that cannot wait for the next interval. */
   beatNow(): void {
     if (this.isWelcomed) this.#sendHeartbeat();
   }

@@ -28,7 +28,7 @@ import { decodeServices, digestOf } from "../common/wire/services.js";
 import { decodePrimaries } from "../sentinel/wire.js";
 import type { ToldPrimaries } from "../sentinel/wire.js";
 import { decodeOrder } from "../triggers/order.js";
-import type { RunEnd, RunOrder } from "../triggers/order.js";
+import type { RunOrder } from "../triggers/order.js";
 import type { HeldAssignment } from "./assignments.js";
 import { NO_ASSIGNMENT, applyAssignment } from "./assignments.js";
 import type { Introduction } from "./identity.js";
@@ -99,7 +99,6 @@ export type StreamOptions = {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly buffer?: ObservationBuffer;
 };
 
 /** For `duck-agent status`. */
@@ -126,7 +125,7 @@ type Ended = { readonly error: ClusterduckError; readonly wasWelcomed: boolean }
 /** The stream to one coordinator, for ever: what is not acknowledged survives every reconnect. */
 export class CoordinatorStream {
   readonly #options: StreamOptions;
-  readonly #buffer: ObservationBuffer;
+  readonly #buffer = new ObservationBuffer();
   #session: StreamSession | null = null;
   #coordinatorId = "";
   /** It said so last. */
@@ -143,7 +142,11 @@ export class CoordinatorStream {
 
   constructor(options: StreamOptions) {
     this.#options = options;
-    this.#buffer = options.buffer ?? new ObservationBuffer();
+  }
+
+  /** The current connection attempt. Null while the stream waits to reconnect. */
+  get session(): StreamSession | null {
+    return this.#session;
   }
 
   /** Welcomed, and told what to check. */
@@ -172,23 +175,6 @@ export class CoordinatorStream {
    */
   introduceAgain(): void {
     this.#again.abort();
-  }
-
-  applied(outcome: ApplyOutcome): void {
-    this.#session?.applied(outcome);
-  }
-
-  runEnded(end: RunEnd): void {
-    this.#session?.runEnded(end);
-  }
-
-  askLease(): void {
-    this.#session?.askLease();
-  }
-
-  /** What the heartbeat tells has changed, and cannot wait for the next one. */
-  beatNow(): void {
-    this.#session?.beatNow();
   }
 
   status(): StreamStatus {

@@ -1,8 +1,8 @@
 import type { TestContext } from "node:test";
 import type { Connect } from "../../agent/stream.js";
 import { connectGrpc } from "../../agent/stream.js";
-import { runAgentOf } from "../../agent/agent.js";
-import type { RunningAgent } from "../../agent/agent.js";
+import { runAgentOf } from "../../agent/run-agent.js";
+import type { RunningAgent } from "../../agent/parts.js";
 import type { ApplierFactory } from "../../appliers/applier.js";
 import type { Schedule, ScheduledNode } from "../../checks/schedule.js";
 import { systemClock } from "../../common/clock.js";

@@ -1,0 +1,75 @@
+import { isDeepStrictEqual } from "node:util";
+import type { ApplierFactory } from "../appliers/applier.js";
+import type { Clock } from "../common/clock.js";
+import type { AgentConfig, AgentProxyConfig } from "../common/config/model.js";
+import type { ProxyHealth } from "../common/model/delivery.js";
+import { Applies } from "./applies.js";
+import type { AppliesOptions, DeclaredProxy } from "./applies.js";
+
+const HEALTH_EVERY_MS = 1_000;
+/** The same interval as a coordinator uses for its own local proxies. Milliseconds. */
+const DRIFT_EVERY_MS = 10_000;
+
+type LocalProxiesOptions = Omit<AppliesOptions, "proxies"> & {
+  readonly clock: Clock;
+  readonly createApplier: ApplierFactory;
+  /** The interval of the drift check. Milliseconds. */
+  readonly observeEveryMs?: number;
+};
+
+type Proxy = DeclaredProxy & { readonly target: AgentProxyConfig };
+
+/** The proxies in `agent.proxies`: creates their appliers, and polls them for health and configuration drift. */
+export class LocalProxies {
+  readonly applies: Applies;
+  /** The result of the last poll. Key: balancer. */
+  health: ReadonlyMap<string, ProxyHealth> = new Map();
+  readonly #options: LocalProxiesOptions;
+  #proxies: ReadonlyMap<string, Proxy> = new Map();
+
+  constructor(targets: AgentConfig["proxies"], options: LocalProxiesOptions) {
+    this.#options = options;
+    this.#proxies = this.#proxiesFor(targets);
+    this.applies = new Applies({ ...options, proxies: this.#proxies });
+  }
+
+  /** Resolves when the state of every new proxy is known. */
+  configure(targets: AgentConfig["proxies"]): Promise<void> {
+    this.#proxies = this.#proxiesFor(targets);
+    return this.applies.replace(this.#proxies);
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    await Promise.all([this.#pollDrift(signal), this.#pollHealth(signal)]);
+  }
+
+  /** An unchanged proxy keeps its applier, which knows what was applied last. */
+  #proxiesFor(targets: AgentConfig["proxies"]): ReadonlyMap<string, Proxy> {
+    const entries = Object.entries(targets).map(([balancer, target]): [string, Proxy] => {
+      const known = this.#proxies.get(balancer);
+      if (known !== undefined && isDeepStrictEqual(known.target, target)) return [balancer, known];
+      // Each bundle states whether it replaces the whole file or only the part between the markers.
+      const applier = this.#options.createApplier({ kind: target.type, balancer, target, mode: "file" });
+      return [balancer, { kind: target.type, target, applier }];
+    });
+    return new Map(entries);
+  }
+
+  async #pollDrift(signal: AbortSignal): Promise<void> {
+    const { clock, observeEveryMs = DRIFT_EVERY_MS } = this.#options;
+    while (!signal.aborted) {
+      await clock.sleep(observeEveryMs, signal);
+      if (!signal.aborted) await this.applies.lookForDrift();
+    }
+  }
+
+  async #pollHealth(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const polls = [...this.#proxies].map(
+        async ([balancer, { applier }]) => [balancer, await applier.health()] as const,
+      );
+      this.health = new Map(await Promise.all(polls));
+      await this.#options.clock.sleep(HEALTH_EVERY_MS, signal);
+    }
+  }
+}

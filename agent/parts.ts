@@ -1,0 +1,40 @@
+import type { ApplierFactory } from "../appliers/applier.js";
+import type { Schedule } from "../checks/schedule.js";
+import type { Clock } from "../common/clock.js";
+import type { FileTrouble } from "../common/config/file-trouble.js";
+import type { AgentConfig } from "../common/config/model.js";
+import type { Logger } from "../common/logger.js";
+import type { ObservationReport } from "../common/model/observation.js";
+import type { Random } from "../common/random.js";
+import type { Connect } from "./stream.js";
+
+/** The dependencies of an agent. `main.ts` supplies the real ones; a test can supply its own. */
+export type AgentParts = {
+  readonly config: AgentConfig;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** Stops the agent. */
+  readonly signal: AbortSignal;
+  readonly createSchedule: (onReports: (reports: readonly ObservationReport[]) => void) => Schedule;
+  readonly createApplier: ApplierFactory;
+  readonly connect: Connect;
+  /** The current problem with the configuration file. Default: none. */
+  readonly fileTrouble?: () => FileTrouble | null;
+  /** Called once, when the agent starts to check and to connect. */
+  readonly onStarted?: (agent: RunningAgent) => void;
+  /** How often proxies are checked for drift. Milliseconds. The default is in `local-proxies.ts`. */
+  readonly observeEveryMs?: number;
+};
+
+export type RunningAgent = {
+  /**
+   * Applies a configuration without interruption: checks continue with their counters, and no coordinator reports the
+   * agent as lost. Returns false and changes nothing if the change needs a restart (see `config-change.ts`).
+   */
+  readonly reconfigure: (config: AgentConfig) => boolean;
+  /** Replaces all streams without interruption, so that they use the current certificates. */
+  readonly reconnect: () => void;
+  /** The addresses of all known coordinators. */
+  readonly coordinators: () => readonly string[];
+};

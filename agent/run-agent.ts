@@ -1,0 +1,40 @@
+import { ClusterduckError } from "../common/errors.js";
+import { serveAgentCheck } from "./agent-check.js";
+import { Agent } from "./agent.js";
+import { serveDiscovery } from "./discovery/serve.js";
+import type { AgentParts } from "./parts.js";
+import { StateStore } from "./state-store.js";
+import { serveStatus } from "./status.js";
+
+/**
+ * Loads the saved state, opens the listeners and runs the agent until `signal` aborts. The agent starts with its saved
+ * assignment, so a restart needs no coordinator. No coordinator can make it exit.
+ * @throws ClusterduckError when its configuration, its state directory or a listener prevents the start.
+ */
+export async function runAgentOf(parts: AgentParts): Promise<void> {
+  const { config, clock, random, logger } = parts;
+  if (config.coordinators.length === 0) {
+    throw new ClusterduckError("CONFIG_INVALID", "Cannot start the agent: agent.coordinators is empty", {
+      hint: "List the gRPC address of every coordinator, for example coordinators: [10.0.0.1:7400]",
+    });
+  }
+  const store = new StateStore(config.stateDir);
+  const agent = new Agent(parts, store, await store.load(), await store.loadServices());
+  const status = await serveStatus(config.stateDir, () => agent.status());
+  const listeners: { close(): Promise<void> }[] = [];
+  try {
+    if (config.agentCheck !== null)
+      listeners.push(await serveAgentCheck(config.agentCheck, (key) => agent.localVerdict(key)));
+    if (config.sentinel !== null) {
+      const { startSentinel } = await import("../sentinel/server.js");
+      const view = agent.sentinelView();
+      listeners.push(await startSentinel({ ...view, config: config.sentinel, operations: null, clock }));
+    }
+    listeners.push(...(await serveDiscovery({ config, clock, random, logger, services: agent.services })));
+    await agent.run();
+  } finally {
+    await Promise.all(listeners.map((listener) => listener.close()));
+    await status.close();
+    logger.info("agent.stopped", { agent: config.id });
+  }
+}

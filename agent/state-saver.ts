@@ -1,0 +1,74 @@
+import type { Clock } from "../common/clock.js";
+import { messageOf } from "../common/errors.js";
+import type { Logger } from "../common/logger.js";
+import type { KeptServices } from "./discovery/known-services.js";
+import type { AgentState, StateStore } from "./state-store.js";
+
+/** The saved services of a killed agent are at most this old. Milliseconds. */
+const SERVICES_DELAY_MS = 2_000;
+
+type StateSaverOptions = {
+  readonly store: Pick<StateStore, "save" | "saveServices">;
+  /** These two are called when a write starts. */
+  readonly state: () => AgentState;
+  readonly services: () => KeptServices | null;
+  readonly clock: Clock;
+  readonly logger: Logger;
+};
+
+/** Saves the agent's state in the background. Errors are only logged: a full disk must not stop the health checks. */
+export class StateSaver {
+  readonly #options: StateSaverOptions;
+  #isStateDirty = false;
+  #stateWrite: Promise<void> | null = null;
+  /** The newest write of the services. It ends after all earlier ones. */
+  #servicesWrite: Promise<void> | null = null;
+  /** Null: the current services are saved or being saved. */
+  #cancelServicesTimer: (() => void) | null = null;
+
+  constructor(options: StateSaverOptions) {
+    this.#options = options;
+  }
+
+  /** Starts a write immediately. All changes during that write are saved by one more write. */
+  saveState(): void {
+    this.#isStateDirty = true;
+    this.#stateWrite ??= this.#writeState();
+  }
+
+  /** Writes after a delay, not at every change, because any reachable coordinator sends the services again. */
+  saveServices(): void {
+    this.#cancelServicesTimer ??= this.#options.clock.after(SERVICES_DELAY_MS, () => this.#writeServices());
+  }
+
+  /** Resolves when all changes have been written. */
+  async flush(): Promise<void> {
+    await this.#stateWrite;
+    if (this.#cancelServicesTimer !== null) this.#writeServices();
+    await this.#servicesWrite;
+  }
+
+  async #writeState(): Promise<void> {
+    while (this.#isStateDirty) {
+      this.#isStateDirty = false;
+      await this.#logFailure(() => this.#options.store.save(this.#options.state()));
+    }
+    this.#stateWrite = null;
+  }
+
+  #writeServices(): void {
+    this.#cancelServicesTimer?.();
+    this.#cancelServicesTimer = null;
+    const services = this.#options.services();
+    if (services === null) return;
+    this.#servicesWrite = this.#logFailure(() => this.#options.store.saveServices(services));
+  }
+
+  async #logFailure(write: () => Promise<void>): Promise<void> {
+    try {
+      await write();
+    } catch (thrown) {
+      this.#options.logger.error("agent.save_failed", { reason: messageOf(thrown), error: thrown });
+    }
+  }
+}
