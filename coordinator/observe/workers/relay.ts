@@ -9,7 +9,7 @@ import { readMaterial } from "../../../common/tls/material.js";
 import type { TlsMaterial } from "../../../common/tls/material.js";
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { Pulse } from "./pulse.js";
-import { MESSAGE_BYTES, Outbox, WINDOW_BYTES, Window } from "./words.js";
+import { Batcher, MESSAGE_BYTES, WINDOW_BYTES, Window } from "./words.js";
 import type { FromWorker, ToWorker, WorkerSettings } from "./words.js";
 
 /** Heartbeats that tell nothing new wait so long for others. Milliseconds. */
@@ -19,10 +19,10 @@ const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 
 /** A worker's side: TLS, HTTP/2 and who may call, as the coordinator does them itself. It decides nothing. */
 export class Relay {
-  readonly #outbox: Outbox<FromWorker>;
+  readonly #batcher: Batcher<FromWorker>;
   readonly #onStopped: () => void;
   readonly #calls = new Map<number, RawCall & { readonly pulse: Pulse }>();
-  readonly #beats = new Outbox<number>((calls) => this.#outbox.add(["beats", calls]), BEATS_EVERY_MS);
+  readonly #beats = new Batcher<number>((calls) => this.#batcher.add(["beats", calls]), BEATS_EVERY_MS);
   #lastCall = 0;
   #unsentBytes = 0;
   /** Fingerprints. */
@@ -33,7 +33,7 @@ export class Relay {
   readonly #onMaterial = new Set<(material: TlsMaterial) => void>();
 
   constructor(send: (words: readonly FromWorker[], onSent: () => void) => void, onStopped: () => void) {
-    this.#outbox = new Outbox((words) => {
+    this.#batcher = new Batcher((words) => {
       const bytes = words.reduce(
         (sum, word) => sum + MESSAGE_BYTES + (word[0] === "message" ? word[2].length : 0),
         0,
@@ -48,7 +48,7 @@ export class Relay {
     switch (word[0]) {
       case "message": {
         const [, id, bytes, isAwaited] = word;
-        const onWritten = isAwaited ? () => this.#outbox.add(["taken", id]) : undefined;
+        const onWritten = isAwaited ? () => this.#batcher.add(["taken", id]) : undefined;
         const call = this.#calls.get(id);
         call?.pulse.answered(bytes);
         return void call?.stream.write(bytes, onWritten);
@@ -69,7 +69,7 @@ export class Relay {
       case "settings":
         return void this.#configure(word[1]);
       case "ping":
-        return this.#outbox.add(["pong"]);
+        return this.#batcher.add(["pong"]);
       case "stop":
         return void Promise.resolve(this.#server?.close()).then(this.#onStopped);
     }
@@ -95,17 +95,17 @@ export class Relay {
     this.#server = createRelayServer({
       services: [{ desc: AgentService, handlers: {}, callers: ["agent"], forSelf: [] }],
       ...{ tls, messageBytesMax },
-      logger: forwardingLogger((...line) => this.#outbox.add(["log", ...line])),
+      logger: forwardingLogger((...line) => this.#batcher.add(["log", ...line])),
       vouchFor: ({ fingerprint }) => this.#vouched.has(fingerprint),
       inquire: (certificate) => this.#inquire(certificate),
       onCall: (call) => this.#relay(call),
     });
-    this.#outbox.add(["ready"]);
+    this.#batcher.add(["ready"]);
   }
 
   /** @param socket Undefined: it has ended on its way. */
   #take(socket: Socket | undefined, clientHello: Uint8Array): void {
-    const onClose = (): void => this.#outbox.add(["closed"]);
+    const onClose = (): void => this.#batcher.add(["closed"]);
     if (socket === undefined) return onClose();
     socket.once("close", onClose).unshift(clientHello);
     this.#server?.take(socket);
@@ -114,7 +114,7 @@ export class Relay {
   #inquire({ identity, fingerprint, notBeforeMs, notAfterMs }: Vouched): Promise<void> {
     const waiting = this.#inquiries.get(fingerprint) ?? [];
     this.#inquiries.set(fingerprint, waiting);
-    this.#outbox.add(["inquiry", { identity, fingerprint, notBeforeMs, notAfterMs }]);
+    this.#batcher.add(["inquiry", { identity, fingerprint, notBeforeMs, notAfterMs }]);
     return new Promise((resolve) => void waiting.push(resolve));
   }
 
@@ -133,9 +133,9 @@ export class Relay {
     const window = new Window();
     const pulse = new Pulse();
     this.#calls.set(id, { pulse, ...call });
-    this.#outbox.add(["call", id, context]);
+    this.#batcher.add(["call", id, context]);
     const onGone = (): void => {
-      if (this.#calls.delete(id)) this.#outbox.add(["gone", id]);
+      if (this.#calls.delete(id)) this.#batcher.add(["gone", id]);
     };
     call.stream.on("data", (bytes: Uint8Array) => {
       if (bytes.length > WINDOW_BYTES && this.#unsentBytes > UNSENT_BYTES_MAX) {
@@ -146,10 +146,10 @@ export class Relay {
       if (pulse.isRepeat(bytes, performance.now())) return this.#beats.add(id);
       const isAwaited = window.isFilledBy(bytes);
       if (isAwaited) call.stream.pause();
-      this.#outbox.add(["message", id, bytes, isAwaited]);
+      this.#batcher.add(["message", id, bytes, isAwaited]);
     });
     // grpc-js ends one that has broken, too, just before it says so.
-    call.stream.once("end", () => setImmediate(() => signal.aborted || this.#outbox.add(["end", id])));
+    call.stream.once("end", () => setImmediate(() => signal.aborted || this.#batcher.add(["end", id])));
     signal.addEventListener("abort", onGone);
   }
 }

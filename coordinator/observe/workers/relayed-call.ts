@@ -8,7 +8,7 @@ import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ConnectRequest } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { Response } from "../agent-connection.js";
 import { Window } from "./words.js";
-import type { Outbox, ToWorker } from "./words.js";
+import type { Batcher, ToWorker } from "./words.js";
 
 /** @param relayed Left out: the coordinator holds this stream itself. */
 export type ServeAgent = (
@@ -24,16 +24,16 @@ export class RelayedCall {
   /** The agent has repeated its last heartbeat. Returns whether the last receipt still holds. Set by whoever serves it. */
   onBeat = (): boolean => false;
   readonly #id: number;
-  readonly #outbox: Pick<Outbox<ToWorker>, "add">;
+  readonly #batcher: Pick<Batcher<ToWorker>, "add">;
   readonly #gone = new AbortController();
   readonly #unread: { readonly bytes: Uint8Array; readonly isAwaited: boolean }[] = [];
   #hasEnded = false;
   #wakeReader = (): void => undefined;
   #wakeWriter = (): void => undefined;
 
-  constructor(id: number, outbox: Pick<Outbox<ToWorker>, "add">) {
+  constructor(id: number, batcher: Pick<Batcher<ToWorker>, "add">) {
     this.#id = id;
-    this.#outbox = outbox;
+    this.#batcher = batcher;
   }
 
   /** Resolves when the stream is over. Never rejects. */
@@ -45,7 +45,7 @@ export class RelayedCall {
         if (signal.aborted) break;
         const bytes = encodeAnswer(METHOD.output, answer);
         const isAwaited = window.isFilledBy(bytes);
-        this.#outbox.add(["message", this.#id, bytes, isAwaited]);
+        this.#batcher.add(["message", this.#id, bytes, isAwaited]);
         if (isAwaited) await new Promise<void>((resolve) => (this.#wakeWriter = resolve));
       }
       throw new ClusterduckError("UNREACHABLE", "The coordinator ended the stream");
@@ -70,7 +70,7 @@ export class RelayedCall {
   }
 
   fail({ code, message, hint }: ClusterduckError): void {
-    this.#outbox.add(["fail", this.#id, code, message, hint]);
+    this.#batcher.add(["fail", this.#id, code, message, hint]);
     this.gone();
   }
 
@@ -84,7 +84,7 @@ export class RelayedCall {
     while (!this.#gone.signal.aborted) {
       const next = this.#unread.shift();
       if (next !== undefined) {
-        if (next.isAwaited) this.#outbox.add(["taken", this.#id]);
+        if (next.isAwaited) this.#batcher.add(["taken", this.#id]);
         yield readRequest(METHOD.input, next.bytes) as ConnectRequest;
       } else if (this.#hasEnded) return;
       else await new Promise<void>((resolve) => (this.#wakeReader = resolve));

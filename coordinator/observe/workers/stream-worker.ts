@@ -9,7 +9,7 @@ import { exitOf, forkHelper } from "../../../common/process/child.js";
 import type { TlsView } from "../../../common/tls/source.js";
 import { RelayedCall } from "./relayed-call.js";
 import type { ServeAgent } from "./relayed-call.js";
-import { Outbox } from "./words.js";
+import { Batcher } from "./words.js";
 import type { FromWorker, ToWorker } from "./words.js";
 
 export type WorkerOptions = {
@@ -33,7 +33,7 @@ export class StreamWorker {
   connections = 0;
   readonly #options: WorkerOptions;
   readonly #child: ChildProcess;
-  readonly #outbox = new Outbox<ToWorker>((words) => void this.#child.send(words, () => undefined));
+  readonly #batcher = new Batcher<ToWorker>((words) => void this.#child.send(words, () => undefined));
   readonly #calls = new Map<number, RelayedCall>();
   /** By fingerprint. */
   readonly #vouched = new Map<string, Vouched>();
@@ -77,7 +77,7 @@ export class StreamWorker {
     this.#phase = "stopping";
     const stopping = new ClusterduckError("STOPPING", "The coordinator is stopping");
     for (const call of this.#calls.values()) call.fail(stopping);
-    this.#outbox.add(["stop"]);
+    this.#batcher.add(["stop"]);
     return this.ended;
   }
 
@@ -95,7 +95,7 @@ export class StreamWorker {
   #configure(): void {
     const { tls, messageBytesMax } = this.#options;
     const { ca, cert, key } = tls.material;
-    this.#outbox.add(["settings", { material: { ca, cert, key }, names: tls.config, messageBytesMax }]);
+    this.#batcher.add(["settings", { material: { ca, cert, key }, names: tls.config, messageBytesMax }]);
   }
 
   #hear(word: FromWorker): void {
@@ -104,7 +104,7 @@ export class StreamWorker {
       case "message":
         return this.#calls.get(word[1])?.receive(word[2], word[3]);
       case "beats":
-        return this.#outbox.add(["receipts", word[1].filter((id) => this.#calls.get(id)?.onBeat())]);
+        return this.#batcher.add(["receipts", word[1].filter((id) => this.#calls.get(id)?.onBeat())]);
       case "taken":
       case "end":
         return this.#calls.get(word[1])?.[word[0]]();
@@ -113,7 +113,7 @@ export class StreamWorker {
         return void setImmediate(() => this.#calls.get(word[1])?.gone());
       case "call": {
         const [, id, context] = word;
-        const call = new RelayedCall(id, this.#outbox);
+        const call = new RelayedCall(id, this.#batcher);
         this.#calls.set(id, call);
         return void call.run(serve, context, logger).then(() => this.#calls.delete(id));
       }
@@ -139,7 +139,7 @@ export class StreamWorker {
     const isGood = this.#options.vouchFor(certificate);
     if (isGood) this.#vouched.set(certificate.fingerprint, certificate);
     else this.#vouched.delete(certificate.fingerprint);
-    this.#outbox.add(["vouch", certificate.fingerprint, isGood]);
+    this.#batcher.add(["vouch", certificate.fingerprint, isGood]);
   }
 
   get #silentSeconds(): number {
@@ -149,7 +149,7 @@ export class StreamWorker {
   #look(): void {
     this.#time.tick();
     if (this.#silentSeconds >= SILENCE_MAX_SECONDS[this.#phase]) return void this.#child.kill("SIGKILL");
-    this.#outbox.add(["ping"]);
+    this.#batcher.add(["ping"]);
     for (const certificate of this.#vouched.values())
       if (!this.#options.vouchFor(certificate)) this.#vouch(certificate);
   }

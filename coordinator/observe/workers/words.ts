@@ -49,7 +49,7 @@ export type FromWorker =
 const GATHER_MS = 10;
 
 /** Sends words in batches: the first at once, those that follow it closely together. */
-export class Outbox<Word> {
+export class Batcher<Word> {
   readonly #send: (words: readonly Word[]) => void;
   readonly #gatherMs: number;
   #words: Word[] = [];
