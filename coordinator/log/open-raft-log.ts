@@ -143,7 +143,7 @@ async function restoredState(storage: LogStorage, beginning: Beginning): Promise
     const entry = foundingEntry(founding);
     const { index, term } = entry;
     await storage.append({ entries: [entry], hardState: { term, vote: null, commit: index } });
-  } else if (storage.isOfLoneMember) {
+  } else if (storage.isStandaloneLog) {
     const alone: Membership = [{ id: memberId, role: "voter", address }];
     const { last } = storage;
     const term = storage.hardState.term + 1;

@@ -18,7 +18,7 @@ import type { ReadBarriers } from "./read-barriers.js";
 import type { Pieces } from "./replicated-log.js";
 import { SnapshotArrivals, SnapshotSending } from "./snapshots.js";
 import { isDiskFull } from "./storage/disk.js";
-import type { LogStorage, SnapshotDraft } from "./storage/log-storage.js";
+import type { LogStorage, PendingSnapshot } from "./storage/log-storage.js";
 import { Ticker } from "./timing.js";
 import type { PeerTransport, TransportHandler } from "./transport/peer-transport.js";
 
@@ -123,7 +123,7 @@ export class RaftRunner implements TransportHandler {
   async onSnapshot(message: MessageOf<"installSnapshot">, data: Pieces): Promise<void> {
     const { core, storage } = this.#parts;
     const { last, membership, term } = message;
-    const draft = await storage.draftSnapshot({ last, data }, membership).catch((thrown: unknown) => {
+    const draft = await storage.stageSnapshot({ last, data }, membership).catch((thrown: unknown) => {
       if (storage.failure !== null) this.#fail(storage.failure);
       // Who lacks entries writes again, and finds out by that when there is room.
       const isNeeded = term >= core.term && last.index > core.last.index;
@@ -133,7 +133,7 @@ export class RaftRunner implements TransportHandler {
     await this.#offer(message, draft).finally(() => void storage.discardSnapshot(draft));
   }
 
-  async #offer(message: MessageOf<"installSnapshot">, draft: SnapshotDraft): Promise<void> {
+  async #offer(message: MessageOf<"installSnapshot">, draft: PendingSnapshot): Promise<void> {
     const { core, storage } = this.#parts;
     const { last } = message;
     let installed = Promise.resolve();

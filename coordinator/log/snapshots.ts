@@ -5,7 +5,7 @@ import type { Logger } from "../../common/logger.js";
 import type { RaftCore } from "./raft/core.js";
 import type { MessageOf, SnapshotMeta } from "./raft/message.js";
 import type { LogPosition } from "./replicated-log.js";
-import type { LogStorage, SnapshotDraft } from "./storage/log-storage.js";
+import type { LogStorage, PendingSnapshot } from "./storage/log-storage.js";
 import { membersOf } from "./storage/snapshot-file.js";
 import type { PeerTransport } from "./transport/peer-transport.js";
 
@@ -61,7 +61,7 @@ export class SnapshotSending {
 }
 
 type Arrival = {
-  readonly draft: SnapshotDraft;
+  readonly draft: PendingSnapshot;
   readonly resolve: () => void;
   readonly reject: (error: ClusterduckError) => void;
 };
@@ -74,14 +74,14 @@ export class SnapshotArrivals {
   #arrivals: Arrival[] = [];
 
   /** Resolves when that snapshot, or a later one, is installed. */
-  add(draft: SnapshotDraft): Promise<void> {
+  add(draft: PendingSnapshot): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#arrivals.push({ draft, resolve, reject });
     });
   }
 
   /** The draft of a snapshot that the core wants installed. */
-  draftOf({ last }: SnapshotMeta): SnapshotDraft {
+  draftOf({ last }: SnapshotMeta): PendingSnapshot {
     const arrival = this.#arrivals.find(
       ({ draft }) => draft.last.index === last.index && draft.last.term === last.term,
     );

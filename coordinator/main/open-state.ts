@@ -87,7 +87,7 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     onFailure: options.onFailure,
   });
   closers.add(() => replica.close());
-  membership?.transport?.hearOnly(rollOf({ log, state: replica.state, file: membership.file }));
+  membership?.transport?.restrictTo(rollOf({ log, state: replica.state, file: membership.file }));
   const watch = new TierWatch({ id: config.id, log, commits, space, clock, logger: logger.child("tier") });
   closers.add(() => watch.close());
   const decisionClock = leaderClock(steady, () => replica.state.atMs);

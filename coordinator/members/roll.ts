@@ -1,7 +1,7 @@
 import { createHmac } from "node:crypto";
 import type { Replica } from "../log/replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { Roll } from "../log/transport/admit-member.js";
+import type { MemberRoster } from "../log/transport/admit-member.js";
 import type { TierFile } from "./tier-file.js";
 
 /** What members prove their membership with, made of what only the tier's state holds. */
@@ -23,7 +23,7 @@ export function rollOf({
   readonly log: Pick<ReplicatedLog, "status">;
   readonly state: Replica["state"];
   readonly file: Pick<TierFile, "introducedTo" | "membershipKey">;
-}): Roll {
+}): MemberRoster {
   return {
     isMember: (id) => {
       const { members } = log.status();

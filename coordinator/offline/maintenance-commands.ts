@@ -12,7 +12,7 @@ import { bringIntoEtcd } from "./bring-into-etcd.js";
 import { confirm } from "./confirm.js";
 import { readNewestMembers } from "../log/storage/read-directory.js";
 import { readCommandEntry, skipEntry } from "../log/replica/skipped-entries.js";
-import { replaceMember, RESTORE } from "../log/storage/recover.js";
+import { replaceMemberHint, RESTORE_HINT } from "../log/storage/recover.js";
 import { inspectSnapshot, restoreSnapshot } from "../log/storage/restore-snapshot.js";
 import { verifyLog } from "../log/storage/verify.js";
 import type { LogReport } from "../log/storage/verify.js";
@@ -161,7 +161,7 @@ function describeLog(report: LogReport, isOfTier: boolean): string {
           `Torn write at ${report.torn.file}:${report.torn.offset} (never acknowledged; discarded at the next start)`,
         ]),
     ...report.damages.map((damage) => `DAMAGED: ${damage.file} at offset ${damage.offset}: ${damage.found}`),
-    report.damages.length === 0 ? "Intact" : isOfTier ? replaceMember(report) : RESTORE,
+    report.damages.length === 0 ? "Intact" : isOfTier ? replaceMemberHint(report) : RESTORE_HINT,
   ];
   return `${lines.join("\n")}\n`;
 }

@@ -9,7 +9,7 @@ import { majorityOf } from "../../common/majority.js";
 import { counted } from "../../common/plural.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { RaftService } from "../../proto/gen/clusterduck/v1/raft_pb.js";
-import { isAtLeastAsRecent } from "../log/raft/entry.js";
+import { isLogUpToDate } from "../log/raft/entry.js";
 import { encodeMembership } from "../log/raft/membership.js";
 import type { Member, Membership } from "../log/raft/membership.js";
 import type { LogPosition } from "../log/replicated-log.js";
@@ -18,8 +18,8 @@ import { LogStorage } from "../log/storage/log-storage.js";
 import { newestMembers } from "../log/storage/read-directory.js";
 import { termBeyond } from "../log/storage/restore-snapshot.js";
 import { verifyLog } from "../log/storage/verify.js";
-import { saysRemoved } from "../log/transport/admit-member.js";
-import type { OwnName } from "../log/transport/admit-member.js";
+import { isMemberRemovedError } from "../log/transport/admit-member.js";
+import type { LocalIdentity } from "../log/transport/admit-member.js";
 import { decodeEnvelope, encodeEnvelope } from "../log/transport/codec.js";
 import { beginIncarnation, readTierFile } from "../members/tier-file.js";
 
@@ -48,7 +48,7 @@ export async function readSurvivors(directories: readonly string[]): Promise<rea
 export function bestOf(survivors: readonly Survivor[]): Survivor | null {
   const usable = survivors.filter(({ problem }) => problem === null);
   return usable.reduce<Survivor | null>(
-    (best, each) => (best === null || !isAtLeastAsRecent(best.last, each.last) ? each : best),
+    (best, each) => (best === null || !isLogUpToDate(best.last, each.last) ? each : best),
     null,
   );
 }
@@ -142,7 +142,7 @@ const PATIENCE_MS = 10_000;
 
 /** Introduces this member, which does not run, to all others at the same time. Never rejects. */
 export async function askMembers(options: {
-  readonly own: OwnName;
+  readonly own: LocalIdentity;
   /** As this one's log has them. */
   readonly members: Membership;
   readonly tls: TlsSource | null;
@@ -198,7 +198,7 @@ async function askOne(
     own,
     tls,
     signal,
-  }: { readonly own: OwnName; readonly tls: TlsSource | null; readonly signal: AbortSignal },
+  }: { readonly own: LocalIdentity; readonly tls: TlsSource | null; readonly signal: AbortSignal },
 ): Promise<MemberAnswer["state"]> {
   const { memberId: from, ...tier } = own;
   const ended = new AbortController();
@@ -218,7 +218,7 @@ async function askOne(
     }
     return "silent";
   } catch (thrown) {
-    return thrown instanceof ClusterduckError && saysRemoved(thrown) ? "removed" : "silent";
+    return thrown instanceof ClusterduckError && isMemberRemovedError(thrown) ? "removed" : "silent";
   } finally {
     ended.abort();
     client.close();

@@ -23,7 +23,7 @@ export function entryBytes(entry: Pick<RaftEntry, "payload">): number {
 }
 
 /** The election restriction: the later last term wins, then the longer log (Raft paper, section 5.4.1). */
-export function isAtLeastAsRecent(candidate: Position, own: Position): boolean {
+export function isLogUpToDate(candidate: Position, own: Position): boolean {
   return candidate.term === own.term ? candidate.index >= own.index : candidate.term > own.term;
 }
 

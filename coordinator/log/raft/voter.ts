@@ -1,4 +1,4 @@
-import { isAtLeastAsRecent } from "./entry.js";
+import { isLogUpToDate } from "./entry.js";
 import type { Position } from "./entry.js";
 
 export type VoterState = {
@@ -19,7 +19,7 @@ export function grantsVote(
   candidate: { readonly id: string; readonly last: Position },
 ): boolean {
   const isFree = voter.vote === null ? voter.leaderId === null : voter.vote === candidate.id;
-  return isFree && isAtLeastAsRecent(candidate.last, voter.last);
+  return isFree && isLogUpToDate(candidate.last, voter.last);
 }
 
 /**
@@ -31,5 +31,5 @@ export function grantsPreVote(
   candidate: { readonly askedTerm: number; readonly last: Position; readonly isLeaderHeard: boolean },
 ): boolean {
   const isNewer = candidate.askedTerm >= voter.term;
-  return isNewer && !candidate.isLeaderHeard && isAtLeastAsRecent(candidate.last, voter.last);
+  return isNewer && !candidate.isLeaderHeard && isLogUpToDate(candidate.last, voter.last);
 }

@@ -199,17 +199,17 @@ export async function createAtomically(
   path: string,
   fill: (file: DiskFile) => Promise<void>,
 ): Promise<void> {
-  const staged = await createDraft(disk, path, fill);
+  const pending = await createPendingFile(disk, path, fill);
   try {
-    await staged.publish();
+    await pending.publish();
   } catch (thrown) {
-    if (isDiskFull(thrown)) await staged.discard();
+    if (isDiskFull(thrown)) await pending.discard();
     throw thrown;
   }
 }
 
 /** A complete and synced temporary file that has not been renamed yet. */
-export type Draft = {
+export type PendingFile = {
   /** Durably renames the file to its final path. Idempotent. */
   readonly publish: () => Promise<void>;
   /** Has no effect after `publish`. Never rejects, because the next startup removes leftovers. */
@@ -217,12 +217,12 @@ export type Draft = {
 };
 
 /** `createAtomically` without the rename. `tag` distinguishes concurrent temporary files for one path. */
-export async function createDraft(
+export async function createPendingFile(
   disk: Disk,
   path: string,
   fill: (file: DiskFile) => Promise<void>,
   tag = "",
-): Promise<Draft> {
+): Promise<PendingFile> {
   const temporary = `${path}${tag}${TEMP_SUFFIX}`;
   const discard = (): Promise<void> => disk.remove(temporary).catch(() => undefined);
   const file = await disk.open(temporary, "create");

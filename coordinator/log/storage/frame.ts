@@ -1,41 +1,40 @@
 import { crc32 } from "node:zlib";
 
 /*
- * A frame is what one write and one sync make durable: it is wholly there or was never acknowledged.
- * Frames start at multiples of 8 bytes in a file that was filled with zeros (and synced) beforehand:
+ * The framing of the write-ahead log. A frame is the unit of one write and one sync, so an incomplete frame
+ * was never acknowledged. Frames are 8-byte aligned in a file that was zero-filled and synced in advance:
  *
  *   0  magic            u32     8  crc of the body     u32    16  crc of bytes 0..15   u32
- *   4  bytes, all told  u32    12  the chain so far    u32    20  end of header mark   u32
+ *   4  total length     u32    12  chain               u32    20  end of header mark   u32
  *  24  body, zeros up to a multiple of 8, of which the last byte is the end mark
  *
- * The chain is the header crc of the frame before, so a frame that was moved, lost or left over shows.
- * Every 8 bytes of the header and the end of the frame hold something other than zero, which makes a
- * sector that was never written recognisable.
+ * The chain is the previous frame's header crc, which reveals moved, missing and stale frames. Each 8-byte
+ * word of the header and the frame's last byte are non-zero, so an unwritten sector can be detected.
  */
 
 const MAGIC = 0x44_55_43_4b;
 const HEADER_END = 0x01_0d_0a_1a;
 const FRAME_END = 0xdc;
 export const FRAME_HEADER_BYTES = 24;
-/** A disk writes a sector wholly or not at all. */
+/** The unit that a disk writes atomically. */
 const SECTOR_BYTES = 512;
 
 export type Frame = { readonly offset: number; readonly body: Uint8Array };
 
-/** How the frames of a file end. */
+/** What follows the last valid frame of a file. */
 export type FrameEnd =
-  /** Zeros from `offset` on. */
+  /** Only zeros from `offset` on. */
   | { readonly kind: "clean"; readonly offset: number; readonly chain: number }
-  /** A write was cut short: never acknowledged, safe to cut off. */
+  /** A torn write. It was never acknowledged, so it is safe to discard. */
   | { readonly kind: "torn"; readonly offset: number; readonly chain: number; readonly found: string }
-  /** Bytes that had been synced have changed. */
+  /** Data that was already synced is damaged. */
   | { readonly kind: "corrupt"; readonly offset: number; readonly chain: number; readonly found: string };
 
 export function frameBytes(bodyBytes: number): number {
   return Math.ceil((FRAME_HEADER_BYTES + bodyBytes + 1) / 8) * 8;
 }
 
-/** Wraps records into a frame that follows one whose chain value is `chain`. */
+/** Encodes records as one frame. `chain` is the chain value of the previous frame. */
 export function encodeFrame(
   records: readonly Uint8Array[],
   chain: number,
@@ -58,7 +57,7 @@ export function encodeFrame(
   return { bytes, chain: next };
 }
 
-/** Reads frames from `offset` on until they end, one way or another. Bodies still have their padding. */
+/** Reads frames from `offset` up to the first invalid one. The bodies include their padding. */
 export function readFrames(
   file: Uint8Array,
   offset: number,
@@ -67,24 +66,24 @@ export function readFrames(
   const bytes = Buffer.from(file.buffer, file.byteOffset, file.byteLength);
   const frames: Frame[] = [];
   let at = offset;
-  let soFar = chain;
+  let lastChain = chain;
   for (;;) {
-    const seen = judge(bytes, at, soFar);
-    if (seen.kind !== "frame") {
-      return { frames, end: { ...confirm(bytes, at, seen), offset: at, chain: soFar } };
+    const parsed = parseFrame(bytes, at, lastChain);
+    if (parsed.kind !== "frame") {
+      return { frames, end: { ...classifyEnd(bytes, at, parsed), offset: at, chain: lastChain } };
     }
-    frames.push({ offset: at, body: bytes.subarray(at + FRAME_HEADER_BYTES, at + seen.length) });
-    at += seen.length;
-    soFar = seen.chain;
+    frames.push({ offset: at, body: bytes.subarray(at + FRAME_HEADER_BYTES, at + parsed.length) });
+    at += parsed.length;
+    lastChain = parsed.chain;
   }
 }
 
-type Seen =
+type ParsedFrame =
   | { readonly kind: "frame"; readonly length: number; readonly chain: number }
   | { readonly kind: "clean" }
   | { readonly kind: "torn" | "corrupt"; readonly found: string };
 
-function judge(bytes: Buffer, at: number, chain: number): Seen {
+function parseFrame(bytes: Buffer, at: number, chain: number): ParsedFrame {
   const headerEnd = at + FRAME_HEADER_BYTES;
   if (isZero(bytes, at, Math.min(at + 8, bytes.length))) {
     if (isZero(bytes, at, bytes.length)) return { kind: "clean" };
@@ -103,11 +102,11 @@ function judge(bytes: Buffer, at: number, chain: number): Seen {
       found: `a record of ${length} bytes, of which the file has only ${bytes.length - at}`,
     };
   }
-  const follows = bytes.readUInt32BE(at + 12);
-  if (follows !== chain) {
+  const storedChain = bytes.readUInt32BE(at + 12);
+  if (storedChain !== chain) {
     return {
       kind: "corrupt",
-      found: `a record that expects the previous checksum to be ${hex(follows)} instead of ${hex(chain)}`,
+      found: `a record that expects the previous checksum to be ${hex(storedChain)} instead of ${hex(chain)}`,
     };
   }
   const stored = bytes.readUInt32BE(at + 8);
@@ -124,15 +123,19 @@ function judge(bytes: Buffer, at: number, chain: number): Seen {
   return { kind: "frame", length, chain: bytes.readUInt32BE(at + 16) };
 }
 
-/** A frame is written only after the one before was synced: whatever has a successor was not torn. */
-function confirm(bytes: Buffer, at: number, seen: Exclude<Seen, { kind: "frame" }>): FrameEndKind {
-  if (seen.kind !== "torn") return seen;
+/** A frame is written only after the previous one is synced, so damage before a valid frame is corruption. */
+function classifyEnd(
+  bytes: Buffer,
+  at: number,
+  parsed: Exclude<ParsedFrame, { kind: "frame" }>,
+): FrameEndKind {
+  if (parsed.kind !== "torn") return parsed;
   for (let next = at + 8; next + FRAME_HEADER_BYTES <= bytes.length; next += 8) {
     if (bytes.readUInt32BE(next) === MAGIC && isHeader(bytes, next)) {
-      return { kind: "corrupt", found: `${seen.found}, followed by another record at offset ${next}` };
+      return { kind: "corrupt", found: `${parsed.found}, followed by another record at offset ${next}` };
     }
   }
-  return seen;
+  return parsed;
 }
 
 type FrameEndKind =
@@ -150,7 +153,7 @@ function isHeader(bytes: Buffer, at: number): boolean {
   );
 }
 
-/** Whether a sector's share of [from, to) is still as zero as the file was made. */
+/** Whether the part of [from, to) in any one sector is all zeros, as it is if that sector was never written. */
 function hasUnwrittenPart(bytes: Buffer, from: number, to: number): boolean {
   for (let start = from; start < to;) {
     const end = Math.min(to, (Math.floor(start / SECTOR_BYTES) + 1) * SECTOR_BYTES);

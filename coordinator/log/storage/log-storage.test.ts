@@ -18,7 +18,7 @@ import { verifyLog } from "./verify.js";
 
 const MEMBERS = [{ id: "c1", role: "voter", address: "" }] as const;
 
-test("a snapshot is on the disk piece by piece, and one whose source fails leaves nothing but a log that goes on", async () => {
+test("a snapshot is streamed to disk, and a failing source leaves no file and a usable log", async () => {
   const disk = new SimulatedDisk({ random: seededRandom(1) });
   const storage = await openOn(disk);
   await storage.append({ entries: [entry(1)] });
@@ -34,7 +34,7 @@ test("a snapshot is on the disk piece by piece, and one whose source fails leave
   await storage.saveSnapshot(snapshot(1), MEMBERS);
 });
 
-test("what was appended is there after opening again", async () => {
+test("appended entries survive reopening", async () => {
   const disk = newDisk();
   const storage = await openOn(disk);
 
@@ -50,7 +50,7 @@ test("what was appended is there after opening again", async () => {
   assert.equal(again.termAt(4), null);
 });
 
-test("the hard state outlives the segments it was written to", async () => {
+test("the hard state survives the deletion of the segment it was written to", async () => {
   const disk = newDisk();
   const storage = await openOn(disk);
   await storage.append({ entries: [], hardState: { term: 7, vote: "c2", commit: 3 } });
@@ -67,7 +67,7 @@ test("the hard state outlives the segments it was written to", async () => {
   assert.equal(again.last.index, 60);
 });
 
-test("a write that a crash cut short is cut off, and the log goes on behind the last whole one", async () => {
+test("recovery discards a torn write, and appends continue after the last complete frame", async () => {
   for (let seed = 1; seed <= 50; seed++) {
     const disk = newDisk(seed);
     const storage = await openOn(disk);
@@ -88,7 +88,7 @@ test("a write that a crash cut short is cut off, and the log goes on behind the 
   }
 });
 
-test("a changed bit anywhere in what was synced is refused, with file and offset", async () => {
+test("a flipped bit in synced data is reported as corruption, with file and offset", async () => {
   const reference = newDisk();
   const storage = await openOn(reference);
   for (let index = 1; index <= 3; index++) await storage.append({ entries: [entry(index, 1, 600)] });
@@ -111,7 +111,7 @@ test("a changed bit anywhere in what was synced is refused, with file and offset
   }
 });
 
-test("a sector of zeros inside what was synced is corruption, not a torn write", async () => {
+test("a zeroed sector in synced data is corruption, not a torn write", async () => {
   const disk = newDisk();
   const storage = await openOn(disk);
   for (let index = 1; index <= 5; index++) await storage.append({ entries: [entry(index, 1, 1200)] });
@@ -126,7 +126,7 @@ test("a sector of zeros inside what was synced is corruption, not a torn write",
   assert.equal(report.damages.length, 1);
 });
 
-test("a shortened or missing segment is refused", async () => {
+test("a missing segment is reported as corruption", async () => {
   const disk = newDisk();
   const storage = await openOn(disk);
   for (let index = 1; index <= 60; index++) await storage.append({ entries: [entry(index)] });
@@ -141,7 +141,7 @@ test("a shortened or missing segment is refused", async () => {
   assert.match(error.message, /missing/);
 });
 
-test("after a failed sync nothing is accepted, and a restart finds what was acknowledged", async () => {
+test("after a failed sync all writes fail, and acknowledged entries survive a restart", async () => {
   const disk = newDisk();
   const storage = await openOn(disk);
   await storage.append({ entries: [entry(1)] });
@@ -158,7 +158,7 @@ test("after a failed sync nothing is accepted, and a restart finds what was ackn
   assert.ok(again.last.index >= 1);
 });
 
-test("a full disk refuses what needs a new segment, and goes on once there is space", async () => {
+test("on a full disk, appends that need a new segment fail until space is freed", async () => {
   const disk = newDisk();
   const storage = await openOn(disk, { reserveBytes: 10_000 });
   disk.capacityBytes = disk.usedBytes() + SEGMENT_BYTES;
@@ -183,7 +183,7 @@ test("a full disk refuses what needs a new segment, and goes on once there is sp
   assert.equal((await openOn(disk)).last.index, index + 1);
 });
 
-test("a disk that is full in the middle of a write leaves nothing behind that a restart would refuse", async () => {
+test("the log can be reopened after the disk fills up during a write", async () => {
   const disk = newDisk();
   const storage = await openOn(disk);
   await storage.append({ entries: [entry(1)] });
@@ -196,7 +196,7 @@ test("a disk that is full in the middle of a write leaves nothing behind that a 
   assert.equal((await openOn(disk)).last.index, 2);
 });
 
-test("a snapshot that a full disk refuses leaves the log as it was", async () => {
+test("a snapshot that fails on a full disk leaves the log unchanged", async () => {
   const disk = newDisk();
   const storage = await openOn(disk);
   await storage.append({ entries: [entry(1), entry(2)] });
@@ -233,7 +233,7 @@ test("two snapshots are kept, with the log after the older one", async () => {
   assert.deepEqual(report.damages, []);
 });
 
-test("a damaged newest snapshot is refused, and moving it away loses nothing", async () => {
+test("a damaged latest snapshot prevents opening, and removing it loses no data", async () => {
   const disk = newDisk();
   const storage = await openOn(disk);
   for (let index = 1; index <= 110; index++) {
@@ -255,7 +255,7 @@ test("a damaged newest snapshot is refused, and moving it away loses nothing", a
   assert.equal(again.last.index, 110);
 });
 
-test("a snapshot from elsewhere, beyond the log, replaces it", async () => {
+test("a snapshot beyond the end of the log replaces the log", async () => {
   const disk = newDisk();
   const storage = await openOn(disk);
   await storage.append({ entries: [entry(1), entry(2)] });
@@ -270,7 +270,7 @@ test("a snapshot from elsewhere, beyond the log, replaces it", async () => {
   assert.deepEqual(await whole((await again.loadSnapshot())?.data), new Uint8Array([1, 2, 3]));
 });
 
-test("a directory serves one process and one member", async () => {
+test("a directory can be opened by only one process, and only with its own member ID", async () => {
   const disk = newDisk();
   const storage = await openOn(disk);
 
@@ -285,7 +285,7 @@ test("a directory serves one process and one member", async () => {
   assert.equal(again.last.index, 0);
 });
 
-test("a restored snapshot begins a log, and what was there is kept aside", async () => {
+test("a restore starts a new log from the snapshot and moves the old files aside", async () => {
   const disk = newDisk();
   const storage = await openOn(disk);
   for (let index = 1; index <= 9; index++) await storage.append({ entries: [entry(index, 2)] });
@@ -308,7 +308,7 @@ test("a restored snapshot begins a log, and what was there is kept aside", async
   assert.ok(disk.paths().some((path) => path.startsWith(restored.movedTo ?? "?") && path.endsWith(".wal")));
 });
 
-test("a restored log begins with a term far beyond all that the snapshot and the replaced log have seen, again and again", async () => {
+test("each restore starts at a term far above those of the snapshot and the replaced log", async () => {
   const disk = newDisk();
   const storage = await openOn(disk);
   await storage.append({ entries: [entry(1, 2)], hardState: { term: 7, vote: "c1", commit: 1 } });
@@ -324,7 +324,7 @@ test("a restored log begins with a term far beyond all that the snapshot and the
   assert.deepEqual(terms, [7 + 2 ** 20, 7 + 2 ** 21]);
 });
 
-test("whoever restores a snapshot is the only member, also of one that a tier's member took", async () => {
+test("after a restore the local coordinator is the only member, even if the snapshot lists others", async () => {
   const disk = newDisk();
   const storage = await openOn(disk);
   const members = ["c1", "c2", "c3"].map((id) => ({ id, role: "voter" as const, address: `${id}:9910` }));
@@ -338,13 +338,13 @@ test("whoever restores a snapshot is the only member, also of one that a tier's 
   assert.deepEqual(again.membership, [{ id: "c1", role: "voter", address: "c1:9910" }]);
 });
 
-test("a restore that a crash interrupts, at any step, leaves the old log or the new one or one that is refused until it is repeated", async () => {
+test("a crash during a restore leaves the old log, the new log, or a log that is refused until the restore is repeated", async () => {
   const outcomes = new Set<string>();
   for (let operations = 0; operations < 60; operations++) {
     const disk = newDisk(operations + 1);
     const storage = await openOn(disk);
     await storage.append({ entries: [], hardState: { term: 9, vote: "c1", commit: 0 } });
-    // More than one segment, and no snapshot: without its end the log would look whole.
+    // Several segments and no snapshot, so that the log would look intact without its last segments.
     for (const first of [1, 11, 21, 31]) {
       await storage.append({ entries: Array.from({ length: 10 }, (_, at) => entry(first + at)) });
     }
@@ -398,7 +398,7 @@ const BACKUP = {
 
 function restoreOn(disk: SimulatedDisk, path: string): ReturnType<typeof restoreSnapshot> {
   const where = { directory: "/log", snapshotPath: path, memberId: "c1" };
-  // Two in one millisecond would want the same folder for what they replace.
+  // Two restores in the same millisecond would move the old log to the same directory.
   const clock = { ...systemClock, wallMs: () => ++wallMs };
   return restoreSnapshot({ ...where, clock, disk: disk.attach(), segmentBytes: SEGMENT_BYTES });
 }

@@ -8,22 +8,22 @@ import type { SnapshotMeta } from "../raft/message.js";
 import { MAX_ENTRY_BYTES } from "../replicated-log.js";
 import type { LogPosition, LogSnapshot } from "../replicated-log.js";
 import type { DiskLock } from "./directory-lock.js";
-import type { Disk, Draft } from "./disk.js";
+import type { Disk, PendingFile } from "./disk.js";
 import type { LogRecord } from "./record.js";
 import { recover } from "./recover.js";
-import type { Recovered } from "./recover.js";
+import type { RecoveredLog } from "./recover.js";
 import { FailStop, SegmentWriter } from "./segment-writer.js";
 import { SEGMENT_BYTES } from "./segment.js";
-import { draftSnapshotFile, headerMembers, readSnapshotFile, snapshotPath } from "./snapshot-file.js";
+import { stageSnapshotFile, headerMembers, readSnapshotFile, snapshotPath } from "./snapshot-file.js";
 import type { SnapshotFile } from "./snapshot-file.js";
 
-/** Left free for snapshots, which let old segments go, and for the operator. */
+/** Disk space kept free for the operator and for snapshots, which allow old segments to be deleted. */
 export const RESERVE_BYTES = 32 * 1024 * 1024;
 
 export type LogStorageOptions = {
   readonly directory: string;
   readonly memberId: string;
-  /** Empty while it is not known. */
+  /** The tier's ID. Empty if it is not known yet. */
   readonly clusterId: string;
   readonly disk: Disk;
   readonly clock: Clock;
@@ -32,32 +32,32 @@ export type LogStorageOptions = {
   readonly reserveBytes?: number;
 };
 
-/** A snapshot that is on the disk, and does not count yet. */
-export type SnapshotDraft = SnapshotMeta & { readonly file: Draft };
+/** A snapshot that is written to disk but not yet installed. */
+export type PendingSnapshot = SnapshotMeta & { readonly file: PendingFile };
 
 /**
- * A member's log on disk: a write-ahead log in segments, and snapshots. Entries since the newest snapshot
- * are held in memory too. Whoever appends waits before it acknowledges: what `append` has resolved for
- * survives any crash. Fail-stop: after a failed write or sync nobody knows what is on the disk, so
- * everything later is refused with DISK_FAILED and the process should end.
+ * A member's durable storage: a segmented write-ahead log and snapshots. Entries after the latest snapshot are also
+ * cached in memory. Once `append` resolves, the change survives any crash and may be acknowledged. Fail-stop: after a
+ * failed write or sync the disk's content is unknown, so all later writes fail with DISK_FAILED and the process should
+ * exit.
  */
 export class LogStorage {
   readonly #options: LogStorageOptions;
   readonly #lock: DiskLock;
   readonly #failStop: FailStop;
   readonly #writer: SegmentWriter;
-  /** Whether a coordinator that could only stand alone wrote it: no entry and no snapshot names the members. */
-  readonly isOfLoneMember: boolean;
+  /** Whether a standalone-only version wrote this log, so that no entry or snapshot records the membership. */
+  readonly isStandaloneLog: boolean;
   #hardState: HardState;
   #base: LogPosition;
   #membership: Membership;
   #entries: RaftEntry[];
   #isClosed = false;
-  /** Appends and rolls, one at a time. */
+  /** Serializes appends and segment rollovers. */
   #appending: Promise<unknown> = Promise.resolve();
   #snapshotting: Promise<unknown> = Promise.resolve();
 
-  private constructor(options: LogStorageOptions, lock: DiskLock, recovered: Recovered) {
+  private constructor(options: LogStorageOptions, lock: DiskLock, recovered: RecoveredLog) {
     this.#options = options;
     this.#lock = lock;
     const { directory, logger, segmentBytes = SEGMENT_BYTES, reserveBytes = RESERVE_BYTES } = options;
@@ -67,14 +67,14 @@ export class LogStorage {
     this.#hardState = recovered.hardState;
     this.#base = recovered.base;
     this.#membership = recovered.membership;
-    this.isOfLoneMember = recovered.isOfLoneMember;
+    this.isStandaloneLog = recovered.isStandaloneLog;
     this.#entries = [...recovered.entries];
   }
 
   /**
-   * Opens a directory, making it if there is none, and takes it for this process.
-   * @throws ClusterduckError LOG_LOCKED, LOG_CORRUPT, VERSION_UNSUPPORTED, CONFIG_INVALID (it belongs to
-   *   another member or cluster), DISK_FULL, DISK_FAILED.
+   * Creates the directory if necessary, locks it and recovers the log.
+   * @throws ClusterduckError LOG_LOCKED, LOG_CORRUPT, VERSION_UNSUPPORTED, CONFIG_INVALID (the log belongs to another
+   * member or tier), DISK_FULL, DISK_FAILED.
    */
   static async open(options: LogStorageOptions): Promise<LogStorage> {
     const { disk, directory } = options;
@@ -83,9 +83,9 @@ export class LogStorage {
     try {
       const recovered = await recover({ ...options, segmentBytes: options.segmentBytes ?? SEGMENT_BYTES });
       const storage = new LogStorage(options, lock, recovered);
-      // A crash came between a snapshot's file and its mark in the log.
+      // The process crashed between saving a snapshot and writing its `base` record.
       if (recovered.needsBaseMark) {
-        await storage.#serially(() => storage.#write([{ kind: "base", position: recovered.base }]));
+        await storage.#enqueueAppend(() => storage.#write([{ kind: "base", position: recovered.base }]));
       }
       return storage;
     } catch (thrown) {
@@ -98,17 +98,17 @@ export class LogStorage {
     return this.#hardState;
   }
 
-  /** Position that the first entry in memory follows: the newest snapshot's, or 0. */
+  /** The position before the first entry in memory: that of the latest snapshot, or index 0. */
   get base(): LogPosition {
     return this.#base;
   }
 
-  /** The members as of `base`. */
+  /** The membership as of `base`. */
   get membership(): Membership {
     return this.#membership;
   }
 
-  /** In memory: those after `base`. */
+  /** The entries after `base`. */
   get entries(): readonly RaftEntry[] {
     return this.#entries;
   }
@@ -117,18 +117,18 @@ export class LogStorage {
     return this.#entries.at(-1) ?? this.#base;
   }
 
-  /** Undefined before the newest snapshot and after the end. */
+  /** Undefined at or before `base`, and after the last entry. */
   entry(index: number): RaftEntry | undefined {
     return this.#entries[index - this.#base.index - 1];
   }
 
-  /** Null where the log does not reach; 0 at index 0. */
+  /** 0 at index 0. Null for an index outside the log. */
   termAt(index: number): number | null {
     if (index === this.#base.index) return this.#base.term;
     return this.entry(index)?.term ?? null;
   }
 
-  /** Bytes of all segments, most of which may still be zeros. */
+  /** Approximate size of the log: full segments, plus the used part of the open one. */
   get bytes(): number {
     return this.#writer.bytes;
   }
@@ -139,11 +139,11 @@ export class LogStorage {
 
   /**
    * Makes a change durable with one write and one sync.
-   * @throws ClusterduckError DISK_FULL: nothing happened, and a later attempt can succeed. DISK_FAILED: the
-   *   outcome is unknown until the log is opened again. INVALID_ARGUMENT: an entry is too large. STOPPING.
+   * @throws ClusterduckError DISK_FULL (no effect, may be retried), DISK_FAILED (the outcome is unknown until the log
+   * is reopened), INVALID_ARGUMENT (an entry is too large), STOPPING.
    */
   append(change: LogChange): Promise<void> {
-    return this.#serially(async () => {
+    return this.#enqueueAppend(async () => {
       const { truncateAfter, entries, hardState } = change;
       const end = { baseIndex: this.#base.index, lastIndex: this.last.index, term: this.#hardState.term };
       assertFollows(change, end);
@@ -155,53 +155,50 @@ export class LogStorage {
   }
 
   /**
-   * Makes a snapshot durable, then lets go of what it and the one before replace.
-   * @throws ClusterduckError DISK_FULL: nothing happened. CONFLICT: a newer one is there. DISK_FAILED. STOPPING.
+   * Makes a snapshot durable, then deletes obsolete snapshots and segments.
+   * @throws ClusterduckError DISK_FULL (no effect), CONFLICT (not the newest snapshot), DISK_FAILED, STOPPING.
    */
   saveSnapshot(snapshot: LogSnapshot, membership: Membership): Promise<void> {
-    return this.#afterSnapshots(async () => {
-      const draft = await this.draftSnapshot(snapshot, membership);
-      await this.#publish(draft, false).finally(draft.file.discard);
+    return this.#enqueueSnapshot(async () => {
+      const pending = await this.stageSnapshot(snapshot, membership);
+      await this.#publish(pending, false).finally(pending.file.discard);
     });
   }
 
   /**
-   * Writes a snapshot as it comes, however slowly, and holds up nothing else. Whoever gets the draft discards it in the end.
-   * @throws ClusterduckError DISK_FULL, DISK_FAILED, STOPPING, or what its data throws; nothing is left behind.
+   * Streams a snapshot to a temporary file without blocking other writes. The caller must discard the result.
+   * @throws ClusterduckError DISK_FULL, DISK_FAILED, STOPPING, or an error from `data`. No file is left behind.
    */
-  async draftSnapshot({ last, data }: LogSnapshot, membership: Membership): Promise<SnapshotDraft> {
-    this.#refuseUnlessOpen("save a snapshot");
+  async stageSnapshot({ last, data }: LogSnapshot, membership: Membership): Promise<PendingSnapshot> {
+    this.#assertOpen("save a snapshot");
     const { disk, directory, memberId, clusterId, clock } = this.#options;
     const origin = { memberId, clusterId, last, ...headerMembers(membership), createdAtMs: clock.wallMs() };
     try {
-      return { last, membership, file: await draftSnapshotFile(disk, directory, origin, data) };
+      return { last, membership, file: await stageSnapshotFile(disk, directory, origin, data) };
     } catch (thrown) {
-      const isOfDisk = thrown instanceof ClusterduckError && thrown.code === "DISK_FAILED";
-      throw isOfDisk ? this.#failStop.fail(thrown) : thrown;
+      const isDiskFailure = thrown instanceof ClusterduckError && thrown.code === "DISK_FAILED";
+      throw isDiskFailure ? this.#failStop.fail(thrown) : thrown;
     }
   }
 
-  /**
-   * Another member's snapshot takes the place of the whole log, durably.
-   * @throws ClusterduckError as `saveSnapshot`.
-   */
-  installSnapshot(draft: SnapshotDraft): Promise<void> {
-    return this.#afterSnapshots(() => this.#publish(draft, true));
+  /** Durably replaces the whole log with a snapshot from the leader. Throws like `saveSnapshot`. */
+  installSnapshot(pending: PendingSnapshot): Promise<void> {
+    return this.#enqueueSnapshot(() => this.#publish(pending, true));
   }
 
-  /** Does nothing to one that is installed, or is about to be. Never rejects. */
-  discardSnapshot(draft: SnapshotDraft): Promise<void> {
-    return this.#afterSnapshots(draft.file.discard);
+  /** Has no effect on a snapshot that is installed or being installed. Never rejects. */
+  discardSnapshot(pending: PendingSnapshot): Promise<void> {
+    return this.#enqueueSnapshot(pending.file.discard);
   }
 
-  /** @throws ClusterduckError LOG_CORRUPT naming file and offset. */
+  /** @throws ClusterduckError LOG_CORRUPT with the file and offset. */
   async loadSnapshot(): Promise<SnapshotFile | null> {
     if (this.#base.index === 0) return null;
     const { disk, directory } = this.#options;
     return readSnapshotFile(disk, snapshotPath(directory, this.#base));
   }
 
-  /** Waits for what was begun, then lets the directory go. */
+  /** Waits for pending writes, then releases the directory lock. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -211,15 +208,15 @@ export class LogStorage {
     await this.#lock.release();
   }
 
-  #afterSnapshots(work: () => Promise<void>): Promise<void> {
+  #enqueueSnapshot(work: () => Promise<void>): Promise<void> {
     const result = this.#snapshotting.then(work);
     this.#snapshotting = result.catch(() => undefined);
     return result;
   }
 
-  #serially<T>(work: () => Promise<T>): Promise<T> {
+  #enqueueAppend<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#appending.then(() => {
-      this.#refuseUnlessOpen("append");
+      this.#assertOpen("append");
       return work();
     });
     this.#appending = result.catch(() => undefined);
@@ -230,13 +227,13 @@ export class LogStorage {
     return this.#writer.write(records, { hardState: this.#hardState, firstIndex: this.last.index + 1 });
   }
 
-  #refuseUnlessOpen(action: string): void {
-    this.#failStop.refuseAfterFailure();
+  #assertOpen(action: string): void {
+    this.#failStop.throwIfFailed();
     if (this.#isClosed) throw new ClusterduckError("STOPPING", `Cannot ${action}: the log is closed`);
   }
 
-  async #publish({ last, membership, file }: SnapshotDraft, replacesLog: boolean): Promise<void> {
-    this.#refuseUnlessOpen("save a snapshot");
+  async #publish({ last, membership, file }: PendingSnapshot, replacesLog: boolean): Promise<void> {
+    this.#assertOpen("save a snapshot");
     if (last.index <= this.#base.index) {
       const message = `Cannot save a snapshot at index ${last.index}: one at index ${this.#base.index} already exists`;
       throw new ClusterduckError("CONFLICT", message);
@@ -246,10 +243,10 @@ export class LogStorage {
     } catch (thrown) {
       throw this.#failStop.failUnlessFull(thrown);
     }
-    await this.#serially(async () => {
-      const isContinued = !replacesLog && this.termAt(last.index) === last.term;
-      if (!isContinued) await this.#write([{ kind: "base", position: last }]);
-      this.#entries = isContinued ? this.#entries.slice(last.index - this.#base.index) : [];
+    await this.#enqueueAppend(async () => {
+      const keepsLog = !replacesLog && this.termAt(last.index) === last.term;
+      if (!keepsLog) await this.#write([{ kind: "base", position: last }]);
+      this.#entries = keepsLog ? this.#entries.slice(last.index - this.#base.index) : [];
       this.#base = last;
       this.#membership = membership;
     });
@@ -257,20 +254,19 @@ export class LogStorage {
   }
 }
 
-/** What becomes durable together: first the truncation, then the entries, then the hard state. */
+/** An atomic change, applied in this order: truncation, entries, hard state. */
 type LogChange = {
-  /** Entries after this index are void. */
+  /** Discards the entries after this index. */
   readonly truncateAfter?: number;
-  /** They follow the last entry, or the truncation, without a hole. */
+  /** Must follow the last remaining entry without a gap. */
   readonly entries: readonly RaftEntry[];
   readonly hardState?: HardState;
 };
 
-/** Of a log, what a change must fit. */
-type LogEnd = { readonly baseIndex: number; readonly lastIndex: number; readonly term: number };
+type LogBounds = { readonly baseIndex: number; readonly lastIndex: number; readonly term: number };
 
-/** @throws ClusterduckError INVALID_ARGUMENT: an entry is too large; AssertionError: it does not follow `end`. */
-function assertFollows(change: LogChange, end: LogEnd): void {
+/** @throws ClusterduckError INVALID_ARGUMENT if an entry is too large. Asserts that the change fits `end`. */
+function assertFollows(change: LogChange, end: LogBounds): void {
   const { truncateAfter } = change;
   const { baseIndex, lastIndex, term } = end;
   if (truncateAfter !== undefined) {
@@ -290,7 +286,7 @@ function assertFollows(change: LogChange, end: LogEnd): void {
   assert((change.hardState?.term ?? term) >= term, "the term never goes back");
 }
 
-/** In the order in which a restart replays them. */
+/** The records of a change, in replay order. */
 function recordsOf({ truncateAfter, entries, hardState }: LogChange): readonly LogRecord[] {
   const records: LogRecord[] = [];
   if (truncateAfter !== undefined) records.push({ kind: "truncateAfter", index: truncateAfter });

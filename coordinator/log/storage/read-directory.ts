@@ -13,12 +13,12 @@ import type { SegmentContent } from "./segment.js";
 import { checkSnapshotFile, listSnapshots, membersOf } from "./snapshot-file.js";
 import type { SnapshotName } from "./snapshot-file.js";
 
-/** Everything a data directory holds, read but not judged. */
+/** The parsed content of a data directory. Damage is recorded, not thrown. */
 export type DirectoryContent = {
   readonly segments: readonly SegmentContent[];
   readonly snapshots: readonly SnapshotName[];
   readonly replay: Replay;
-  /** Left behind by a process that died before they were complete. */
+  /** Temporary files left by a crash. */
   readonly leftovers: readonly string[];
 };
 
@@ -44,15 +44,14 @@ export async function readDirectory(disk: Disk, directory: string): Promise<Dire
   };
 }
 
-/** The members as of the last of `entries`, which follow a position with the members `base`. */
+/** The membership after `entries`, given the membership `base` before them. */
 export function newestMembers(base: Membership, entries: readonly RaftEntry[]): Membership {
   const change = entries.filter(({ kind }) => kind === "members").at(-1);
   return change === undefined ? base : decodeMembership(change.payload);
 }
 
 /**
- * The members as the log in a directory has them; none where it says nothing. Null: the log is damaged, and those it
- * had last cannot be told.
+ * The latest membership in a directory's log. Empty if the log records none, and null if the log is damaged.
  * @throws ClusterduckError DISK_FAILED, VERSION_UNSUPPORTED.
  */
 export async function readNewestMembers(
@@ -62,7 +61,7 @@ export async function readNewestMembers(
   return readMembersOf(directory, await readDirectory(disk, directory), disk);
 }
 
-/** As `readNewestMembers`, of a directory that was read already. */
+/** Like `readNewestMembers`, for a directory that has already been read. */
 export async function readMembersOf(
   directory: string,
   { replay, snapshots }: DirectoryContent,
@@ -77,29 +76,29 @@ export async function readMembersOf(
   return newestMembers(membersOf(checked.header), since);
 }
 
-/** A place in a file where the log is not as it was written. */
-export type Damage = { readonly file: string; readonly offset: number; readonly found: string };
+/** The location of corrupt data. `found` describes what is there. */
+export type LogDamage = { readonly file: string; readonly offset: number; readonly found: string };
 
-/** What the segments say, in order. */
+/** The state that results from replaying all segments in order. */
 type Replay = {
   readonly hardState: HardState;
-  /** Before the first of `entries`. The term is 0 when only a snapshot can tell. */
+  /** The position before `entries`. Its term is 0 if only a snapshot records it. */
   readonly base: LogPosition;
   readonly entries: readonly RaftEntry[];
   readonly identity: Pick<SegmentHeader, "memberId" | "clusterId"> | null;
   /** How the last segment ends. */
   readonly end: FrameEnd | null;
-  /** Null: intact. */
-  readonly damage: Damage | null;
+  /** Null if the log is intact. */
+  readonly damage: LogDamage | null;
 };
 
-/** Puts segments together. Pure; stops at the first damage and reports it. */
+/** Replays the segments up to the first damage, which it reports. Pure. */
 function replay(directory: string, segments: readonly SegmentContent[]): Replay {
-  const log = new Replayed();
+  const log = new ReplayState();
   let identity: Replay["identity"] = null;
   let end: FrameEnd | null = null;
   let sequence: number | null = null;
-  const result = (damage: Damage | null): Replay => ({
+  const result = (damage: LogDamage | null): Replay => ({
     hardState: log.hardState,
     base: log.base,
     entries: log.entries,
@@ -122,7 +121,7 @@ function replay(directory: string, segments: readonly SegmentContent[]): Replay 
     identity ??= segment.header;
     if (position === 0) log.reset({ index: segment.header.firstIndex - 1, term: 0 });
     for (const record of segment.records) {
-      const problem = log.take(record);
+      const problem = log.apply(record);
       if (problem !== null) return result({ file, offset: 0, found: problem });
     }
     end = segment.end;
@@ -135,7 +134,7 @@ function replay(directory: string, segments: readonly SegmentContent[]): Replay 
   return result(null);
 }
 
-class Replayed {
+class ReplayState {
   hardState: HardState = NO_HARD_STATE;
   base: LogPosition = { index: 0, term: 0 };
   entries: RaftEntry[] = [];
@@ -145,8 +144,8 @@ class Replayed {
     this.entries = [];
   }
 
-  /** Returns what is wrong with the record here, or null. */
-  take(record: LogRecord): string | null {
+  /** Applies a record. Returns a description of the problem if it is out of sequence, or else null. */
+  apply(record: LogRecord): string | null {
     switch (record.kind) {
       case "header":
         return null;
@@ -157,7 +156,7 @@ class Replayed {
         this.reset(record.position);
         return null;
       case "truncateAfter":
-        // Segments before may be gone, together with what this voids.
+        // The truncation may reach into segments that have since been deleted.
         if (record.index < this.base.index) this.reset({ index: record.index, term: 0 });
         else this.entries.length = Math.min(this.entries.length, record.index - this.base.index);
         return null;

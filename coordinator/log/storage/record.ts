@@ -2,18 +2,18 @@ import type { RaftEntry, EntryKind, HardState } from "../raft/entry.js";
 import type { LogPosition } from "../replicated-log.js";
 
 /*
- * Records stand one after another in a frame's body: type u8, bytes u32, content. Numbers are big endian,
- * indexes and terms take 8 bytes. A type of 0 is the frame's padding.
+ * The records of the write-ahead log. A frame's body is a sequence of: type u8, length u32, content. Numbers are
+ * big-endian, and indexes and terms are u64. Type 0 marks the frame's padding.
  */
 
 /** First record of a segment. */
 export type SegmentHeader = {
   readonly version: number;
   readonly memberId: string;
-  /** Empty while it is not known. */
+  /** The tier's ID. Empty if it is not known yet. */
   readonly clusterId: string;
   readonly sequence: number;
-  /** Index that the next entry would have when the segment was begun. */
+  /** The next log index at the time the segment was created. */
   readonly firstIndex: number;
 };
 
@@ -21,15 +21,14 @@ export type LogRecord =
   | { readonly kind: "header"; readonly header: SegmentHeader }
   | { readonly kind: "hardState"; readonly hardState: HardState }
   | { readonly kind: "entry"; readonly entry: RaftEntry }
-  /** Entries after this index are void. */
+  /** Discards the entries after this index. */
   | { readonly kind: "truncateAfter"; readonly index: number }
-  /** A snapshot has replaced everything; the next entry follows this position. */
+  /** A snapshot replaced all earlier entries. The next entry follows this position. */
   | { readonly kind: "base"; readonly position: LogPosition };
 
 const TYPES = { header: 1, hardState: 2, entry: 3, truncateAfter: 4, base: 5 } as const;
 const ENTRY_KINDS: readonly EntryKind[] = ["command", "noop", "members"];
 const RECORD_HEADER_BYTES = 5;
-/** What an entry costs beside its payload. */
 const ENTRY_OVERHEAD_BYTES = RECORD_HEADER_BYTES + 17;
 
 export function encodeRecord(record: LogRecord): Uint8Array {
@@ -46,7 +45,7 @@ export function encodeRecord(record: LogRecord): Uint8Array {
     }
     case "entry": {
       const { index, term, kind, payload } = record.entry;
-      const bytes = start(TYPES.entry, 17 + payload.length);
+      const bytes = allocateRecord(TYPES.entry, 17 + payload.length);
       writeU64(bytes, index, RECORD_HEADER_BYTES);
       writeU64(bytes, term, RECORD_HEADER_BYTES + 8);
       bytes[RECORD_HEADER_BYTES + 16] = ENTRY_KINDS.indexOf(kind);
@@ -67,11 +66,11 @@ export function encodeRecord(record: LogRecord): Uint8Array {
   }
 }
 
-/** Reads a frame's body. @throws Error saying what does not fit: the checksum was right, so a newer version wrote it. */
+/** Decodes a frame's body. Its checksum is valid, so an error here means that a newer version wrote it. */
 export function decodeRecords(body: Uint8Array): readonly LogRecord[] {
   const bytes = Buffer.from(body.buffer, body.byteOffset, body.byteLength);
   const records: LogRecord[] = [];
-  // The last byte is the frame's end mark; fewer than a record's header before it are padding.
+  // The last byte is the frame's end mark. A remainder shorter than a record header is padding.
   let at = 0;
   while (at + RECORD_HEADER_BYTES < bytes.length && bytes[at] !== 0) {
     const type = bytes.readUInt8(at);
@@ -118,12 +117,12 @@ function decodeRecord(type: number, content: Buffer): LogRecord {
 }
 
 function pack(type: number, content: Uint8Array): Uint8Array {
-  const bytes = start(type, content.length);
+  const bytes = allocateRecord(type, content.length);
   bytes.set(content, RECORD_HEADER_BYTES);
   return bytes;
 }
 
-function start(type: number, contentBytes: number): Buffer {
+function allocateRecord(type: number, contentBytes: number): Buffer {
   const bytes = Buffer.alloc(RECORD_HEADER_BYTES + contentBytes);
   bytes.writeUInt8(type, 0);
   bytes.writeUInt32BE(contentBytes, 1);

@@ -8,7 +8,7 @@ import type { Membership } from "../raft/membership.js";
 import type { LogPosition } from "../replicated-log.js";
 import type { Disk } from "./disk.js";
 import { readDirectory } from "./read-directory.js";
-import type { Damage, DirectoryContent } from "./read-directory.js";
+import type { LogDamage, DirectoryContent } from "./read-directory.js";
 import { createSegment } from "./segment.js";
 import type { Segment, SegmentName } from "./segment.js";
 import { checkSnapshotFile, snapshotCorrupt } from "./snapshot-file.js";
@@ -23,28 +23,28 @@ export type RecoverOptions = {
   readonly segmentBytes: number;
 };
 
-/** What a directory holds, mended where a crash had cut a write short, and ready for the next write. */
-export type Recovered = {
+/** The state after crash recovery, with the last segment open for writing. */
+export type RecoveredLog = {
   readonly segment: Segment;
   readonly segments: readonly SegmentName[];
   readonly hardState: HardState;
   readonly base: LogPosition;
-  /** As of the base. */
+  /** The membership as of `base`. */
   readonly membership: Membership;
   readonly entries: readonly RaftEntry[];
-  /** The newest snapshot is not a position of this log: a record must say that the log now follows it. */
+  /** The log does not contain the latest snapshot's last entry, so the caller must write a `base` record. */
   readonly needsBaseMark: boolean;
-  /** Written by a coordinator that could only stand alone: no entry and no snapshot names the members. */
-  readonly isOfLoneMember: boolean;
+  /** Whether a standalone-only version wrote this log, so that no entry or snapshot records the membership. */
+  readonly isStandaloneLog: boolean;
 };
 
-export const RESTORE = "Restore a snapshot: duck-coordinator snapshot restore FILE";
+export const RESTORE_HINT = "Restore a snapshot: duck-coordinator snapshot restore FILE";
 
 /**
- * What helps a member of a tier. A snapshot would make it forget what it acknowledged and whom it voted for, which
- * can cost the whole tier what a majority had: that is for when the others are lost as well.
+ * The hint for a tier member with a damaged log. Restoring a snapshot would erase its votes and acknowledged entries,
+ * which could lose committed data, so that is advised only if the other members are lost too.
  */
-export function replaceMember({
+export function replaceMemberHint({
   memberId,
   directory,
 }: Pick<RecoverOptions, "memberId" | "directory">): string {
@@ -56,19 +56,19 @@ export function replaceMember({
 }
 
 /**
- * Reads everything, refuses damage, cuts off a torn tail. The directory must be locked.
+ * Crash recovery: replays the log, rejects corruption and discards a torn write. Requires the directory lock.
  * @throws ClusterduckError LOG_CORRUPT, VERSION_UNSUPPORTED, CONFIG_INVALID, DISK_FULL, DISK_FAILED.
  */
-export async function recover(options: RecoverOptions): Promise<Recovered> {
+export async function recover(options: RecoverOptions): Promise<RecoveredLog> {
   const { disk, directory } = options;
   await assertNoUnfinishedRestore(disk, directory);
   const content = await readDirectory(disk, directory);
   for (const file of content.leftovers) await disk.remove(join(directory, file));
   const { damage } = content.replay;
-  if (damage !== null) throw corrupt(damage, content, options);
-  if (content.segments.length === 0) return begin(options, content);
+  if (damage !== null) throw corruptionError(damage, content, options);
+  if (content.segments.length === 0) return createEmptyLog(options, content);
   checkIdentity(options, content);
-  const { base, membership, entries, needsBaseMark } = await joinSnapshot(options, content);
+  const { base, membership, entries, needsBaseMark: needsBaseRecord } = await mergeSnapshot(options, content);
   return {
     segment: await openLastSegment(options, content),
     segments: content.segments.map((segment) => segment.name),
@@ -76,15 +76,15 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
     base,
     membership: membership ?? NO_MEMBERS,
     entries,
-    needsBaseMark,
-    isOfLoneMember:
+    needsBaseMark: needsBaseRecord,
+    isStandaloneLog:
       content.segments.every(({ header }) => header?.version === 1) &&
       membership === null &&
       !entries.some(({ kind }) => kind === "members"),
   };
 }
 
-async function begin(options: RecoverOptions, content: DirectoryContent): Promise<Recovered> {
+async function createEmptyLog(options: RecoverOptions, content: DirectoryContent): Promise<RecoveredLog> {
   const { disk, directory, memberId, clusterId } = options;
   const snapshot = content.snapshots.at(-1);
   if (snapshot !== undefined) {
@@ -93,7 +93,7 @@ async function begin(options: RecoverOptions, content: DirectoryContent): Promis
       offset: 0,
       found: "a snapshot, but no log segment",
     };
-    throw corrupt(damage, content, options);
+    throw corruptionError(damage, content, options);
   }
   const segment = await createSegment({
     disk,
@@ -114,7 +114,7 @@ async function begin(options: RecoverOptions, content: DirectoryContent): Promis
     membership: NO_MEMBERS,
     entries: [],
     needsBaseMark: false,
-    isOfLoneMember: false,
+    isStandaloneLog: false,
   };
 }
 
@@ -138,11 +138,11 @@ function checkIdentity(options: RecoverOptions, content: DirectoryContent): void
   }
 }
 
-async function joinSnapshot(
+async function mergeSnapshot(
   options: RecoverOptions,
   content: DirectoryContent,
 ): Promise<
-  Pick<Recovered, "base" | "entries" | "needsBaseMark"> & { readonly membership: Membership | null }
+  Pick<RecoveredLog, "base" | "entries" | "needsBaseMark"> & { readonly membership: Membership | null }
 > {
   const { directory, disk } = options;
   const { base, entries } = content.replay;
@@ -151,7 +151,7 @@ async function joinSnapshot(
     if (base.index === 0) return { base, membership: null, entries, needsBaseMark: false };
     const [first] = content.segments;
     const file = join(directory, first?.name.file ?? "");
-    throw corrupt(
+    throw corruptionError(
       {
         file,
         offset: 0,
@@ -163,34 +163,39 @@ async function joinSnapshot(
   }
   const path = join(directory, newest.file);
   const checked = await checkSnapshotFile(disk, path);
-  if (!checked.isIntact) throw snapshotCorrupt(path, checked, await wayAround(options, content, path));
+  if (!checked.isIntact)
+    throw snapshotCorrupt(path, checked, await damagedSnapshotHint(options, content, path));
   const { last, membership = null } = checked.header;
   if (base.index > last.index) {
     const found = `a snapshot that ends at entry ${last.index}, while the log starts at entry ${base.index + 1}`;
-    throw corrupt({ file: path, offset: 0, found }, content, options);
+    throw corruptionError({ file: path, offset: 0, found }, content, options);
   }
   const position = last.index - base.index;
-  const isContinued =
+  const keepsLog =
     position === 0 ? base.term === 0 || base.term === last.term : entries[position - 1]?.term === last.term;
-  if (isContinued) return { base: last, membership, entries: entries.slice(position), needsBaseMark: false };
+  if (keepsLog) return { base: last, membership, entries: entries.slice(position), needsBaseMark: false };
   return { base: last, membership, entries: [], needsBaseMark: true };
 }
 
-/** What helps when the newest snapshot is damaged: often the one before, and the log since, are whole. */
-async function wayAround(options: RecoverOptions, content: DirectoryContent, path: string): Promise<string> {
+/** The hint for a damaged latest snapshot. An older snapshot and the log after it are often intact. */
+async function damagedSnapshotHint(
+  options: RecoverOptions,
+  content: DirectoryContent,
+  path: string,
+): Promise<string> {
   const { base } = content.replay;
-  const away = `Move "${path}" away and start the coordinator again.`;
-  if (base.index === 0) return `${away} Nothing is lost: the log still holds every entry`;
+  const moveHint = `Move "${path}" away and start the coordinator again.`;
+  if (base.index === 0) return `${moveHint} Nothing is lost: the log still holds every entry`;
   for (const older of content.snapshots.slice(0, -1).reverse()) {
     const checked = await checkSnapshotFile(options.disk, join(options.directory, older.file));
     if (checked.isIntact && base.index <= checked.header.last.index) {
-      return `${away} Nothing is lost: the snapshot at entry ${checked.header.last.index} and the log after it are intact`;
+      return `${moveHint} Nothing is lost: the snapshot at entry ${checked.header.last.index} and the log after it are intact`;
     }
   }
-  return isOfTier(options) ? replaceMember(options) : RESTORE;
+  return isTierMember(options) ? replaceMemberHint(options) : RESTORE_HINT;
 }
 
-/** Opens the last segment for writing, and makes what follows its last whole frame zero again. */
+/** Opens the last segment for writing, and zeroes a torn write after its last complete frame. */
 async function openLastSegment(options: RecoverOptions, content: DirectoryContent): Promise<Segment> {
   const last = content.segments.at(-1);
   const end = content.replay.end;
@@ -201,24 +206,28 @@ async function openLastSegment(options: RecoverOptions, content: DirectoryConten
     await file.write(new Uint8Array(last.bytes - end.offset), end.offset);
     options.logger.warn("log.torn_tail_cut", { file: path, offset: end.offset, found: end.found });
   }
-  // The process before may have died between a write and its sync; from now on these entries count.
+  // The previous process may have died before syncing, and these entries are treated as durable from now on.
   await file.sync();
   await options.disk.syncDirectory(options.directory);
   return { name: last.name, path, file, bytes: last.bytes, offset: end.offset, chain: end.chain };
 }
 
-/** A coordinator that stands alone does not know the name of a tier. */
-function isOfTier({ clusterId }: RecoverOptions): boolean {
+/** A standalone coordinator has no tier ID. */
+function isTierMember({ clusterId }: RecoverOptions): boolean {
   return clusterId !== "";
 }
 
-function corrupt(damage: Damage, content: DirectoryContent, options: RecoverOptions): ClusterduckError {
+function corruptionError(
+  damage: LogDamage,
+  content: DirectoryContent,
+  options: RecoverOptions,
+): ClusterduckError {
   const { directory } = options;
   const newest = content.snapshots.at(-1);
-  const hint = isOfTier(options)
-    ? replaceMember(options)
+  const hint = isTierMember(options)
+    ? replaceMemberHint(options)
     : newest === undefined
-      ? RESTORE
+      ? RESTORE_HINT
       : `Restore a newer snapshot if you have one. Otherwise restore the latest in this directory, which ends at entry ${newest.last.index}: ` +
         `duck-coordinator snapshot restore "${join(directory, newest.file)}"`;
   return new ClusterduckError(

@@ -8,7 +8,7 @@ import { createAtomically, realDisk } from "./disk.js";
 import type { Disk } from "./disk.js";
 import { readDirectory } from "./read-directory.js";
 import { createSegment, parseSegmentFile, SEGMENT_BYTES } from "./segment.js";
-import { draftSnapshotFile, headerMembers, parseSnapshotFile, readSnapshotFile } from "./snapshot-file.js";
+import { stageSnapshotFile, headerMembers, parseSnapshotFile, readSnapshotFile } from "./snapshot-file.js";
 import type { SnapshotHeader } from "./snapshot-file.js";
 
 type RestoreOptions = {
@@ -18,7 +18,7 @@ type RestoreOptions = {
   readonly clock: Clock;
   readonly disk?: Disk;
   readonly segmentBytes?: number;
-  /** Awaited when nothing stands in the way any more, before anything is replaced. */
+  /** Awaited after all checks have passed, before any file is replaced. */
   readonly beforeReplacing?: () => Promise<void>;
 };
 
@@ -28,9 +28,9 @@ export async function inspectSnapshot(path: string, disk: Disk = realDisk): Prom
 }
 
 /**
- * Makes a data directory begin with a snapshot, for a coordinator that is stopped. It is the only member then,
- * whichever tier the snapshot is of. What was there moves into a folder beside it, so that nothing is destroyed.
- * Interrupted, it leaves a directory that nobody begins from before it was repeated.
+ * Resets a stopped coordinator's data directory to a snapshot, with that coordinator as the only member, whichever tier
+ * the snapshot is from. The old files are moved to a subdirectory, not deleted. If the restore is interrupted, the
+ * coordinator refuses to start until it is repeated.
  * @throws ClusterduckError LOG_LOCKED, LOG_CORRUPT (the snapshot), DISK_FULL, DISK_FAILED.
  */
 export async function restoreSnapshot(
@@ -38,24 +38,24 @@ export async function restoreSnapshot(
 ): Promise<{ readonly last: LogPosition; readonly movedTo: string | null }> {
   const { directory, memberId, clock, disk = realDisk } = options;
   const { last, data, header } = await readSnapshotFile(disk, options.snapshotPath);
-  const membership = aloneAs(memberId, header);
+  const membership = soleMembership(memberId, header);
   await disk.makeDirectory(directory);
   const lock = await disk.lock(directory);
   try {
     const term = Math.max(last.term, await lastTermIn(disk, directory));
-    const wish = {
+    const origin = {
       memberId,
       clusterId: header.clusterId,
       last,
       ...headerMembers(membership),
       createdAtMs: header.createdAtMs,
     };
-    // First, for the file may be one of those that are moved aside.
-    const draft = await draftSnapshotFile(disk, directory, wish, data);
+    // Copy the snapshot first, because its source may be one of the files that are moved aside.
+    const pending = await stageSnapshotFile(disk, directory, origin, data);
     await beginRestore(disk, directory, term);
     await options.beforeReplacing?.();
     const movedTo = await moveAside(disk, directory, clock.wallMs());
-    await draft.publish();
+    await pending.publish();
     const segment = await createSegment({
       disk,
       directory,
@@ -73,24 +73,24 @@ export async function restoreSnapshot(
   }
 }
 
-/** The others go on, or are lost: neither is to be waited for. */
-function aloneAs(memberId: string, { membership = [] }: SnapshotHeader): Membership {
+/** The other members are lost or continue separately, so the restored coordinator must not wait for them. */
+function soleMembership(memberId: string, { membership = [] }: SnapshotHeader): Membership {
   const known = findMember(membership, memberId) ?? (membership.length === 1 ? membership[0] : undefined);
   return [{ id: memberId, role: "voter", address: known?.address ?? "" }];
 }
 
-/** The last term that the log to be replaced has seen. A damaged one tells what it can: it is being replaced for that. */
+/** The highest term of the log being replaced. Best effort, because that log is often damaged. */
 async function lastTermIn(disk: Disk, directory: string): Promise<number> {
-  const noted = await unfinishedRestoreTerm(disk, directory);
+  const markerTerm = await unfinishedRestoreTerm(disk, directory);
   try {
-    return Math.max(noted, (await readDirectory(disk, directory)).replay.hardState.term);
+    return Math.max(markerTerm, (await readDirectory(disk, directory)).replay.hardState.term);
   } catch (thrown) {
-    if (thrown instanceof ClusterduckError) return noted;
+    if (thrown instanceof ClusterduckError) return markerTerm;
     throw thrown;
   }
 }
 
-/** Moves a log into a folder beside it. @returns that folder; null: there was none. */
+/** Moves the segments and snapshots to a new subdirectory. Returns its path, or null if there were none. */
 export async function moveAside(disk: Disk, directory: string, nowMs: number): Promise<string | null> {
   const files = (await disk.list(directory)).filter(
     (file) => parseSegmentFile(file) !== null || parseSnapshotFile(file) !== null,
@@ -111,31 +111,31 @@ export async function moveAside(disk: Disk, directory: string, nowMs: number): P
 }
 
 /**
- * A file that stands in a data directory while a snapshot takes the place of its log. Until that is done the
- * directory may hold a part of either, which looks whole, and nobody may begin from it.
+ * A marker file that exists during a restore. Meanwhile the directory may hold part of the old or the new log, which
+ * would look intact, so the coordinator must not start from it.
  */
 export const UNFINISHED_RESTORE = "restore.unfinished";
 
-/** `term`: the highest that the log which is being replaced has seen. Durable when it resolves. */
+/** Durably creates the marker file. It records `term`, the highest term of the log being replaced. */
 async function beginRestore(disk: Disk, directory: string, term: number): Promise<void> {
   const text = new TextEncoder().encode(`${JSON.stringify({ term })}\n`);
   await createAtomically(disk, join(directory, UNFINISHED_RESTORE), (file) => file.write(text, 0));
 }
 
-/** Durable when it resolves. */
+/** Durably removes the marker file. */
 async function endRestore(disk: Disk, directory: string): Promise<void> {
   await disk.remove(join(directory, UNFINISHED_RESTORE));
   await disk.syncDirectory(directory);
 }
 
-/** The term that an interrupted restore has noted of the log that it was about to replace; 0: none that can be read. */
+/** The term in the marker file of an interrupted restore, or 0 if there is no readable marker. */
 async function unfinishedRestoreTerm(disk: Disk, directory: string): Promise<number> {
   if (!(await disk.list(directory)).includes(UNFINISHED_RESTORE)) return 0;
   const text = new TextDecoder().decode(await disk.read(join(directory, UNFINISHED_RESTORE)));
   return Number(/^\{"term":(\d{1,15})\}\n$/.exec(text)?.[1] ?? 0);
 }
 
-/** @throws ClusterduckError LOG_CORRUPT when a restore was interrupted here. */
+/** @throws ClusterduckError LOG_CORRUPT if a restore of this directory was interrupted. */
 export async function assertNoUnfinishedRestore(disk: Disk, directory: string): Promise<void> {
   if (!(await disk.list(directory)).includes(UNFINISHED_RESTORE)) return;
   throw new ClusterduckError(
@@ -148,12 +148,12 @@ export async function assertNoUnfinishedRestore(disk: Disk, directory: string): 
 }
 
 /**
- * Wider than any number of elections. Whoever begins anew does not know what terms others have come to since, while
- * proxies and agents refuse orders of a term before the one they have seen last.
+ * Larger than any realistic number of elections. A restored coordinator does not know which term the others have
+ * reached, and proxies and agents reject orders with a term below the highest they have seen.
  */
 export const TERM_JUMP = 2 ** 20;
 
-/** A term for a new beginning, later than all that came of these. Terms are exact up to 2 ** 53. */
+/** The starting term after a restore, above any that can have followed `known`. Terms are exact to 2 ** 53. */
 export function termBeyond(...known: readonly number[]): number {
   return Math.max(0, ...known) + TERM_JUMP;
 }

@@ -13,10 +13,10 @@ import { createSegment, segmentBytesFor } from "./segment.js";
 import type { Segment, SegmentName } from "./segment.js";
 import { listSnapshots } from "./snapshot-file.js";
 
-/** A sync that takes longer is worth a line. */
+/** A slower sync is logged as a warning. */
 const SLOW_SYNC_MS = 500;
 
-type SegmentWriterParts = {
+type SegmentWriterOptions = {
   readonly directory: string;
   readonly memberId: string;
   readonly clusterId: string;
@@ -24,37 +24,37 @@ type SegmentWriterParts = {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly failStop: FailStop;
-  /** Usual size of a segment. */
+  /** Default segment size. A segment is larger if a single frame requires it. */
   readonly segmentBytes: number;
-  /** Left free when a segment is made. */
+  /** Disk space that must remain free after creating a segment. */
   readonly reserveBytes: number;
 };
 
-/** What a new segment begins with: by it the log can be read without the segments before. */
+/** The state written at the start of a segment, so that it can be replayed without earlier segments. */
 type SegmentStart = { readonly hardState: HardState; readonly firstIndex: number };
 
-/** The end of the write-ahead log, where frames are written, and the segments that it consists of. */
+/** Appends frames to the write-ahead log, rolls over to new segments and deletes obsolete ones. */
 export class SegmentWriter {
-  readonly #parts: SegmentWriterParts;
+  readonly #options: SegmentWriterOptions;
   #segment: Segment;
-  /** The open one is the last. */
+  /** Oldest first. The last one is open. */
   readonly #segments: SegmentName[];
 
-  constructor(parts: SegmentWriterParts, segment: Segment, segments: readonly SegmentName[]) {
-    this.#parts = parts;
+  constructor(options: SegmentWriterOptions, segment: Segment, segments: readonly SegmentName[]) {
+    this.#options = options;
     this.#segment = segment;
     this.#segments = [...segments];
   }
 
-  /** Bytes of all segments, most of which may still be zeros. */
+  /** Approximate size of the log: full segments, plus the used part of the open one. */
   get bytes(): number {
-    return (this.#segments.length - 1) * this.#parts.segmentBytes + this.#segment.offset;
+    return (this.#segments.length - 1) * this.#options.segmentBytes + this.#segment.offset;
   }
 
   /**
    * Makes records durable as one frame, with one write and one sync.
-   * @param start of a new segment, where the open one has no room for them.
-   * @throws ClusterduckError DISK_FULL: nothing happened; DISK_FAILED: the outcome is unknown.
+   * @param start Used for a new segment if the frame does not fit in the open one.
+   * @throws ClusterduckError DISK_FULL (no effect) or DISK_FAILED (the outcome is unknown).
    */
   async write(records: readonly LogRecord[], start: SegmentStart): Promise<void> {
     const encoded = records.map(encodeRecord);
@@ -62,10 +62,10 @@ export class SegmentWriter {
     if (this.#segment.offset + frameBytes(bodyBytes) > this.#segment.bytes)
       await this.#roll(bodyBytes, start);
     const segment = this.#segment;
-    const { clock, logger } = this.#parts;
+    const { clock, logger } = this.#options;
     const frame = encodeFrame(encoded, segment.chain);
     const startedAtMs = clock.monotonicMs();
-    await this.#put(segment, frame.bytes);
+    await this.#writeFrame(segment, frame.bytes);
     const syncMs = clock.monotonicMs() - startedAtMs;
     if (syncMs > SLOW_SYNC_MS) {
       logger.warn("log.sync_slow", { durationMs: Math.round(syncMs), path: segment.path });
@@ -73,13 +73,13 @@ export class SegmentWriter {
     this.#segment = { ...segment, offset: segment.offset + frame.bytes.length, chain: frame.chain };
   }
 
-  /** Lets go of what the newest snapshots replace. */
+  /** Deletes obsolete snapshots and segments. */
   async prune(): Promise<void> {
-    const { disk, directory, logger } = this.#parts;
+    const { disk, directory, logger } = this.#options;
     try {
       await prune(disk, directory, this.#segments);
     } catch (thrown) {
-      // What should be gone is merely still there; the next snapshot tries again.
+      // Leftover files are harmless, and the next snapshot retries.
       logger.warn("log.prune_failed", { directory, error: messageOf(thrown) });
     }
   }
@@ -89,11 +89,11 @@ export class SegmentWriter {
   }
 
   /**
-   * Segments have their space from the beginning, so this fails for want of space only where the file
-   * system copies on write. The place is made zero again then, or a restart would take it for damage.
+   * Segments are preallocated, so this runs out of space only on a copy-on-write file system. The range is then zeroed
+   * again, or recovery would report it as corruption.
    */
-  async #put(segment: Segment, bytes: Uint8Array): Promise<void> {
-    const { failStop } = this.#parts;
+  async #writeFrame(segment: Segment, bytes: Uint8Array): Promise<void> {
+    const { failStop } = this.#options;
     try {
       await segment.file.writeDurably(bytes, segment.offset);
     } catch (thrown) {
@@ -108,9 +108,9 @@ export class SegmentWriter {
     }
   }
 
-  /** Begins a new segment. @throws ClusterduckError DISK_FULL before anything was written, or DISK_FAILED. */
+  /** Rolls over to a new segment. @throws ClusterduckError DISK_FULL (no effect) or DISK_FAILED. */
   async #roll(bodyBytes: number, { hardState, firstIndex }: SegmentStart): Promise<void> {
-    const { disk, directory, memberId, clusterId, segmentBytes, failStop } = this.#parts;
+    const { disk, directory, memberId, clusterId, segmentBytes, failStop } = this.#options;
     const bytes = segmentBytesFor(bodyBytes, segmentBytes);
     const sequence = this.#segment.name.sequence + 1;
     let next: Segment;
@@ -131,12 +131,12 @@ export class SegmentWriter {
     const previous = this.#segment;
     this.#segment = next;
     this.#segments.push(next.name);
-    // Everything in it is synced: failing to close it loses nothing.
+    // The previous segment is fully synced, so a failed close loses nothing.
     await previous.file.close().catch(() => undefined);
   }
 
   async #requireSpace(bytes: number): Promise<void> {
-    const { disk, directory, reserveBytes: reserve } = this.#parts;
+    const { disk, directory, reserveBytes: reserve } = this.#options;
     const free = await disk.freeBytes(directory);
     if (free >= bytes + reserve) return;
     throw new ClusterduckError(
@@ -150,8 +150,8 @@ export class SegmentWriter {
 }
 
 /**
- * After a failed write or sync nobody knows what is on the disk, and the kernel may forget what it could not write:
- * another attempt would seem to succeed. So the first failure is the last write.
+ * Blocks all writes after the first failed write or sync. The disk's content is then unknown, and the kernel may have
+ * dropped the dirty pages, so a retry could falsely report success.
  */
 export class FailStop {
   readonly #directory: string;
@@ -167,7 +167,7 @@ export class FailStop {
     return this.#failure;
   }
 
-  /** From now on nothing may be written. Returns what is to be thrown. */
+  /** Records the failure and returns the error to throw. */
   fail(thrown: unknown): ClusterduckError {
     const failure = new ClusterduckError("DISK_FAILED", messageOf(thrown), {
       cause: thrown,
@@ -178,13 +178,13 @@ export class FailStop {
     return failure;
   }
 
-  /** As `fail`, but a full disk is no failure where it has left everything as it was: that is thrown as it is. */
+  /** Like `fail`, but returns DISK_FULL unchanged. Only for operations that have no effect on a full disk. */
   failUnlessFull(thrown: unknown): unknown {
     return isDiskFull(thrown) ? thrown : this.fail(thrown);
   }
 
   /** @throws ClusterduckError DISK_FAILED after a failure. */
-  refuseAfterFailure(): void {
+  throwIfFailed(): void {
     const failure = this.#failure;
     if (failure === null) return;
     const message = `Cannot write to the log after an earlier failure: ${failure.message}`;
@@ -195,13 +195,13 @@ export class FailStop {
   }
 }
 
-/** A damaged newest snapshot can be replaced by the one before and the log after that. */
+/** If the latest snapshot is damaged, the previous one and the log after it can replace it. */
 const SNAPSHOTS_KEPT = 2;
 
 /**
- * Removes snapshots but the newest ones, and segments that even the oldest of those replaces.
- * @param segments oldest first; those that are removed leave the list, also when a later one cannot be.
- * @throws ClusterduckError DISK_FAILED: what should be gone is merely still there.
+ * Deletes all but the latest snapshots, and the segments that the oldest remaining snapshot covers.
+ * @param segments Oldest first. Deleted segments are removed from this array, even if a later deletion fails.
+ * @throws ClusterduckError DISK_FAILED, which only leaves obsolete files behind.
  */
 async function prune(disk: Disk, directory: string, segments: SegmentName[]): Promise<void> {
   const snapshots = listSnapshots(await disk.list(directory));
@@ -210,7 +210,7 @@ async function prune(disk: Disk, directory: string, segments: SegmentName[]): Pr
   for (const snapshot of snapshots.slice(0, -SNAPSHOTS_KEPT)) {
     await disk.remove(join(directory, snapshot.file));
   }
-  // A segment is needed as long as the next one does not begin at or before the first entry needed.
+  // A segment is obsolete once the next one starts at or before the first entry that is still needed.
   for (;;) {
     const [first, second] = segments;
     if (first === undefined || second === undefined || second.firstIndex > oldest + 1) break;

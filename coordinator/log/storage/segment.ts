@@ -1,3 +1,4 @@
+/** Segment files of the write-ahead log: naming, creation and parsing. */
 import { join } from "node:path";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { HardState } from "../raft/entry.js";
@@ -9,27 +10,27 @@ import { decodeRecords, encodeRecord } from "./record.js";
 import type { LogRecord, SegmentHeader } from "./record.js";
 
 /**
- * Raise it when an older program must not read what this one writes. 1: the log of a coordinator that could
- * only stand alone; it names no members. 2: the log of a member.
+ * Raise this when older versions must not read the new format. Format 1 is the log of a standalone-only coordinator and
+ * records no membership. Format 2 is the log of a Raft member.
  */
 export const SEGMENT_VERSION = 2;
-/** Room for the header of a segment, in which a member's and a cluster's name stand. */
-const HEADER_ROOM_BYTES = 2048;
+/** Space allowed for a segment's first frame, which contains the member ID and the tier ID. */
+const HEADER_RESERVE_BYTES = 2048;
 const ZEROS = Buffer.alloc(1024 * 1024);
 
 export type SegmentName = { readonly file: string; readonly sequence: number; readonly firstIndex: number };
 
-/** A segment's records, and how its bytes end. */
+/** A segment's records, and what follows its last valid frame. */
 export type SegmentContent = {
   readonly name: SegmentName;
   readonly bytes: number;
-  /** Null when not even the header can be read; `end` then says why. */
+  /** Null if the header is unreadable, in which case `end` gives the reason. */
   readonly header: SegmentHeader | null;
   readonly records: readonly LogRecord[];
   readonly end: FrameEnd;
 };
 
-/** An open segment, and where the next frame goes. */
+/** An open segment. The next frame is written at `offset`. */
 export type Segment = {
   readonly name: SegmentName;
   readonly path: string;
@@ -39,7 +40,7 @@ export type Segment = {
   readonly chain: number;
 };
 
-export function segmentFile(sequence: number, firstIndex: number): string {
+export function segmentFileName(sequence: number, firstIndex: number): string {
   return `${String(sequence).padStart(10, "0")}-${String(firstIndex).padStart(16, "0")}.wal`;
 }
 
@@ -49,38 +50,38 @@ export function parseSegmentFile(file: string): SegmentName | null {
   return { file, sequence: Number(match[1]), firstIndex: Number(match[2]) };
 }
 
-type NewSegment = {
+type CreateSegmentOptions = {
   readonly disk: Disk;
   readonly directory: string;
   readonly header: Omit<SegmentHeader, "version">;
   readonly hardState: HardState;
-  /** Further records that must be there from the beginning. */
+  /** Additional records for the segment's first frame. */
   readonly records: readonly LogRecord[];
-  /** Chain value of the segment before; 0 for the first. */
+  /** The previous segment's last chain value, or 0 for the first segment. */
   readonly chain: number;
   readonly bytes: number;
 };
 
 /**
- * Makes a segment: filled with zeros and synced, so that later writes need no new space and the place
- * after the last frame is known to be zero. It appears under its name only when it is complete.
- * @throws ClusterduckError DISK_FULL (nothing is left behind) or DISK_FAILED.
+ * Creates a segment atomically. It is preallocated with zeros and synced, so that appends need no new disk space and
+ * everything after the last frame is known to be zero.
+ * @throws ClusterduckError DISK_FULL (no file is left behind) or DISK_FAILED.
  */
-export async function createSegment(wish: NewSegment): Promise<Segment> {
-  const { disk, directory, header } = wish;
-  const name = segmentFile(header.sequence, header.firstIndex);
+export async function createSegment(options: CreateSegmentOptions): Promise<Segment> {
+  const { disk, directory, header } = options;
+  const name = segmentFileName(header.sequence, header.firstIndex);
   const path = join(directory, name);
   const first = encodeFrame(
     [
       encodeRecord({ kind: "header", header: { version: SEGMENT_VERSION, ...header } }),
-      encodeRecord({ kind: "hardState", hardState: wish.hardState }),
-      ...wish.records.map(encodeRecord),
+      encodeRecord({ kind: "hardState", hardState: options.hardState }),
+      ...options.records.map(encodeRecord),
     ],
-    wish.chain,
+    options.chain,
   );
   await createAtomically(disk, path, async (file) => {
-    for (let at = 0; at < wish.bytes; at += ZEROS.length) {
-      await file.write(ZEROS.subarray(0, Math.min(ZEROS.length, wish.bytes - at)), at);
+    for (let at = 0; at < options.bytes; at += ZEROS.length) {
+      await file.write(ZEROS.subarray(0, Math.min(ZEROS.length, options.bytes - at)), at);
     }
     await file.write(first.bytes, 0);
   });
@@ -88,23 +89,23 @@ export async function createSegment(wish: NewSegment): Promise<Segment> {
     name: { file: name, sequence: header.sequence, firstIndex: header.firstIndex },
     path,
     file: await disk.open(path, "update"),
-    bytes: wish.bytes,
+    bytes: options.bytes,
     offset: first.bytes.length,
     chain: first.chain,
   };
 }
 
-/** A bit above a second of full load; a new segment of this size costs some 20 ms. */
+/** Holds slightly more than one second of writes at full load. Creating a segment takes about 20 ms. */
 export const SEGMENT_BYTES = 8 * 1024 * 1024;
 
-/** Size of a segment that must take a frame of `bodyBytes`, `usualBytes` at least. */
+/** The size of a segment that can hold a frame with `bodyBytes`, and at least `usualBytes`. */
 export function segmentBytesFor(bodyBytes: number, usualBytes: number): number {
-  return Math.max(usualBytes, Math.ceil((frameBytes(bodyBytes) + HEADER_ROOM_BYTES) / 4096) * 4096);
+  return Math.max(usualBytes, Math.ceil((frameBytes(bodyBytes) + HEADER_RESERVE_BYTES) / 4096) * 4096);
 }
 
 /**
- * Reads a segment without judging whether it may end as it does.
- * @throws ClusterduckError VERSION_UNSUPPORTED when a newer version wrote it.
+ * Parses a segment. The caller decides whether a torn or corrupt end is acceptable.
+ * @throws ClusterduckError VERSION_UNSUPPORTED if a newer version wrote it.
  */
 export function readSegment(
   path: string,
@@ -112,10 +113,10 @@ export function readSegment(
   bytes: Uint8Array,
   chain: number | null,
 ): SegmentContent {
-  // The first frame of the oldest segment follows one that is gone, and says itself which.
-  const follows =
+  // The oldest segment's predecessor is deleted, so trust the chain value in its first frame.
+  const firstChain =
     chain ?? (bytes.length >= 16 ? new DataView(bytes.buffer, bytes.byteOffset).getUint32(12) : 0);
-  const { frames, end } = readFrames(bytes, 0, follows);
+  const { frames, end } = readFrames(bytes, 0, firstChain);
   const records: LogRecord[] = [];
   for (const frame of frames) {
     try {

@@ -5,19 +5,19 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { voterIds } from "../raft/membership.js";
 import type { Membership } from "../raft/membership.js";
 import type { LogPosition, LogSnapshot, Pieces } from "../replicated-log.js";
-import { createDraft } from "./disk.js";
-import type { Disk, DiskFile, DiskReader, Draft } from "./disk.js";
+import { createPendingFile } from "./disk.js";
+import type { Disk, DiskFile, DiskReader, PendingFile } from "./disk.js";
 
 /*
- * A snapshot file: "DUCKSNAP", header length u32, header crc u32, header (JSON), then chunks of
- * length u32, crc u32, bytes; a length of 0 ends it, followed by the crc of all bytes.
+ * The snapshot file format: "DUCKSNAP", header length u32, header crc u32, header (JSON), then chunks of length u32,
+ * crc u32, data. A final chunk of length 0 carries the crc of all data.
  */
 const MAGIC = Buffer.from("DUCKSNAP");
 const VERSION = 1;
-/** Small enough that a damaged place is named closely. */
+/** Small enough to report the offset of damage with useful precision. */
 const CHUNK_BYTES = 1024 * 1024;
 const HEADER_BYTES_MAX = 32 * 1024 * 1024;
-/** Room in the header for the number of bytes, which is known last. */
+/** Digits reserved in the header for the data size, which is known only after the data is written. */
 const SIZE_DIGITS = 16;
 
 export type SnapshotHeader = {
@@ -27,31 +27,31 @@ export type SnapshotHeader = {
   readonly last: LogPosition;
   /** Voting members as of `last`. */
   readonly members: readonly string[];
-  /** All members as of `last`; missing in the snapshots of a coordinator that could only stand alone. */
+  /** All members as of `last`. Absent in snapshots from standalone-only versions. */
   readonly membership?: Membership;
   readonly bytes: number;
-  /** Unix milliseconds, for people. */
+  /** Unix time in milliseconds. Informational only. */
   readonly createdAtMs: number;
 };
 
-/** What stands in the header for the members. */
+/** The header fields that describe a membership. */
 export function headerMembers(
   membership: Membership,
 ): Required<Pick<SnapshotHeader, "members" | "membership">> {
   return { members: voterIds(membership), membership };
 }
 
-/** A coordinator alone was its own only voter. */
+/** Falls back to `members` for a snapshot from a standalone-only version. */
 export function membersOf({ membership, members }: SnapshotHeader): Membership {
   return membership ?? members.map((id) => ({ id, role: "voter", address: "" }));
 }
 
 export type SnapshotName = { readonly file: string; readonly last: LogPosition };
 
-/** What the writer of a snapshot says in its header. */
+/** The header fields that the caller supplies. */
 type SnapshotOrigin = Omit<SnapshotHeader, "version" | "bytes">;
 
-/** A file that was found intact. Each time that its data is asked for it is read, and checked, again. */
+/** A verified snapshot file. Each iteration over `data` reads and verifies the file again. */
 export type SnapshotFile = LogSnapshot & {
   readonly header: SnapshotHeader;
   /** CRC-32 of the data. */
@@ -61,7 +61,7 @@ export type SnapshotFile = LogSnapshot & {
 type Intact = { readonly isIntact: true } & Pick<SnapshotFile, "header" | "checksum">;
 type Damaged = { readonly isIntact: false; readonly offset: number; readonly found: string };
 
-export function snapshotFile(last: LogPosition): string {
+export function snapshotFileName(last: LogPosition): string {
   return `snapshot-${String(last.index).padStart(16, "0")}-${last.term}.snap`;
 }
 
@@ -72,15 +72,15 @@ export function parseSnapshotFile(file: string): SnapshotName | null {
 }
 
 /**
- * Writes a snapshot into a data directory as its data comes.
- * @throws ClusterduckError DISK_FULL or DISK_FAILED, or what `data` throws; nothing is left behind.
+ * Streams a snapshot to a temporary file in the data directory.
+ * @throws ClusterduckError DISK_FULL, DISK_FAILED, or an error from `data`. No file is left behind.
  */
-export function draftSnapshotFile(
+export function stageSnapshotFile(
   disk: Disk,
   directory: string,
   origin: SnapshotOrigin,
   data: Pieces,
-): Promise<Draft> {
+): Promise<PendingFile> {
   const fill = async (file: DiskFile): Promise<void> => {
     let at = encodeHeader(origin, 0).length;
     let bytes = 0;
@@ -91,10 +91,15 @@ export function draftSnapshotFile(
     }
     await file.write(encodeHeader(origin, bytes), 0);
   };
-  return createDraft(disk, snapshotPath(directory, origin.last), fill, `.${randomBytes(4).toString("hex")}`);
+  return createPendingFile(
+    disk,
+    snapshotPath(directory, origin.last),
+    fill,
+    `.${randomBytes(4).toString("hex")}`,
+  );
 }
 
-/** A snapshot file for whoever keeps it elsewhere, in pieces of about a MiB at most. Goes through `data` twice. */
+/** Encodes a snapshot file for export, in pieces of up to about 1 MiB. Iterates over `data` twice. */
 export async function* encodeSnapshot(origin: SnapshotOrigin, data: Pieces): AsyncGenerator<Uint8Array> {
   let bytes = 0;
   for await (const piece of data) bytes += piece.length;
@@ -102,7 +107,7 @@ export async function* encodeSnapshot(origin: SnapshotOrigin, data: Pieces): Asy
   yield* encodeChunks(data);
 }
 
-/** @throws ClusterduckError LOG_CORRUPT naming file, offset and what was found, as its data may; as `checkSnapshotFile`. */
+/** Throws like `checkSnapshotFile`, or LOG_CORRUPT if the file is damaged. Reading `data` can throw the same. */
 export async function readSnapshotFile(disk: Disk, path: string): Promise<SnapshotFile> {
   const checked = await checkSnapshotFile(disk, path);
   if (!checked.isIntact) throw snapshotCorrupt(path, checked);
@@ -116,7 +121,7 @@ export async function readSnapshotFile(disk: Disk, path: string): Promise<Snapsh
   return { last: header.last, header, checksum, data: { [Symbol.asyncIterator]: read } };
 }
 
-/** Checks every checksum. @throws ClusterduckError DISK_FAILED; VERSION_UNSUPPORTED when a newer version wrote it. */
+/** Verifies all checksums. @throws ClusterduckError DISK_FAILED, VERSION_UNSUPPORTED (a newer format). */
 export async function checkSnapshotFile(disk: Disk, path: string): Promise<Intact | Damaged> {
   const chunks = scan(disk, path);
   for (;;) {
@@ -137,16 +142,16 @@ export function snapshotCorrupt(
   );
 }
 
-/** The data of a file up to its first damage; then what it is like. */
+/** Yields the data chunks up to the first damage, then returns the result of the verification. */
 async function* scan(disk: Disk, path: string): AsyncGenerator<Uint8Array, Intact | Damaged> {
   const file = await disk.openReader(path);
   try {
-    const lead = await file.read(16);
-    if (lead.length < 16 || !lead.subarray(0, 8).equals(MAGIC)) return damaged(0, "no snapshot header");
-    const length = lead.readUInt32BE(8);
+    const prefix = await file.read(16);
+    if (prefix.length < 16 || !prefix.subarray(0, 8).equals(MAGIC)) return damaged(0, "no snapshot header");
+    const length = prefix.readUInt32BE(8);
     const text = await file.read(Math.min(length, HEADER_BYTES_MAX));
     if (text.length < length) return damaged(8, `a header of ${length} bytes, which is too long`);
-    if (crc32(text) !== lead.readUInt32BE(12)) return damaged(16, "a header with a wrong checksum");
+    if (crc32(text) !== prefix.readUInt32BE(12)) return damaged(16, "a header with a wrong checksum");
     if (length === 0) return damaged(8, "an empty header");
     return yield* scanChunks(file, decodeHeader(text), 16 + length);
   } finally {
@@ -171,9 +176,9 @@ async function* scanChunks(
 ): AsyncGenerator<Uint8Array, Intact | Damaged> {
   let [at, bytes, checksum] = [offset, 0, 0];
   for (;;) {
-    const lead = await file.read(8);
-    if (lead.length < 8) return damaged(at, "the end of the file in the middle of the data");
-    const [length, crc] = [lead.readUInt32BE(0), lead.readUInt32BE(4)];
+    const prefix = await file.read(8);
+    if (prefix.length < 8) return damaged(at, "the end of the file in the middle of the data");
+    const [length, crc] = [prefix.readUInt32BE(0), prefix.readUInt32BE(4)];
     if (length === 0) {
       if (bytes !== header.bytes) return damaged(at, `${bytes} bytes of data instead of ${header.bytes}`);
       if (checksum !== crc) return damaged(at, "a wrong checksum for the whole file");
@@ -201,29 +206,29 @@ export function listSnapshots(files: readonly string[]): readonly SnapshotName[]
 }
 
 export function snapshotPath(directory: string, last: LogPosition): string {
-  return join(directory, snapshotFile(last));
+  return join(directory, snapshotFileName(last));
 }
 
-/** Of the same length whatever `bytes` is: spaces fill it up. */
+/** Pads with spaces, so that the header's length does not depend on `bytes`. */
 function encodeHeader(origin: SnapshotOrigin, bytes: number): Buffer {
   const header: SnapshotHeader = { version: VERSION, bytes, ...origin };
   const text = Buffer.from(JSON.stringify(header) + " ".repeat(SIZE_DIGITS - String(bytes).length));
-  return Buffer.concat([MAGIC, pair(text.length, crc32(text)), text]);
+  return Buffer.concat([MAGIC, encodePrefix(text.length, crc32(text)), text]);
 }
 
 async function* encodeChunks(data: Pieces): AsyncGenerator<Buffer> {
-  let whole = 0;
+  let totalCrc = 0;
   for await (const piece of data) {
     for (let at = 0; at < piece.length; at += CHUNK_BYTES) {
       const chunk = piece.subarray(at, at + CHUNK_BYTES);
-      whole = crc32(chunk, whole);
-      yield Buffer.concat([pair(chunk.length, crc32(chunk)), chunk]);
+      totalCrc = crc32(chunk, totalCrc);
+      yield Buffer.concat([encodePrefix(chunk.length, crc32(chunk)), chunk]);
     }
   }
-  yield pair(0, whole);
+  yield encodePrefix(0, totalCrc);
 }
 
-function pair(length: number, crc: number): Buffer {
+function encodePrefix(length: number, crc: number): Buffer {
   const bytes = Buffer.alloc(8);
   bytes.writeUInt32BE(length, 0);
   bytes.writeUInt32BE(crc, 4);

@@ -4,7 +4,7 @@ import type { LogPosition } from "../replicated-log.js";
 import { realDisk } from "./disk.js";
 import type { Disk } from "./disk.js";
 import { readDirectory } from "./read-directory.js";
-import type { Damage, DirectoryContent } from "./read-directory.js";
+import type { LogDamage, DirectoryContent } from "./read-directory.js";
 import { checkSnapshotFile } from "./snapshot-file.js";
 import { UNFINISHED_RESTORE } from "./restore-snapshot.js";
 
@@ -19,7 +19,7 @@ export type LogReport = {
     readonly bytes: number;
     readonly usedBytes: number;
     readonly entries: number;
-    /** 0 without entries. */
+    /** 0 if the segment has no entries. */
     readonly firstIndex: number;
     readonly lastIndex: number;
     readonly end: "clean" | "torn" | "corrupt";
@@ -29,17 +29,16 @@ export type LogReport = {
     readonly last: LogPosition;
     readonly isIntact: boolean;
   }[];
-  /** Position of the last whole entry. */
+  /** Position of the last complete entry. */
   readonly last: LogPosition;
-  /** An incomplete last write, which the next start cuts off; it was never acknowledged. */
-  readonly torn: Damage | null;
-  /** Empty: the log is intact. */
-  readonly damages: readonly Damage[];
+  /** A torn last write. It was never acknowledged, and the next startup discards it. */
+  readonly torn: LogDamage | null;
+  /** Empty if the log is intact. */
+  readonly damages: readonly LogDamage[];
 };
 
 /**
- * Reads every byte of a data directory and changes nothing. While a coordinator writes there, its last
- * write can look torn.
+ * Verifies a whole data directory without changing it. A running coordinator's last write may look torn.
  * @throws ClusterduckError DISK_FAILED, VERSION_UNSUPPORTED.
  */
 export async function verifyLog(directory: string, disk: Disk = realDisk): Promise<LogReport> {
@@ -95,12 +94,12 @@ async function checkSnapshots(
   directory: string,
   disk: Disk,
   content: DirectoryContent,
-): Promise<{ readonly snapshots: LogReport["snapshots"]; readonly damages: readonly Damage[] }> {
+): Promise<{ readonly snapshots: LogReport["snapshots"]; readonly damages: readonly LogDamage[] }> {
   const snapshots: LogReport["snapshots"][number][] = [];
-  const damages: Damage[] = [];
+  const damages: LogDamage[] = [];
   for (const { file, last } of content.snapshots) {
     const path = join(directory, file);
-    let damage: Damage | null = null;
+    let damage: LogDamage | null = null;
     try {
       const checked = await checkSnapshotFile(disk, path);
       if (!checked.isIntact) damage = { file: path, offset: checked.offset, found: checked.found };

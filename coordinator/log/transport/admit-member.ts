@@ -1,24 +1,25 @@
+/** Checks that a peer is who it claims to be, belongs to this coordinator tier, and is still a member. */
 import { timingSafeEqual } from "node:crypto";
 import type { Clock } from "../../../common/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logger.js";
 import type { TlsIdentity } from "../../../common/tls/identity.js";
 
-/** Who belongs to the tier, as far as this member knows. Who joined since it last heard of the others proves it. */
-export type Roll = {
+/** This member's view of the membership. A peer that it does not know yet must present a membership proof. */
+export type MemberRoster = {
   readonly isMember: (id: string) => boolean;
-  /** Ids are not used twice: it stays so. */
+  /** Removal is permanent, because IDs are never reused. */
   readonly isRemoved: (id: string) => boolean;
-  /** What only members can make, for the coordinator of that id; empty while this one cannot. */
+  /** The proof for a coordinator, which only members can compute. Empty if this member cannot yet. */
   readonly proofFor: (id: string) => Uint8Array;
 };
 
-/** Who this member is on the wire. */
-export type OwnName = {
+/** How this member identifies itself to peers. */
+export type LocalIdentity = {
   readonly memberId: string;
-  /** Empty while the tier has no name: then it is not compared. */
+  /** The tier's ID. If it is empty (not assigned yet), it is not compared. */
   readonly clusterId: string;
-  /** Which beginning of the tier it belongs to; empty or left out: the first. */
+  /** Distinguishes a restored or recovered copy of the tier. Empty or absent for the original. */
   readonly incarnation?: string;
 };
 
@@ -30,18 +31,18 @@ type Sender = {
 };
 
 /**
- * The tier began anew on one side, under the same name, and the other side goes on as it was. They may not meet in
- * one quorum, and operators on both sides have to know.
+ * A restore or quorum recovery created a copy of the tier with the same ID while the original kept running. The two
+ * must never form a quorum together, and the operators of both must be notified.
  */
-export class OtherIncarnation extends ClusterduckError {
-  /** The member that was refused. */
+export class IncarnationMismatch extends ClusterduckError {
+  /** The ID of the rejected peer. */
   readonly from: string;
 
-  constructor(own: OwnName, sender: Sender) {
+  constructor(own: LocalIdentity, sender: Sender) {
     const { from } = sender;
     super(
       "CONFLICT",
-      `Rejected coordinator "${from}": it belongs to ${described(sender)}, but "${own.memberId}" belongs to ${described(own)}`,
+      `Rejected coordinator "${from}": it belongs to ${describeIncarnation(sender)}, but "${own.memberId}" belongs to ${describeIncarnation(own)}`,
       {
         hint:
           "recover-quorum or snapshot restore has split the coordinators into two groups. Keep one group. In the other, stop each coordinator, " +
@@ -53,11 +54,11 @@ export class OtherIncarnation extends ClusterduckError {
 }
 
 /**
- * Whether what comes from a sender is for us, and really from it. Anything else would let a member that was
- * copied, or set up with a wrong address, take part in a quorum that it does not belong to.
- * @throws ClusterduckError CONFLICT or PERMISSION_DENIED, which the sender's operator gets to read.
+ * Verifies a message's sender and recipient. Otherwise a cloned or misaddressed coordinator could take part in a quorum
+ * that it does not belong to.
+ * @throws ClusterduckError CONFLICT or PERMISSION_DENIED, which is shown to the sender's operator.
  */
-export function admit(own: OwnName, sender: Sender, identity: TlsIdentity | null): void {
+export function verifySender(own: LocalIdentity, sender: Sender, identity: TlsIdentity | null): void {
   const { clusterId, from, to } = sender;
   if (identity !== null && identity.name !== from) {
     throw new ClusterduckError(
@@ -74,7 +75,7 @@ export function admit(own: OwnName, sender: Sender, identity: TlsIdentity | null
     );
   }
   const [theirs, ours] = [incarnationOf(sender), incarnationOf(own)];
-  if (theirs !== "" && ours !== "" && theirs !== ours) throw new OtherIncarnation(own, sender);
+  if (theirs !== "" && ours !== "" && theirs !== ours) throw new IncarnationMismatch(own, sender);
   if (to !== own.memberId) {
     throw new ClusterduckError(
       "CONFLICT",
@@ -92,17 +93,17 @@ export function admit(own: OwnName, sender: Sender, identity: TlsIdentity | null
 }
 
 /** Protocol constant: `recover-quorum` of every released version recognises a removal by this message suffix. */
-const REMOVED = "was removed from this tier";
+const REMOVED_SUFFIX = "was removed from this tier";
 
 /**
- * A certificate says who somebody is, and neither that it has joined nor that it is still a member. Raft itself has
- * to believe a leader that it does not know, which anybody else could claim to be.
+ * A certificate proves identity, but not current membership. The transport must check that, because the Raft core has
+ * to accept a leader that it does not know, and any certificate holder could claim to be one.
  * @throws ClusterduckError PERMISSION_DENIED
  */
-export function refuseOutsider(id: string, proof: Uint8Array, roll: Roll): void {
-  refuseRemoved(id, roll);
-  if (roll.isMember(id)) return;
-  const expected = roll.proofFor(id);
+export function refuseOutsider(id: string, proof: Uint8Array, roster: MemberRoster): void {
+  refuseRemoved(id, roster);
+  if (roster.isMember(id)) return;
+  const expected = roster.proofFor(id);
   const isProved =
     expected.length > 0 && proof.length === expected.length && timingSafeEqual(expected, proof);
   if (isProved) return;
@@ -116,40 +117,39 @@ export function refuseOutsider(id: string, proof: Uint8Array, roll: Roll): void 
 }
 
 /** @throws ClusterduckError PERMISSION_DENIED */
-export function refuseRemoved(id: string, { isRemoved }: Pick<Roll, "isRemoved">): void {
-  if (isRemoved(id)) throw removed(id);
+export function refuseRemoved(id: string, { isRemoved }: Pick<MemberRoster, "isRemoved">): void {
+  if (isRemoved(id)) throw memberRemovedError(id);
 }
 
-/** What `refuseRemoved` throws. */
-export function removed(id: string): ClusterduckError {
-  return new ClusterduckError("PERMISSION_DENIED", `Coordinator "${id}" ${REMOVED}`, {
+export function memberRemovedError(id: string): ClusterduckError {
+  return new ClusterduckError("PERMISSION_DENIED", `Coordinator "${id}" ${REMOVED_SUFFIX}`, {
     hint: "Stop it. To add it again, give it a new coordinator.id and an empty data directory, and run: duckctl coordinators add NEW_ID",
   });
 }
 
-/** Whether a member that was asked has refused because the one who asked was removed. */
-export function saysRemoved({ code, message }: ClusterduckError): boolean {
-  return code === "PERMISSION_DENIED" && message.endsWith(REMOVED);
+/** Whether a peer rejected a request because the caller was removed from the tier. */
+export function isMemberRemovedError({ code, message }: ClusterduckError): boolean {
+  return code === "PERMISSION_DENIED" && message.endsWith(REMOVED_SUFFIX);
 }
 
-type Beginning = Pick<OwnName, "clusterId" | "incarnation">;
+type TierIdentity = Pick<LocalIdentity, "clusterId" | "incarnation">;
 
-/** The first one has the tier's own name, also for those who know of no other. Empty: not known yet. */
-function incarnationOf({ clusterId, incarnation = "" }: Beginning): string {
+/** The original incarnation is named by the tier's ID, whether or not it was sent. Empty if not known yet. */
+function incarnationOf({ clusterId, incarnation = "" }: TierIdentity): string {
   return incarnation === "" ? clusterId : incarnation;
 }
 
-function described(beginning: Beginning): string {
-  const { clusterId } = beginning;
-  const incarnation = incarnationOf(beginning);
+function describeIncarnation(tier: TierIdentity): string {
+  const { clusterId } = tier;
+  const incarnation = incarnationOf(tier);
   if (incarnation === clusterId) return `the original coordinator tier ${clusterId}`;
   return `a restored copy (incarnation ${incarnation}) of ${clusterId === "" ? "its coordinator tier" : `coordinator tier ${clusterId}`}`;
 }
 
-/** Members try again every second at least; whoever has not for this long has gone. Milliseconds. */
-const GONE_MS = 10_000;
+/** Peers reconnect at least once a second, so one that has been silent for this long has stopped trying. */
+const REFUSAL_EXPIRY_MS = 10_000;
 
-/** Those that call this member and belong to another incarnation of its tier: told once, and shown while they go on. */
+/** Tracks rejected peers from another incarnation. Each is logged once, and reported while it keeps trying. */
 export class RefusedPeers {
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -160,17 +160,18 @@ export class RefusedPeers {
     this.#logger = logger;
   }
 
-  note({ from, message, hint = "" }: OtherIncarnation): void {
+  record({ from, message, hint = "" }: IncarnationMismatch): void {
     const problem = `${message}. ${hint}`;
     if (this.problems().get(from) !== problem)
       this.#logger.warn("raft.peer_refused", { peer: from, problem });
     this.#refused.set(from, { problem, atMs: this.#clock.monotonicMs() });
   }
 
-  /** By member, why it is refused, and what to do. */
+  /** Maps each rejected peer to the reason and the hint for the operator. */
   problems(): ReadonlyMap<string, string> {
     const nowMs = this.#clock.monotonicMs();
-    for (const [from, { atMs }] of this.#refused) if (nowMs - atMs > GONE_MS) this.#refused.delete(from);
+    for (const [from, { atMs }] of this.#refused)
+      if (nowMs - atMs > REFUSAL_EXPIRY_MS) this.#refused.delete(from);
     return new Map([...this.#refused].map(([from, { problem }]) => [from, problem]));
   }
 }

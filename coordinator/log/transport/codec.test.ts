@@ -50,10 +50,10 @@ const append = fc
   })
   .map(({ previous, wishes, commit, quiet }): MessageBody => {
     let term = Math.max(1, previous.term);
-    const entries = wishes.map((wish, at): RaftEntry => {
-      term += wish.growth;
-      const content = wish.kind === "members" ? encodeMembership(wish.members) : wish.payload;
-      return { index: previous.index + 1 + at, term, kind: wish.kind, payload: content };
+    const entries = wishes.map((spec, at): RaftEntry => {
+      term += spec.growth;
+      const content = spec.kind === "members" ? encodeMembership(spec.members) : spec.payload;
+      return { index: previous.index + 1 + at, term, kind: spec.kind, payload: content };
     });
     return { kind: "append", previous, entries, commit, ...quiet };
   });
@@ -98,7 +98,7 @@ const body: fc.Arbitrary<MessageBody> = fc.oneof(
   }),
 );
 
-test("every message comes out of the codec as it went in", () => {
+test("every message round-trips through the codec", () => {
   const property = fc.property(
     fc.array(fc.tuple(index, body), { maxLength: 5 }),
     fc.string(),
@@ -121,7 +121,7 @@ test("every message comes out of the codec as it went in", () => {
   fc.assert(property, runs(500));
 });
 
-test("bytes that anything may have made are decoded or refused as INVALID_ARGUMENT", () => {
+test("corrupted bytes either decode or fail with INVALID_ARGUMENT", () => {
   const property = fc.property(fc.tuple(index, body), fc.nat(), fc.nat(255), ([term, content], at, value) => {
     const messages: readonly RaftMessage[] = [{ from: "c1", to: "c2", term, ...content }];
     const bytes = encodeEnvelopeBytes({ clusterId: "t", from: "c1", to: "c2", messages });
@@ -184,7 +184,7 @@ const MALFORMED: readonly (readonly [string, WireBody | undefined, RegExp])[] = 
   ],
 ];
 
-test("a message that does not fit is refused with what is wrong", () => {
+test("a malformed message is rejected with the reason", () => {
   for (const [what, wireBody, expected] of MALFORMED) {
     const message = wireBody === undefined ? { term: 2n } : { term: 2n, body: wireBody };
     const wire = create(RaftEnvelopeSchema, { from: "c1", to: "c2", messages: [message] });
@@ -193,7 +193,7 @@ test("a message that does not fit is refused with what is wrong", () => {
   }
 });
 
-test("a message of a kind that only newer versions know is left out, and nothing else", () => {
+test("a message of an unknown kind is skipped, and the others are decoded", () => {
   const newer = create(RaftMessageSchema, { term: 2n });
   newer.$unknown = [{ no: 77, wireType: WireType.LengthDelimited, data: new Uint8Array([0]) }];
   const known = create(RaftMessageSchema, { term: 2n, body: { case: "heartbeat", value: { round: 1n } } });

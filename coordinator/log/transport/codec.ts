@@ -1,3 +1,4 @@
+/** Converts batches of Raft messages to and from protobuf. decode-message.ts validates each message. */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { ClusterduckError } from "../../../common/errors.js";
@@ -22,29 +23,27 @@ import type { ForwardOutcome, RaftMessage, RequestId, SnapshotMeta } from "../ra
 import { MAX_ENTRY_BYTES } from "../replicated-log.js";
 import { decodeMessage, unknownKind } from "./decode-message.js";
 
-/** Messages of one member to another, in order. */
+/** An ordered batch of messages from one member to another. */
 type Envelope = {
-  /** Empty while the sender does not know it. */
+  /** The tier's ID. Empty if the sender does not know it yet. */
   readonly clusterId: string;
-  /** Which beginning of the tier the sender belongs to; empty or left out: the first. */
+  /** See `LocalIdentity.incarnation`. */
   readonly incarnation?: string;
   readonly from: string;
   readonly to: string;
-  /** Left out: none. */
   readonly membershipProof?: Uint8Array;
-  /** All of them from `from` to `to`. */
+  /** Each message has the envelope's `from` and `to`. */
   readonly messages: readonly RaftMessage[];
 };
 
-/** An envelope as it arrived. */
-export type Received = Required<Envelope> & {
-  /** Kinds of the messages that this version does not know, and left out. */
+export type ReceivedEnvelope = Required<Envelope> & {
+  /** Protobuf field numbers of the messages that were skipped because this version does not know their kind. */
   readonly unknownKinds: readonly number[];
 };
 
-/** Messages gather in frames of up to this size, so that none waits long behind another. */
+/** Messages are batched into frames of up to this size, which limits head-of-line blocking. */
 export const FRAME_BYTES = 4 * 1024 * 1024;
-/** Only a message with one large entry makes a larger frame. Those beyond this are refused by whoever receives them. */
+/** The receiver's limit. Only a message with a single large entry exceeds `FRAME_BYTES`. */
 export const MAX_FRAME_BYTES = MAX_ENTRY_BYTES + 64 * 1024;
 
 export const NO_PROOF = new Uint8Array();
@@ -54,8 +53,8 @@ export function encodeEnvelope(envelope: Envelope): MessageInitShape<typeof Raft
   return { clusterId, incarnation, from, to, membershipProof, messages: messages.map(encodeMessage) };
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT naming what does not fit. */
-export function decodeEnvelope(wire: RaftEnvelope | undefined): Received {
+/** @throws ClusterduckError INVALID_ARGUMENT if the envelope is malformed. */
+export function decodeEnvelope(wire: RaftEnvelope | undefined): ReceivedEnvelope {
   if (wire === undefined) throw invalid("a frame without an envelope");
   const from = fromName(wire.from, "the sender's ID");
   const to = fromName(wire.to, "the receiver's ID");
@@ -71,13 +70,13 @@ export function decodeEnvelope(wire: RaftEnvelope | undefined): Received {
   return { clusterId, incarnation, membershipProof, from, to, messages, unknownKinds };
 }
 
-/** As bytes, for those who carry envelopes without gRPC. */
+/** Serializes an envelope for transports other than gRPC. */
 export function encodeEnvelopeBytes(envelope: Envelope): Uint8Array {
   return toBinary(RaftEnvelopeSchema, create(RaftEnvelopeSchema, encodeEnvelope(envelope)));
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT naming what does not fit. */
-export function decodeEnvelopeBytes(bytes: Uint8Array): Received {
+/** @throws ClusterduckError INVALID_ARGUMENT if the envelope is malformed. */
+export function decodeEnvelopeBytes(bytes: Uint8Array): ReceivedEnvelope {
   let wire: RaftEnvelope;
   try {
     wire = fromBinary(RaftEnvelopeSchema, bytes);
@@ -139,7 +138,7 @@ function encodeBody(message: RaftMessage): NonNullable<WireMessage["body"]> {
       return { case: "heartbeatReply", value: { round: toUint64(round), commit: toUint64(commit) } };
     }
     case "installSnapshot":
-      return { case: "installSnapshot", value: encodeMark(message) };
+      return { case: "installSnapshot", value: encodeSnapshotMeta(message) };
     case "timeoutNow":
       return { case: "timeoutNow", value: {} };
     case "readIndex":
@@ -164,9 +163,9 @@ function encodeBody(message: RaftMessage): NonNullable<WireMessage["body"]> {
   }
 }
 
-export function encodeMark(mark: SnapshotMeta): MessageInitShape<typeof SnapshotMarkSchema> {
-  const members = mark.membership.map(({ id, role, address }) => ({ id, role: ROLE[role], address }));
-  return { last: encodePosition(mark.last), members };
+export function encodeSnapshotMeta(meta: SnapshotMeta): MessageInitShape<typeof SnapshotMarkSchema> {
+  const members = meta.membership.map(({ id, role, address }) => ({ id, role: ROLE[role], address }));
+  return { last: encodePosition(meta.last), members };
 }
 
 function encodePosition({ index, term }: Position): MessageInitShape<typeof LogPositionSchema> {
@@ -179,15 +178,15 @@ function encodeRequest({ client, sequence }: RequestId): MessageInitShape<typeof
 
 function encodeRuns(entries: readonly RaftEntry[]): MessageInitShape<typeof EntryRunSchema>[] {
   const runs: { term: bigint; kind: EntryKind; payloads: Uint8Array[] }[] = [];
-  let before: RaftEntry | null = null;
+  let previous: RaftEntry | null = null;
   for (const entry of entries) {
     const run = runs.at(-1);
-    if (run !== undefined && before?.term === entry.term && before.kind === entry.kind) {
+    if (run !== undefined && previous?.term === entry.term && previous.kind === entry.kind) {
       run.payloads.push(entry.payload);
     } else {
       runs.push({ term: toUint64(entry.term), kind: ENTRY_KIND[entry.kind], payloads: [entry.payload] });
     }
-    before = entry;
+    previous = entry;
   }
   return runs;
 }

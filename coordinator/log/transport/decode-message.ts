@@ -31,9 +31,9 @@ const REFUSALS = {
 } as const;
 
 /**
- * Of a message of a kind that this version does not know, the number of that kind; null for all others. Such a
- * message is of a newer version, and worth no more than a lost one.
- * @throws ClusterduckError INVALID_ARGUMENT for a message of no kind at all, which no version sends.
+ * The protobuf field number of a message kind that this version does not know, or null for a known kind. Such a message
+ * comes from a newer version and can be treated as lost.
+ * @throws ClusterduckError INVALID_ARGUMENT if the message has no kind, which no version sends.
  */
 export function unknownKind({ body, $unknown = [] }: WireMessage): number | null {
   if (body.case !== undefined) return null;
@@ -43,9 +43,9 @@ export function unknownKind({ body, $unknown = [] }: WireMessage): number | null
 }
 
 /**
- * What another member said. The core takes what comes out of here for granted, so everything that a member
- * of any version could get wrong is looked at.
- * @throws ClusterduckError INVALID_ARGUMENT naming what does not fit.
+ * Decodes and validates a peer's message. The core trusts the result, so this checks everything that a peer of any
+ * version could get wrong.
+ * @throws ClusterduckError INVALID_ARGUMENT if the message is malformed.
  */
 export function decodeMessage(wire: WireMessage, from: string, to: string): RaftMessage {
   return { from, to, term: decodeTerm(wire.term), ...decodeBody(wire) };
@@ -81,7 +81,7 @@ function decodeBody({ body }: WireMessage): MessageBody {
       };
     }
     case "installSnapshot":
-      return { kind, ...decodeMark(body.value) };
+      return { kind, ...decodeSnapshotMeta(body.value) };
     case "timeoutNow":
       return { kind };
     case "readIndex":
@@ -92,7 +92,7 @@ function decodeBody({ body }: WireMessage): MessageBody {
       return { kind, request: decodeRequest(request), index: confirmed };
     }
     case "propose":
-      return { kind, request: decodeRequest(body.value.request), payload: owned(body.value.payload) };
+      return { kind, request: decodeRequest(body.value.request), payload: copyPayload(body.value.payload) };
     case "proposeReply":
       return { kind, request: decodeRequest(body.value.request), outcome: decodeOutcome(body.value) };
     case undefined:
@@ -101,7 +101,7 @@ function decodeBody({ body }: WireMessage): MessageBody {
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
-export function decodeMark(wire: WireSnapshotMark): SnapshotMeta {
+export function decodeSnapshotMeta(wire: WireSnapshotMark): SnapshotMeta {
   const last = decodePosition(wire.last, "the last entry of a snapshot");
   if (last.index === 0) throw invalid("the snapshot contains no entries");
   return { last, membership: decodeMembers(wire.members) };
@@ -119,7 +119,7 @@ function decodeAppend(wire: WireAppend): Omit<Extract<MessageBody, { kind: "appe
   for (const run of wire.runs) {
     const { term, kind } = decodeRun(run, last.term);
     for (const bytes of run.payloads) {
-      const payload = owned(bytes);
+      const payload = copyPayload(bytes);
       if (kind === "members") checkMembers(payload);
       const entry = { index: last.index + 1, term, kind, payload };
       entries.push(entry);
@@ -185,7 +185,7 @@ function decodePosition(wire: WirePosition | undefined, what: string): Position 
   return { index, term };
 }
 
-/** Its term is 0 where the receiver no longer knows it. */
+/** A hint may have term 0 at any index, because the follower may have compacted that entry. */
 function decodeHint(wire: WirePosition | undefined): Position {
   if (wire !== undefined && wire.term === 0n) return { index: decodeIndex(wire.index, "a hint"), term: 0 };
   return decodePosition(wire, "the hint of a rejection");
@@ -223,7 +223,7 @@ function checkMembers(payload: Uint8Array): void {
   }
 }
 
-/** A copy: otherwise an entry that stays in memory would hold the whole frame that it came in. */
-function owned(bytes: Uint8Array): Uint8Array {
+/** Copies a payload, so that an entry in memory does not retain the whole frame that it arrived in. */
+function copyPayload(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes);
 }

@@ -18,9 +18,9 @@ import { MAX_FRAME_BYTES } from "./codec.js";
 import { createGrpcTransport } from "./grpc-transport.js";
 import type { GrpcTransport } from "./grpc-transport.js";
 
-test("messages arrive in order, both ways, from the first on", async (context) => {
-  const one = await join(context, "c1");
-  const two = await join(context, "c2");
+test("messages arrive in order in both directions, including those sent before connecting", async (context) => {
+  const one = await startMember(context, "c1");
+  const two = await startMember(context, "c2");
   one.follow([two]);
   two.follow([one]);
   const sent = Array.from({ length: 500 }, (_, round) => heartbeatReply("c1", "c2", round));
@@ -32,9 +32,9 @@ test("messages arrive in order, both ways, from the first on", async (context) =
   assert.deepEqual(two.messages, sent);
 });
 
-test("one that knows no address answers over the stream that was opened to it", async (context) => {
-  const leader = await join(context, "c1");
-  const joining = await join(context, "c2");
+test("a member that knows no addresses replies over the inbound stream", async (context) => {
+  const leader = await startMember(context, "c1");
+  const joining = await startMember(context, "c2");
   leader.follow([joining]);
   leader.transport.send([heartbeatReply("c1", "c2", 1)]);
   await until(() => joining.messages.length === 1, "the leader is heard");
@@ -44,9 +44,9 @@ test("one that knows no address answers over the stream that was opened to it", 
   await until(() => leader.messages.length === 1, "the answer is heard");
 });
 
-test("a peer that was away is found again, and told of as unreachable meanwhile", async (context) => {
-  const one = await join(context, "c1");
-  const two = await join(context, "c2");
+test("a stopped peer is reported as unreachable, and reconnected when it returns", async (context) => {
+  const one = await startMember(context, "c1");
+  const two = await startMember(context, "c2");
   one.follow([two]);
   one.transport.send([heartbeatReply("c1", "c2", 1)]);
   await until(() => two.messages.length === 1, "it is heard");
@@ -54,7 +54,7 @@ test("a peer that was away is found again, and told of as unreachable meanwhile"
   await two.server.close(0);
   await until(() => one.unreachable.includes("c2"), "it is told");
   const link = one.transport.links()[0];
-  const again = await join(context, "c2", { port: two.server.port });
+  const again = await startMember(context, "c2", { port: two.server.port });
   await until(() => one.transport.links()[0]?.isConnected === true, "it is found again");
   one.transport.send([heartbeatReply("c1", "c2", 2)]);
 
@@ -62,9 +62,9 @@ test("a peer that was away is found again, and told of as unreachable meanwhile"
   await until(() => again.messages.length === 1, "it is heard again");
 });
 
-test("a member of another cluster is refused in words, on both ends", async (context) => {
-  const one = await join(context, "c1", { clusterId: "A" });
-  const two = await join(context, "c2", { clusterId: "B" });
+test("a member of another tier is rejected with the reason", async (context) => {
+  const one = await startMember(context, "c1", { clusterId: "A" });
+  const two = await startMember(context, "c2", { clusterId: "B" });
 
   one.follow([two]);
 
@@ -77,41 +77,41 @@ test("a member of another cluster is refused in words, on both ends", async (con
   assert.deepEqual(two.messages, []);
 });
 
-test("members of different incarnations of a tier refuse each other, and both ends say which and what to do", async (context) => {
-  const one = await join(context, "c1");
-  const two = await join(context, "c2", { incarnation: "5eed" });
+test("members of different incarnations reject each other, and both report the reason and a hint", async (context) => {
+  const one = await startMember(context, "c1");
+  const two = await startMember(context, "c2", { incarnation: "5eed" });
 
   one.follow([two]);
 
   await until(() => one.transport.links()[0]?.isRefused === true, "it is refused");
-  const words =
+  const expected =
     /Rejected coordinator "c1": it belongs to the original coordinator tier t, but "c2" belongs to a restored copy \(incarnation 5eed\) of coordinator tier t\. recover-quorum or snapshot restore .* duckctl coordinators add NEW_ID/;
-  assert.match(one.transport.links()[0]?.problem ?? "", words);
+  assert.match(one.transport.links()[0]?.problem ?? "", expected);
   const [seen] = two.transport.links();
   assert.deepEqual([seen?.id, seen?.isRefused, seen?.isConnected], ["c1", true, false]);
-  assert.match(seen?.problem ?? "", words);
+  assert.match(seen?.problem ?? "", expected);
   const snapshot = await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(1)));
   assert.equal(snapshot, false);
   assert.deepEqual([two.messages, two.snapshots], [[], []]);
 });
 
-test("members that know of no incarnation, and those that were told the first one's name, are of one tier", async (context) => {
-  const one = await join(context, "c1");
-  const two = await join(context, "c2", { incarnation: "t" });
-  const three = await join(context, "c3", { incarnation: "5eed", clusterId: "" });
-  const four = await join(context, "c4", { incarnation: "5eed" });
+test("an empty incarnation equals the tier's ID, and an empty tier ID is not compared", async (context) => {
+  const one = await startMember(context, "c1");
+  const two = await startMember(context, "c2", { incarnation: "t" });
+  const three = await startMember(context, "c3", { incarnation: "5eed", clusterId: "" });
+  const four = await startMember(context, "c4", { incarnation: "5eed" });
 
   one.follow([two]);
-  // It stood alone until now, and reads its tier's name only later.
+  // c3 was standalone until now, and learns its tier's ID only later.
   three.follow([four]);
 
   await until(() => one.transport.links()[0]?.isConnected === true, "one and two are connected");
   await until(() => three.transport.links()[0]?.isConnected === true, "three and four are connected");
 });
 
-test("both ends of a stream that was up are told of its end, once; an attempt that never got through is not one", async (context) => {
-  const one = await join(context, "c1");
-  const two = await join(context, "c2");
+test("both ends report a closed stream once, and a failed connection attempt is not a disconnect", async (context) => {
+  const one = await startMember(context, "c1");
+  const two = await startMember(context, "c2");
   one.transport.follow([
     { id: "c2", address: two.server.address },
     { id: "c3", address: "127.0.0.1:1" },
@@ -120,7 +120,7 @@ test("both ends of a stream that was up are told of its end, once; an attempt th
 
   await one.transport.close();
   await until(() => two.disconnected.length > 0, "the one that was called is told");
-  const three = await join(context, "c3");
+  const three = await startMember(context, "c3");
   three.follow([two]);
   await until(() => three.transport.links()[0]?.isConnected === true, "they are connected");
   await two.server.close(0);
@@ -132,11 +132,11 @@ test("both ends of a stream that was up are told of its end, once; an attempt th
   assert.deepEqual(one.disconnected, []);
 });
 
-test("one that was removed is shut out in words, at once and for ever; to it, words still go", async (context) => {
-  const one = await join(context, "c1");
-  const two = await join(context, "c2");
+test("a removed member is rejected immediately with the reason, but still receives messages", async (context) => {
+  const one = await startMember(context, "c1");
+  const two = await startMember(context, "c2");
   const removed = new Set<string>();
-  two.transport.hearOnly({
+  two.transport.restrictTo({
     isMember: () => true,
     isRemoved: (id) => removed.has(id),
     proofFor: () => new Uint8Array(),
@@ -157,17 +157,17 @@ test("one that was removed is shut out in words, at once and for ever; to it, wo
   assert.deepEqual([two.messages.length, two.snapshots.length], [1, 0]);
 });
 
-test("who is no member by name or proof is not heard, neither with messages nor with a snapshot", async (context) => {
-  const one = await join(context, "c1");
-  const two = await join(context, "c2");
+test("messages and snapshots from an unknown peer are rejected until it presents a membership proof", async (context) => {
+  const one = await startMember(context, "c1");
+  const two = await startMember(context, "c2");
   const key = new Set<string>();
   const roll = {
     isMember: () => false,
     isRemoved: () => false,
     proofFor: (id: string) => Buffer.from(key.has(id) ? `proof of ${id}` : ""),
   };
-  two.transport.hearOnly({ ...roll, proofFor: (id) => Buffer.from(`proof of ${id}`) });
-  one.transport.hearOnly(roll);
+  two.transport.restrictTo({ ...roll, proofFor: (id) => Buffer.from(`proof of ${id}`) });
+  one.transport.restrictTo(roll);
   one.follow([two]);
   one.transport.send([heartbeatReply("c1", "c2", 1)]);
   await until(() => one.transport.links()[0]?.problem != null, "it is told why");
@@ -186,9 +186,9 @@ test("who is no member by name or proof is not heard, neither with messages nor 
   assert.equal(await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10))), true);
 });
 
-test("an address that leads to another member is told", async (context) => {
-  const one = await join(context, "c1");
-  const two = await join(context, "c2");
+test("an address that belongs to another member is reported", async (context) => {
+  const one = await startMember(context, "c1");
+  const two = await startMember(context, "c2");
 
   one.transport.follow([{ id: "c3", address: two.server.address }]);
 
@@ -199,9 +199,9 @@ test("an address that leads to another member is told", async (context) => {
   );
 });
 
-test("a peer that does not read makes its messages be dropped, and costs bounded memory", async (context) => {
-  const one = await join(context, "c1");
-  const two = await join(context, "c2");
+test("messages beyond the send queue's limit are dropped, and the peer is reported as unreachable", async (context) => {
+  const one = await startMember(context, "c1");
+  const two = await startMember(context, "c2");
   one.follow([two]);
   const entry: RaftEntry = { index: 1, term: 1, kind: "command", payload: new Uint8Array(1024 * 1024) };
   const previous = { index: 0, term: 0 };
@@ -221,9 +221,9 @@ test("a peer that does not read makes its messages be dropped, and costs bounded
   await until(() => one.unreachable.includes("c2"), "the core is told");
 });
 
-test("entries as large as may be arrive, in a frame of their own each", async (context) => {
-  const one = await join(context, "c1");
-  const two = await join(context, "c2");
+test("entries up to the maximum size arrive intact", async (context) => {
+  const one = await startMember(context, "c1");
+  const two = await startMember(context, "c2");
   one.follow([two]);
   const appendOf = (index: number, bytes: number): RaftMessage => {
     const entries = [
@@ -251,9 +251,9 @@ test("entries as large as may be arrive, in a frame of their own each", async (c
   );
 });
 
-test("a snapshot of many chunks arrives as it was", async (context) => {
-  const one = await join(context, "c1");
-  const two = await join(context, "c2");
+test("a snapshot of many chunks arrives intact", async (context) => {
+  const one = await startMember(context, "c1");
+  const two = await startMember(context, "c2");
   one.follow([two]);
   const data = new Uint8Array(5_500_000).map((_, at) => at % 251);
 
@@ -264,9 +264,9 @@ test("a snapshot of many chunks arrives as it was", async (context) => {
   assert.ok(Buffer.from(data).equals(two.snapshots[0]?.data ?? Buffer.alloc(0)));
 });
 
-test("a snapshot that nobody takes is reported as not installed", async (context) => {
-  const one = await join(context, "c1");
-  const two = await join(context, "c2");
+test("a snapshot to a stopped peer is reported as not installed", async (context) => {
+  const one = await startMember(context, "c1");
+  const two = await startMember(context, "c2");
   one.follow([two]);
   await two.server.close(0);
 
@@ -277,9 +277,9 @@ test("a snapshot that nobody takes is reported as not installed", async (context
   assert.equal(await sending, false);
 });
 
-test("what only newer versions say is left out, told once and counted, and the stream goes on", async (context) => {
-  const told: unknown[] = [];
-  const older = await join(context, "c1", { onWarning: (fields) => void told.push(fields) });
+test("messages of an unknown kind are skipped and logged once, and the stream stays open", async (context) => {
+  const warnings: unknown[] = [];
+  const older = await startMember(context, "c1", { onWarning: (fields) => void warnings.push(fields) });
   const newer = createGrpcClient(RaftService, older.server.address);
   context.after(async () => newer.close());
   const unknown = create(RaftMessageSchema, { term: 1n });
@@ -298,11 +298,11 @@ test("what only newer versions say is left out, told once and counted, and the s
     older.messages.map((message) => message.kind === "heartbeatReply" && message.round),
     [0, 1, 2],
   );
-  assert.equal(told.length, 1);
-  assert.match(JSON.stringify(told), /"peer":"c2","kind":77/);
+  assert.equal(warnings.length, 1);
+  assert.match(JSON.stringify(warnings), /"peer":"c2","kind":77/);
 });
 
-type Joined = {
+type TestMember = {
   readonly transport: GrpcTransport;
   readonly server: GrpcServer;
   readonly id: string;
@@ -310,37 +310,37 @@ type Joined = {
   readonly unreachable: string[];
   readonly disconnected: string[];
   readonly snapshots: { readonly message: MessageOf<"installSnapshot">; readonly data: Uint8Array }[];
-  follow(peers: readonly Joined[]): void;
+  follow(peers: readonly TestMember[]): void;
 };
 type Context = { after(callback: () => Promise<void>): void };
 
-async function join(
+async function startMember(
   context: Context,
   id: string,
-  wish: {
+  options: {
     readonly clusterId?: string;
     readonly incarnation?: string;
     readonly port?: number;
     readonly onWarning?: (fields: unknown) => void;
   } = {},
-): Promise<Joined> {
+): Promise<TestMember> {
   const transport = createGrpcTransport({
     memberId: id,
-    clusterId: wish.clusterId ?? "t",
-    incarnation: wish.incarnation ?? "",
+    clusterId: options.clusterId ?? "t",
+    incarnation: options.incarnation ?? "",
     tls: null,
     electionMs: 1_000,
     clock: systemClock,
     random: systemRandom,
     logger: {
       ...(process.env["DEBUG"] === undefined ? silentLogger : createLogger({ program: id })),
-      ...(wish.onWarning === undefined ? {} : { warn: (_event, fields) => wish.onWarning?.(fields) }),
+      ...(options.onWarning === undefined ? {} : { warn: (_event, fields) => options.onWarning?.(fields) }),
     },
   });
   const messages: RaftMessage[] = [];
   const unreachable: string[] = [];
   const disconnected: string[] = [];
-  const snapshots: Joined["snapshots"] = [];
+  const snapshots: TestMember["snapshots"] = [];
   transport.start({
     onMessages: (arrived) => void messages.push(...arrived),
     onUnreachable: (peer) => void unreachable.push(peer),
@@ -348,7 +348,7 @@ async function join(
     onSnapshot: async (message, data) => void snapshots.push({ message, data: await whole(data) }),
   });
   const server = await createGrpcServer({
-    listen: { host: "127.0.0.1", port: wish.port ?? 0 },
+    listen: { host: "127.0.0.1", port: options.port ?? 0 },
     logger: silentLogger,
     services: [transport.service],
     messageBytesMax: MAX_FRAME_BYTES,
@@ -357,7 +357,7 @@ async function join(
     await transport.close();
     await server.close(0);
   });
-  const follow = (peers: readonly Joined[]): void =>
+  const follow = (peers: readonly TestMember[]): void =>
     transport.follow(peers.map((peer) => ({ id: peer.id, address: peer.server.address })));
   return { transport, server, id, messages, unreachable, disconnected, snapshots, follow };
 }

@@ -10,19 +10,19 @@ import type { TlsSource } from "../../../common/tls/source.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { ExchangeRequest, ExchangeResponseSchema } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { RaftMessage, MessageOf } from "../raft/message.js";
-import { OtherIncarnation, RefusedPeers } from "./admit-member.js";
-import type { OwnName, Roll } from "./admit-member.js";
+import { IncarnationMismatch, RefusedPeers } from "./admit-member.js";
+import type { LocalIdentity, MemberRoster } from "./admit-member.js";
 import { NO_PROOF } from "./codec.js";
 import { InboundStream } from "./inbound-stream.js";
 import { PeerConnection } from "./peer-connection.js";
-import type { Connecting } from "./peer-connection.js";
+import type { PeerConnectionOptions } from "./peer-connection.js";
 import type { Peer, PeerLink, PeerTransport, SnapshotContent, TransportHandler } from "./peer-transport.js";
 import { SnapshotReceiver } from "./snapshot-transfer.js";
 
-export type GrpcTransportOptions = OwnName & {
-  /** Null: without TLS, which the server allows on loopback only. */
+export type GrpcTransportOptions = LocalIdentity & {
+  /** Null disables TLS, which the server allows only on loopback. */
   readonly tls: TlsSource | null;
-  /** `RaftTiming.electionMs` of the log: a connection that is silent for longer is given up. */
+  /** The log's `RaftTiming.electionMs`. A connection that is unresponsive for longer is closed. */
   readonly electionMs: number;
   readonly clock: Clock;
   readonly random: Random;
@@ -30,22 +30,22 @@ export type GrpcTransportOptions = OwnName & {
 };
 
 export type GrpcTransport = PeerTransport & {
-  /** For the gRPC server of this member, which other members reach at its address. */
+  /** The service to register with this member's gRPC server. */
   readonly service: BoundService;
-  /** Only members are heard from now on. Before this call, which comes before the server's start, everybody is. */
-  hearOnly(roll: Roll): void;
+  /** Restricts inbound streams to members. Call it before the server starts: the default accepts any peer. */
+  restrictTo(roster: MemberRoster): void;
 };
 
-const EVERYBODY: Roll = { isMember: () => true, isRemoved: () => false, proofFor: () => NO_PROOF };
+const ALLOW_ALL: MemberRoster = { isMember: () => true, isRemoved: () => false, proofFor: () => NO_PROOF };
 
-/** Below this a busy host looks like a dead connection. */
+/** With a shorter interval, a busy host would look like a dead connection. */
 const KEEPALIVE_MIN_MS = 250;
-/** A member that was removed is still told so. */
+/** How long the connection to a removed member stays open, so that it can learn of its removal. */
 const LINGER_MS = 10_000;
 
 /**
- * Members reach each other over gRPC. Each opens a stream to every peer that it knows, and both ends speak on
- * it; of two streams between a pair, each uses its own while that is up.
+ * The Raft transport over gRPC. Each member opens a bidirectional stream to every known peer. It sends on its own
+ * stream while that is connected, and otherwise on the stream that the peer opened.
  */
 export function createGrpcTransport(options: GrpcTransportOptions): GrpcTransport {
   return new Transport(options);
@@ -54,19 +54,19 @@ export function createGrpcTransport(options: GrpcTransportOptions): GrpcTranspor
 class Transport implements GrpcTransport {
   readonly service: BoundService;
   readonly #options: GrpcTransportOptions;
-  readonly #connecting: Connecting;
+  readonly #connectionOptions: PeerConnectionOptions;
   readonly #connections = new Map<string, PeerConnection>();
   readonly #inbound = new Map<string, InboundStream>();
   readonly #receiver: SnapshotReceiver;
   readonly #refused: RefusedPeers;
   readonly #refusalLog: RefusalLog;
-  /** By peer, what ends the connection to one that is no member any more. */
+  /** For each removed peer, cancels the timer that closes its connection. */
   readonly #lingering = new Map<string, () => void>();
   readonly #closing = new Set<Promise<void>>();
-  /** By peer, how many messages of kinds that this version does not know, and which kinds. */
+  /** For each peer, the number and kinds of its messages that this version does not know. */
   readonly #unknown = new Map<string, { count: number; readonly kinds: Set<number> }>();
   #handler: TransportHandler | null = null;
-  #roll = EVERYBODY;
+  #roster = ALLOW_ALL;
   #isClosed = false;
 
   constructor(options: GrpcTransportOptions) {
@@ -77,22 +77,22 @@ class Transport implements GrpcTransport {
     this.#refusalLog = new RefusalLog(options.logger);
     const { tls, clock, random, logger, electionMs } = options;
     const keepaliveMs = Math.max(KEEPALIVE_MIN_MS, electionMs / 2);
-    this.#connecting = {
+    this.#connectionOptions = {
       own,
-      membershipProof: () => this.#roll.proofFor(memberId),
+      membershipProof: () => this.#roster.proofFor(memberId),
       tls,
       keepaliveMs,
       clock,
       random,
       logger,
       onMessages: (messages) => this.#handler?.onMessages(messages),
-      onUnknown: (peer, kinds) => this.#leaveOut(peer, kinds),
+      onUnknown: (peer, kinds) => this.#recordUnknown(peer, kinds),
       onUnreachable: (peer) => this.#handler?.onUnreachable(peer),
       onDisconnected: (peer) => this.#handler?.onDisconnected(peer),
     };
     this.#receiver = new SnapshotReceiver({
       own,
-      roll: () => this.#roll,
+      roster: () => this.#roster,
       clock,
       onSnapshot: async (message, data) => {
         if (this.#handler === null) throw notReady(own.memberId);
@@ -109,8 +109,8 @@ class Transport implements GrpcTransport {
     );
   }
 
-  hearOnly(roll: Roll): void {
-    this.#roll = roll;
+  restrictTo(roster: MemberRoster): void {
+    this.#roster = roster;
   }
 
   start(handler: TransportHandler): void {
@@ -129,23 +129,23 @@ class Transport implements GrpcTransport {
       this.#lingering.get(peer.id)?.();
       this.#lingering.delete(peer.id);
       if (this.#connections.has(peer.id) || peer.address === "") continue;
-      this.#connections.set(peer.id, new PeerConnection(this.#connecting, peer));
+      this.#connections.set(peer.id, new PeerConnection(this.#connectionOptions, peer));
     }
   }
 
   send(messages: readonly RaftMessage[]): void {
-    const overrun = new Set<string>();
+    const droppedPeers = new Set<string>();
     for (const message of messages) {
-      if (!this.#send(message)) overrun.add(message.to);
+      if (!this.#send(message)) droppedPeers.add(message.to);
     }
-    // Later: whoever sends is in the middle of a turn.
-    for (const peer of overrun) setImmediate(() => this.#handler?.onUnreachable(peer));
+    // Deferred, so that the handler is not re-entered while it is sending.
+    for (const peer of droppedPeers) setImmediate(() => this.#handler?.onUnreachable(peer));
   }
 
   async sendSnapshot(message: MessageOf<"installSnapshot">, content: SnapshotContent): Promise<boolean> {
     const connection = this.#connections.get(message.to);
     if (connection === undefined) return false;
-    const { own, membershipProof } = this.#connecting;
+    const { own, membershipProof } = this.#connectionOptions;
     const { clusterId, incarnation } = own;
     return connection.sendSnapshot({
       clusterId,
@@ -195,12 +195,12 @@ class Transport implements GrpcTransport {
     requests: AsyncIterable<ExchangeRequest>,
     context: CallContext,
   ): AsyncGenerator<MessageInitShape<typeof ExchangeResponseSchema>> {
-    const { own, onMessages, onUnknown } = this.#connecting;
+    const { own, onMessages, onUnknown } = this.#connectionOptions;
     if (this.#handler === null) throw notReady(own.memberId);
-    const roll = this.#roll;
-    const accepting = InboundStream.accept(requests, { own, roll, context, onMessages, onUnknown });
+    const roster = this.#roster;
+    const accepting = InboundStream.accept(requests, { own, roster, context, onMessages, onUnknown });
     const stream = await accepting.catch((thrown: unknown) => {
-      if (thrown instanceof OtherIncarnation) this.#refused.note(thrown);
+      if (thrown instanceof IncarnationMismatch) this.#refused.record(thrown);
       else if (thrown instanceof ClusterduckError && thrown.code === "PERMISSION_DENIED")
         this.#refusalLog.tell(thrown.message, "raft.outsider_refused", {
           from: context.caller,
@@ -211,12 +211,12 @@ class Transport implements GrpcTransport {
     if (stream === null) return;
     this.#inbound.get(stream.peer)?.end();
     this.#inbound.set(stream.peer, stream);
-    this.#connections.get(stream.peer)?.hurry();
+    this.#connections.get(stream.peer)?.reconnectNow();
     try {
-      yield* stream.answers();
+      yield* stream.responses();
     } finally {
       stream.end();
-      // Another stream of the same peer may have taken its place.
+      // A newer stream from the same peer may have replaced this one.
       if (this.#inbound.get(stream.peer) === stream) {
         this.#inbound.delete(stream.peer);
         this.#handler?.onDisconnected(stream.peer);
@@ -224,8 +224,8 @@ class Transport implements GrpcTransport {
     }
   }
 
-  /** Tells of each kind once: a newer peer goes on to send what its version sends. */
-  #leaveOut(peer: string, kinds: readonly number[]): void {
+  /** Counts skipped messages. Logs each kind only once, because a newer peer keeps sending it. */
+  #recordUnknown(peer: string, kinds: readonly number[]): void {
     const known = this.#unknown.get(peer) ?? { count: 0, kinds: new Set() };
     this.#unknown.set(peer, known);
     known.count += kinds.length;
@@ -242,7 +242,7 @@ class Transport implements GrpcTransport {
     const cancel = this.#options.clock.after(LINGER_MS, () => {
       this.#lingering.delete(id);
       this.#drop(id, connection);
-      // Whoever knows that it votes no more sends nothing that could be refused.
+      // A peer that knows it is not a voter sends nothing that could be rejected, so close its stream here.
       this.#inbound.get(id)?.endIfRemoved();
     });
     this.#lingering.set(id, cancel);

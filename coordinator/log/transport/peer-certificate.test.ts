@@ -19,9 +19,9 @@ before(async () => {
 });
 after(() => tier.remove());
 
-test("members whose certificates bear their names are in touch", async (t) => {
-  const one = await join(t, { id: "c1", certificate: "c1" });
-  const two = await join(t, { id: "c2", certificate: "c2" });
+test("members whose certificates match their IDs can exchange messages", async (t) => {
+  const one = await startMember(t, { id: "c1", certificate: "c1" });
+  const two = await startMember(t, { id: "c2", certificate: "c2" });
 
   one.transport.follow([{ id: "c2", address: two.address }]);
   one.transport.send([vote("c1", "c2")]);
@@ -29,10 +29,10 @@ test("members whose certificates bear their names are in touch", async (t) => {
   await until(() => two.messages.length === 1, "the message is there");
 });
 
-test("whoever answers at a member's address with another member's certificate gets and gives no messages", async (t) => {
-  const one = await join(t, { id: "c1", certificate: "c1" });
-  // For the host of c2, too, as a certificate for several hosts is: it still votes as c3 only.
-  const impostor = await join(t, { id: "c2", certificate: "c3" });
+test("no messages are exchanged with a server that presents another member's certificate", async (t) => {
+  const one = await startMember(t, { id: "c1", certificate: "c1" });
+  // c3's certificate is valid for c2's host too, as a multi-host certificate is, but identifies only c3.
+  const impostor = await startMember(t, { id: "c2", certificate: "c3" });
 
   one.transport.follow([{ id: "c2", address: impostor.address }]);
   one.transport.send([vote("c1", "c2")]);
@@ -45,9 +45,9 @@ test("whoever answers at a member's address with another member's certificate ge
   assert.deepEqual([one.messages, impostor.messages], [[], []]);
 });
 
-test("an address that is none makes a peer unreachable, and harms nobody else", async (t) => {
-  const one = await join(t, { id: "c1", certificate: "c1" });
-  const two = await join(t, { id: "c2", certificate: "c2" });
+test("an invalid address makes that peer unreachable without affecting the others", async (t) => {
+  const one = await startMember(t, { id: "c1", certificate: "c1" });
+  const two = await startMember(t, { id: "c2", certificate: "c2" });
 
   one.transport.follow([
     { id: "c2", address: two.address },
@@ -61,9 +61,9 @@ test("an address that is none makes a peer unreachable, and harms nobody else", 
   assert.equal(isInstalled, false);
 });
 
-test("a snapshot goes to nobody else than the member that lacks it", async (t) => {
-  const one = await join(t, { id: "c1", certificate: "c1" });
-  const impostor = await join(t, { id: "c2", certificate: "c3" });
+test("a snapshot is not sent to a server that presents another member's certificate", async (t) => {
+  const one = await startMember(t, { id: "c1", certificate: "c1" });
+  const impostor = await startMember(t, { id: "c2", certificate: "c3" });
   one.transport.follow([{ id: "c2", address: impostor.address }]);
 
   const isInstalled = await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10)));
@@ -72,7 +72,7 @@ test("a snapshot goes to nobody else than the member that lacks it", async (t) =
   assert.deepEqual(impostor.snapshots, []);
 });
 
-async function join(
+async function startMember(
   t: TestContext,
   { id, certificate }: { readonly id: string; readonly certificate: string },
 ) {

@@ -9,51 +9,51 @@ import type { TlsSource } from "../../../common/tls/source.js";
 import { underEither } from "../../../common/under-either.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { RaftMessage } from "../raft/message.js";
-import { admit } from "./admit-member.js";
-import type { OwnName } from "./admit-member.js";
+import { verifySender } from "./admit-member.js";
+import type { LocalIdentity } from "./admit-member.js";
 import { decodeEnvelope, encodeEnvelope, MAX_FRAME_BYTES } from "./codec.js";
 import type { Peer } from "./peer-transport.js";
 import { SendQueue } from "./send-queue.js";
 import { sendSnapshotOnce } from "./snapshot-transfer.js";
 import type { OutgoingSnapshot } from "./snapshot-transfer.js";
 
-/** What all connections of a member have in common. */
-export type Connecting = {
-  readonly own: OwnName;
-  /** Shows a peer that does not know this member yet that it is one. */
+/** The options shared by all outbound connections of a member. */
+export type PeerConnectionOptions = {
+  readonly own: LocalIdentity;
+  /** Proves membership to a peer that does not know this member yet. */
   readonly membershipProof: () => Uint8Array;
   readonly tls: TlsSource | null;
-  /** A connection that does not answer for twice as long is given up, milliseconds. */
+  /** A connection that is unresponsive for twice this long is closed. */
   readonly keepaliveMs: number;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   readonly onMessages: (messages: readonly RaftMessage[]) => void;
-  /** Messages of these kinds were left out, as this version does not know them. */
+  /** Called with the kinds of messages that were skipped because this version does not know them. */
   readonly onUnknown: (peer: string, kinds: readonly number[]) => void;
   readonly onUnreachable: (peer: string) => void;
   readonly onDisconnected: (peer: string) => void;
 };
 
-/** Between two attempts; an attempt costs little, and a peer that is back should not wait. */
+/** The backoff is short because attempts are cheap and a restarted peer should rejoin quickly. */
 const RECONNECT_BACKOFF = { firstMs: 50, maxMs: 1_000, jitter: [0.5, 1] } as const;
-/** Attempts at one snapshot that got no further, before the core is told and looks again. */
+/** Attempts per snapshot transfer before the failure is reported to the core, which may start another. */
 const SNAPSHOT_ATTEMPTS = 3;
 
-/** The stream that this member has opened to one peer, and opens again for as long as it is wanted. */
+/** The outbound stream to one peer. It reconnects with backoff until it is closed. */
 export class PeerConnection {
-  readonly #connecting: Connecting;
+  readonly #options: PeerConnectionOptions;
   readonly #peer: Peer;
   readonly #queue = new SendQueue();
   readonly #abort = new AbortController();
   readonly #running: Promise<void>;
-  #hurry = new AbortController();
+  #skipBackoff = new AbortController();
   #isConnected = false;
   #isRefused = false;
   #problem: string | null = null;
 
-  constructor(connecting: Connecting, peer: Peer) {
-    this.#connecting = connecting;
+  constructor(options: PeerConnectionOptions, peer: Peer) {
+    this.#options = options;
     this.#peer = peer;
     this.#running = this.#run();
   }
@@ -70,7 +70,7 @@ export class PeerConnection {
     return this.#problem;
   }
 
-  /** Somebody answers there who will have nothing to do with this member, until a person acts. */
+  /** Whether one side rejected the other, which only an operator can resolve. */
   get isRefused(): boolean {
     return this.#isRefused;
   }
@@ -79,23 +79,23 @@ export class PeerConnection {
     return this.#queue.dropped;
   }
 
-  /** Returns false when the message was thrown away. */
+  /** Returns false if the message was dropped. */
   send(message: RaftMessage): boolean {
     return this.#queue.push(message);
   }
 
-  /** The peer has shown that it is there: tries now rather than later. */
-  hurry(): void {
-    this.#hurry.abort();
+  /** Skips the current backoff, because the peer is known to be up. */
+  reconnectNow(): void {
+    this.#skipBackoff.abort();
   }
 
   async sendSnapshot(snapshot: OutgoingSnapshot): Promise<boolean> {
     const { signal } = this.#abort;
-    const { clock, logger } = this.#connecting;
+    const { clock, logger } = this.#options;
     for (let attempt = 1; attempt <= SNAPSHOT_ATTEMPTS && !signal.aborted; attempt++) {
       let client: GrpcClient<typeof RaftService> | null = null;
       try {
-        // A connection of its own: heartbeats do not wait behind a megabyte.
+        // Use a separate connection, so that heartbeats do not queue behind snapshot chunks.
         client = this.#connect();
         return await sendSnapshotOnce(client.call, snapshot, { signal });
       } catch (thrown) {
@@ -115,17 +115,17 @@ export class PeerConnection {
     await this.#running;
   }
 
-  /** @throws ClusterduckError INVALID_ARGUMENT for an address that is none: members tell each other theirs. */
+  /** @throws ClusterduckError INVALID_ARGUMENT for an invalid address, which may have come from a peer. */
   #connect(): GrpcClient<typeof RaftService> {
-    const { tls, keepaliveMs } = this.#connecting;
+    const { tls, keepaliveMs } = this.#options;
     const messageBytesMax = MAX_FRAME_BYTES;
     const { id, address } = this.#peer;
-    // What comes back over the stream, and takes our snapshot, is this peer, as it is for those who are called.
+    // `member` verifies the server's certificate, since the server sends messages and receives snapshots.
     return createGrpcClient(RaftService, address, { tls, keepaliveMs, messageBytesMax, member: id });
   }
 
   async #run(): Promise<void> {
-    const { clock, random, onUnreachable, onDisconnected } = this.#connecting;
+    const { clock, random, onUnreachable, onDisconnected } = this.#options;
     const { signal } = this.#abort;
     let failures = 0;
     while (!signal.aborted) {
@@ -135,18 +135,18 @@ export class PeerConnection {
       this.#isConnected = false;
       this.#queue.clear();
       if (signal.aborted) return;
-      this.#tell(problem);
+      this.#reportProblem(problem);
       if (wasConnected) onDisconnected(this.#peer.id);
       onUnreachable(this.#peer.id);
-      this.#hurry = new AbortController();
-      const restMs = jitteredBackoffMs(RECONNECT_BACKOFF, failures, random);
-      await underEither([signal, this.#hurry.signal], (either) => clock.sleep(restMs, either));
+      this.#skipBackoff = new AbortController();
+      const backoffMs = jitteredBackoffMs(RECONNECT_BACKOFF, failures, random);
+      await underEither([signal, this.#skipBackoff.signal], (either) => clock.sleep(backoffMs, either));
     }
   }
 
-  /** One stream, until it ends. Returns why it did. */
+  /** Runs one stream until it closes, and returns the reason. */
   async #exchange(): Promise<ClusterduckError> {
-    const { own, onMessages, onUnknown } = this.#connecting;
+    const { own, onMessages, onUnknown } = this.#options;
     const ended = new AbortController();
     return underEither([this.#abort.signal, ended.signal], async (signal) => {
       let client: GrpcClient<typeof RaftService> | null = null;
@@ -154,8 +154,8 @@ export class PeerConnection {
         client = this.#connect();
         for await (const { envelope } of client.call.exchange(this.#frames(signal), { signal })) {
           const { messages, unknownKinds, ...sender } = decodeEnvelope(envelope);
-          // Who is there, the certificate has said when the connection was made.
-          admit(own, sender, null);
+          // The peer's certificate was already verified in the TLS handshake.
+          verifySender(own, sender, null);
           if (sender.from !== this.#peer.id) throw this.#wrongPeer(sender.from);
           this.#onConnected();
           if (messages.length > 0) onMessages(messages);
@@ -173,10 +173,10 @@ export class PeerConnection {
   }
 
   async *#frames(signal: AbortSignal): AsyncGenerator<{ envelope: ReturnType<typeof encodeEnvelope> }> {
-    const { own, membershipProof } = this.#connecting;
+    const { own, membershipProof } = this.#options;
     const { memberId: from, ...tier } = own;
     const envelope = { ...tier, from, to: this.#peer.id };
-    // The first one introduces us.
+    // The first, empty frame identifies this member.
     yield { envelope: encodeEnvelope({ ...envelope, membershipProof: membershipProof(), messages: [] }) };
     for (;;) {
       await this.#queue.wait(signal);
@@ -190,17 +190,17 @@ export class PeerConnection {
     this.#isConnected = true;
     this.#isRefused = false;
     this.#problem = null;
-    this.#connecting.logger.info("raft.peer_connected", { peer: this.#peer.id, address: this.#peer.address });
+    this.#options.logger.info("raft.peer_connected", { peer: this.#peer.id, address: this.#peer.address });
   }
 
-  /** Once per problem, not once per attempt. */
-  #tell(error: ClusterduckError): void {
+  /** Logs a problem when it changes, not on every attempt. */
+  #reportProblem(error: ClusterduckError): void {
     this.#isRefused = error.code === "CONFLICT" || error.code === "PERMISSION_DENIED";
     const problem = error.hint === undefined ? error.message : `${error.message}. ${error.hint}`;
     if (problem === this.#problem) return;
     this.#problem = problem;
     const { id, address } = this.#peer;
-    this.#connecting.logger.warn("raft.peer_unreachable", { peer: id, address, problem });
+    this.#options.logger.warn("raft.peer_unreachable", { peer: id, address, problem });
   }
 
   #wrongPeer(found: string): ClusterduckError {

@@ -3,57 +3,54 @@ import type { Pieces } from "../replicated-log.js";
 
 export type Peer = { readonly id: string; readonly address: string };
 
-/** How one peer is reached, for people. */
+/** The state of the connection to one peer, for status output. */
 export type PeerLink = {
   readonly id: string;
   readonly isConnected: boolean;
-  /** Why it is not, in words; null while it is, or before the first attempt. */
+  /** Why the peer is not connected. Null if it is connected, or before the first attempt. */
   readonly problem: string | null;
-  /** The problem is that one of both refuses the other: only a person can end that. */
+  /** Whether one side rejected the other, which only an operator can resolve. */
   readonly isRefused: boolean;
-  /** Messages thrown away since the start, because the peer was away or slow. */
+  /** Messages dropped since startup because the peer was unreachable or slow. */
   readonly droppedMessages: number;
-  /** Messages of it left out since the start, because they are of kinds that only newer versions know. */
+  /** Messages from the peer that were skipped since startup because only newer versions know their kind. */
   readonly unknownMessages: number;
 };
 
 export type SnapshotContent = {
-  /** Read from its beginning for each attempt. */
+  /** Iterated from the start on each attempt. */
   readonly data: Pieces;
   readonly bytes: number;
-  /** CRC-32 of the whole. */
+  /** CRC-32 of all the data. */
   readonly checksum: number;
 };
 
-/** What the network brings. None of these may throw, though a snapshot may be refused. */
+/** Receives the transport's events. No method may throw, except that `onSnapshot` may reject. */
 export interface TransportHandler {
-  /** Messages to this member, of one that its certificate names, in order. */
+  /** Messages from one authenticated peer, in order of arrival. */
   onMessages(messages: readonly RaftMessage[]): void;
   /**
-   * A snapshot, as it arrives: `data` ends only when it is complete and checked, and throws otherwise. Resolves when it
-   * is durable, or not needed.
-   * @throws ClusterduckError STOPPING, DISK_FULL, DISK_FAILED, or as `data`.
+   * Receives a snapshot as a stream. `data` ends only if it is complete and verified, and throws otherwise. Resolves
+   * when the snapshot is durable or turns out not to be needed.
+   * @throws ClusterduckError STOPPING, DISK_FULL, DISK_FAILED, or an error from `data`.
    */
   onSnapshot(message: MessageOf<"installSnapshot">, data: Pieces): Promise<void>;
-  /** What was sent to this peer lately may be lost. */
+  /** Recent messages to this peer may be lost. */
   onUnreachable(peer: string): void;
-  /** A stream from or to this peer that was up has ended, and this member did not end it. */
+  /** An established stream to or from this peer closed, and this member did not close it. */
   onDisconnected(peer: string): void;
 }
 
-/**
- * Carries messages between members. Nothing here ever waits for a peer: what cannot go out is thrown away,
- * which raft bears.
- */
+/** Carries messages between members. It never blocks on a peer, and drops what it cannot send: Raft retries. */
 export interface PeerTransport {
-  /** Before this nothing is received. */
+  /** Nothing is received before this call. */
   start(handler: TransportHandler): void;
-  /** The peers to be in touch with from now on. */
+  /** Sets the peers to keep connections to. */
   follow(peers: readonly Peer[]): void;
   send(messages: readonly RaftMessage[]): void;
-  /** Resolves with whether the peer has it all and has said so. Never rejects. */
+  /** Resolves with whether the peer confirmed the whole snapshot. Never rejects. */
   sendSnapshot(message: MessageOf<"installSnapshot">, content: SnapshotContent): Promise<boolean>;
-  /** Also those that were refused and are no peers of this member. Sorted by id. */
+  /** Sorted by id. Includes rejected callers that are not peers of this member. */
   links(): readonly PeerLink[];
   close(): Promise<void>;
 }

@@ -16,7 +16,7 @@ import { SendQueue } from "./send-queue.js";
 const MIB = 1024 * 1024;
 const FROM_TO = { from: "c1", to: "c2", term: 1 } as const;
 
-test("heartbeats and answers overtake entries, and each kind keeps its order", () => {
+test("heartbeats and replies overtake entries, and each lane keeps its order", () => {
   const queue = new SendQueue();
   const sent = [append(1, MIB), append(2, MIB), reply(1), heartbeat(1), append(3, MIB), reply(2)];
 
@@ -32,7 +32,7 @@ test("heartbeats and answers overtake entries, and each kind keeps its order", (
   ]);
 });
 
-test("a newer heartbeat takes the place of an older one", () => {
+test("a newer heartbeat replaces a queued one", () => {
   const queue = new SendQueue();
 
   queue.push(heartbeat(1));
@@ -42,7 +42,7 @@ test("a newer heartbeat takes the place of an older one", () => {
   assert.deepEqual(queue.take().map(nameOf), ["beat 2", "reply 1"]);
 });
 
-test("whoever is to follow is told so after the entries that it needs", () => {
+test("timeoutNow does not overtake entries", () => {
   const queue = new SendQueue();
 
   queue.push(append(1, MIB));
@@ -62,7 +62,7 @@ test("a queue full of entries still takes heartbeats, and the other way round", 
   assert.deepEqual([full.dropped, busy.dropped], [1, 1]);
 });
 
-test("however many answers wait, an entry as large as may be goes with the next frame, and that may be sent", () => {
+test("an entry of the maximum size goes in the next frame despite many queued replies, within the frame limit", () => {
   const queue = new SendQueue();
   for (let round = 0; round < 5_000; round++) queue.push(reply(round));
   assert.equal(queue.push(append(1, MAX_ENTRY_BYTES)), true);
@@ -75,7 +75,7 @@ test("however many answers wait, an entry as large as may be goes with the next 
   assert.ok(queue.take().length > 0);
 });
 
-test("a slow peer hears its leader while megabytes of entries wait for it", async (context) => {
+test("a slow peer receives heartbeats while megabytes of entries are queued for it", async (context) => {
   const seen: string[] = [];
   const server = await createGrpcServer({
     listen: { host: "127.0.0.1", port: 0 },
@@ -117,7 +117,7 @@ test("a slow peer hears its leader while megabytes of entries wait for it", asyn
   );
 });
 
-/** Takes a frame only so often, as a busy host does. */
+/** A peer that reads one frame every 50 ms, like a busy host. */
 function slowReader(id: string, seen: string[]) {
   return bindService(
     RaftService,
@@ -130,7 +130,7 @@ function slowReader(id: string, seen: string[]) {
         }
       },
       installSnapshot: async function* () {
-        // Nobody sends one.
+        // Not used in this test.
       },
     },
     ["member"],

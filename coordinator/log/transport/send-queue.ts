@@ -3,15 +3,15 @@ import { entryBytes } from "../raft/entry.js";
 import type { RaftMessage } from "../raft/message.js";
 import { FRAME_BYTES, MAX_FRAME_BYTES } from "./codec.js";
 
-/** What a message without entries takes at most, roughly; what stands around those of one with entries, too. */
+/** Rough upper bound on the size of a message, excluding its entries or payload. */
 const MESSAGE_BYTES = 512;
-/** Twice what the core sends a peer before it waits for answers. */
+/** Twice the core's default limit on in-flight bytes per peer. */
 const MAX_QUEUED_BYTES = 32 * 1024 * 1024;
 const MAX_QUEUED_MESSAGES = 8_192;
-/** So much of the small messages goes with a bulky one: no bulky one waits for ever, nor makes a frame too large. */
+/** Limit on small messages in a frame with bulky ones, so that those neither starve nor overflow the frame. */
 const SMALL_BYTES = 32 * 1024;
 
-/** Messages of one kind of haste, oldest first, within limits of their own. */
+/** A FIFO queue for one priority class, with its own limits. */
 class Lane {
   #messages: RaftMessage[] = [];
   #bytes = 0;
@@ -20,7 +20,7 @@ class Lane {
     return this.#messages.length;
   }
 
-  /** Returns false when there is no room. */
+  /** Returns false if the lane is full. */
   push(message: RaftMessage): boolean {
     const bytes = bytesOf(message);
     if (this.#bytes + bytes > MAX_QUEUED_BYTES || this.count >= MAX_QUEUED_MESSAGES) return false;
@@ -29,14 +29,14 @@ class Lane {
     return true;
   }
 
-  /** Puts a message in the place of one that waits. Returns false when there is none to replace. */
+  /** Replaces the first matching queued message. Returns false if none matches. */
   replace(isReplaced: (waiting: RaftMessage) => boolean, message: RaftMessage): boolean {
     const at = this.#messages.findIndex(isReplaced);
     if (at !== -1) this.#messages[at] = message;
     return at !== -1;
   }
 
-  /** As many as fit into so many bytes; the first one fits always. */
+  /** Removes the messages that fit in `maxBytes`. The first is taken even if it is larger. */
   take(maxBytes: number): readonly RaftMessage[] {
     let bytes = 0;
     let count = 0;
@@ -50,7 +50,7 @@ class Lane {
     return this.#messages.splice(0, count);
   }
 
-  /** Returns how many there were. */
+  /** Returns the number of messages removed. */
   clear(): number {
     const { count } = this;
     this.#messages = [];
@@ -60,11 +60,11 @@ class Lane {
 }
 
 /**
- * Messages on their way out to one peer. Bounded: what does not fit is thrown away, which raft bears. While
- * one frame leaves, the next gathers here, so a slow peer gets fewer and larger ones.
+ * The bounded queue of outgoing messages to one peer. It drops what does not fit, which Raft tolerates. Messages
+ * accumulate while a frame is being sent, so a slow peer gets fewer and larger frames.
  *
- * What is small overtakes what is bulky: behind megabytes of entries, heartbeats and answers would come too late
- * to keep a leader. Raft bears any order, but entries out of theirs cost a refusal and are sent again: they keep it.
+ * Small messages overtake bulky ones, or heartbeats and replies behind megabytes of entries would be late enough to
+ * cause an election. Appends keep their order, because reordering them causes rejections.
  */
 export class SendQueue {
   readonly #small = new Lane();
@@ -72,14 +72,13 @@ export class SendQueue {
   #dropped = 0;
   readonly #wakeup = new Wakeup();
 
-  /** Messages thrown away since the start. */
   get dropped(): number {
     return this.#dropped;
   }
 
-  /** Returns false when the message was thrown away. */
+  /** Returns false if the message was dropped. */
   push(message: RaftMessage): boolean {
-    if (!this.#take(message)) {
+    if (!this.#enqueue(message)) {
       this.#dropped++;
       return false;
     }
@@ -87,19 +86,19 @@ export class SendQueue {
     return true;
   }
 
-  /** Resolves when there is something to take, or `signal` aborts. */
+  /** Resolves when the queue is not empty, or `signal` aborts. */
   async wait(signal: AbortSignal): Promise<void> {
     while (this.#isEmpty && !signal.aborted) await this.#wakeup.wait(signal);
   }
 
-  /** As many as fit into one frame, and at least one of each kind that waits. */
+  /** Removes the messages for one frame, including at least one from each non-empty lane. */
   take(): readonly RaftMessage[] {
     const small = this.#small.take(this.#bulky.count > 0 ? SMALL_BYTES : FRAME_BYTES);
     if (this.#bulky.count === 0) return small;
     return [...small, ...this.#bulky.take(FRAME_BYTES)];
   }
 
-  /** The peer is not there: what waits is old by the time it is. */
+  /** Drops all messages after a disconnect, because they would be stale when the peer returns. */
   clear(): void {
     this.#dropped += this.#small.clear() + this.#bulky.clear();
   }
@@ -108,11 +107,11 @@ export class SendQueue {
     return this.#small.count === 0 && this.#bulky.count === 0;
   }
 
-  #take(message: RaftMessage): boolean {
+  #enqueue(message: RaftMessage): boolean {
     if (isBulky(message)) {
       return bytesOf(message) <= MAX_FRAME_BYTES - SMALL_BYTES && this.#bulky.push(message);
     }
-    // A newer heartbeat says all that an older one does.
+    // A newer heartbeat supersedes a queued one.
     const isOlder = ({ kind }: RaftMessage): boolean => kind === "heartbeat";
     return (
       (message.kind === "heartbeat" && this.#small.replace(isOlder, message)) || this.#small.push(message)
@@ -120,7 +119,7 @@ export class SendQueue {
   }
 }
 
-/** A wish to hand over stands where the successor has all that was sent before it. */
+/** `timeoutNow` is in the bulky lane so that it cannot overtake the entries that the successor needs. */
 function isBulky({ kind }: RaftMessage): boolean {
   return kind === "append" || kind === "propose" || kind === "timeoutNow";
 }

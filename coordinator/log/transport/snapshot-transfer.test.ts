@@ -22,7 +22,7 @@ type Request = MessageInitShape<typeof InstallSnapshotRequestSchema>;
 const CONTEXT = { signal: new AbortController().signal, caller: "c1", identity: null } as CallContext;
 const DATA = randomBytes(5.5 * SNAPSHOT_CHUNK_BYTES);
 
-test("a snapshot whose stream breaks goes on where it ended, not from the beginning", async () => {
+test("an interrupted transfer resumes where it stopped", async () => {
   const { receiver, installed } = receiverOf("c2");
   const first = connect(receiver, { breaksAfterChunks: 2 });
   const second = connect(receiver, {});
@@ -39,7 +39,7 @@ test("a snapshot whose stream breaks goes on where it ended, not from the beginn
   assert.ok(installed.length === 1 && installed[0]?.equals(DATA));
 });
 
-test("another snapshot begins from its beginning", async () => {
+test("a transfer of a different snapshot starts at offset 0", async () => {
   const { receiver, installed } = receiverOf("c2");
   const first = connect(receiver, { breaksAfterChunks: 2 });
   const second = connect(receiver, {});
@@ -51,7 +51,7 @@ test("another snapshot begins from its beginning", async () => {
   assert.deepEqual(installed.map(String), ["newer"]);
 });
 
-test("a chunk that was changed on its way is refused, and nothing is installed", async () => {
+test("a corrupted chunk is rejected, and nothing is installed", async () => {
   const { receiver, installed } = receiverOf("c2");
   const damaging = connect(receiver, {
     change: (request) => {
@@ -69,7 +69,7 @@ test("a chunk that was changed on its way is refused, and nothing is installed",
   assert.deepEqual(installed, []);
 });
 
-test("what a sender does not go on with is forgotten in time, and not before", async () => {
+test("a partial snapshot is discarded after 60 seconds, and not earlier", async () => {
   const { receiver, clock } = receiverOf("c2");
   const begin = async (): Promise<readonly number[]> => {
     const { call, offsets } = connect(receiver, { breaksAfterChunks: 2 });
@@ -94,7 +94,7 @@ test("what a sender does not go on with is forgotten in time, and not before", a
   );
 });
 
-test("a snapshot that no tier can have is refused before anything of it is taken", async () => {
+test("an oversized snapshot is rejected before any chunk is sent", async () => {
   const { receiver } = receiverOf("c2");
   const { call, offsets } = connect(receiver, {
     change: (request) =>
@@ -110,7 +110,7 @@ test("a snapshot that no tier can have is refused before anything of it is taken
   assert.deepEqual(offsets, []);
 });
 
-test("chunks that are right one by one, and wrong together, never come to an end for who takes them", async () => {
+test("a snapshot with valid chunks but a wrong overall checksum is not installed", async () => {
   const { receiver, installed } = receiverOf("c2");
 
   await assert.rejects(
@@ -120,7 +120,7 @@ test("chunks that are right one by one, and wrong together, never come to an end
   assert.deepEqual(installed, []);
 });
 
-test("no more is sent than the receiver's disk takes, and the sender hears why that took no more", async () => {
+test("the receiver applies back pressure, and its disk error reaches the sender", async () => {
   const { receiver } = receiverOf("c2", async (data) => {
     await (data as AsyncIterable<Uint8Array>)[Symbol.asyncIterator]().next();
     await nextTurn();
@@ -137,14 +137,14 @@ function receiverOf(memberId: string, take = whole) {
   const installed: Buffer[] = [];
   const receiver = new SnapshotReceiver({
     own: { memberId, clusterId: "t" },
-    roll: () => ({ isMember: () => true, isRemoved: () => false, proofFor: () => new Uint8Array() }),
+    roster: () => ({ isMember: () => true, isRemoved: () => false, proofFor: () => new Uint8Array() }),
     clock,
     onSnapshot: async (_message, data) => void installed.push(Buffer.from(await take(data))),
   });
   return { receiver, installed, clock };
 }
 
-/** A connection to the receiver, which may break or change what it carries. */
+/** A fake connection to the receiver that can break or modify requests. */
 function connect(
   receiver: SnapshotReceiver,
   { breaksAfterChunks = Infinity, change = (request: Request) => request },

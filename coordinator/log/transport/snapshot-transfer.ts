@@ -1,3 +1,4 @@
+/** Both sides of the InstallSnapshot call: a chunked, checksummed and resumable transfer. */
 import { PassThrough } from "node:stream";
 import { isDeepStrictEqual } from "node:util";
 import { crc32 } from "node:zlib";
@@ -16,10 +17,10 @@ import type {
 } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { MessageOf } from "../raft/message.js";
 import type { Pieces } from "../replicated-log.js";
-import { admit, refuseOutsider } from "./admit-member.js";
-import type { OwnName, Roll } from "./admit-member.js";
-import { encodeMark, NO_PROOF } from "./codec.js";
-import { decodeMark, decodeTerm } from "./decode-message.js";
+import { verifySender, refuseOutsider } from "./admit-member.js";
+import type { LocalIdentity, MemberRoster } from "./admit-member.js";
+import { encodeSnapshotMeta, NO_PROOF } from "./codec.js";
+import { decodeSnapshotMeta, decodeTerm } from "./decode-message.js";
 import type { SnapshotContent, TransportHandler } from "./peer-transport.js";
 
 type Request = MessageInitShape<typeof InstallSnapshotRequestSchema>;
@@ -28,31 +29,30 @@ export const SNAPSHOT_CHUNK_BYTES = 1024 * 1024;
 
 export type OutgoingSnapshot = SnapshotContent & {
   readonly clusterId: string;
-  /** As `OwnName.incarnation`. */
+  /** See `LocalIdentity.incarnation`. */
   readonly incarnation?: string;
   readonly membershipProof?: Uint8Array;
   readonly message: MessageOf<"installSnapshot">;
 };
 
 /**
- * Sends a snapshot over one stream, from the byte on that the receiver names. Resolves with whether the
- * receiver says that it has no further need of it.
- * @throws ClusterduckError as the call does.
+ * Sends a snapshot over one stream, starting at the offset that the receiver requests. Resolves with whether the
+ * receiver confirmed it. Rejects with the call's ClusterduckError.
  */
 export async function sendSnapshotOnce(
   call: Pick<ServiceClient<typeof RaftService>, "installSnapshot">,
   snapshot: OutgoingSnapshot,
   options: CallOptions,
 ): Promise<boolean> {
-  let begin: (offset: number) => void = () => undefined;
-  const offset = new Promise<number>((resolve) => (begin = resolve));
+  let resumeAt: (offset: number) => void = () => undefined;
+  const offset = new Promise<number>((resolve) => (resumeAt = resolve));
   const requests = async function* (): AsyncGenerator<Request> {
     yield openingOf(snapshot);
     yield* chunksOf(snapshot.data, await offset);
   };
   for await (const { message } of call.installSnapshot(requests(), options)) {
     if (message.case === "installed") return true;
-    if (message.case === "resumeOffset") begin(Number(message.value));
+    if (message.case === "resumeOffset") resumeAt(Number(message.value));
   }
   return false;
 }
@@ -66,7 +66,7 @@ function openingOf(snapshot: OutgoingSnapshot): Request {
     from,
     to,
     term: toUint64(term),
-    mark: encodeMark(message),
+    mark: encodeSnapshotMeta(message),
     bytes: toUint64(bytes),
     checksum,
     membershipProof,
@@ -87,10 +87,10 @@ async function* chunksOf(data: Pieces, from: number): AsyncGenerator<Request> {
 }
 
 type Response = MessageInitShape<typeof InstallSnapshotResponseSchema>;
-/** What one sender may put on the disk: a larger one is no state of a tier. */
+/** Limits how much one sender can write to this disk. No real snapshot is this large. */
 const SNAPSHOT_BYTES_MAX = 1024 * 1024 * 1024;
-/** A sender that is cut off tries again within seconds. One that does not has given up, or leads no more. Milliseconds. */
-const PARTIAL_KEPT_MS = 60_000;
+/** How long a partial snapshot is kept. A sender retries within seconds unless it gave up or stepped down. */
+const PARTIAL_TTL_MS = 60_000;
 
 type Opening = {
   readonly message: MessageOf<"installSnapshot">;
@@ -98,19 +98,19 @@ type Opening = {
   readonly checksum: number;
 };
 
-/** One snapshot on its way to the disk. Outlives a broken stream, so that the next one goes on where it ended. */
+/** A snapshot that is being received. It outlives a broken stream, so that the next stream can resume it. */
 class PartialSnapshot {
   readonly opening: Opening;
-  /** Whoever reads it hears of its errors. */
+  /** The listener prevents an unhandled error event. The consumer still sees errors when it reads. */
   readonly #data = new PassThrough().on("error", () => undefined);
-  readonly #taken: Promise<void>;
+  readonly #consumed: Promise<void>;
   #received = 0;
   #checksum = 0;
 
-  constructor(opening: Opening, take: TransportHandler["onSnapshot"]) {
+  constructor(opening: Opening, consume: TransportHandler["onSnapshot"]) {
     this.opening = opening;
-    this.#taken = take(opening.message, this.#data);
-    this.#taken.catch(() => this.giveUp());
+    this.#consumed = consume(opening.message, this.#data);
+    this.#consumed.catch(() => this.abort());
   }
 
   get received(): number {
@@ -121,16 +121,16 @@ class PartialSnapshot {
     return this.#received === this.opening.bytes;
   }
 
-  /** Neither finished nor given up. */
+  /** Neither finished nor aborted. */
   get isOpen(): boolean {
     return this.#data.writable;
   }
 
-  goesOnWith(opening: Opening): boolean {
+  canResume(opening: Opening): boolean {
     return this.isOpen && isDeepStrictEqual(opening, this.opening);
   }
 
-  /** Resolves when there is room for more. @throws ClusterduckError INVALID_ARGUMENT, or as whoever takes it. */
+  /** Applies back pressure. @throws ClusterduckError INVALID_ARGUMENT, or the consumer's error. */
   async add({ offset, data, checksum }: SnapshotChunk): Promise<void> {
     const at = fromUint64(offset, "a chunk's offset");
     if (at !== this.#received) throw invalid(`a chunk starts at byte ${at}, expected byte ${this.#received}`);
@@ -141,18 +141,18 @@ class PartialSnapshot {
     if (crc32(data) !== checksum) throw invalid(`the chunk at byte ${at} has a wrong checksum`);
     this.#received += data.length;
     this.#checksum = crc32(data, this.#checksum);
-    await Promise.race([this.#taken, new Promise((resolve) => this.#data.write(data, resolve))]);
+    await Promise.race([this.#consumed, new Promise((resolve) => this.#data.write(data, resolve))]);
   }
 
-  /** Resolves when it is taken. @throws as `add`. */
+  /** Resolves when the consumer has finished with the snapshot. Throws like `add`. */
   async finish(): Promise<void> {
     if (this.#checksum === this.opening.checksum) this.#data.end();
     else this.#data.destroy(invalid("the snapshot has a wrong checksum"));
-    await this.#taken;
+    await this.#consumed;
   }
 
-  /** Does nothing to one that is finished. */
-  giveUp(): void {
+  /** Has no effect on a finished snapshot. */
+  abort(): void {
     if (this.isOpen)
       this.#data.destroy(
         new ClusterduckError("CONFLICT", "Cannot receive the snapshot: the transfer was canceled"),
@@ -161,31 +161,31 @@ class PartialSnapshot {
 }
 
 type SnapshotReceiverOptions = {
-  readonly own: OwnName;
-  readonly roll: () => Roll;
+  readonly own: LocalIdentity;
+  readonly roster: () => MemberRoster;
   readonly clock: Clock;
   readonly onSnapshot: TransportHandler["onSnapshot"];
 };
 
-/** Takes snapshots of other members. Of several streams of one sender the newest counts. */
+/** Receives snapshots from peers. A new stream from a sender replaces its previous one. */
 export class SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions;
   readonly #partials = new Map<string, PartialSnapshot>();
   readonly #streams = new Map<string, AbortController>();
-  /** By sender, what keeps its partial snapshot from being forgotten. */
-  readonly #forgetting = new Map<string, () => void>();
+  /** For each sender, cancels the timer that discards its partial snapshot. */
+  readonly #expiryTimers = new Map<string, () => void>();
 
   constructor(options: SnapshotReceiverOptions) {
     this.#options = options;
   }
 
   close(): void {
-    for (const cancel of this.#forgetting.values()) cancel();
-    this.#forgetting.clear();
-    for (const from of this.#partials.keys()) this.#forget(from);
+    for (const cancel of this.#expiryTimers.values()) cancel();
+    this.#expiryTimers.clear();
+    for (const from of this.#partials.keys()) this.#discard(from);
   }
 
-  /** @throws ClusterduckError for what does not fit; the sender gets to read it. */
+  /** @throws ClusterduckError if the transfer is invalid. The error is returned to the sender. */
   async *receive(
     requests: AsyncIterable<InstallSnapshotRequest>,
     context: CallContext,
@@ -203,7 +203,7 @@ export class SnapshotReceiver {
           yield { message: { case: "resumeOffset", value: BigInt(partial.received) } };
         } else if (message.case === "chunk") {
           if (partial === null) throw invalid("a chunk arrived before the snapshot transfer was opened");
-          if (stream?.signal.aborted === true) throw replaced();
+          if (stream?.signal.aborted === true) throw replacedError();
           await partial.add(message.value);
         }
         if (partial?.isComplete === true) break;
@@ -215,22 +215,22 @@ export class SnapshotReceiver {
       const from = partial?.opening.message.from ?? "";
       if (stream !== null && this.#streams.get(from) === stream) {
         this.#streams.delete(from);
-        this.#forgetLater(from);
+        this.#discardLater(from);
       }
     }
   }
 
   #open(wire: SnapshotOpening, context: CallContext): Opening {
     const { from, to } = wire;
-    const { own, roll } = this.#options;
-    admit(own, wire, context.identity);
-    refuseOutsider(from, wire.membershipProof, roll());
+    const { own, roster } = this.#options;
+    verifySender(own, wire, context.identity);
+    refuseOutsider(from, wire.membershipProof, roster());
     if (wire.mark === undefined) throw invalid("the snapshot has no log position");
     const bytes = fromUint64(wire.bytes, "a snapshot's size");
     if (bytes > SNAPSHOT_BYTES_MAX) {
       throw invalid(`the snapshot has ${bytes} bytes, the limit is ${SNAPSHOT_BYTES_MAX}`);
     }
-    const mark = decodeMark(wire.mark);
+    const mark = decodeSnapshotMeta(wire.mark);
     const term = decodeTerm(wire.term);
     return { message: { kind: "installSnapshot", from, to, term, ...mark }, bytes, checksum: wire.checksum };
   }
@@ -244,31 +244,31 @@ export class SnapshotReceiver {
 
   #partialOf(opening: Opening): PartialSnapshot {
     const { from } = opening.message;
-    this.#forgetting.get(from)?.();
-    this.#forgetting.delete(from);
+    this.#expiryTimers.get(from)?.();
+    this.#expiryTimers.delete(from);
     const known = this.#partials.get(from);
-    if (known?.goesOnWith(opening) === true) return known;
-    this.#forget(from);
+    if (known?.canResume(opening) === true) return known;
+    this.#discard(from);
     const partial = new PartialSnapshot(opening, this.#options.onSnapshot);
     this.#partials.set(from, partial);
     return partial;
   }
 
-  #forgetLater(from: string): void {
-    if (this.#partials.get(from)?.isOpen !== true) return this.#forget(from);
-    const cancel = this.#options.clock.after(PARTIAL_KEPT_MS, () => {
-      this.#forgetting.delete(from);
-      this.#forget(from);
+  #discardLater(from: string): void {
+    if (this.#partials.get(from)?.isOpen !== true) return this.#discard(from);
+    const cancel = this.#options.clock.after(PARTIAL_TTL_MS, () => {
+      this.#expiryTimers.delete(from);
+      this.#discard(from);
     });
-    this.#forgetting.set(from, cancel);
+    this.#expiryTimers.set(from, cancel);
   }
 
-  #forget(from: string): void {
-    this.#partials.get(from)?.giveUp();
+  #discard(from: string): void {
+    this.#partials.get(from)?.abort();
     this.#partials.delete(from);
   }
 }
 
-function replaced(): ClusterduckError {
+function replacedError(): ClusterduckError {
   return new ClusterduckError("CONFLICT", "Cannot receive the snapshot: a newer transfer has replaced it");
 }

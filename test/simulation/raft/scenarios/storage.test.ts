@@ -119,7 +119,7 @@ test("camunda-10202: a leader's snapshot takes the place of a log that is shorte
 
   const data = new TextEncoder().encode("as of 9");
   await storage.installSnapshot(
-    await storage.draftSnapshot({ last: { index: 9, term: 3 }, data: [data] }, MEMBERS),
+    await storage.stageSnapshot({ last: { index: 9, term: 3 }, data: [data] }, MEMBERS),
   );
   await storage.append({ entries: [command(10, 3)] });
   disk.crash();
