@@ -1,7 +1,7 @@
 import { createHmac } from "node:crypto";
 import type { Replica } from "../log/replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { MemberRoster } from "../log/transport/admit-member.js";
+import type { MemberRoster } from "../log/transport/peer-auth.js";
 import type { TierFile } from "./tier-file.js";
 
 /** What members prove their membership with, made of what only the tier's state holds. */

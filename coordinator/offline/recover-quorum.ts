@@ -18,8 +18,8 @@ import { LogStorage } from "../log/storage/log-storage.js";
 import { newestMembers } from "../log/storage/read-directory.js";
 import { termBeyond } from "../log/storage/restore-snapshot.js";
 import { verifyLog } from "../log/storage/verify.js";
-import { isMemberRemovedError } from "../log/transport/admit-member.js";
-import type { LocalIdentity } from "../log/transport/admit-member.js";
+import { isMemberRemovedError } from "../log/transport/peer-auth.js";
+import type { LocalIdentity } from "../log/transport/peer-auth.js";
 import { decodeEnvelope, encodeEnvelope } from "../log/transport/codec.js";
 import { beginIncarnation, readTierFile } from "../members/tier-file.js";
 

@@ -17,8 +17,8 @@ import type {
 } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { MessageOf } from "../raft/message.js";
 import type { Pieces } from "../replicated-log.js";
-import { verifySender, refuseOutsider } from "./admit-member.js";
-import type { LocalIdentity, MemberRoster } from "./admit-member.js";
+import { verifySender, refuseOutsider } from "./peer-auth.js";
+import type { LocalIdentity, MemberRoster } from "./peer-auth.js";
 import { encodeSnapshotMeta, NO_PROOF } from "./codec.js";
 import { decodeSnapshotMeta, decodeTerm } from "./decode-message.js";
 import type { SnapshotContent, TransportHandler } from "./peer-transport.js";
