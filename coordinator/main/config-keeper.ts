@@ -12,11 +12,11 @@ import { parseYaml } from "../../common/config/yaml-document.js";
 import { anchorKeysOf } from "../../common/config/yaml-nodes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
-import { admitModules } from "../api/admit-modules.js";
+import { admitModules } from "../api/methods/admit-modules.js";
 import { hasHash, hashOf } from "./file-config.js";
 import type { ConfigFile, ConfigSource } from "./file-config.js";
 import type { Replica } from "../log/replica/replica.js";
-import { actionsKnownToAll } from "../api/known-to-all.js";
+import { actionsKnownToAll } from "../api/rpc/feature-gate.js";
 import { lossesOf } from "../state/apply-config.js";
 import { clusterNodes } from "../state/state.js";
 

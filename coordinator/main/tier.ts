@@ -14,7 +14,7 @@ import type { ReplicatedLog } from "../log/replicated-log.js";
 import { MAX_FRAME_BYTES } from "../log/transport/codec.js";
 import type { Replica } from "../log/replica/replica.js";
 import { answerJoin } from "../members/answer-join.js";
-import { answerForwarded } from "../api/forward-control.js";
+import { answerForwarded } from "../api/rpc/forward-to-leader.js";
 import type { Founder, FoundingView } from "../members/founding.js";
 import { founderOf } from "../members/identity.js";
 import type { EnvoyService } from "../deliver/envoy/service.js";

@@ -10,10 +10,10 @@ import type {
 } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { AccessTokenRecord, AuditRecord } from "../../state/model.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { knownToAll } from "../known-to-all.js";
-import { requireCluster } from "../lookup.js";
-import { askerOf, proposeFor, proposeOnce } from "../propose.js";
-import { upToDate } from "../up-to-date.js";
+import { knownToAll } from "../rpc/feature-gate.js";
+import { requireCluster } from "../rpc/lookup.js";
+import { askerOf, proposeFor, proposeOnce } from "../rpc/propose.js";
+import { upToDate } from "../rpc/read-barrier.js";
 import { endOf, idOfHash } from "./tokens.js";
 
 type AccessMethods = ControlHandlers<

@@ -6,8 +6,8 @@ import { VirtualClock } from "../../../common/virtual-clock.js";
 import { fakeReplica, nodeRecord } from "../../../test/support/fake-replica.js";
 import { haproxyConfig } from "../../../test/support/haproxy-views.js";
 import type { ControlContext } from "../context.js";
-import { headlineOf } from "../headline.js";
-import { situationOf } from "../situation.js";
+import { headlineOf } from "../status/headline.js";
+import { situationOf } from "../status/situation.js";
 import { seenBy } from "./seen-by.js";
 
 test("the headline tells each of what may be seen, and of nothing else", () => {

@@ -6,7 +6,7 @@ import type { EventPlace } from "../../../common/events/place.js";
 import { GetStatusResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { EventRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
-import { eventsAfter, firstEntries } from "../event-places.js";
+import { eventsAfter, firstEntries } from "../events/event-cursor.js";
 import { changesOf, plainFor } from "./change-message.js";
 import type { Wish } from "./change-message.js";
 import { fingerprintOf } from "./fingerprint.js";

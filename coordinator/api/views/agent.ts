@@ -6,7 +6,7 @@ import type { AgentSchema } from "../../../proto/gen/clusterduck/v1/control_pb.j
 import type { AgentSession } from "../../observe/fleet.js";
 import type { AgentRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
-import { nodesAtFormerAddresses } from "../moved-hosts.js";
+import { nodesAtFormerAddresses } from "../status/moved-hosts.js";
 import { hostDrainView } from "./host-drain.js";
 
 /** Every agent: what is committed of it, and how this coordinator hears it now. */

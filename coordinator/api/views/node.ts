@@ -7,9 +7,9 @@ import { returnAtMs } from "../../state/damping.js";
 import { isActive } from "../../state/state.js";
 import type { NodeRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
-import { oddityOf } from "../role-words.js";
-import { rotationWords } from "../rotation-words.js";
-import { routedRole } from "../routed-role.js";
+import { oddityOf } from "../status/role-text.js";
+import { rotationWords } from "../status/rotation-text.js";
+import { routedRole } from "../status/routed-role.js";
 
 /** One node as tools see it: what is committed, and what was last seen of it. */
 export function nodeView(node: NodeRecord, context: ControlContext): MessageInitShape<typeof NodeSchema> {

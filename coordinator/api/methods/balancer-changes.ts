@@ -1,0 +1,43 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
+
+import { shownText } from "../../../common/model/file-texts.js";
+import type { BalancerChangeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import { priceOf } from "../../deliver/price.js";
+import { renderBalancer } from "../../render/render.js";
+import type { Rendering } from "../../render/rendering.js";
+import type { StateView } from "../../state/model.js";
+
+/** What proxies are told otherwise in one state than in another. Balancers that come or go are no change of theirs. */
+export function balancerChanges(
+  before: StateView,
+  after: StateView,
+  withText: boolean,
+): MessageInitShape<typeof BalancerChangeSchema>[] {
+  const { balancers } = before.config.value;
+  return Object.values(after.config.value.balancers).flatMap((config) => {
+    const { name, type } = config;
+    const former = Object.hasOwn(balancers, name) ? balancers[name] : undefined;
+    if (former === undefined) return [];
+    const [old, next] = [renderBalancer(before, former), renderBalancer(after, config)];
+    const texts = withText ? { before: textOf(old), after: textOf(next) } : {};
+    if (next.kind === "refused") {
+      const isNews = old.kind === "rendered" || old.problems.join() !== next.problems.join();
+      return isNews ? [{ name, type, price: "refused", problems: [...next.problems], ...texts }] : [];
+    }
+    // An Envoy that asks coordinators is started with another file than one that reads what is written for it.
+    const isReplaced = former.type !== type || (former.deliver === "ads") !== (config.deliver === "ads");
+    if (isReplaced) return [{ name, type, price: "replaced", ...texts }];
+    if (old.kind === "refused") return [{ name, type, price: "reload", ...texts }];
+    const [, patience = ""] = PATIENCE.exec(textOf(old)) ?? [];
+    return old.generation === next.generation
+      ? []
+      : [{ name, type, price: priceOf(config, old, next), patience, ...texts }];
+  });
+}
+
+/** What HAProxy and nginx call the time that their old workers have. */
+const PATIENCE = /^[ \t]*(?:hard-stop-after|worker_shutdown_timeout)\s+([^\s;]+)/m;
+
+function textOf(rendering: Rendering): string {
+  return rendering.kind === "refused" ? "" : shownText(rendering.files);
+}

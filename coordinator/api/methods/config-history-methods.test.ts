@@ -1,0 +1,30 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { create } from "@bufbuild/protobuf";
+import type { CallContext } from "../../../common/grpc/service.js";
+import { nextTurn } from "../../../common/next-turn.js";
+import { CompareConfigsRequestSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import { configHistoryMethods } from "./config-history-methods.js";
+import type { ControlContext } from "../context.js";
+
+test("comparisons take the reader of configurations one at a time, and not for those who have gone", async () => {
+  const value = { clusters: {}, balancers: {} };
+  const state = { config: { revision: 2, value }, formerConfigs: [{ revision: 1, yaml: "" }] };
+  const gone = new AbortController();
+  let read = 0;
+  const parseConfig = async () => {
+    read++;
+    await nextTurn();
+    gone.abort();
+    return { replicated: value };
+  };
+  const context = { replica: { state, readBarrier: async () => undefined }, parseConfig };
+  const { compareConfigs } = configHistoryMethods(context as unknown as ControlContext);
+  const compare = (signal: AbortSignal) =>
+    compareConfigs(create(CompareConfigsRequestSchema), { signal } as CallContext);
+
+  await Promise.allSettled(Array.from({ length: 100 }, () => compare(gone.signal)));
+
+  assert.equal(read, 1);
+  assert.equal((await compare(new AbortController().signal)).from, 1n);
+});

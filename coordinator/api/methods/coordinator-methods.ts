@@ -1,0 +1,131 @@
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+
+import { ClusterduckError } from "../../../common/errors.js";
+import type { CreateJoinTokenRequest } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import { assertCoordinatorId } from "../../members/identity.js";
+import type { ControlContext, ControlHandlers, Joiner, MadeToken } from "../context.js";
+import { knownToAll } from "../rpc/feature-gate.js";
+import { askerOf, once } from "../rpc/propose.js";
+import { upToDate } from "../rpc/read-barrier.js";
+import { coordinatorViews } from "../views/coordinator.js";
+import { joinTokenView } from "../views/join-token.js";
+
+type CoordinatorMethods = ControlHandlers<
+  | "listCoordinators"
+  | "createJoinToken"
+  | "listJoinTokens"
+  | "revokeJoinToken"
+  | "removeCoordinator"
+  | "promoteCoordinator"
+  | "transferLeadership"
+>;
+
+const TOKEN_MIN_MS = 1_000;
+/** A token that lies around for longer is a key under the doormat. Milliseconds. */
+const TOKEN_MAX_MS = 7 * 86_400_000;
+/** More hosts at one time take several tokens: one that is stolen lets in no more than it was for. */
+const USES_MAX = 10_000;
+/** As agents may be called, with `*` for any characters. */
+const NAMES = /^[A-Za-z0-9_.:@*-]{1,128}$/;
+
+export function coordinatorMethods(context: ControlContext): CoordinatorMethods {
+  const { tier, log, replica, clock } = context;
+  return {
+    listCoordinators: async (request) => {
+      await upToDate(replica, request);
+      const { leaderId, term } = log.leadership();
+      return {
+        coordinators: coordinatorViews(context),
+        clusterId: replica.state.clusterId,
+        leaderId: leaderId ?? "",
+        term: BigInt(term),
+        commitIndex: BigInt(log.status().commitIndex),
+        featureLevel: replica.state.featureLevel.level,
+      };
+    },
+
+    createJoinToken: async (request, call) => {
+      const { validMs } = request;
+      const asker = askerOf(request, call);
+      const joiner = joinerOf(request);
+      if ("agents" in joiner) await knownToAll(context, "joinedAgents", "join tokens for agents");
+      if (!(validMs >= TOKEN_MIN_MS && validMs <= TOKEN_MAX_MS)) {
+        throw new ClusterduckError(
+          "INVALID_ARGUMENT",
+          `Invalid validity ${validMs} ms: expected 1 second to 7 days`,
+        );
+      }
+      const answer = ({ token, id: tokenId, addresses, expiresAtMs }: MadeToken) => ({
+        token,
+        tokenId,
+        addresses: [...addresses],
+        expiresAt: timestampFromMs(expiresAtMs),
+      });
+      return once(
+        replica,
+        { ...asker, type: "addJoinToken" },
+        async () => answer(await tier.createJoinToken(joiner, validMs, asker)),
+        () => answer(tier.tokenOf(asker.requestId)),
+      );
+    },
+
+    listJoinTokens: async (request) => {
+      await upToDate(replica, request);
+      return {
+        tokens: [...replica.state.joinTokens.values()]
+          .sort((left, right) => right.madeAtMs - left.madeAtMs)
+          .map((each) => joinTokenView(each, clock.wallMs())),
+      };
+    },
+
+    // Idempotent by itself: what was revoked is revoked.
+    revokeJoinToken: async (request, call) => ({
+      id: await tier.revokeJoinToken(request.id, askerOf(request, call)),
+    }),
+
+    removeCoordinator: async (request, call) => {
+      const asker = askerOf(request, call);
+      const answer = () => ({ leaderId: log.leadership().leaderId ?? "" });
+      return once(
+        replica,
+        { ...asker, type: "removeMember" },
+        async () => {
+          await tier.remove(request.id, asker);
+          return answer();
+        },
+        answer,
+      );
+    },
+
+    promoteCoordinator: async ({ id }) => {
+      await tier.promote(id);
+      return {};
+    },
+
+    transferLeadership: async ({ to }) => {
+      await tier.transferLeadership(to);
+      const { leaderId, term } = log.leadership();
+      return { leaderId: leaderId ?? "", term: BigInt(term) };
+    },
+  };
+}
+
+/** @throws ClusterduckError INVALID_ARGUMENT */
+function joinerOf({ id, agents }: CreateJoinTokenRequest): Joiner {
+  if (agents === undefined) {
+    assertCoordinatorId(id, "coordinator ID");
+    return { coordinatorId: id };
+  }
+  const { names, uses } = agents;
+  if (id !== "") throw invalid("a token is either for a coordinator or for agents");
+  if (!NAMES.test(names))
+    throw invalid(
+      `${JSON.stringify(names)} is not an agent name or pattern: expected letters, digits or any of _ . : @ - *`,
+    );
+  if (uses < 1 || uses > USES_MAX) throw invalid(`the number of uses is ${uses}, expected 1 to ${USES_MAX}`);
+  return { agents: { names, uses, used: 0 } };
+}
+
+function invalid(problem: string): ClusterduckError {
+  return new ClusterduckError("INVALID_ARGUMENT", `Invalid join token: ${problem}`);
+}

@@ -1,0 +1,49 @@
+import { timeWords } from "../../../common/time-words.js";
+import type { ControlContext, ControlHandlers } from "../context.js";
+import { clusterNodes } from "../../state/state.js";
+import { nodesInOrder, requireCluster } from "../rpc/lookup.js";
+import { heldProblems } from "../status/node-problems.js";
+import { poolWords } from "../status/pool-text.js";
+import { upToDate } from "../rpc/read-barrier.js";
+import { balancerViews } from "../views/balancer.js";
+import { clusterViews } from "../views/cluster.js";
+import { eventView } from "../views/event.js";
+import { nodeView } from "../views/node.js";
+
+const EVENTS_SHOWN = 10;
+
+/** What a cluster's state is, who serves, what bends that, and what has changed lately. */
+export function explainClusterMethod(context: ControlContext): ControlHandlers["explainCluster"] {
+  const { replica } = context;
+  return async (request) => {
+    await upToDate(replica, request);
+    const { state } = replica;
+    const { name } = requireCluster(state, request.name);
+    const balancers = balancerViews(context, { withConfig: false });
+    const cluster = clusterViews(state).find((each) => each.name === name);
+    return {
+      ...(cluster === undefined ? {} : { cluster }),
+      nodes: nodesInOrder(state, name).map((node) => nodeView(node, context)),
+      protections: protectionsOf(name, context),
+      balancers: balancers.filter((each) => each.clusters?.includes(name) === true),
+      events: state.events
+        .filter((event) => event.cluster === name)
+        .slice(-EVENTS_SHOWN)
+        .reverse()
+        .map((event) => eventView(event, state)),
+    };
+  };
+}
+
+function protectionsOf(name: string, context: ControlContext): string[] {
+  const { replica, log, clock } = context;
+  const { state } = replica;
+  const isLed = log.leadership().leaderId !== null;
+  const panic = state.panics.get(name);
+  return [
+    ...(isLed ? [] : ["No leader is elected, so node states cannot change"]),
+    ...(panic === undefined ? [] : [`In panic mode since ${timeWords(panic.sinceMs, clock.wallMs())}`]),
+    ...poolWords(name, context),
+    ...heldProblems(clusterNodes(state, name), context).map(({ message }) => message ?? ""),
+  ];
+}

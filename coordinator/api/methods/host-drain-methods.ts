@@ -1,0 +1,102 @@
+import { ClusterduckError } from "../../../common/errors.js";
+import { lossWords, planDrain } from "../../state/host-drains.js";
+import type { AgentRecord } from "../../state/model.js";
+import { listed } from "../../state/state.js";
+import type { ControlContext, ControlHandlers } from "../context.js";
+import { knownToAll } from "../rpc/feature-gate.js";
+import { askerOf, once, proposeFor } from "../rpc/propose.js";
+import { readEnd, readReason } from "../rpc/read-reason.js";
+import { viewOf } from "../views/host-drain.js";
+
+/** A host is emptied before maintenance, and given back. */
+export function hostDrainMethods(context: ControlContext): ControlHandlers<"drainAgent" | "undrainAgent"> {
+  const { replica, clock } = context;
+  return {
+    drainAgent: async (request, call) => {
+      const asker = askerOf(request, call);
+      const reason = readReason(request);
+      const untilMs = readEnd(request, clock.wallMs());
+      await replica.readBarrier();
+      return once(
+        replica,
+        { ...asker, type: "drainAgent" },
+        async () => {
+          await knownToAll(context, "hostDrains", "host drains");
+          const { id: agentId } = requireAgent(context, request.id);
+          const nodes = nodesBeside(context, agentId);
+          const { taken, leading, kept, losses } = planDrain(replica.state, agentId, nodes);
+          const plan = {
+            id: agentId,
+            nodes: [
+              ...leading.map((node) => viewOf(node, "leads")),
+              ...taken.map((node) => viewOf(node, "draining")),
+              ...kept.map((node) => viewOf(node, "kept", `already has an override (${node.overlay?.kind})`)),
+            ],
+          };
+          if (request.isDryRun) return { ...plan, losses: [...losses], index: BigInt(replica.state.index) };
+          const { isForced } = request;
+          if (losses.length > 0 && !isForced)
+            throw new ClusterduckError("CONFLICT", lossWords(agentId, losses), {
+              hint: `Add nodes on other hosts first, or drain anyway: duckctl agents drain ${agentId} --force`,
+            });
+          const command = { type: "drainAgent", agentId, nodes, reason, untilMs, isForced } as const;
+          return { ...plan, losses: [], index: BigInt(await proposeFor(context, asker, command)) };
+        },
+        ({ index }) => ({
+          ...{ id: requireAgent(context, request.id).id, nodes: [], losses: [] },
+          index: BigInt(index),
+        }),
+      );
+    },
+
+    undrainAgent: async (request, call) => {
+      const asker = askerOf(request, call);
+      await replica.readBarrier();
+      return once(
+        replica,
+        { ...asker, type: "undrainAgent" },
+        async () => {
+          const { id: agentId } = requireAgent(context, request.id);
+          const nodes = [...replica.state.nodes.values()]
+            .filter(({ overlay }) => overlay?.host === agentId)
+            .map(({ cluster, addr }) => ({ cluster, addr }));
+          const index = await proposeFor(context, asker, { type: "undrainAgent", agentId });
+          return { id: agentId, nodes, index: BigInt(index) };
+        },
+        ({ index }) => ({ id: requireAgent(context, request.id).id, nodes: [], index: BigInt(index) }),
+      );
+    },
+  };
+}
+
+/** By its id, or by its host where no other one is. @throws ClusterduckError NOT_FOUND, INVALID_ARGUMENT */
+function requireAgent({ replica }: ControlContext, name: string): AgentRecord {
+  const { agents } = replica.state;
+  const [agent, ...more] = agents.has(name)
+    ? [agents.get(name)]
+    : [...agents.values()].filter(({ host }) => host === name);
+  if (agent === undefined)
+    throw new ClusterduckError(
+      "NOT_FOUND",
+      `No agent has the ID or host ${JSON.stringify(name)}; known agents: ${listed([...agents.keys()].sort())}`,
+      { hint: "duckctl agents list" },
+    );
+  if (more.length === 0) return agent;
+  const ids = [agent, ...more].flatMap((each) => each?.id ?? []);
+  throw new ClusterduckError("INVALID_ARGUMENT", `Several agents run on ${name}: ${listed(ids)}`, {
+    hint: "Run the command once for each agent ID",
+  });
+}
+
+/** @throws ClusterduckError UNREACHABLE while it is not known what stands there. */
+function nodesBeside({ replica, fleet }: ControlContext, agentId: string) {
+  if (!fleet.sessions().some(({ id }) => id === agentId))
+    throw new ClusterduckError(
+      "UNREACHABLE",
+      `Cannot drain agent "${agentId}": it has not connected to the current leader, so the nodes on its host are not known`,
+      { hint: "Try again in a moment, or drain its nodes one by one: duckctl nodes drain" },
+    );
+  return [...replica.state.nodes.values()]
+    .filter((node) => node.declaredBy === agentId || fleet.agentBeside(node) === agentId)
+    .map(({ cluster, addr }) => ({ cluster, addr }));
+}

@@ -1,0 +1,179 @@
+import { ClusterduckError } from "../../../common/errors.js";
+import { readNodeAttributes } from "../../../common/config/node-attributes.js";
+import { nodeKey } from "../../../common/model/node.js";
+import type { NodeRef, Overlay, OverlayKind } from "../../../common/model/node.js";
+import type { Command } from "../../state/commands.js";
+import type { NodeRecord, RequestRecord } from "../../state/model.js";
+import type { Asker } from "../../state/requests.js";
+import type { ControlContext, ControlHandlers } from "../context.js";
+import { nodesOf, readNodeRef, requireCluster, requireNode } from "../rpc/lookup.js";
+import { nodeRemoval, removeAfterSwitchovers } from "./primary-removal.js";
+import { askerOf, once, proposeFor } from "../rpc/propose.js";
+import { readEnd, readReason } from "../rpc/read-reason.js";
+import { nodeView } from "../views/node.js";
+import { foundInNewest, upToDate } from "../rpc/read-barrier.js";
+
+type NodeMethods = ControlHandlers<"listNodes" | "addNode" | "removeNode" | "setNodeIntent">;
+
+/** Overlays that an intent sets, and those that its opposite ends. */
+const INTENTS: Readonly<
+  Record<string, { readonly set: OverlayKind } | { readonly end: readonly OverlayKind[] }>
+> = {
+  enable: { end: ["disabled", "drain", "maintenance", "spare"] },
+  disable: { set: "disabled" },
+  drain: { set: "drain" },
+  undrain: { end: ["drain"] },
+  maintenance: { set: "maintenance" },
+  "end-maintenance": { end: ["maintenance"] },
+  spare: { set: "spare" },
+};
+/** Of one cluster. Whoever may add nodes could else add them until no coordinator has room for all. */
+const NODES_MAX = 10_000;
+
+export function nodeMethods(context: ControlContext): NodeMethods {
+  const { replica } = context;
+  return {
+    listNodes: async (request) => {
+      await upToDate(replica, request);
+      const nodes = nodesOf(replica.state, request);
+      return { nodes: nodes.map((node) => nodeView(node, context)), index: BigInt(replica.state.index) };
+    },
+
+    addNode: async (request, call) => {
+      const asker = askerOf(request, call);
+      const node = readNodeRef(request.node);
+      const attributes = readNodeAttributes(request.attributes ?? {});
+      const { isIdempotent } = request;
+      const command = { type: "addNode", node, attributes, isIdempotent } as const;
+      const answer = ({ index, node: record }: Changed) => ({
+        node: nodeView(record, context),
+        index: BigInt(index),
+        isUnchanged: record.epoch !== index,
+      });
+      return once(
+        replica,
+        { ...asker, type: command.type },
+        async () => {
+          await foundInNewest(replica, () => requireCluster(replica.state, node.cluster));
+          const nodes = [...replica.state.nodes.values()];
+          const { length } = nodes.filter(({ cluster }) => cluster === node.cluster);
+          if (length >= NODES_MAX)
+            throw new ClusterduckError(
+              "CONFLICT",
+              `Cannot add a node: cluster "${node.cluster}" already has ${length} nodes`,
+              {
+                hint: "Remove nodes with duckctl nodes remove, or list further nodes in the configuration file",
+              },
+            );
+          return answer(await proposeOf(context, asker, command));
+        },
+        (first) => answer(recalled(context, node, first)),
+      );
+    },
+
+    removeNode: async (request, call) => {
+      const asker = askerOf(request, call);
+      const node = readNodeRef(request.node);
+      const command = { type: "removeNode", node, reason: "removed by an operator" } as const;
+      return once(
+        replica,
+        { ...asker, type: command.type },
+        async () => {
+          await foundInNewest(replica, () => requireNode(replica.state, node));
+          return removeAfterSwitchovers(
+            context,
+            nodeRemoval(context, node),
+            { ...request, by: asker.by },
+            () => proposeFor(context, asker, command),
+          );
+        },
+        ({ index }) => ({ index: BigInt(index) }),
+      );
+    },
+
+    setNodeIntent: async (request, call) => {
+      const asker = askerOf(request, call);
+      const node = readNodeRef(request.node);
+      // "It is so already" is an answer that no entry of the log stands for, as is what an intent leaves alone.
+      await replica.readBarrier();
+      const answer = ({ index, node: record }: Changed) => ({
+        node: nodeView(record, context),
+        index: BigInt(index),
+      });
+      return once(
+        replica,
+        { ...asker, type: "setOverlay" },
+        async () => {
+          const record = requireNode(replica.state, node);
+          const overlay = overlayFor(request, record, context.clock.wallMs());
+          if (isSameOverlay(overlay, record.overlay)) {
+            return { ...answer({ index: replica.state.index, node: record }), isUnchanged: true };
+          }
+          return answer(await proposeOf(context, asker, { type: "setOverlay", node, overlay }));
+        },
+        (first) => answer(recalled(context, node, first)),
+      );
+    },
+  };
+}
+
+/** What a change made of a node. */
+type Changed = { readonly index: number; readonly node: NodeRecord };
+
+function recalled({ replica }: ControlContext, ref: NodeRef, first: RequestRecord): Changed {
+  const { index, node } = first;
+  const now = replica.state.nodes.get(nodeKey(ref));
+  if (node === undefined) return { index, node: requireNode(replica.state, ref) };
+  return { index, node: { ...node, attributes: now?.attributes ?? {} } };
+}
+
+/** Commits a change of a node, and tells what it made of the node: by now others may have changed or removed it. */
+async function proposeOf(
+  context: ControlContext,
+  asker: Asker,
+  command: Extract<Command, { readonly type: "addNode" | "setOverlay" }>,
+): Promise<Changed> {
+  const { replica } = context;
+  const key = nodeKey(command.node);
+  const made = new Map<number, NodeRecord>();
+  const unsubscribe = replica.onApplied(({ position, command: applied }) => {
+    const isOfNode = applied?.type === "addNode" || applied?.type === "setOverlay";
+    if (!isOfNode || nodeKey(applied.node) !== key) return;
+    const record = replica.state.nodes.get(key);
+    if (record !== undefined) made.set(position.index, record);
+  });
+  try {
+    const index = await proposeFor(context, asker, command);
+    const node = made.get(index);
+    if (node !== undefined) return { index, node };
+    const first = replica.state.requests.get(asker.requestId);
+    if (first !== undefined) return recalled(context, command.node, first);
+    return { index, node: requireNode(replica.state, command.node) };
+  } finally {
+    unsubscribe();
+  }
+}
+
+function isSameOverlay(left: Overlay | null, right: Overlay | null): boolean {
+  return left?.kind === right?.kind && left?.reason === right?.reason && left?.untilMs === right?.untilMs;
+}
+
+function overlayFor(
+  request: { readonly intent: string; readonly reason: string; readonly durationMs: number },
+  record: NodeRecord,
+  nowMs: number,
+): Overlay | null {
+  const intent = Object.hasOwn(INTENTS, request.intent) ? INTENTS[request.intent] : undefined;
+  if (intent === undefined) {
+    throw new ClusterduckError(
+      "INVALID_ARGUMENT",
+      `Unknown intent ${JSON.stringify(request.intent)}: expected one of ${Object.keys(INTENTS).join(", ")}`,
+    );
+  }
+  const untilMs = readEnd(request, nowMs);
+  const reason = readReason(request);
+  if ("end" in intent) {
+    return record.overlay !== null && intent.end.includes(record.overlay.kind) ? null : record.overlay;
+  }
+  return { kind: intent.set, reason, untilMs };
+}

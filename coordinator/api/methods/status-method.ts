@@ -1,0 +1,45 @@
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+
+import { seenBy } from "../access/seen-by.js";
+import type { ControlContext, ControlHandlers } from "../context.js";
+import { headlineOf } from "../status/headline.js";
+import { problemsOf } from "../status/problems.js";
+import { situationOf } from "../status/situation.js";
+import { agentViews } from "../views/agent.js";
+import { balancerViews } from "../views/balancer.js";
+import { clusterViews } from "../views/cluster.js";
+import { coordinatorViews } from "../views/coordinator.js";
+import { recentFailoverViews } from "../views/failover.js";
+
+/** Everything at a glance. Answers without a leader too: that is when people ask. */
+export function statusMethod(context: ControlContext): ControlHandlers["getStatus"] {
+  return async (_request, { who }) => {
+    const { replica, log, coordinatorId, tier } = context;
+    const { state } = replica;
+    // Whoever has begun without a leader knows what was on its disk.
+    const asOfMs = tier.knownAtMs() ?? state.atMs;
+    const { leaderId, term } = log.leadership();
+    const seen = seenBy(who, context);
+    const problems = problemsOf(seen);
+    return {
+      headline: headlineOf(situationOf(seen, problems)),
+      clusterId: state.clusterId,
+      coordinatorId,
+      version: context.version,
+      leaderId: leaderId ?? "",
+      term: BigInt(term),
+      commitIndex: BigInt(log.status().commitIndex),
+      appliedIndex: BigInt(state.index),
+      configRevision: BigInt(state.config.revision),
+      clusters: clusterViews(state),
+      agents: agentViews(context),
+      balancers: balancerViews(context, { withConfig: false }),
+      problems,
+      recentFailovers: recentFailoverViews(seen),
+      uptimeSeconds: (context.clock.monotonicMs() - context.startedAtMs) / 1000,
+      coordinators: coordinatorViews(context),
+      featureLevel: state.featureLevel.level,
+      ...(asOfMs === 0 ? {} : { asOf: timestampFromMs(asOfMs) }),
+    };
+  };
+}

@@ -1,0 +1,158 @@
+import { createHash, randomBytes } from "node:crypto";
+import type { Clock } from "../../../common/clock.js";
+import { ClusterduckError } from "../../../common/errors.js";
+import type { TlsSource } from "../../../common/tls/source.js";
+import { agentAddresses, withTls } from "../agent-joins.js";
+import type { MadeToken, TierControl } from "../context.js";
+import { addsItself } from "../../log/etcd/members.js";
+import type { ReplicatedLog } from "../../log/replicated-log.js";
+import type { Replica } from "../../log/replica/replica.js";
+import { assertAccepted } from "../../state/context.js";
+import { listed } from "../../state/state.js";
+import { authorityOf, isJoinToken, peekJoinToken, writeJoinToken } from "../../../common/join-token.js";
+import { removeMember } from "../../members/remove-member.js";
+import type { TierWatch } from "../../members/tier-watch.js";
+
+export type TierControlOptions = {
+  readonly id: string;
+  readonly replica: Replica;
+  readonly log: Pick<ReplicatedLog, "leadership" | "status" | "changeMembership" | "transferLeadership">;
+  readonly watch: Pick<TierWatch, "members" | "missingWords" | "noLeaderWords" | "knownAtMs">;
+  readonly tls: TlsSource | null;
+  /** Where agents reach this coordinator. */
+  readonly agentAddress: () => string;
+  readonly clock: Clock;
+};
+
+const TOKEN_ID_BYTES = 6;
+
+/** What operators tell the tier about its own members. All but the views is for the leader. */
+export function tierControl(options: TierControlOptions): TierControl {
+  const { id: self, replica, log, watch, tls, clock } = options;
+
+  const requireLead = (): void => {
+    const { isLeader, leaderId } = log.leadership();
+    if (isLeader) return;
+    throw new ClusterduckError(
+      "NOT_LEADER",
+      `Coordinator "${self}" is not the leader: ${leaderId === null ? "no leader is elected" : `the leader is ${leaderId}`}`,
+    );
+  };
+
+  const requireMember = (id: string): void => {
+    const { members } = log.status();
+    if (members.some((each) => each.id === id)) return;
+    const names = listed(members.map((each) => each.id));
+    throw new ClusterduckError(
+      "NOT_FOUND",
+      `No coordinator ${JSON.stringify(id)}: the coordinators are ${names}`,
+      {
+        hint: "duckctl coordinators list",
+      },
+    );
+  };
+
+  const requireNewMember = (id: string): void => {
+    requireTransport(log);
+    if (log.status().storeSilentMs !== undefined) throw addsItself(id);
+    const known = replica.state.members.get(id);
+    if (known === undefined) return;
+    const what = known.removedAtMs === null ? "is already a member" : "was removed, and IDs cannot be reused";
+    throw new ClusterduckError("CONFLICT", `Cannot add coordinator "${id}": it ${what}`, {
+      hint: "Give the new coordinator another ID",
+    });
+  };
+
+  const commit = async (...proposal: Parameters<Replica["propose"]>): Promise<void> => {
+    const { result } = await replica.propose(...proposal);
+    assertAccepted(result);
+  };
+
+  const madeToken = (tokenId: string): MadeToken => {
+    const made = replica.state.joinTokens.get(tokenId);
+    if (made === undefined) throw new ClusterduckError("NOT_FOUND", `No join token "${tokenId}"`);
+    const { id, coordinatorId, expiresAtMs, agents } = made;
+    const { clusterId, joinSecret } = replica.state;
+    const authority = authorityOf(tls);
+    const token = writeJoinToken({ id, coordinatorId, clusterId, authority, expiresAtMs }, joinSecret);
+    const addresses =
+      agents === undefined
+        ? log.status().members.map(({ address }) => address)
+        : agentAddresses(replica.state, options.agentAddress());
+    return { id, token, addresses: addresses.filter((address) => address !== ""), expiresAtMs };
+  };
+
+  return {
+    members: () => watch.members(),
+    missingWords: () => watch.missingWords(),
+    noLeaderWords: () => watch.noLeaderWords(),
+    knownAtMs: () => watch.knownAtMs(),
+
+    createJoinToken: async (joiner, validMs, { by, requestId }) => {
+      requireLead();
+      if ("agents" in joiner) withTls(tls);
+      else requireNewMember(joiner.coordinatorId);
+      if (replica.state.joinSecret === "") {
+        await commit({ type: "setJoinSecret", secret: randomBytes(32).toString("base64url") }, by);
+      }
+      const tokenId = requestId === "" ? randomBytes(TOKEN_ID_BYTES).toString("hex") : tokenIdOf(requestId);
+      const expiresAtMs = Math.round(clock.wallMs() + validMs);
+      const token = { coordinatorId: "", ...joiner, id: tokenId, expiresAtMs };
+      await commit({ type: "addJoinToken", token }, by, requestId);
+      return madeToken(tokenId);
+    },
+
+    tokenOf: (requestId) => madeToken(tokenIdOf(requestId)),
+
+    revokeJoinToken: async (idOrToken, { by, requestId }) => {
+      requireLead();
+      const tokenId = isJoinToken(idOrToken) ? peekJoinToken(idOrToken).id : idOrToken;
+      await commit({ type: "revokeJoinToken", tokenId }, by, requestId);
+      return tokenId;
+    },
+
+    remove: async (id, { by, requestId }) => {
+      requireLead();
+      const isMember = log.status().members.some((each) => each.id === id);
+      const isRecorded = replica.state.members.get(id)?.removedAtMs === null;
+      // A removal that was interrupted between its two steps.
+      if (!isMember && isRecorded) return commit({ type: "removeMember", memberId: id }, by, requestId);
+      requireMember(id);
+      if (id === self) {
+        await log.transferLeadership(null);
+        // Whoever leads now does it.
+        throw new ClusterduckError("NOT_LEADER", `Coordinator "${self}" has transferred leadership`);
+      }
+      await removeMember({ log, replica }, id, by, requestId);
+    },
+
+    promote: async (id) => {
+      requireLead();
+      requireMember(id);
+      await log.changeMembership({ kind: "promote", id });
+    },
+
+    transferLeadership: async (to) => {
+      requireLead();
+      if (to === self) return;
+      if (to !== "") requireMember(to);
+      await log.transferLeadership(to === "" ? null : to);
+    },
+  };
+}
+
+/** A name, no secret: with the same one for a repeated request, its answer is the same token. */
+function tokenIdOf(requestId: string): string {
+  return createHash("sha256")
+    .update(requestId)
+    .digest("hex")
+    .slice(0, 2 * TOKEN_ID_BYTES);
+}
+
+/** @throws ClusterduckError CONFLICT where no other coordinator could reach this one. */
+function requireTransport(log: Pick<ReplicatedLog, "status">): void {
+  if (log.status().members.every(({ address }) => address !== "")) return;
+  throw new ClusterduckError("CONFLICT", "Cannot add coordinators: this coordinator has no Raft address", {
+    hint: "Set `transports: [{type: raft, address: HOST:PORT}]` and restart the coordinator",
+  });
+}

@@ -1,0 +1,110 @@
+import type {
+  ActionConfig,
+  CheckConfig,
+  ProxyTargetConfig,
+  ReplicatedConfig,
+} from "../../../common/config/model.js";
+import { usesRelaySettings } from "../../../common/config/schema/mail.js";
+import { ClusterduckError } from "../../../common/errors.js";
+import { ELECTION_PATIENCE_MS } from "../../members/with-leader.js";
+import { allows, membersWithout } from "../../state/features.js";
+import type { Feature } from "../../state/features.js";
+import { listed } from "../../state/state.js";
+import type { ControlContext } from "../context.js";
+
+const LOOK_AGAIN_MS = 50;
+
+type GatedSetting = readonly [feature: Feature, isUsed: boolean, description: string];
+
+/**
+ * Refuses a configuration with settings that an older coordinator would ignore, or record as failed.
+ * @throws as `knownToAll`.
+ */
+export async function actionsKnownToAll(
+  context: Pick<ControlContext, "replica" | "clock">,
+  config: ReplicatedConfig,
+): Promise<void> {
+  for (const [feature, isUsed, description] of gatedSettings(config))
+    if (isUsed) await knownToAll(context, feature, description);
+}
+
+/** The settings that need a feature level, in the order in which they are reported. */
+function gatedSettings(config: ReplicatedConfig): readonly GatedSetting[] {
+  const clusters = Object.values(config.clusters);
+  const targets = Object.values(config.balancers).flatMap(({ target }) => target ?? []);
+  const checks = clusters.flatMap((cluster) => cluster.checks);
+  const triggers = clusters.flatMap((cluster) => cluster.triggers);
+  const actions = triggers.flatMap((trigger) => trigger.actions);
+  const receivers = [...Object.values(config.notifications ?? {}), ...actions];
+  const hasNotifications = [config, ...clusters].some(({ notifications }) => notifications !== undefined);
+  const triggerKeys = new Set<string>(actions.map(({ type }) => type).filter((type) => type !== "shell"));
+  if (triggers.some(({ runOn }) => runOn !== undefined)) triggerKeys.add("run_on");
+  return [
+    [
+      "processTimeouts",
+      clusters.some(({ pool }) => pool?.startTimeoutMs !== undefined),
+      "pool.start_timeout",
+    ],
+    [
+      "processTimeouts",
+      targets.some(hasNewTimeout),
+      "validate_timeout, health_timeout, or reload.timeout without a command",
+    ],
+    ["sharedNotifications", hasNotifications, "the notifications key"],
+    [
+      "mailRelays",
+      receivers.some(hasRelaySettings),
+      "tls, helo, allow_insecure_auth or local users in a mail receiver",
+    ],
+    ["receiverHeaders", receivers.some(hasRequestOptions), "headers, headers_file or tls in a receiver"],
+    ["nodeCertificates", checks.some(hasExpiryDays), "certificate_expiry_days in a Redis or gRPC check"],
+    ["triggerActions", triggerKeys.size > 0, `triggers with ${[...triggerKeys].join(", ")}`],
+  ];
+}
+
+function hasRelaySettings(action: ActionConfig): boolean {
+  return action.type === "notify" && action.via === "mail" && usesRelaySettings(action);
+}
+
+function hasExpiryDays({ type, options }: CheckConfig): boolean {
+  return ["basic", "info", "grpc"].includes(type) && "certificate_expiry_days" in options;
+}
+
+function hasNewTimeout({ validateTimeoutMs, healthTimeoutMs, reload }: ProxyTargetConfig): boolean {
+  const reloadMs = reload.kind === "master" || reload.kind === "pidFile" ? reload.timeoutMs : undefined;
+  return (validateTimeoutMs ?? healthTimeoutMs ?? reloadMs) !== undefined;
+}
+
+function hasRequestOptions(action: ActionConfig): boolean {
+  if (action.type !== "notify" || (action.via !== "url" && action.via !== "alertmanager")) return false;
+  return (action.headers ?? action.headers_file ?? action.tls) !== undefined;
+}
+
+/**
+ * Waits until something may stand in the log: coordinators that start together are still telling what they know.
+ * @param what For whoever reads the refusal, such as "access tokens".
+ * @throws ClusterduckError VERSION_UNSUPPORTED that names older coordinators; UNREACHABLE when one has told nothing in time.
+ */
+export async function knownToAll(
+  { replica, clock }: Pick<ControlContext, "replica" | "clock">,
+  feature: Feature,
+  what: string,
+): Promise<void> {
+  const deadlineMs = clock.monotonicMs() + ELECTION_PATIENCE_MS;
+  while (!allows(replica.state, feature)) {
+    const older = membersWithout(replica.state, feature);
+    if (older.length > 0)
+      throw new ClusterduckError(
+        "VERSION_UNSUPPORTED",
+        `Cannot use ${what} until all coordinators are upgraded: ${listed(older)} ${older.length === 1 ? "runs" : "run"} an older version`,
+        { hint: "Upgrade all coordinators; duckctl coordinators list shows their versions" },
+      );
+    if (clock.monotonicMs() >= deadlineMs)
+      throw new ClusterduckError(
+        "UNREACHABLE",
+        `Cannot use ${what} yet: not all coordinators have reported their feature level`,
+        { hint: "Try again when duckctl coordinators list shows that all coordinators are responding" },
+      );
+    await clock.sleep(LOOK_AGAIN_MS);
+  }
+}

@@ -1,0 +1,21 @@
+import { ClusterduckError } from "../../../common/errors.js";
+
+/** A year: longer ones are mistakes. Milliseconds. */
+const DURATION_MAX_MS = 366 * 86_400_000;
+const REASON_MAX_CHARS = 500;
+
+/** Why somebody changes something, as it was given. @throws ClusterduckError INVALID_ARGUMENT */
+export function readReason({ reason }: { readonly reason: string }): string {
+  if (reason.length <= REASON_MAX_CHARS && !/\p{Cc}/u.test(reason)) return reason;
+  throw new ClusterduckError(
+    "INVALID_ARGUMENT",
+    `Invalid reason: expected one line of at most ${REASON_MAX_CHARS} characters`,
+  );
+}
+
+/** When it ends by itself, Unix milliseconds; null: never. @throws ClusterduckError INVALID_ARGUMENT */
+export function readEnd({ durationMs }: { readonly durationMs: number }, nowMs: number): number | null {
+  if (durationMs >= 0 && durationMs <= DURATION_MAX_MS)
+    return durationMs === 0 ? null : Math.round(nowMs + durationMs);
+  throw new ClusterduckError("INVALID_ARGUMENT", `Invalid duration ${durationMs} ms: expected 0 to 1 year`);
+}

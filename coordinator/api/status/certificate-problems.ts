@@ -1,0 +1,67 @@
+import { formatRoughDuration } from "../../../common/duration.js";
+import { describeCertificate, validityAt } from "../../../common/tls/certificate.js";
+import { isDue } from "../../../common/tls/due.js";
+import { RENEW } from "../../../common/tls/words.js";
+import type { ControlContext, Problem } from "../context.js";
+
+/** Certificates that end soon, or have: whichever coordinator is asked tells of all. */
+export function certificateProblems(context: ControlContext): Problem[] {
+  return [...ownProblems(context), ...othersProblems(context)];
+}
+
+function ownProblems({ tls, coordinatorId }: ControlContext): Problem[] {
+  if (tls === null || tls === undefined) return [];
+  const { own, authorities } = tls.material;
+  const wallMs = tls.wallMs();
+  const subject = `coordinator ${coordinatorId}`;
+  const now = new Date(wallMs).toISOString();
+  const certificates = [own, ...authorities];
+  // A renewed certificate would start even later. One problem, because the clock is the cause for all of them.
+  const early = certificates.find((certificate) => validityAt(certificate, wallMs) === "notYetValid");
+  if (early !== undefined) {
+    const start = new Date(early.notBeforeMs).toISOString();
+    const message = `Its clock is probably behind: it shows ${now}, and the certificate of ${describeCertificate(early)} is valid only from ${start}`;
+    const hint = "Correct the clock (NTP) on this host, or on the host that issued the certificate";
+    return [{ severity: "error", subject, message, hint }];
+  }
+  return certificates
+    .filter((certificate) => isDue(certificate, wallMs))
+    .map((certificate) => {
+      const { severity, message } = expiry(describeCertificate(certificate), certificate.notAfterMs, wallMs);
+      const hint = certificate.isAuthority ? `${RENEW} --authority` : RENEW;
+      if (severity === "warning") return { severity, subject, message, hint };
+      // A clock that is ahead looks the same.
+      return { severity, subject, message: `${message}; the coordinator's clock shows ${now}`, hint };
+    });
+}
+
+/** Of agents and of the other coordinators, as the log has them. */
+function othersProblems({ replica, coordinatorId, clock }: ControlContext): Problem[] {
+  const { conditions, joinedAgents } = replica.state;
+  return [...conditions.values()].flatMap((condition): Problem[] => {
+    if (condition.kind !== "ending") return [];
+    const { agent, coordinator, certificate, endsAtMs } = condition;
+    if (agent === undefined && (coordinator === "" || coordinator === coordinatorId)) return [];
+    return [
+      {
+        ...expiry(certificate, endsAtMs, clock.wallMs()),
+        subject: agent === undefined ? `coordinator ${coordinator}` : `agent ${agent}`,
+        hint:
+          agent !== undefined && joinedAgents.has(agent)
+            ? `The agent's log shows why the renewal failed. If the certificate has expired, join again: duckctl agents add ${agent}`
+            : RENEW,
+      },
+    ];
+  });
+}
+
+function expiry(
+  whose: string,
+  endsAtMs: number,
+  wallMs: number,
+): Pick<Problem, "severity"> & { readonly message: string } {
+  const span = formatRoughDuration(Math.abs(endsAtMs - wallMs));
+  return endsAtMs <= wallMs
+    ? { severity: "error", message: `The certificate of ${whose} expired ${span} ago` }
+    : { severity: "warning", message: `The certificate of ${whose} expires in ${span}` };
+}

@@ -1,0 +1,216 @@
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+
+import { groupBy } from "../../../common/group-by.js";
+import { causeWords } from "../../../common/cause-words.js";
+import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
+import type { ClusterConfig } from "../../../common/config/model.js";
+import { counted } from "../../../common/plural.js";
+import { commaList } from "../../../common/text/name-list.js";
+import type { NodeRecord } from "../../state/model.js";
+import { isHeld } from "../../state/rotation.js";
+import { heldStateOf, isActive, isJudged, nodeCounts } from "../../state/state.js";
+import { consequenceOfState } from "./consequences.js";
+import type { ControlContext, Problem } from "../context.js";
+import { failoverProblems, replicaProblems } from "./role-problems.js";
+import { rotationWords } from "./rotation-text.js";
+import { routedRole } from "./routed-role.js";
+import { causeOf as seenCause } from "../views/node.js";
+
+/** Nodes that are named before the rest is only counted. */
+const NAMED_MAX = 3;
+
+/**
+ * What is wrong with nodes, and where what is done about it is not what their state asks for. Nodes with the same
+ * trouble are one line: five hundred that die together are one problem.
+ */
+export function nodeProblems(context: ControlContext): Problem[] {
+  const { config, nodes: all } = context.replica.state;
+  // In one pass: there may be thousands of nodes in hundreds of clusters.
+  const groups = groupBy(all.values(), ({ cluster }) => cluster);
+  // Where a balancer has no node at all, it says so itself.
+  const needed = new Set(
+    Object.values(config.value.balancers)
+      .filter(({ mayBeEmpty, clusters }) => !mayBeEmpty && clusters.some((name) => groups.has(name)))
+      .flatMap(({ clusters }) => clusters),
+  );
+  return Object.values(config.value.clusters).flatMap((cluster) => {
+    const nodes = groups.get(cluster.name) ?? [];
+    if (nodes.length === 0) return needed.has(cluster.name) ? [emptyProblem(cluster)] : [];
+    const inUse = nodes.filter((node) => node.overlay === null);
+    return [
+      ...outageProblems(cluster, nodes, context),
+      ...(CLUSTER_TYPES[cluster.type].hasFailover ? failoverProblems(cluster, context) : []),
+      ...(cluster.failover === "auto" ? [] : primaryProblems(cluster, inUse)),
+      ...readinessProblems(cluster, context),
+      ...replicaProblems(inUse, context),
+      ...heldProblems(nodes, context),
+      ...stateProblems(inUse, context),
+      ...unjudgedProblems(inUse, context),
+      ...warnings(nodes, context),
+    ];
+  });
+}
+
+/** What would keep an automatic failover from working. */
+function readinessProblems({ name, failover }: ClusterConfig, { readiness }: ControlContext): Problem[] {
+  if (failover !== "auto") return [];
+  return readiness.problemsOf(name).map(({ message, hint }) => ({
+    severity: "warning",
+    subject: `cluster ${name}`,
+    message,
+    hint,
+    consequence: `For the full checklist, run duckctl failovers check ${name}`,
+  }));
+}
+
+function emptyProblem({ name }: ClusterConfig): Problem {
+  const message =
+    "The cluster has no nodes, so its load balancer rejects requests: add a node, or set may_be_empty on the load balancer";
+  return {
+    severity: "warning",
+    subject: `cluster ${name}`,
+    message,
+    hint: `duckctl nodes add ${name} ADDRESS`,
+  };
+}
+
+/** Nobody gets the traffic of its users. */
+function outageProblems(
+  { name, failover }: ClusterConfig,
+  nodes: readonly NodeRecord[],
+  context: ControlContext,
+): Problem[] {
+  if (nodes.some(isActive) || !nodes.some(isJudged)) return [];
+  const isSetAside = nodes.every((node) => node.overlay !== null);
+  const successor = heirOf(nodes);
+  const primary = nodes.find((node) => routedRole(context.replica.state, node) === "primary");
+  const message = isSetAside
+    ? `No nodes in rotation: ${nodes.length === 1 ? "its only node was" : `all ${nodes.length} nodes were`} set aside`
+    : primary !== undefined
+      ? `No healthy primary: clients that ask for the primary are still routed to ${primary.addr}, and writes may fail`
+      : successor === undefined
+        ? "No nodes in rotation"
+        : "No primary is available";
+  // With `failover: auto` the reconciler gives the advice. A silent primary may still accept writes.
+  const isSafe = nodes.every(({ role, isConclusive }) => role !== "primary" || isConclusive);
+  const hint =
+    successor === undefined || failover !== undefined
+      ? `duckctl nodes list ${name}`
+      : isSafe
+        ? `duckctl nodes promote ${name} ${successor.addr}`
+        : `Stop the old primary or power off its host. Only then run: duckctl nodes promote ${name} ${successor.addr} --force`;
+  return [{ severity: "error", subject: `cluster ${name}`, message, hint }];
+}
+
+/** A replica that could lead in the place of a dead primary. */
+function heirOf(nodes: readonly NodeRecord[]): NodeRecord | undefined {
+  const isHeadless = nodes.every(({ role, state }) => role !== "primary" || state === "down");
+  return isHeadless ? nodes.find(({ role, state }) => role === "replica" && state !== "down") : undefined;
+}
+
+/** Where others follow a primary, or checks ask for it, two of them would each take part of the writes. */
+function primaryProblems({ name, type, checks }: ClusterConfig, nodes: readonly NodeRecord[]): Problem[] {
+  const isReplicated =
+    checks.some(({ options }) => "require_role" in options) || nodes.some(({ role }) => role === "replica");
+  const isOneWanted = CLUSTER_TYPES[type].hasRoles && isReplicated;
+  const primaries = nodes.filter((node) => node.role === "primary" && node.state === "healthy");
+  if (!isOneWanted || primaries.length < 2) return [];
+  const message = `Split brain: ${primaries.length} nodes are primaries (${named(primaries)}). Writes to one never reach the others`;
+  const hint = "Compare their data, then make all but one a replica with REPLICAOF";
+  return [{ severity: "error", subject: `cluster ${name}`, message, hint }];
+}
+
+/** In rotation though they are bad, or out though they are well. */
+export function heldProblems(nodes: readonly NodeRecord[], context: ControlContext): Problem[] {
+  const held = nodes.filter(({ rotation, state }) => isHeld(rotation) && state !== "unknown");
+  const isServed = nodes.some((node) => isActive(node) && heldStateOf(node) === "healthy");
+  const total = nodeCounts(nodes).nodes;
+  const groups = groupBy(held, ({ rotation, state }) => `${rotation.rule} ${state}`);
+  return [...groups.values()].map((group) => {
+    const [{ cluster, state, rotation }] = group;
+    const isServing = rotation.place === "in";
+    const isOne = group.length === 1;
+    const subject = `${group.length} of ${counted(total, "node")} of ${cluster} ${isOne ? "is" : "are"} ${isServing ? "in" : "out of"} rotation`;
+    const but = `although ${isOne ? "it is" : "they are"} ${state}`;
+    return {
+      // Those that wait for their turn leave within moments, if there are others.
+      severity: isServing && !(rotation.rule === "pace" && isServed) ? "error" : "warning",
+      subject: `cluster ${cluster}`,
+      message: `${subject} ${but}: ${rotationWords(group[0], context)}`,
+      hint: `duckctl nodes list ${cluster}`,
+    };
+  });
+}
+
+function stateProblems(nodes: readonly NodeRecord[], context: ControlContext): Problem[] {
+  const bad = nodes.filter((node) => node.state !== "healthy");
+  // "connect ECONNREFUSED 10.0.0.1:80" is the same trouble at another address.
+  const shared = (node: NodeRecord): string =>
+    causeOf(node, context).text.replaceAll(node.addr, "its address");
+  const groups = groupBy(bad, (node) => `${node.state} ${shared(node)}`);
+  return [...groups.values()].map((group) => {
+    const [first] = group;
+    const { text, isRefused } = causeOf(first, context);
+    const severity = first.state === "down" || isRefused ? "error" : "warning";
+    const told = {
+      consequence: consequenceOfState(group, context),
+      since: timestampFromMs(Math.min(...group.map(({ sinceMs }) => sinceMs))),
+    };
+    if (group.length === 1) {
+      const hint = `duckctl explain ${first.cluster} ${first.addr}`;
+      const subject = `node ${first.cluster}/${first.addr}`;
+      return { severity, subject, message: `${first.state}: ${text}`, hint, ...told };
+    }
+    const message = `${counted(group.length, "node")} are ${first.state}: ${shared(first)} (${named(group)})`;
+    return {
+      severity,
+      subject: `cluster ${first.cluster}`,
+      message,
+      hint: `duckctl nodes list ${first.cluster}`,
+      ...told,
+    };
+  });
+}
+
+/** Whom nobody can judge, observers say why: a password that is refused is for a person to mend. */
+function causeOf(node: NodeRecord, { knowledge }: ControlContext): { text: string; isRefused: boolean } {
+  if (node.state !== "unknown") return { text: causeWords(node.cause), isRefused: false };
+  const evidence = knowledge.evidenceOf(node).find(({ outcome }) => outcome === "inconclusive");
+  if (evidence === undefined) return { text: seenCause(node, { knowledge }), isRefused: false };
+  const { check, detail, reason } = evidence;
+  return { text: `check ${check} is inconclusive: ${detail || reason}`, isRefused: reason === "auth" };
+}
+
+/** Held as they were, because a check can no longer tell: after a changed password, for example. */
+function unjudgedProblems(nodes: readonly NodeRecord[], { knowledge }: ControlContext): Problem[] {
+  return nodes.flatMap((node) => {
+    const evidence = node.state === "unknown" ? [] : knowledge.evidenceOf(node);
+    const judging = new Set(
+      evidence.filter(({ outcome }) => outcome !== "inconclusive").map(({ check }) => check),
+    );
+    const mute = evidence.find(({ check }) => !judging.has(check));
+    if (mute === undefined) return [];
+    const message = `check ${mute.check} is inconclusive, so the node stays ${node.state}: ${mute.detail || mute.reason}`;
+    const hint = `duckctl explain ${node.cluster} ${node.addr}`;
+    return [{ severity: "warning", subject: `node ${node.cluster}/${node.addr}`, message, hint }];
+  });
+}
+
+/** The same word on several nodes is one line, as with their states. */
+function warnings(nodes: readonly NodeRecord[], { knowledge }: ControlContext): Problem[] {
+  const warned = nodes.flatMap((node) => knowledge.warningsOf(node).map((message) => ({ node, message })));
+  const groups = groupBy(warned, ({ message }) => message);
+  return [...groups.values()].map((group) => {
+    const [{ node, message }] = group;
+    const { cluster, addr } = node;
+    const hint = `duckctl explain ${cluster} ${addr}`;
+    if (group.length === 1) return { severity: "warning", subject: `node ${cluster}/${addr}`, message, hint };
+    const who = named(group.map((each) => each.node));
+    return { severity: "warning", subject: `cluster ${cluster}`, message: `${message} (${who})`, hint };
+  });
+}
+
+function named(nodes: readonly NodeRecord[]): string {
+  const addrs = nodes.map(({ addr }) => addr);
+  return commaList(addrs, NAMED_MAX);
+}

@@ -1,0 +1,72 @@
+/** What people are told of the servers that agents start because clusters need more nodes. */
+import type { ClusterConfig } from "../../../common/config/model.js";
+import { counted } from "../../../common/plural.js";
+import { timeWords } from "../../../common/time-words.js";
+import { allows } from "../../state/features.js";
+import type { PoolServerRecord } from "../../state/model.js";
+import { ableAgents, failedServersOf, poolServersOf, standingOf } from "../../state/pool-servers.js";
+import { listed, sparesMissing } from "../../state/state.js";
+import type { ControlContext, Problem } from "../context.js";
+
+const WORDS: Readonly<Record<PoolServerRecord["phase"], string>> = {
+  starting: "starting",
+  serving: "running",
+  missing: "unavailable",
+  stopping: "stopping",
+  failed: "failed",
+};
+
+/** What is under way: no node tells of that. */
+export function poolWords(name: string, { replica, clock }: ControlContext): readonly string[] {
+  return poolServersOf(replica.state, name).flatMap(({ agentId, command, phase, addr, sinceMs }) => {
+    if (phase === "serving") return [];
+    const what = addr === "" ? command : `${command} at ${addr}`;
+    return [
+      `Server ${what} on agent "${agentId}": ${WORDS[phase]} since ${timeWords(sinceMs, clock.wallMs())}`,
+    ];
+  });
+}
+
+/** A cluster has fewer nodes than it wants, and what is done about it. Those that are not well are told of one by one. */
+export function poolProblems(context: ControlContext): readonly Problem[] {
+  const { state } = context.replica;
+  return Object.values(state.config.value.clusters).flatMap((cluster): readonly Problem[] => {
+    const { name, pool, minActiveNodes, minSpareNodes } = cluster;
+    const subject = `cluster ${name}`;
+    const hint = `duckctl explain ${name}`;
+    if (pool !== undefined) {
+      const { have, spare, wanted, servers } = standingOf(state, cluster);
+      const starting = servers.filter(({ server }) => server.phase === "starting").length;
+      if (have - starting >= wanted) return [];
+      const severity = have - spare < minActiveNodes ? "error" : "warning";
+      const help = starting > 0 ? `starting ${counted(starting, "server")}` : obstacle(name, pool, context);
+      const message = `The pool has ${have - starting} of ${counted(wanted, "required node")}: ${help}`;
+      return [{ severity, subject, message, hint }];
+    }
+    const lacking = sparesMissing(state, name);
+    if (lacking === 0) return [];
+    const message = `The cluster has ${minSpareNodes - lacking} of ${counted(minSpareNodes, "required spare node")}`;
+    return [{ severity: "warning", subject, message, hint }];
+  });
+}
+
+/** Why none is being started. */
+function obstacle(
+  cluster: string,
+  { start, maxPerAgent }: NonNullable<ClusterConfig["pool"]>,
+  { replica, fleet }: ControlContext,
+): string {
+  if (!allows(replica.state, "pools"))
+    return "no servers are started until all coordinators are upgraded to support pools";
+  const servers = poolServersOf(replica.state, cluster);
+  const able = ableAgents(replica.state, fleet.sessions(), cluster);
+  if (able.length === 0)
+    return `no agent can start a server. An agent must be connected, not drained, allowed to add nodes to this cluster, and have a command "${start}" with ports in its configuration file`;
+  const countOn = (id: string): number => servers.filter(({ agentId }) => agentId === id).length;
+  if (able.every(({ id }) => countOn(id) >= maxPerAgent))
+    return `max_per_agent (${maxPerAgent}) is reached on ${listed(able.map(({ id }) => id))}`;
+  const failed = failedServersOf(replica.state, cluster).at(-1);
+  return failed === undefined
+    ? "a server will be started shortly"
+    : `the last attempt failed on agent "${failed.agentId}": ${failed.error}`;
+}

@@ -1,0 +1,68 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import type { ClusterConfig } from "../../../common/config/model.js";
+import { clusterOf, triggerOf } from "../../../test/support/cluster-config.js";
+import { StateMachine } from "../../state/machine.js";
+import type { RunRecord } from "../../state/model.js";
+import { newRun } from "../../state/new-run.js";
+import type { ControlContext } from "../context.js";
+import { runProblems } from "./problems.js";
+
+const EVENT = {
+  type: "active",
+  cluster: "web",
+  index: 7,
+  atMs: 0,
+  activeAddrs: [],
+  allAddrs: [],
+  node: null,
+} as const;
+const WITH_HOOK = { web: clusterOf({ name: "web", triggers: [triggerOf("hook", ["active"])] }) };
+
+test("a run that keeps failing is a problem before its last attempt", () => {
+  assert.deepEqual(messagesOf({ attempts: 2 }, WITH_HOOK), []);
+  assert.deepEqual(messagesOf({ attempts: 3 }, WITH_HOOK), ["Run 7.0 keeps failing: refused"]);
+});
+
+test("a failed run stops being a problem when its trigger or cluster is removed", () => {
+  const failed = { outcome: "failed", attempts: 1 } as const;
+
+  assert.deepEqual(messagesOf(failed, WITH_HOOK), ["Run 7.0 failed: refused"]);
+  assert.deepEqual(messagesOf(failed, { web: clusterOf({ name: "web" }) }), []);
+  assert.deepEqual(messagesOf(failed, {}), []);
+});
+
+test("a receiver that succeeded does not hide another one of its trigger that failed", () => {
+  const action = { type: "notify", via: "slack", url_file: "/url", timeoutMs: 1, retries: 0 } as const;
+  const withActions = (count: number): Record<string, ClusterConfig> => ({
+    web: clusterOf({
+      name: "web",
+      triggers: [
+        { ...triggerOf("hook", ["incident"]), actions: Array.from({ length: count }, () => action) },
+      ],
+    }),
+  });
+  const failed = { outcome: "failed", action: 1 } as const;
+  const other = { id: "8.0", outcome: "succeeded", action: 0 } as const;
+
+  assert.deepEqual(messagesOf(failed, withActions(2), [other]), ["Run 7.0 failed: refused"]);
+  assert.deepEqual(messagesOf(failed, withActions(2), [{ ...other, action: 1 }]), []);
+  assert.deepEqual(messagesOf(failed, withActions(1), [other]), []);
+});
+
+function messagesOf(
+  changes: Partial<RunRecord>,
+  clusters: Readonly<Record<string, ClusterConfig>>,
+  later: readonly Partial<RunRecord>[] = [],
+): readonly unknown[] {
+  const run = { ...newRun({ id: "7.0", trigger: "hook" }, EVENT, 0), error: "refused", ...changes };
+  const { view } = new StateMachine();
+  const config = { ...view.config, value: { clusters, balancers: {} } };
+  const state = {
+    ...view,
+    config,
+    runs: new Map([run, ...later.map((each) => ({ ...run, ...each }))].map((each) => [each.id, each])),
+  };
+  return runProblems({ replica: { state } } as unknown as ControlContext).map(({ message }) => message);
+}

@@ -1,0 +1,372 @@
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+
+import { balancerConflicts } from "../../../common/config/balancer-conflicts.js";
+import { wholeSecond } from "../../../common/time-words.js";
+import { majorityOf } from "../../../common/majority.js";
+import { ABSTAIN_LEVEL } from "../../../common/model/assignment.js";
+import { counted } from "../../../common/plural.js";
+import { byObstacle } from "../../observe/declarations.js";
+import { adviceOn } from "../../observe/may-declare.js";
+import { quorumOf } from "../../members/tier-health.js";
+import type { RunRecord } from "../../state/model.js";
+import { currentRuns } from "../../state/host-runs.js";
+import { hostName, newestOfEachAction, openRuns } from "../../state/run-records.js";
+import { clusterConfig, listed } from "../../state/state.js";
+import { actionsOf, triggerOf } from "../../triggers/run-end.js";
+import type { BalancerLine, LedgerLine } from "../../deliver/ledger.js";
+import { consequenceOfLag } from "./consequences.js";
+import type { ControlContext, Problem } from "../context.js";
+import { certificateProblems } from "./certificate-problems.js";
+import { movedHostProblems } from "./moved-hosts.js";
+import { nodeProblems } from "./node-problems.js";
+import { poolProblems } from "./pool-text.js";
+import { missingOf } from "./situation.js";
+
+/** Whatever needs a person, worst first, each with a command that helps. */
+export function problemsOf(context: ControlContext): Problem[] {
+  const found = [
+    ...leadershipProblems(context),
+    ...memberProblems(context),
+    ...fileProblems(context),
+    ...placeProblems(context),
+    ...nodeProblems(context),
+    ...context.balancers.balancers().flatMap((line) => balancerProblems(line, context)),
+    ...conflictProblems(context),
+    ...rollbackProblems(context),
+    ...agentProblems(context),
+    ...movedHostProblems(context),
+    ...drainProblems(context),
+    ...waitingProblems(context),
+    ...poolProblems(context),
+    ...runProblems(context),
+    ...resendProblems(context),
+    ...doubtProblems(context),
+    ...certificateProblems(context),
+  ];
+  return found.sort(
+    (left, right) => Number(left.severity === "warning") - Number(right.severity === "warning"),
+  );
+}
+
+/** With the state in etcd one coordinator suffices to lead, but not to judge. */
+const NO_MAJORITY = {
+  severity: "error",
+  consequence: "Failed nodes stay in rotation, unless their cluster's quorum is less than a majority",
+  hint: "Start the unreachable coordinators, or remove them: duckctl coordinators remove ID",
+} as const;
+
+function leadershipProblems({ log, tier, clock }: ControlContext): Problem[] {
+  const subject = "coordinators";
+  if (log.leadership().leaderId === null) {
+    return [{ severity: "error", subject, ...tier.noLeaderWords(), ...sinceOf(tier.knownAtMs()) }];
+  }
+  const members = tier.members();
+  const missing = tier.missingWords();
+  const voters = members.filter(({ role }) => role === "voter");
+  const spare = voters.length - majorityOf(voters.length);
+  const lost = voters.filter(({ state }) => state === "missing");
+  const hint = "duckctl coordinators list";
+  const found: Problem[] = [];
+  if (missing !== "") {
+    const left = spare - lost.length;
+    const isOutvoted = left < 0 && log.status().storeSilentMs !== undefined;
+    const consequence =
+      left <= 0
+        ? "If one more coordinator fails, quorum is lost"
+        : `The coordinators tolerate ${counted(left, "more failure")}`;
+    const since = sinceOf(Math.min(...missingOf(members, clock.wallMs()).map(({ sinceMs }) => sinceMs)));
+    found.push({
+      severity: "warning",
+      subject,
+      message: missing,
+      hint,
+      consequence,
+      ...since,
+      ...(isOutvoted ? NO_MAJORITY : {}),
+    });
+  }
+  if (voters.length > 0 && voters.length % 2 === 0) {
+    const message = `${voters.length} voting coordinators tolerate no more failures than ${voters.length - 1}`;
+    found.push({
+      severity: "warning",
+      subject,
+      message,
+      hint: "Add or remove one coordinator to get an odd number",
+    });
+  }
+  return found;
+}
+
+/** What is wrong with single coordinators. Two tiers under one name are an error: both would steer the proxies. */
+function memberProblems({ log, tier }: ControlContext): Problem[] {
+  const strangers = (log.status().strangers ?? []).map(({ id, problem }): Problem => ({
+    severity: "error",
+    subject: `coordinator ${id}`,
+    ...problem,
+  }));
+  const all = tier.members();
+  const { isLeader, leaderId } = log.leadership();
+  const { answering, needed } = quorumOf(all);
+  // Others do not hear from all.
+  const isStopped = isLeader && answering < needed;
+  const members = all.flatMap(({ id, isSelf, problem, trouble, warning }): Problem[] => {
+    const subject = `coordinator ${id}`;
+    const told: Problem[] = problem === undefined ? [] : [{ severity: "warning", subject, ...problem }];
+    if (warning !== undefined) {
+      const { message, hint, sinceMs } = warning;
+      const consequence = "When the disk is full, the coordinator cannot commit changes";
+      told.push({ severity: "warning", subject, message, hint, consequence, ...sinceOf(sinceMs) });
+    }
+    // Without a leader, why there is none says it already.
+    if (trouble === undefined || (isSelf && leaderId === null)) return told;
+    const { message, hint, sinceMs } = trouble;
+    const severity = isStopped || id === leaderId ? "error" : "warning";
+    return [{ severity, subject, message, hint, ...sinceOf(sinceMs) }, ...told];
+  });
+  const store = (log.status().storeWarnings ?? []).map((warning): Problem => ({
+    severity: "warning",
+    subject: "etcd",
+    ...warning,
+  }));
+  return [...strangers, ...members, ...store];
+}
+
+/** A loopback address in the configuration means each coordinator's own host: with several, nobody's. */
+function placeProblems({ replica, fleet }: ControlContext): Problem[] {
+  return [...replica.state.nodes.values()]
+    .filter((node) => fleet.agentBeside(node) === null && !fleet.canReach(node))
+    .map((node) => ({
+      severity: "error",
+      subject: `node ${node.cluster}/${node.addr}`,
+      message:
+        "The node cannot be checked: its address is local (loopback or a socket), and no agent declares it",
+      hint: "Declare the node in the agent on its host (agent: nodes: …), or use an address that all hosts can reach",
+    }));
+}
+
+/** What a host's file says is not what runs there, and nobody is told by the host itself. */
+function fileProblems({ fileTroubles, fleet, clock, replica }: ControlContext): Problem[] {
+  const ofAgents = fleet
+    .sessions()
+    .map(({ id, fileTrouble }) => [`agent ${id}`, fileTrouble ?? null] as const);
+  const ofCoordinators = [...fileTroubles()].map(([id, trouble]) => [`coordinator ${id}`, trouble] as const);
+  return [...ofCoordinators, ...ofAgents].flatMap(([subject, trouble]): Problem[] => {
+    if (trouble === null) return [];
+    const { message, hint, sinceMs } = trouble;
+    const since = sinceOf(clock.wallMs() - (clock.monotonicMs() - sinceMs));
+    const consequence =
+      replica.state.config.revision === 0
+        ? "No clusters or load balancers are configured until the file is fixed and reloaded"
+        : "The previous configuration stays in effect";
+    return [
+      {
+        severity: "error",
+        subject,
+        message: `The configuration file was rejected: ${message}`,
+        hint,
+        consequence,
+        ...since,
+      },
+    ];
+  });
+}
+
+function balancerProblems(
+  { name, refusals, proxies, unclaimed, wantedGeneration }: BalancerLine,
+  context: ControlContext,
+): Problem[] {
+  const hint = `duckctl balancers list ${name}`;
+  const refused = refusals.map((refusal): Problem => ({
+    severity: "error",
+    subject: `balancer ${name}`,
+    message: `Cannot render the configuration: ${refusal}`,
+    hint,
+    consequence: "Its proxies keep their current configuration",
+  }));
+  const failed = proxies
+    .filter(({ state }) => state !== "converged" && state !== "pending")
+    .map((line): Problem => ({
+      severity: "error",
+      subject: `balancer ${name} at ${line.target}`,
+      message: lagWords(line),
+      hint,
+      consequence: consequenceOfLag(name, line, context),
+      ...(line.lagMs === 0 ? {} : sinceOf(context.clock.wallMs() - line.lagMs)),
+    }));
+  const unwell = proxies.flatMap(({ target, health }): Problem[] =>
+    health === null || health.problem === ""
+      ? []
+      : [
+          {
+            severity: "error",
+            subject: `balancer ${name} at ${target}`,
+            message: `The proxy is unhealthy: ${health.problem}`,
+            hint: `duckctl balancers stats ${name}`,
+          },
+        ],
+  );
+  const lonely = proxies.flatMap(({ target, health }): Problem[] => {
+    const servers = health?.unanswered ?? [];
+    if (servers.length === 0) return [];
+    const message = `The proxy gets no response from ${listed(servers)}, although ${servers.length === 1 ? "it is" : "they are"} in rotation`;
+    const help =
+      "Test the connection from the proxy's host, as the proxy's user: a chroot, network namespace or firewall may block it";
+    return [{ severity: "error", subject: `balancer ${name} at ${target}`, message, hint: help }];
+  });
+  const isIdle = unclaimed !== "" && wantedGeneration !== "";
+  const asksItself = context.replica.state.config.value.balancers[name]?.deliver === "ads";
+  const idle: Problem = {
+    severity: "warning",
+    subject: `balancer ${name}`,
+    message: unclaimed,
+    hint: asksItself
+      ? `duckctl balancers bootstrap ${name} prints a bootstrap file for Envoy`
+      : "Add the load balancer to `proxies` of the agent on the proxy's host, or change the labels",
+  };
+  return [...refused, ...failed, ...unwell, ...lonely, ...(isIdle ? [idle] : [])];
+}
+
+function lagWords({ state, error }: LedgerLine): string {
+  const words =
+    error === "" && state === "behind" ? "the proxy has not confirmed the latest configuration" : error;
+  return words === "" ? state : `${state}: ${words}`;
+}
+
+/** Unix milliseconds; null: not known. */
+function sinceOf(atMs: number | null): Pick<Problem, "since"> {
+  return atMs === null ? {} : { since: timestampFromMs(wholeSecond(atMs)) };
+}
+
+/** Only a configuration that an older version accepted can have these. */
+export function conflictProblems({ replica }: Pick<ControlContext, "replica">): Problem[] {
+  return balancerConflicts(replica.state.config.value).map(({ balancer, message, hint }) => ({
+    severity: "error",
+    subject: `balancer ${balancer}`,
+    message: `Conflicting settings: ${message}`,
+    hint,
+  }));
+}
+
+/** Somebody took settings back, and the configuration still has them. */
+function rollbackProblems({ replica }: ControlContext): Problem[] {
+  return [...replica.state.rollouts.values()]
+    .filter(({ phase, reason }) => phase === "returned" && reason === "")
+    .map(({ balancer, revision, atMs }) => ({
+      ...sinceOf(atMs),
+      severity: "warning",
+      subject: `balancer ${balancer}`,
+      message: `An operator rolled back the settings of revision ${revision}, but the configuration still contains them`,
+      hint: `Correct the configuration, or run duckctl balancers rollback ${balancer} --undo`,
+    }));
+}
+
+function agentProblems({ replica }: ControlContext): Problem[] {
+  return (
+    [...replica.state.agents.values()]
+      // Whoever empties a host is about to switch it off.
+      .filter((agent) => agent.state === "lost" && agent.drain === undefined)
+      .map((agent) => ({
+        severity: "warning",
+        subject: `agent ${agent.id}`,
+        message: `The agent on host ${agent.host} is disconnected`,
+        hint: "duckctl agents list",
+        consequence: "The coordinators check its nodes if they can reach them",
+        ...sinceOf(agent.sinceMs),
+      }))
+  );
+}
+
+function drainProblems({ replica }: ControlContext): Problem[] {
+  return [...replica.state.agents.values()].flatMap(({ id, drain }): Problem[] =>
+    Object.entries(drain?.waiting ?? {}).flatMap(([node, why]) =>
+      why === ""
+        ? []
+        : {
+            severity: "warning",
+            subject: `agent ${id}`,
+            message: `Cannot drain the host: ${node} is still the primary: ${why}`,
+            hint: `To cancel the drain: duckctl agents undrain ${id}`,
+            ...sinceOf(drain?.sinceMs ?? null),
+          },
+    ),
+  );
+}
+
+/** Nodes that an agent declares and that are not taken. */
+function waitingProblems({ replica, declarations }: ControlContext): Problem[] {
+  return [...replica.state.agents.keys()].flatMap((id): Problem[] => {
+    return [...byObstacle(declarations.waitingOf(id))].map(([obstacle, nodes]) => ({
+      severity: "warning",
+      subject: `agent ${id}`,
+      ...adviceOn(obstacle, id, nodes),
+    }));
+  });
+}
+
+/** Fewer are a hiccup. To wait for the last one would hide for a quarter of an hour that nobody is told anything. */
+const FAILED_ATTEMPTS_TOLD = 3;
+
+/** One for each trigger, on however many hosts its newest run has failed, or one keeps failing. */
+export function runProblems({ replica }: Pick<ControlContext, "replica">): Problem[] {
+  const byTrigger = new Map<string, { readonly run: RunRecord; readonly hosts: string[] }>();
+  const failed = currentRuns(replica.state)
+    .flatMap((run) => newestOfEachAction(replica.state.runs, run))
+    // The action may have been removed from its trigger.
+    .filter((run) => run.action === undefined || actionsOf(run, triggerOf(replica, run)).length > 0)
+    .filter(({ outcome }) => outcome === "failed");
+  const failing = [...openRuns(replica.state.runs)].filter(
+    ({ outcome, attempts }) =>
+      (outcome === "pending" && attempts >= FAILED_ATTEMPTS_TOLD) ||
+      (outcome === "started" && attempts > FAILED_ATTEMPTS_TOLD),
+  );
+  for (const run of [...failed, ...failing]) {
+    // Runs outlive their trigger, and no later run could clear the failure of a removed one.
+    if (!clusterConfig(replica.state, run.cluster)?.triggers.some(({ id }) => id === run.trigger)) continue;
+    const subject = `trigger ${run.cluster}/${run.trigger}`;
+    const known = byTrigger.get(subject) ?? { run, hosts: [] };
+    if (run.host !== undefined) known.hosts.push(hostName(run.host));
+    byTrigger.set(subject, known);
+  }
+  return [...byTrigger].map(([subject, { run, hosts }]) => ({
+    severity: "warning",
+    subject,
+    message: [
+      `Run ${run.id} ${run.outcome === "failed" ? "failed" : "keeps failing"}`,
+      hosts.length === 0 ? "" : ` on ${listed(hosts)}`,
+      run.error === "" ? "" : `: ${run.error}`,
+    ].join(""),
+    hint: `duckctl triggers runs ${run.cluster} ${run.trigger}`,
+    ...sinceOf(run.finishedAtMs),
+  }));
+}
+
+function resendProblems({ alerts }: ControlContext): Problem[] {
+  return (alerts?.failures() ?? []).map(({ cluster, trigger, error, sinceMs }) => ({
+    severity: "warning",
+    subject: `trigger ${cluster}/${trigger}`,
+    message: `Cannot resend alerts to Alertmanager: ${error}`,
+    hint: `duckctl triggers test ${cluster}/${trigger}`,
+    consequence: "Alertmanager resolves an alert that it has not received for 5 minutes",
+    ...sinceOf(sinceMs),
+  }));
+}
+
+function doubtProblems({ fleet, schedule, coordinatorId }: ControlContext): Problem[] {
+  const own = { subject: `coordinator ${coordinatorId}`, doubt: schedule.selfDoubt() };
+  const agents = fleet
+    .sessions()
+    .filter(({ isConnected }) => isConnected)
+    .map((each) => ({ subject: `agent ${each.id}`, doubt: each.selfDoubt }));
+  return (
+    [own, ...agents]
+      // Before that it only is more patient, as `duckctl agents list` shows.
+      .filter(({ doubt }) => doubt.level >= ABSTAIN_LEVEL)
+      .map(({ subject, doubt }) => ({
+        severity: "warning",
+        subject,
+        message: `Its check timeouts are ignored: ${doubt.cause}`,
+        hint: "duckctl agents list",
+        consequence: "It cannot detect nodes that hang; responses and refused connections still count",
+      }))
+  );
+}

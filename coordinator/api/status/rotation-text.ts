@@ -1,0 +1,44 @@
+import { assertNever } from "../../../common/errors.js";
+import { timeWords } from "../../../common/time-words.js";
+import { returnAtMs } from "../../state/damping.js";
+import type { NodeRecord } from "../../state/model.js";
+import { clusterConfig } from "../../state/state.js";
+import type { ControlContext } from "../context.js";
+
+/** Why a node is in rotation or out of it, for people; empty where its state says it all. */
+export function rotationWords(
+  node: NodeRecord,
+  { replica, clock }: Pick<ControlContext, "replica" | "clock">,
+): string {
+  const { place, rule } = node.rotation;
+  switch (rule) {
+    case "state":
+      return node.state === "unknown"
+        ? `its state is unknown, so it stays ${place === "in" ? "in" : "out of"} rotation`
+        : "";
+    case "certain":
+      return "its failure is conclusive (process exited or connections refused)";
+    case "new":
+      return "it has not passed its health checks yet";
+    case "overlay":
+      return node.overlay?.reason ?? "";
+    case "standby":
+      return (
+        node.standby ||
+        "it reports the primary role but is not the cluster's primary, so writes to it would be lost"
+      );
+    case "budget": {
+      const share = clusterConfig(replica.state, node.cluster)?.policy.removalBudget ?? 0;
+      return `the removal budget of ${Math.round(share * 100)} % is used up`;
+    }
+    case "pace":
+      return "removals are rate-limited, and other nodes were just taken out";
+    case "panic":
+      return "the cluster is in panic mode, which keeps all nodes in rotation unless their failure is conclusive";
+    case "damping":
+      // A moment, not a while: people may read it later.
+      return `it is flapping; flap damping ends by ${timeWords(returnAtMs(node.damping), clock.wallMs())}`;
+    default:
+      return assertNever(rule);
+  }
+}

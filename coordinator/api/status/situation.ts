@@ -1,0 +1,118 @@
+import type { ClusterConfig } from "../../../common/config/model.js";
+import type { EventType } from "../../../common/events/catalogue.js";
+import type { LedgerLine } from "../../deliver/ledger.js";
+import type { NodeRecord } from "../../state/model.js";
+import { heldStateOf, isJudged, clusterNodes, nodeCounts } from "../../state/state.js";
+import { wholeSecond } from "../../../common/time-words.js";
+import { consequenceOfLag, trafficWords } from "./consequences.js";
+import { isMajorityAway } from "../../members/tier-health.js";
+import type { MemberHealth } from "../../members/tier-health.js";
+import type { ControlContext, Problem } from "../context.js";
+import type { Absent, ClusterStanding, Loss, Situation } from "./headline.js";
+
+/** Whom nobody could judge in this time is not being listened to any more, but a problem. Milliseconds. */
+const LISTENING_MS = 60_000;
+const CHANGES: ReadonlySet<EventType> = new Set(["state", "nodes", "active", "overlay", "config", "panic"]);
+
+/** What the headline is made of. */
+export function situationOf(context: ControlContext, problems: readonly Problem[]): Situation {
+  const { clock, log, replica, tier, balancers } = context;
+  const nowMs = clock.wallMs();
+  const { config, events } = replica.state;
+  const members = tier.members();
+  const missing = missingOf(members, nowMs);
+  const rejecting = members
+    .filter(({ state, problem }) => state === "missing" && problem !== undefined)
+    .map(({ id }) => id);
+  const lastChange = events.findLast(({ type }) => CHANGES.has(type)) ?? events[0];
+  return {
+    nowMs,
+    leaderless:
+      log.leadership().leaderId === null
+        ? { missing: [...ownTrouble(members), ...missing], rejecting, sinceMs: tier.knownAtMs() }
+        : null,
+    stalledLeader: log.leadership().isLeader ? ownTrouble(members)[0] : undefined,
+    missing,
+    isMajorityAway: missing.length > 0 && isMajorityAway(members) && log.status().storeSilentMs !== undefined,
+    clusters: Object.values(config.value.clusters).map((cluster) => {
+      const nodes = clusterNodes(replica.state, cluster.name);
+      return { ...standingOf(cluster, nodes, nowMs), loss: lossOf(nodes, context) };
+    }),
+    lateProxies: balancers.balancers().flatMap(({ name, proxies }) =>
+      proxies.filter(isLate).map((line) => ({
+        name: balancerAt(name, line.target),
+        sinceMs: wholeSecond(nowMs - line.lagMs),
+        consequence: consequenceOfLag(name, line, context),
+      })),
+    ),
+    subjects: [...new Set(problems.map(({ subject = "" }) => subject))],
+    changedAtMs: lastChange?.atMs ?? null,
+  };
+}
+
+/** `edge`, or `edge on web-1` */
+function balancerAt(balancer: string, target: string): string {
+  return target === "local" ? balancer : `${balancer} on ${target.replace(/^local@/, "")}`;
+}
+
+/** One that nobody hears from may have all that it should: that needs a look, and is not behind. */
+export function isLate({ state, lagMs }: Pick<LedgerLine, "state" | "lagMs">): boolean {
+  return state !== "converged" && state !== "pending" && lagMs > 0;
+}
+
+export function standingOf(
+  { name }: Pick<ClusterConfig, "name">,
+  all: readonly NodeRecord[],
+  nowMs: number,
+): Omit<ClusterStanding, "loss"> {
+  const nodes = all.filter(({ overlay }) => overlay === null);
+  const hasPrimary = nodes.some((node) => node.role === "primary" && heldStateOf(node) !== "down");
+  return {
+    name,
+    ...nodeCounts(all),
+    judged: nodes.filter((node) => isJudged(node) || nowMs - node.sinceMs > LISTENING_MS).length,
+    lost: nodes.filter(isLost).length,
+    lacksPrimary: nodes.some(({ role }) => role !== null) && !hasPrimary,
+  };
+}
+
+function lossOf(all: readonly NodeRecord[], context: ControlContext): Loss | null {
+  const [first, ...others] = all.filter((node) => node.overlay === null && isLost(node));
+  if (first === undefined) return null;
+  const nodes = [first, ...others] as const;
+  const stateOf = (node: NodeRecord): string =>
+    node.rotation.rule === "damping" && heldStateOf(node) === "healthy" ? "flapping" : heldStateOf(node);
+  return {
+    nodes: nodes.map((node) => ({ name: node.addr, sinceMs: lostSinceMs(node) })),
+    state: others.every((node) => stateOf(node) === stateOf(first)) ? stateOf(first) : "unhealthy",
+    consequence: trafficWords(nodes, context),
+  };
+}
+
+/** One that is kept out has been well again since, and without traffic for longer. */
+function lostSinceMs({ rotation, sinceMs }: NodeRecord): number {
+  return rotation.rule === "damping" ? rotation.sinceMs : sinceMs;
+}
+
+/** The coordinators whose log does not respond, and since when. */
+export function missingOf(members: readonly MemberHealth[], nowMs: number): readonly Absent[] {
+  return members
+    .filter(({ state }) => state === "missing")
+    .map(({ id, silentMs, trouble }) => ({
+      name: id,
+      sinceMs: wholeSecond(nowMs - (silentMs ?? 0)),
+      trouble: trouble?.kind,
+    }));
+}
+
+/** This coordinator, if it cannot write its log. It never counts itself as missing. */
+function ownTrouble(members: readonly MemberHealth[]): readonly Absent[] {
+  return members.flatMap(({ id, isSelf, trouble }) =>
+    isSelf && trouble !== undefined ? [{ name: id, sinceMs: trouble.sinceMs, trouble: trouble.kind }] : [],
+  );
+}
+
+/** A healthy node that cannot be checked any more keeps its traffic, so it is not lost. */
+function isLost(node: NodeRecord): boolean {
+  return heldStateOf(node) !== "healthy" || node.rotation.rule === "damping";
+}
