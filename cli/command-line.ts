@@ -7,11 +7,11 @@ import { loadCommand, outlineCommands, tellHelp } from "./commands/commands.js";
 import { examplesText } from "./commands/examples.js";
 import { EXIT, exitCodeOf } from "../common/exit-code.js";
 import type { CliIo } from "./io.js";
-import { DEFAULT_SERVER, durationOption, optionWarnings } from "./options.js";
+import { DEFAULT_SERVER, durationOption, optionWarnings } from "./input/options.js";
 import { cleanIo } from "./output/clean.js";
 import { FORMATS } from "./output/format.js";
 import type { Format } from "./output/format.js";
-import type { GlobalOptions } from "./session.js";
+import type { GlobalOptions } from "./client/session.js";
 
 const TIMEOUT_MS = 10_000;
 /** For the shells' scripts (completion-script.ts), not for people: the word before the cursor may be empty. */
@@ -129,8 +129,8 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
     .command(`${COMPLETE_COMMAND} [words...]`, { hidden: true })
     .allowUnknownOption()
     .action(async (words: string[]) => {
-      const { completionsFor, serverIn } = await import("./completion.js");
-      const names = async () => (await import("./live-names.js")).liveNames(io, serverIn(words));
+      const { completionsFor, serverIn } = await import("./completion/completion.js");
+      const names = async () => (await import("./completion/live-names.js")).liveNames(io, serverIn(words));
       const candidates = await completionsFor(program, words, { load, names });
       for (const { word, description } of candidates) io.out(`${word}\t${description}\n`);
     });

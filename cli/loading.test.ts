@@ -36,7 +36,7 @@ test("version, help and completion load no protobuf, and what asks a coordinator
     "ipaddr.js",
     "parse-duration",
   ]);
-  assert.deepEqual(packagesOf("cli/open-session.ts"), [
+  assert.deepEqual(packagesOf("cli/client/open-session.ts"), [
     "@bufbuild/protobuf",
     "commander",
     "ipaddr.js",

@@ -8,10 +8,10 @@ import {
   UndrainAgentResponseSchema,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { DrainedNode, HostDrain } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { durationOption } from "../options.js";
+import { durationOption } from "../input/options.js";
 import { printOne } from "../output/print.js";
-import { isPassing, pause } from "../reconnect.js";
-import type { Session } from "../session.js";
+import { isPassing, pause } from "../client/reconnect.js";
+import type { Session } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 
-import { removeWithConfirmation } from "../confirm-removal.js";
-import { forShell, makeAgentToken, validOption } from "../join-tokens.js";
-import { AGENTS } from "../listings.js";
-import { countOption } from "../options.js";
+import { removeWithConfirmation } from "../input/confirm-removal.js";
+import { forShell, makeAgentToken, validOption } from "./join-tokens.js";
+import { AGENTS } from "../output/listings.js";
+import { countOption } from "../input/options.js";
 import { printData, printList } from "../output/print.js";
 import { addDrainCommands } from "./agent-drain.js";
 import { inSession } from "./command.js";

@@ -1,7 +1,7 @@
 import { createTwoFilesPatch } from "diff";
 
-import { readConfigArgument } from "../read-text.js";
-import type { Session } from "../session.js";
+import { readConfigArgument } from "../input/read-text.js";
+import type { Session } from "../client/session.js";
 
 /** What proxies would be told otherwise with another configuration of the tier, as a unified diff. */
 export async function showDifference(

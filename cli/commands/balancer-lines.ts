@@ -1,7 +1,7 @@
 import { APPLY_METHOD_TEXT } from "../../common/text/apply-method.js";
 import type { Balancer } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
-import { generationWord } from "../listings.js";
+import { generationWord } from "../output/listings.js";
 import { paintState } from "../output/paint.js";
 
 /** What each proxy of a balancer runs, a line each. */

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
 import { BalancerSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { BALANCERS, BALANCER_STATS, generationWord, perProxy } from "../listings.js";
+import { BALANCERS, BALANCER_STATS, generationWord, perProxy } from "../output/listings.js";
 import { printData, printList, printOne } from "../output/print.js";
 import { balancerLines } from "./balancer-lines.js";
 import { defineBootstrap } from "./bootstrap.js";

@@ -8,10 +8,10 @@ import type { Address } from "../../common/model/address.js";
 import { socketInsteadOf } from "../../common/net/local-socket.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { DEFAULT_TLS_FOLDER } from "../../common/tls/folder.js";
-import { contextOf, tlsOf } from "../connection.js";
-import { envoyBootstrap } from "../envoy-bootstrap.js";
-import type { GlobalOptions } from "../session.js";
-import { parseTlsName } from "../options.js";
+import { contextOf, tlsOf } from "../client/connection.js";
+import { envoyBootstrap } from "./envoy-bootstrap.js";
+import type { GlobalOptions } from "../client/session.js";
+import { parseTlsName } from "../input/options.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { CLUSTERS } from "../listings.js";
+import { CLUSTERS } from "../output/listings.js";
 import { printList } from "../output/print.js";
 import { inSession } from "./command.js";
 import { printNamed } from "./print-named.js";

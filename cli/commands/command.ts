@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import type { GlobalOptions, Session } from "../session.js";
+import type { GlobalOptions, Session } from "../client/session.js";
 import type { CliIo } from "../io.js";
 
 /** What commands are built with. */
@@ -17,6 +17,6 @@ export async function inSession(
   work: (session: Session) => Promise<void>,
 ): Promise<void> {
   // Whoever asks for help or completion asks no coordinator.
-  const { withSession } = await import("../open-session.js");
+  const { withSession } = await import("../client/open-session.js");
   await withSession(context.io, command.optsWithGlobals<GlobalOptions>(), work);
 }

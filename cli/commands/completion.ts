@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { Argument } from "commander";
 
-import { completionScript, SHELLS } from "../completion-script.js";
-import type { Shell } from "../completion-script.js";
+import { completionScript, SHELLS } from "../completion/completion-script.js";
+import type { Shell } from "../completion/completion-script.js";
 import type { CommandContext } from "./command.js";
 
 export function defineCompletion(completion: Command, { io }: CommandContext): void {

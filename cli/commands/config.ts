@@ -16,17 +16,17 @@ import {
   ConfigRevisionSchema,
   GetConfigResponseSchema,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { applyWish, isForPeople, printPlan, printWarnings } from "../apply-config.js";
-import { editText } from "../edit-text.js";
-import { formatChange } from "../format-change.js";
-import { nameOf, readConfigArgument } from "../read-text.js";
+import { applyWish, isForPeople, printPlan, printWarnings } from "./apply-config.js";
+import { editText } from "../input/edit-text.js";
+import { formatChange } from "../output/format-change.js";
+import { nameOf, readConfigArgument } from "../input/read-text.js";
 import { EXIT } from "../../common/exit-code.js";
 import type { CliIo } from "../io.js";
-import { dateOf } from "../join-tokens.js";
-import { countOption } from "../options.js";
+import { dateOf } from "./join-tokens.js";
+import { countOption } from "../input/options.js";
 import { printData, printList, printOne } from "../output/print.js";
 import type { Listing } from "../output/print.js";
-import type { GlobalOptions, Session } from "../session.js";
+import type { GlobalOptions, Session } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 import { readSince } from "./events.js";

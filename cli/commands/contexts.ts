@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 
-import { accessTokenOf, filesOf, serversOf, tlsOf } from "../connection.js";
-import { contextNamed, contextsFile, readContexts, writeContexts } from "../contexts.js";
+import { accessTokenOf, filesOf, serversOf, tlsOf } from "../client/connection.js";
+import { contextNamed, contextsFile, readContexts, writeContexts } from "../client/contexts.js";
 import { formatTable } from "../output/table.js";
 import { printData, tableWidth } from "../output/print.js";
-import type { GlobalOptions } from "../session.js";
+import type { GlobalOptions } from "../client/session.js";
 import type { CommandContext } from "./command.js";
 
 /** Coordinators under names of your own, with the certificates to show them. Kept in the user's own folder. */

@@ -16,8 +16,8 @@ import type { CliIo } from "../io.js";
 import { oneLine } from "../output/clean.js";
 import { paint } from "../output/paint.js";
 import { printData, printStreamed } from "../output/print.js";
-import { isPassing, untilReconnect } from "../reconnect.js";
-import type { Session } from "../session.js";
+import { isPassing, untilReconnect } from "../client/reconnect.js";
+import type { Session } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 

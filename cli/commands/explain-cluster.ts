@@ -4,10 +4,10 @@ import { routedWords } from "../../common/role-word.js";
 import { ExplainClusterResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainClusterResponse, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
-import { age, stateWord } from "../listings.js";
+import { age, stateWord } from "../output/listings.js";
 import { paint, paintState } from "../output/paint.js";
 import { printOne } from "../output/print.js";
-import type { Session } from "../session.js";
+import type { Session } from "../client/session.js";
 import { balancerLines } from "./balancer-lines.js";
 
 /** Who serves in a cluster, who does not, and why; what bends that, and what has changed lately. */

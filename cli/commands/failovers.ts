@@ -2,11 +2,11 @@ import type { Command } from "commander";
 
 import { EXIT } from "../../common/exit-code.js";
 import { FailoverSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { byId } from "../by-id.js";
-import { describeFailover } from "../describe-failover.js";
-import { FAILOVERS } from "../listings.js";
+import { byId } from "../input/by-id.js";
+import { describeFailover } from "../output/describe-failover.js";
+import { FAILOVERS } from "../output/listings.js";
 import { printList, printOne } from "../output/print.js";
-import { printReadiness } from "../print-readiness.js";
+import { printReadiness } from "../output/print-readiness.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 

@@ -5,12 +5,12 @@ import { ClusterduckError } from "../../common/errors.js";
 import { timeWords } from "../../common/time-words.js";
 import { IncidentSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Incident } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { byId } from "../by-id.js";
-import { INCIDENTS } from "../listings.js";
-import { durationOption } from "../options.js";
+import { byId } from "../input/by-id.js";
+import { INCIDENTS } from "../output/listings.js";
+import { durationOption } from "../input/options.js";
 import { stateLabel } from "../output/paint.js";
 import { printList, printOne } from "../output/print.js";
-import type { Session } from "../session.js";
+import type { Session } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 

@@ -7,14 +7,14 @@ import { ClusterduckError } from "../../common/errors.js";
 import { timeWords } from "../../common/time-words.js";
 import { NodeSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { removeWithConfirmation } from "../confirm-removal.js";
-import { confirmCapacity } from "../confirm.js";
-import { describeNode } from "../describe-node.js";
-import { NODES, stateWord } from "../listings.js";
-import { NODE_HELP, resolveNode, resolveScope, splitNode } from "../node-argument.js";
-import { durationOption } from "../options.js";
+import { removeWithConfirmation } from "../input/confirm-removal.js";
+import { confirmCapacity } from "../input/confirm.js";
+import { describeNode } from "../output/describe-node.js";
+import { NODES, stateWord } from "../output/listings.js";
+import { NODE_HELP, resolveNode, resolveScope, splitNode } from "../input/node-argument.js";
+import { durationOption } from "../input/options.js";
 import { printData, printList, printOne } from "../output/print.js";
-import type { Session } from "../session.js";
+import type { Session } from "../client/session.js";
 import { addPrimaryCommands } from "./primary.js";
 import { watchNodes } from "./watch-nodes.js";
 import { inSession } from "./command.js";
@@ -64,7 +64,7 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
       (cluster: string, addr: string, words: string[], options: { ifAbsent?: true }, command: Command) =>
         inSession(context, command, async (session) => {
           const written = splitNode(cluster, addr);
-          const { parseAttributes } = await import("../attributes.js");
+          const { parseAttributes } = await import("../input/attributes.js");
           const answer = await session.control.addNode(
             {
               node: { cluster, addr: written.addr },

@@ -5,9 +5,9 @@ import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { counted } from "../../common/plural.js";
 import { FailoverSchema, ResyncNodeResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { NODE_HELP, resolveNode } from "../node-argument.js";
+import { NODE_HELP, resolveNode } from "../input/node-argument.js";
 import { printOne } from "../output/print.js";
-import type { Session } from "../session.js";
+import type { Session } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 

@@ -2,7 +2,7 @@ import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 
 import { printList, printOne } from "../output/print.js";
 import type { Listing } from "../output/print.js";
-import type { Session } from "../session.js";
+import type { Session } from "../client/session.js";
 import { notFound } from "./not-found.js";
 
 /** Prints one row of a list, with all columns. @throws ClusterduckError NOT_FOUND */

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 
 import { ClusterduckError } from "../../common/errors.js";
-import type { AttributeValue } from "../attributes.js";
-import { entityTree, formatTree, leafPaths, subtree } from "../entity-tree.js";
-import { splitNode } from "../node-argument.js";
+import type { AttributeValue } from "../input/attributes.js";
+import { entityTree, formatTree, leafPaths, subtree } from "../output/entity-tree.js";
+import { splitNode } from "../input/node-argument.js";
 import { printData } from "../output/print.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
@@ -19,7 +19,7 @@ export function defineInsertNode(insertNode: Command, context: CommandContext): 
     .action((cluster: string, node: string, words: string[], _options, command: Command) =>
       inSession(context, command, async (session) => {
         const { addr, attributes } = readNode(node);
-        const { parseAttributes } = await import("../attributes.js");
+        const { parseAttributes } = await import("../input/attributes.js");
         const answer = await session.control.addNode(
           {
             node: { cluster, addr: splitNode(cluster, addr).addr },

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { readText } from "../read-text.js";
+import { readText } from "../input/read-text.js";
 import { adopt } from "../sentinels/adopt.js";
 import { loginsIn } from "../sentinels/logins.js";
 import { restore } from "../sentinels/restore.js";

@@ -5,16 +5,16 @@ import { Argument, InvalidArgumentError, Option } from "commander";
 import { DEFAULT_TLS_FOLDER, listCertificates, readCertificateFile } from "../../common/tls/folder.js";
 import { TLS_ROLES, isTierName } from "../../common/tls/identity.js";
 import type { TlsRole } from "../../common/tls/identity.js";
-import { describeFound, printCertificates } from "../certificate-listing.js";
-import { initCertificates, issueOne, renewCertificates } from "../certificates.js";
-import type { FolderOptions, InitOptions, IssueOptions, RenewOptions } from "../certificates.js";
+import { describeFound, printCertificates } from "../tls/certificate-listing.js";
+import { initCertificates, issueOne, renewCertificates } from "../tls/certificates.js";
+import type { FolderOptions, InitOptions, IssueOptions, RenewOptions } from "../tls/certificates.js";
 import type { Grant } from "../../common/access.js";
 import { ClusterduckError } from "../../common/errors.js";
-import { clusterOption, roleOption } from "../grant-options.js";
-import type { GrantOptions } from "../grant-options.js";
+import { clusterOption, roleOption } from "../input/grant-options.js";
+import type { GrantOptions } from "../input/grant-options.js";
 import { isHostName } from "../../common/net/host-name.js";
-import { durationOption, parseTlsName } from "../options.js";
-import type { GlobalOptions } from "../session.js";
+import { durationOption, parseTlsName } from "../input/options.js";
+import type { GlobalOptions } from "../client/session.js";
 import type { CommandContext } from "./command.js";
 
 /** Certificates of the tier: an authority of its own, and what it signs. Nothing here asks a coordinator. */

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
 import { JoinTokenSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { dateOf, joinCommand, makeToken, validOption } from "../join-tokens.js";
+import { dateOf, joinCommand, makeToken, validOption } from "./join-tokens.js";
 import { printData, printList } from "../output/print.js";
 import type { Listing } from "../output/print.js";
 import { inSession } from "./command.js";

@@ -4,12 +4,12 @@ import { ClusterduckError } from "../../common/errors.js";
 import { EXIT } from "../../common/exit-code.js";
 import { RunTriggerResponseSchema, TriggerActionSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { RunTriggerResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { RUNS, TRIGGERS } from "../listings.js";
-import { countOption } from "../options.js";
+import { RUNS, TRIGGERS } from "../output/listings.js";
+import { countOption } from "../input/options.js";
 import { paintState } from "../output/paint.js";
 import { printList, printOne } from "../output/print.js";
 import type { Listing } from "../output/print.js";
-import type { Session } from "../session.js";
+import type { Session } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
 import { COMMIT, VERSION, VERSION_LINE } from "../../common/version.js";
-import type { GlobalOptions } from "../session.js";
+import type { GlobalOptions } from "../client/session.js";
 import type { CommandContext } from "./command.js";
 
 export function defineVersion(version: Command, { io }: CommandContext): void {

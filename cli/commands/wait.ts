@@ -5,9 +5,9 @@ import type { Command } from "commander";
 import { ClusterduckError } from "../../common/errors.js";
 import { formatDuration } from "../../common/duration.js";
 import { EXIT } from "../../common/exit-code.js";
-import { rotationLabel, stateWord } from "../listings.js";
-import { resolveScope } from "../node-argument.js";
-import type { Session } from "../session.js";
+import { rotationLabel, stateWord } from "../output/listings.js";
+import { resolveScope } from "../input/node-argument.js";
+import type { Session } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 

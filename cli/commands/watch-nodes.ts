@@ -2,11 +2,11 @@ import type { NodeRef } from "../../common/model/node.js";
 import { toPlain } from "../../common/wire/plain.js";
 import { NodeSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { NODES } from "../listings.js";
+import { NODES } from "../output/listings.js";
 import { printStreamed, tableWidth } from "../output/print.js";
 import { displayWidth, formatTable } from "../output/table.js";
-import type { Session } from "../session.js";
-import { watch } from "../watch.js";
+import type { Session } from "../client/session.js";
+import { watch } from "../output/watch.js";
 
 type Row = { readonly node: Node; readonly isRemoved: boolean };
 

@@ -1,6 +1,6 @@
 import type { CliIo } from "../io.js";
-import { withSession } from "../open-session.js";
-import type { GlobalOptions } from "../session.js";
+import { withSession } from "../client/open-session.js";
+import type { GlobalOptions } from "../client/session.js";
 
 /** The advice is useful without the address, so nobody should wait long for it. Milliseconds. */
 const TIMEOUT_MS = 3_000;

@@ -1,6 +1,6 @@
 /** Gives Redis clusters back to the Sentinels that monitored them. */
 import { ClusterduckError } from "../../common/errors.js";
-import type { Session } from "../session.js";
+import type { Session } from "../client/session.js";
 import { withFailover } from "./clusters-yaml.js";
 import { readSaved } from "./saved.js";
 import type { Saved } from "./saved.js";

@@ -10,7 +10,7 @@ import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 
-import { completionScript } from "../../cli/completion-script.js";
+import { completionScript } from "../../cli/completion/completion-script.js";
 import { VERSION } from "../../common/version.js";
 import { debianArchitecture, debianVersion } from "./debian-names.js";
 import { buildExecutable } from "./executable.js";

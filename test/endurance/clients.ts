@@ -1,7 +1,7 @@
 /** Concurrent clients of the control API. They record a history for the linearizability check. */
 import { randomBytes } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
-import type { Control, TierClient } from "../../cli/tier-client.js";
+import type { Control, TierClient } from "../../cli/client/tier-client.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { isUnsent } from "../../common/grpc/unsent.js";
 import { seededRandom } from "../../common/random.js";

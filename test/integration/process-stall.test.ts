@@ -14,7 +14,7 @@ import type { SessionOptions } from "../../agent/stream-session.js";
 import { askEnvoy } from "../../appliers/envoy/admin.js";
 import { ask } from "../../appliers/haproxy/cli.js";
 import { lookOnce } from "../../checks/schedule/look-once.js";
-import { timeLeft } from "../../cli/time-left.js";
+import { timeLeft } from "../../cli/client/deadline.js";
 import { afterPendingInput } from "../../common/deadline.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { runCommand } from "../../common/run-command.js";

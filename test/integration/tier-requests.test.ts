@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 
-import { createTierClient } from "../../cli/tier-client.js";
+import { createTierClient } from "../../cli/client/tier-client.js";
 import type { CloudEvent } from "../../common/events/cloud-event.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";

@@ -6,8 +6,8 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { createTierClient } from "../../cli/tier-client.js";
-import type { TierClient } from "../../cli/tier-client.js";
+import { createTierClient } from "../../cli/client/tier-client.js";
+import type { TierClient } from "../../cli/client/tier-client.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { seededRandom } from "../../common/random.js";
 import { atEnd } from "../support/at-end.js";

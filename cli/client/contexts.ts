@@ -1,0 +1,134 @@
+import { mkdirSync, readFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { dirname, join, resolve } from "node:path";
+
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import type { CliIo } from "../io.js";
+
+/** Where a coordinator is and what to show it, under a name. Paths are absolute. */
+export type Context = {
+  readonly server?: string | undefined;
+  readonly cacert?: string | undefined;
+  readonly cert?: string | undefined;
+  readonly key?: string | undefined;
+  readonly token?: string | undefined;
+};
+
+export type Contexts = {
+  /** The one that counts when nobody names one. */
+  readonly current?: string | undefined;
+  readonly contexts: Readonly<Record<string, Context>>;
+};
+
+const CONTEXT_KEYS = ["server", "cacert", "cert", "key", "token"] as const;
+
+/** `DUCK_CONTEXTS`, or `clusterduck/contexts.yaml` where a user's configuration lies (XDG Base Directories). */
+export function contextsFile(env: CliIo["env"]): string {
+  const named = env["DUCK_CONTEXTS"] ?? "";
+  if (named !== "") return named;
+  const base = env["XDG_CONFIG_HOME"] ?? "";
+  return join(base === "" ? join(env["HOME"] ?? homedir(), ".config") : base, "clusterduck", "contexts.yaml");
+}
+
+/** @throws ClusterduckError CONFIG_INVALID, CONFIG_UNREADABLE. Without a file there are no contexts. */
+export async function readContexts(env: CliIo["env"]): Promise<Contexts> {
+  const file = contextsFile(env);
+  let written: string;
+  try {
+    written = readFileSync(file, "utf8");
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code === "ENOENT") return { contexts: {} };
+    throw new ClusterduckError(
+      "CONFIG_UNREADABLE",
+      `Cannot read contexts from ${file}: ${messageOf(cause)}`,
+      {
+        cause,
+      },
+    );
+  }
+  const found = await parseYaml(written, file);
+  const { current, contexts = {}, ...others } = isMapping(found) ? found : { "the file": found };
+  const [stray] = Object.keys(others);
+  if (stray !== undefined) throw invalid(file, `${stray}: expected current and contexts`);
+  if (current !== undefined && typeof current !== "string") throw invalid(file, "current: expected a name");
+  if (!isMapping(contexts)) throw invalid(file, "contexts: expected a context below each name");
+  if (current !== undefined && !Object.hasOwn(contexts, current))
+    throw invalid(file, `current: context "${current}" does not exist`);
+  const read = Object.entries(contexts).map(([name, context]) => [name, toContext(name, context, file)]);
+  return { current, contexts: Object.fromEntries(read) as Contexts["contexts"] };
+}
+
+function toContext(name: string, written: unknown, file: string): Context {
+  if (!isMapping(written)) throw invalid(file, `contexts.${name}: expected ${CONTEXT_KEYS.join(", ")}`);
+  const stray = Object.keys(written).find((key) => !CONTEXT_KEYS.some((known) => known === key));
+  if (stray !== undefined)
+    throw invalid(
+      file,
+      `contexts.${name}: unknown key ${JSON.stringify(stray)}, expected ${CONTEXT_KEYS.join(", ")}`,
+    );
+  const text = (key: string): string | undefined => {
+    const value = written[key];
+    if (value === undefined || (typeof value === "string" && value !== "")) return value;
+    throw invalid(file, `contexts.${name}.${key}: expected text`);
+  };
+  const path = (key: string): string | undefined => {
+    const value = text(key);
+    return value === undefined ? undefined : resolve(dirname(file), value);
+  };
+  const token = text("token");
+  return {
+    server: text("server"),
+    cacert: path("cacert"),
+    cert: path("cert"),
+    key: path("key"),
+    ...(token === undefined ? {} : { token }),
+  };
+}
+
+function isMapping(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** @throws ClusterduckError COMMAND_FAILED */
+export async function writeContexts(env: CliIo["env"], contexts: Contexts): Promise<string> {
+  const file = contextsFile(env);
+  const [{ default: writeFileAtomic }, { stringify }] = await Promise.all([
+    import("write-file-atomic"),
+    import("../output/yaml.js"),
+  ]);
+  try {
+    mkdirSync(dirname(file), { recursive: true });
+    await writeFileAtomic(file, stringify(contexts), { mode: 0o600 });
+  } catch (cause) {
+    throw new ClusterduckError("COMMAND_FAILED", `Cannot write ${file}: ${messageOf(cause)}`, { cause });
+  }
+  return file;
+}
+
+/** @throws ClusterduckError NOT_FOUND */
+export function contextNamed(contexts: Contexts, name: string): Context {
+  const found = Object.hasOwn(contexts.contexts, name) ? contexts.contexts[name] : undefined;
+  if (found !== undefined) return found;
+  const names = Object.keys(contexts.contexts).map((each) => JSON.stringify(each));
+  throw new ClusterduckError(
+    "NOT_FOUND",
+    `No context ${JSON.stringify(name)} (available: ${names.join(", ") || "none"})`,
+    { hint: `duckctl contexts set ${name} --server HOST:PORT` },
+  );
+}
+
+async function parseYaml(written: string, file: string): Promise<unknown> {
+  // Loaded by whoever has contexts only.
+  const { parse } = await import("../output/yaml.js");
+  try {
+    return (parse(written) as unknown) ?? {};
+  } catch (thrown) {
+    throw invalid(file, messageOf(thrown));
+  }
+}
+
+function invalid(file: string, why: string): ClusterduckError {
+  return new ClusterduckError("CONFIG_INVALID", `Invalid contexts file ${file}: ${why}`, {
+    hint: "fix or remove the file, then run duckctl contexts set NAME --server HOST:PORT",
+  });
+}

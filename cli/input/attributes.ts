@@ -1,0 +1,46 @@
+import { interpretAttributes } from "../../common/config/node-attributes.js";
+import { ClusterduckError } from "../../common/errors.js";
+import { SILENT_IO } from "../io.js";
+import type { CliIo } from "../io.js";
+
+export type AttributeValue = string | number | boolean;
+
+/**
+ * Reads `weight=10 backup=true comment="the new one"`. The values get the types that they would have in a file.
+ * @throws ClusterduckError INVALID_ARGUMENT for what has no `=`, names an attribute twice or as no object can,
+ * or is not one line.
+ */
+export function parseAttributes(
+  words: readonly string[],
+  io: Pick<CliIo, "err"> = SILENT_IO,
+): Record<string, AttributeValue> {
+  const attributes: Record<string, string> = {};
+  for (const word of words) {
+    const at = word.indexOf("=");
+    const name = word.slice(0, at);
+    if (at < 1) {
+      throw new ClusterduckError(
+        "INVALID_ARGUMENT",
+        `Invalid attribute ${JSON.stringify(word)}: expected NAME=VALUE, for example weight=10`,
+      );
+    }
+    // They end up in proxies' files and commands' environments, a line each.
+    if (/\p{Cc}/u.test(word)) {
+      throw new ClusterduckError(
+        "INVALID_ARGUMENT",
+        `Invalid attribute ${JSON.stringify(word)}: the value must be one line without control characters`,
+      );
+    }
+    if (name === "__proto__") {
+      throw new ClusterduckError(
+        "INVALID_ARGUMENT",
+        `Invalid attribute ${JSON.stringify(word)}: this name is reserved`,
+      );
+    }
+    if (Object.hasOwn(attributes, name)) {
+      throw new ClusterduckError("INVALID_ARGUMENT", `Attribute "${name}" is given twice`);
+    }
+    attributes[name] = word.slice(at + 1);
+  }
+  return interpretAttributes(attributes, (message) => io.err(`warning: ${message}\n`));
+}

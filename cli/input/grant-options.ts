@@ -1,0 +1,14 @@
+import { Option } from "commander";
+
+import { ROLES } from "../../common/access.js";
+import type { Role } from "../../common/access.js";
+
+export type GrantOptions = { readonly role: Role; readonly cluster?: readonly string[] };
+
+export function roleOption(description: string): Option {
+  return new Option("--role <role>", description).choices(ROLES.filter((role) => role !== "guest"));
+}
+
+export function clusterOption(description: string): Option {
+  return new Option("--cluster <name...>", description);
+}

@@ -1,0 +1,49 @@
+import { InvalidArgumentError, Option } from "commander";
+import type { Command } from "commander";
+
+import { bareNumberAdvice, parseDuration } from "../../common/duration.js";
+import { messageOf } from "../../common/errors.js";
+import { isTlsName } from "../../common/tls/identity.js";
+
+/** The embedded form and a coordinator beside us listen here. */
+export const DEFAULT_SERVER = "127.0.0.1:7400";
+
+const warnings = new WeakMap<Option, string>();
+
+/** An option that takes a duration and gives milliseconds. */
+export function durationOption(flags: string, description: string): Option {
+  const option = new Option(flags, description);
+  return option.argParser((text: string) => {
+    const advice = bareNumberAdvice(text, 1_000);
+    if (advice !== null) warnings.set(option, `${option.long} ${text}: ${advice}`);
+    try {
+      return parseDuration(text);
+    } catch (thrown) {
+      throw new InvalidArgumentError(messageOf(thrown));
+    }
+  });
+}
+
+/** Warnings about the values given to the options of a command and its parents. */
+export function optionWarnings(command: Command | null): readonly string[] {
+  if (command === null) return [];
+  return [
+    ...optionWarnings(command.parent),
+    ...command.options.flatMap((option) => warnings.get(option) ?? []),
+  ];
+}
+
+/** Parses an argument that becomes the name in a certificate. */
+export function parseTlsName(text: string): string {
+  if (isTlsName(text)) return text;
+  throw new InvalidArgumentError("expected up to 128 letters, digits or any of _ . : @ -");
+}
+
+/** An option that takes a whole number from `min` on. */
+export function countOption(flags: string, description: string, min: number): Option {
+  return new Option(flags, description).argParser((text: string) => {
+    const value = Number(text);
+    if (/^\d{1,15}$/.test(text) && value >= min) return value;
+    throw new InvalidArgumentError(`expected a whole number of at least ${min}`);
+  });
+}

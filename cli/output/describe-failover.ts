@@ -1,0 +1,47 @@
+import { timestampMs } from "@bufbuild/protobuf/wkt";
+
+import { formatOutage } from "../../common/duration.js";
+import { formatBackup, formatLoss } from "../../common/failover-text.js";
+import { ADOPTED, AUTOMATIC, FIRST_CHOICE } from "../../common/model/failover.js";
+import type { Failover } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import { stateLabel } from "./paint.js";
+
+/** The summary of a change of the primary, its details, and each step with its time. */
+export function describeFailover(failover: Failover): string {
+  const { by, reason, note, began, steps, backups } = failover;
+  // Fencing starts before the change is recorded.
+  const beganMs = Math.min(
+    ...[began, steps[0]?.at].flatMap((at) => (at === undefined ? [] : timestampMs(at))),
+    Date.now(),
+  );
+  const isAutomatic = [AUTOMATIC, ADOPTED, FIRST_CHOICE].includes(by);
+  const details = [
+    ["Reason", reason],
+    ["Note", note === reason ? "" : note],
+    ["Requested by", isAutomatic ? "" : by.replace(/^api:/, "")],
+    [isAutomatic ? "Started automatically" : "Started", new Date(beganMs).toISOString()],
+    ["Data loss", describeLoss(failover)],
+    ...backups.map((each) => [
+      "Backup",
+      formatBackup({ ...each, keys: Number(each.keys), bytes: Number(each.bytes) }),
+    ]),
+  ].flatMap(([label, value]) => (value === "" ? [] : [`  ${label}: ${value}`]));
+  const timeline = steps.map(({ at, text }) => {
+    const sinceMs = at === undefined ? 0 : Math.max(0, Math.round(timestampMs(at) - beganMs));
+    return `  ${`+${formatOutage(sinceMs)}`.padStart(10)}  ${text}`;
+  });
+  return [summaryOf(failover), ...details, ...timeline, ""].join("\n");
+}
+
+/** Older coordinators send no summary. */
+export function summaryOf({ summary, cluster, to, outcome }: Failover): string {
+  return summary === "" ? `${cluster}: promotion of ${to}: ${stateLabel(outcome)}` : summary;
+}
+
+function describeLoss({ kind, outcome, lostBytes }: Failover): string {
+  if (lostBytes !== undefined) return formatLoss(Number(lostBytes));
+  const isMeasurable = kind === "failover" && outcome === "done";
+  return isMeasurable
+    ? "unknown; the old primary has not reported its last replication offset, which a restart can erase"
+    : "";
+}

@@ -1,0 +1,34 @@
+import { timestampDate } from "@bufbuild/protobuf/wkt";
+
+import { causeWords } from "../../common/cause-words.js";
+import { roleWord } from "../../common/role-word.js";
+import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import type { CliIo } from "../io.js";
+import { age, formatValue, stateWord } from "./listings.js";
+import { paintState } from "./paint.js";
+
+/** One node for people, a fact a line. */
+export function describeNode(node: Node, io: CliIo): string {
+  const until =
+    node.overlayUntil === undefined ? "" : ` until ${timestampDate(node.overlayUntil).toISOString()}`;
+  const why = [node.overlay, node.rotationReason].filter((word) => word !== "").join(": ");
+  const reason = why === "" ? "" : ` (${why})`;
+  const facts: readonly (readonly [string, string])[] = [
+    ["Node", `${node.cluster}/${node.addr}`],
+    ["State", `${paintState(stateWord(node.state), io)} for ${age(node.since, io)}`],
+    ["Cause", causeWords(node.cause)],
+    ["Decision", node.cutIndex === 0n ? "none yet" : `index ${node.cutIndex}`],
+    ["Role", roleWord(node) || "-"],
+    ["Rotation", `${node.rotation} for ${age(node.rotationSince, io)}${reason}${until}`],
+    ["Checked by", node.agent === "" ? "coordinators (no local agent)" : `agent ${node.agent}`],
+    ["Latency", node.latencyMs === 0 ? "-" : `${node.latencyMs.toFixed(2)} ms`],
+    ["Source", node.source],
+    ...Object.entries(node.attributes ?? {}).map(
+      ([name, value]) => [`  ${name}`, formatValue(value)] as const,
+    ),
+    ...node.warnings.map((warning) => ["Warning", warning] as const),
+  ];
+  const lines = facts.map(([name, value]) => `${`${name}:`.padEnd(14)}${value}`);
+  const seen = Object.entries(node.facts).map(([name, value]) => `  ${name}: ${value}`);
+  return `${[...lines, ...(seen.length > 0 ? ["Facts:", ...seen.sort()] : [])].join("\n")}\n`;
+}

@@ -1,0 +1,41 @@
+import { counted } from "../../common/plural.js";
+import { CheckFailoverResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import type { CheckFailoverResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import type { CliIo } from "../io.js";
+import type { Format } from "./format.js";
+import { paintState } from "./paint.js";
+import { printOne } from "./print.js";
+import { formatTable } from "./table.js";
+
+/** Prints the failover checklist of one cluster. */
+export function printReadiness(io: CliIo, format: Format, report: CheckFailoverResponse): void {
+  printOne(io, format, {
+    schema: CheckFailoverResponseSchema,
+    message: report,
+    name: report.cluster,
+    forPeople: () => describeReadiness(report, io),
+  });
+}
+
+function describeReadiness(report: CheckFailoverResponse, io: CliIo): string {
+  const { cluster, mode, primary, wouldPromote, items } = report;
+  // A cluster of another type has this item and no other.
+  const [only] = items;
+  if (items.length === 1 && only?.check === "mode") return `${cluster}: ${only.message}.\n`;
+  const count = (result: string): number => items.filter((item) => item.result === result).length;
+  const verdict = report.isReady ? "ready" : "not ready";
+  const warnings = counted(count("warning"), "warning");
+  const rows = items.flatMap(({ check, result, message, hint }) => [
+    [paintState(result, io), check, message],
+    ...(hint === "" ? [] : [["", "", `try: ${hint}`]]),
+  ]);
+  return [
+    `${cluster} is ${verdict} for automatic failover: ${count("failed")} failed, ${warnings}.`,
+    ...(mode === "auto" ? [] : [`Automatic failover is not enabled (failover: ${mode}).`]),
+    `Primary: ${primary || "none"}`,
+    `Would promote: ${wouldPromote || "none"}`,
+    "",
+    // Never shortened: the end of a line says what to do.
+    formatTable(["RESULT", "CHECK", "DETAIL"], rows),
+  ].join("\n");
+}
