@@ -6,7 +6,7 @@ import { createLogger, silentLogger } from "../../common/logger.js";
 import type { Logger } from "../../common/logger.js";
 import { seededRandom } from "../../common/random.js";
 import { VirtualClock } from "../../common/virtual-clock.js";
-import { Process } from "../../test/simulation/failover/process.js";
+import { SimulatedProcess } from "../../test/simulation/failover/process.js";
 import { MemoryNetwork } from "../../test/support/memory-network.js";
 import { SimulatedDisk } from "../../test/support/simulated-disk.js";
 import { whole } from "../../test/support/snapshots.js";
@@ -477,7 +477,7 @@ async function openVirtualTier(context: Context, extra: Extra = {}) {
   };
   const tier = new Tier(3, extra);
   context.after(() => run(tier.close()));
-  const processes = new Map(["c1", "c2", "c3"].map((id) => [id, new Process(clock, id)]));
+  const processes = new Map(["c1", "c2", "c3"].map((id) => [id, new SimulatedProcess(clock, id)]));
   for (const [id, own] of processes) await tier.open(id, undefined, { clock: own });
   const leader = async (isWanted: (log: RaftLog) => boolean = () => true): Promise<RaftLog> => {
     await clock.advanceUntil(

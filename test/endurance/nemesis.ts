@@ -150,7 +150,7 @@ const FILLS_WITHIN_MS = 40_000;
 const PAUSE_MS = { least: 500, more: 4_000 };
 
 /** Injects faults for `durationMs`. All faults have been undone when this resolves. */
-export async function context(options: NemesisOptions): Promise<readonly InjectedFault[]> {
+export async function injectFaults(options: NemesisOptions): Promise<readonly InjectedFault[]> {
   const { tier, randoms, durationMs, tell } = options;
   const injected: InjectedFault[] = [];
   const startedAtMs = performance.now();

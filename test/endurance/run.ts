@@ -12,7 +12,7 @@ import { until } from "../support/until.js";
 import { Clients, clustersFor } from "./clients.js";
 import { memberIdsOf, startNamespaceTier } from "./namespace-tier.js";
 import type { NamespaceMember, NamespaceTier } from "./namespace-tier.js";
-import { context } from "./nemesis.js";
+import { injectFaults } from "./nemesis.js";
 import type { FaultName } from "./nemesis.js";
 
 export type EnduranceOptions = {
@@ -74,7 +74,7 @@ export async function runUnderFaults(options: EnduranceOptions): Promise<Enduran
     await waitUntilWritable(tier, STARTS_WITHIN_MS, "begin");
     clients = new Clients({ tier, count: CLIENTS, seed, durationMs: loadMs });
     const lanes = [seededRandom(seed + 1_000_003), seededRandom(seed + 2_000_003)] as const;
-    const injected = await context({ tier, randoms: lanes, durationMs, tell });
+    const injected = await injectFaults({ tier, randoms: lanes, durationMs, tell });
     await Promise.all(tier.members.map((member) => member.started(STARTS_WITHIN_MS)));
     const healedMs = performance.now();
     await waitUntilWritable(tier, HEALS_WITHIN_MS, "healed");

@@ -1,5 +1,5 @@
 import type { Chance } from "./chance.js";
-import type { Target } from "./target.js";
+import type { FuzzTarget } from "./target.js";
 
 /** One interface through which the programs receive external input. */
 export type FuzzInterface = {
@@ -9,4 +9,4 @@ export type FuzzInterface = {
   readonly close: () => void;
 };
 
-export type OpenInterface = (target: Target) => Promise<FuzzInterface>;
+export type OpenInterface = (target: FuzzTarget) => Promise<FuzzInterface>;

@@ -16,10 +16,10 @@ import { openRaw } from "./entrances/raw.js";
 import { openReceivers } from "./entrances/receivers.js";
 import { openSentinel } from "./entrances/sentinel.js";
 import { openEnvoys, openMembers, openOperators } from "./entrances/services.js";
-import { startTarget } from "./target.js";
-import type { Target } from "./target.js";
-import { usageOf } from "./watched.js";
-import type { Usage } from "./watched.js";
+import { startFuzzTarget } from "./target.js";
+import type { FuzzTarget } from "./target.js";
+import { readResourceUsage } from "./watched.js";
+import type { ResourceUsage } from "./watched.js";
 
 const INTERFACES: readonly OpenInterface[] = [
   ...[openAgents, openMembers, openEnvoys, openOperators],
@@ -43,7 +43,7 @@ export type FuzzReport = {
   /** Number of conversations by interface. */
   readonly conversations: ReadonlyMap<string, number>;
   /** Resource usage samples by program, oldest first. */
-  readonly usage: ReadonlyMap<string, readonly Usage[]>;
+  readonly usage: ReadonlyMap<string, readonly ResourceUsage[]>;
 };
 
 /** The limit that a coordinator must meet. */
@@ -55,17 +55,17 @@ const SAMPLE_INTERVAL_MAX_MS = 10_000;
 
 export async function fuzz(t: Pick<TestContext, "after">, options: FuzzOptions): Promise<FuzzReport> {
   const { seed, durationMs, only, longestTurnMs, onLook } = options;
-  const target = await startTarget(t, seed);
+  const target = await startFuzzTarget(t, seed);
   const interfaces = (await Promise.all(INTERFACES.map((open) => open(target)))).filter(
     ({ name }) => only.length === 0 || only.includes(name),
   );
   const findings: string[] = [];
-  const usage = new Map<string, Usage[]>([...target.pids.keys()].map((name) => [name, []]));
+  const usage = new Map<string, ResourceUsage[]>([...target.pids.keys()].map((name) => [name, []]));
   const next = new Map(interfaces.map(({ name }) => [name, seed]));
   const deadlineMs = performance.now() + durationMs;
   let isOver = (): boolean => performance.now() >= deadlineMs || findings.length > 20;
   // Discard the first sample, which covers startup.
-  for (const pid of target.pids.values()) await usageOf(pid, target.watchFolder);
+  for (const pid of target.pids.values()) await readResourceUsage(pid, target.watchFolder);
 
   const workers = Array.from({ length: LANES }, () => interfaces)
     .flat()
@@ -83,7 +83,7 @@ export async function fuzz(t: Pick<TestContext, "after">, options: FuzzOptions):
     const since = [...before].map(([name, from]) => `${name} ${from} to ${next.get(name)}`).join(", ");
     before = new Map(next);
     for (const [name, pid] of target.pids) {
-      const sample = await usageOf(pid, target.watchFolder).catch(() => null);
+      const sample = await readResourceUsage(pid, target.watchFolder).catch(() => null);
       if (sample === null) {
         isOver = () => true;
         findings.push(
@@ -147,7 +147,7 @@ async function checkFinalState({
   well,
   members,
   played,
-}: Target): Promise<readonly string[]> {
+}: FuzzTarget): Promise<readonly string[]> {
   const problems = [...programs].flatMap(([name, { text, events }]) => [
     ...(text() === "" ? [] : [`${name} wrote: ${text().slice(0, 4_000)}`]),
     // `tier.no_leader` is expected at startup and when a member is stopped.

@@ -1,4 +1,4 @@
-/** A tier of three coordinators with TLS and an agent, all real programs; the fuzz takes the place of one coordinator. */
+/** The programs under test: three coordinators with TLS and one agent. The fuzzer impersonates one coordinator. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
@@ -15,47 +15,47 @@ import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
 import { createTlsTier } from "../support/tls.js";
 import { startWebServer } from "../support/web-server.js";
-import { startServices } from "./services.js";
+import { startFuzzedServices } from "./services.js";
 import { watchedEnvironment } from "./watched.js";
 
-export type Target = {
+export type FuzzTarget = {
   readonly tier: CoordinatorTier;
-  /** The coordinator whose place the fuzz takes. */
+  /** The id of the stopped coordinator that the fuzzer impersonates. */
   readonly played: string;
-  /** The two that live. */
+  /** The two running coordinators. */
   readonly members: readonly TierProcess[];
   readonly programs: ReadonlyMap<string, RunningProgram>;
-  /** Of those, and of the coordinators' workers. */
+  /** The process ids of `programs` and of the coordinators' workers, by name. */
   readonly pids: ReadonlyMap<string, number>;
-  /** Where the programs tell how they are. */
+  /** The folder with the sockets on which the programs report their resource usage. */
   readonly watchFolder: string;
   readonly clusterId: string;
-  /** Where clients of Redis Sentinel are answered. */
+  /** The Redis Sentinel port of the first coordinator. */
   readonly sentinelPort: number;
-  /** Where the agent tells where services are. */
+  /** The agent's service discovery ports. */
   readonly discovery: { readonly dns: number; readonly http: number; readonly agentCheck: number };
-  /** Lets its holder do anything over HTTP. */
+  /** An admin token for the HTTP API. */
   readonly token: string;
-  /** The node that nothing hostile happens to. */
+  /** The address of a healthy node that is not behind a corrupting proxy. */
   readonly well: string;
   readonly certificate: (role: TlsRole, name: string) => Promise<SecureContextOptions>;
 };
 
-export async function startTarget(t: Pick<TestContext, "after">, seed: number): Promise<Target> {
+export async function startFuzzTarget(t: Pick<TestContext, "after">, seed: number): Promise<FuzzTarget> {
   const authority = await createTlsTier();
   atEnd(t, () => authority.remove());
   const services = createAuthority();
   atEnd(t, () => services.remove());
   const well = await startWebServer();
   atEnd(t, () => well.stop());
-  const clusters = await startServices(t, seed, services.issue(["IP:127.0.0.1"]));
+  const clusters = await startFuzzedServices(t, seed, services.issue(["IP:127.0.0.1"]));
   const watchFolder = await temporaryFolder(t, "duck-fuzz-");
   const sentinels = await freePorts(3);
   const [edge = 0, http = 0, agentCheck = 0] = await freePorts(3);
   const dns = await freeDnsPort();
   const tier = await startCoordinatorTier(t, {
     tls: authority,
-    // A machine that is busy with the fuzz itself elects nobody else for that.
+    // Long timeouts, so that the CPU load of the fuzzer does not cause a leader election.
     raft: () => "heartbeat_interval: 500ms, election_timeout: 5s",
     env: () => watchedEnvironment(watchFolder),
     coordinator: (id) => `, stream_workers: 1, sentinel: "127.0.0.1:${sentinels[Number(id.slice(1)) - 1]}"`,

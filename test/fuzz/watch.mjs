@@ -1,6 +1,6 @@
 /**
- * Loaded into a program before its own code (`--import`): tells whoever asks at the socket $DUCK_FUZZ_WATCH/PID how much of
- * the processor's time its longest turn took since the last question, what ran in it, and how much memory is in use after a collection.
+ * Preloaded into a program with `--import`. Each connection to the socket $DUCK_FUZZ_WATCH/PID gets the CPU time of the
+ * longest event loop turn since the last query, that turn's stacks, and the memory in use after garbage collection.
  */
 import { createHook, executionAsyncResource } from "node:async_hooks";
 import { readFileSync } from "node:fs";
@@ -10,25 +10,25 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { isMainThread } from "node:worker_threads";
 
-/** Processor time is read this often at most, milliseconds: it costs a hundredth of that. */
+/** The minimum interval between two readings of the CPU time. One reading costs about 1% of it. */
 const READ_EVERY_MS = 2;
 const LONG_MS = 20;
 const SAMPLE_EVERY_US = 10_000;
 const FRAMES = 8;
 const folder = process.env["DUCK_FUZZ_WATCH"];
 
-/** Processor time of this thread alone: others collect garbage and compile, and the machine may be busy. */
+/** CPU time of this thread only. It excludes GC and compiler threads, and time lost to other processes. */
 function threadMs() {
   return Number(readFileSync("/proc/thread-self/schedstat", "utf8").split(" ")[0]) / 1e6;
 }
 
 /**
- * A turn is a callback with all the promises and ticks that follow from it: nothing else comes between. On a busy machine
- * many of them wait for the same round of the event loop, which says nothing of any of them.
+ * Measures turns. A turn is one callback plus all the promises and ticks that it causes, which run uninterrupted. Event
+ * loop delay would be misleading: on a busy machine, many short turns queue up in one iteration.
  */
 class Turns {
   longestMs = 0;
-  /** When that one began and ended, as `performance.now()` tells. */
+  /** Start and end of the longest turn, in `performance.now()` time. */
   longestSpanMs = [0, 0];
   #depth = 0;
   #beganAtMs = 0;
@@ -62,7 +62,7 @@ function isContinuation(resource) {
   return resource instanceof Promise || ("callback" in resource && "args" in resource);
 }
 
-/** A long turn seldom comes again with its seed, for it depends on all that came before: so it is seen when it happens. */
+/** Profiles continuously. A long turn depends on all earlier input, so its seed alone rarely reproduces it. */
 class Samples {
   #session = new Session();
 
@@ -73,7 +73,7 @@ class Samples {
     this.#session.post("Profiler.start");
   }
 
-  /** The stacks that were seen most often in that time, in words. Forgets all so far. */
+  /** Describes the most frequent stacks of the interval, and restarts the profiler. */
   take([fromMs, toMs]) {
     let profile;
     this.#session.post("Profiler.stop", (_error, result) => ({ profile } = result));

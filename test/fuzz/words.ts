@@ -1,11 +1,11 @@
-/** What the fields of messages hold where they mean something here. */
-import type { Target } from "./target.js";
+/** Field values that are meaningful to the programs under test. */
+import type { FuzzTarget } from "./target.js";
 import type { Vocabulary } from "./messages.js";
 
 const ADDRS = ["127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003", "[::1]:80", "unix:/tmp/x"];
 const COUNTS = [0n, 1n, 2n, 10n, 1_000n];
 
-export function wordsFor({ clusterId, members, played }: Target): Vocabulary {
+export function vocabularyFor({ clusterId, members, played }: FuzzTarget): Vocabulary {
   return {
     ...{ clusterId: ["", clusterId], cluster: ["web", "h1", "cache", "none"], clusterName: ["web", "none"] },
     ...{ addr: ADDRS, addrs: [ADDRS], address: ADDRS, addresses: [["127.0.0.1"], []], host: ["h1", "h2"] },

@@ -1,4 +1,4 @@
-/** Runs programs of this tree in a copy of it that has a bug. */
+/** Mutation testing: runs programs in a temporary copy of this tree that contains one injected bug. */
 import { spawn } from "node:child_process";
 import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-/** Whatever the simulation imports, and what says how to run it. */
+/** The code that the simulations import, and the project files needed to run it. */
 const COPIED = [
   "agent",
   "appliers",
@@ -20,10 +20,10 @@ const COPIED = [
   "tsconfig.json",
 ];
 
-/** A source file, by its path from the root, with a mutant in it. */
+/** A source file with an injected bug. `file` is relative to the repository root. */
 export type MutatedSource = { readonly file: string; readonly text: string };
 
-export async function inCopy<T>(
+export async function withMutatedTree<T>(
   { file, text }: MutatedSource,
   work: (folder: string) => Promise<T>,
 ): Promise<T> {
@@ -38,10 +38,10 @@ export async function inCopy<T>(
   }
 }
 
-/** @throws Error when the program could not run: what it prints is then no finding. */
-export function output(cwd: string, args: readonly string[]): Promise<string> {
+/** Runs Node.js and returns its stdout. @throws Error if it printed nothing, which means that it failed to run. */
+export function runNode(cwd: string, args: readonly string[]): Promise<string> {
   return new Promise((resolve, reject) => {
-    // Tests that run inside of a test would report to that one instead of printing.
+    // With this variable set, a nested test run reports to the parent test runner instead of printing.
     const { NODE_TEST_CONTEXT: _, ...env } = process.env;
     const child = spawn(process.execPath, ["--import", "tsx", ...args], {
       cwd,

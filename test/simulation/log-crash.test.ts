@@ -1,4 +1,4 @@
-/** A log of one member, on a disk whose plug is pulled at random moments. */
+/** Crash consistency of a single-member log, on a simulated disk that loses power at random moments. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "../../common/clock.js";
@@ -19,16 +19,16 @@ const SEEDS = effort("SEEDS", { usual: 20, all: 60 });
 const FIRST_SEED = Number(process.env["SEED"] ?? "1");
 const CRASHES_PER_SEED = 8;
 
-/** What the world outside knows of the log. */
+/** What the log's callers have proposed, and what was acknowledged to them. */
 type Witness = {
   readonly proposed: Set<string>;
-  /** By index, what was acknowledged. */
+  /** Acknowledged payloads by index. */
   readonly acknowledged: Map<number, string>;
-  /** Highest index that a snapshot was acknowledged for. */
+  /** The highest index of an acknowledged snapshot. */
   snapshotIndex: number;
 };
 
-test("after any crash every acknowledged entry is there, whole, and nothing that was not proposed", async () => {
+test("after any crash, the log has every acknowledged entry intact and no entry that was not proposed", async () => {
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     try {
       await simulate(seed);
@@ -41,7 +41,7 @@ test("after any crash every acknowledged entry is there, whole, and nothing that
   }
 });
 
-test("the simulation notices a log that acknowledges before its sync", async () => {
+test("the simulation detects a log that acknowledges before it syncs", async () => {
   const withoutSync = (disk: Disk): Disk => ({
     ...disk,
     open: async (path, mode) => {
@@ -66,18 +66,18 @@ async function simulate(seed: number, wrap: (disk: Disk) => Disk = (disk) => dis
   const disk = new SimulatedDisk({ random });
   const witness: Witness = { proposed: new Set(), acknowledged: new Map(), snapshotIndex: 0 };
   for (let round = 0; round < CRASHES_PER_SEED; round++) {
-    // Some crashes come while the log is being opened.
+    // Some crashes happen while the log is being opened.
     const operations = Math.floor(random() ** 2 * 120);
     const crashed = new Promise<void>((resolve) => disk.crashAfter(operations, resolve));
-    const life = new AbortController();
+    const lifetime = new AbortController();
     const working = work(
-      { disk: wrap(disk.attach()), clock: clockOf(life.signal) },
+      { disk: wrap(disk.attach()), clock: clockOf(lifetime.signal) },
       random,
       witness,
       `${round}`,
     );
     await Promise.race([crashed, working]);
-    life.abort();
+    lifetime.abort();
     if (random() < 0.3) disk.kill();
     else disk.crash();
     const log = await open({ disk: disk.attach(), clock: systemClock });
@@ -86,7 +86,7 @@ async function simulate(seed: number, wrap: (disk: Disk) => Disk = (disk) => dis
   }
 }
 
-/** Proposes from several callers at once, and takes snapshots, until the plug is pulled. */
+/** Proposes entries from concurrent callers and takes snapshots, until the crash. */
 async function work(machine: Machine, random: Random, witness: Witness, round: string): Promise<void> {
   const log = await open(machine);
   const callers = Array.from({ length: 4 }, async (_, caller) => {
@@ -108,7 +108,7 @@ async function snapshot(log: ReplicatedLog, index: number, witness: Witness): Pr
     await log.saveSnapshot({ last: { index, term }, data: [new TextEncoder().encode(`up to ${index}`)] });
     witness.snapshotIndex = Math.max(witness.snapshotIndex, index);
   } catch (thrown) {
-    // Another caller's was newer.
+    // Another caller has saved a newer snapshot.
     assert.ok(thrown instanceof ClusterduckError && thrown.code === "CONFLICT", String(thrown));
   }
 }
@@ -150,17 +150,17 @@ async function committed(log: ReplicatedLog, afterIndex: number): Promise<readon
 
 type Machine = { readonly disk: Disk; readonly clock: Clock };
 
-/** The clock of a process that ends with `life`: no timer of it fires afterwards. */
-function clockOf(life: AbortSignal): Clock {
+/** The clock of one process. Aborting `lifetime` cancels its pending timers. */
+function clockOf(lifetime: AbortSignal): Clock {
   const clock: Clock = {
     ...systemClock,
     deadline: (durationMs, onExpired) => new Deadline(clock, durationMs, onExpired).cancel,
     after: (durationMs, callback) => {
       const cancel = systemClock.after(durationMs, () => {
-        life.removeEventListener("abort", cancel);
+        lifetime.removeEventListener("abort", cancel);
         callback();
       });
-      life.addEventListener("abort", cancel, { once: true });
+      lifetime.addEventListener("abort", cancel, { once: true });
       return cancel;
     },
   };

@@ -1,29 +1,30 @@
-/** What agents say on their stream. */
+/** Fuzzes the stream on which agents report to a coordinator. */
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { methodPath } from "../../../common/grpc/service.js";
 import { RawGrpcClient, grpcFrame, ALPN_OFFERS } from "../raw-grpc-client.js";
 import type { OpenInterface } from "../entrance.js";
 import { anyMessage, messageBytes } from "../messages.js";
-import { wordsFor } from "../words.js";
+import { vocabularyFor } from "../words.js";
 
 export const openAgents: OpenInterface = async (target) => {
   const certificate = await target.certificate("agent", "a2");
-  const callers = target.members.flatMap(({ grpc }) =>
+  const clients = target.members.flatMap(({ grpc }) =>
     ALPN_OFFERS.map((ALPNProtocols) => new RawGrpcClient(grpc, { ...certificate, ALPNProtocols })),
   );
-  const words = wordsFor(target);
+  const vocabulary = vocabularyFor(target);
   const { input } = AgentService.method.connect;
   const hello = input.fields.find(({ localName }) => localName === "hello")?.message;
   if (hello === undefined) throw new Error("agents say no hello any more");
   return {
     name: "agents",
     talk: async (chance) => {
-      const first = { message: { case: "hello", value: anyMessage(hello, chance, words, 1) } };
+      const first = { message: { case: "hello", value: anyMessage(hello, chance, vocabulary, 1) } };
       const messages = [messageBytes(input, chance, {}, chance.oneIn(10) ? {} : first)];
-      for (let count = chance.size(50); count > 0; count--) messages.push(messageBytes(input, chance, words));
+      for (let count = chance.size(50); count > 0; count--)
+        messages.push(messageBytes(input, chance, vocabulary));
       const frames = messages.map((message) => grpcFrame(message));
-      await chance.pick(callers).call(methodPath(AgentService.method.connect), frames, chance.below(3));
+      await chance.pick(clients).call(methodPath(AgentService.method.connect), frames, chance.below(3));
     },
-    close: () => callers.forEach((caller) => caller.close()),
+    close: () => clients.forEach((client) => client.close()),
   };
 };

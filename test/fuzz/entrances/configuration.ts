@@ -1,4 +1,4 @@
-/** Texts of configurations, as whoever may apply one sends them; none is applied. */
+/** Fuzzes configuration parsing with mutated YAML. All requests are dry runs. */
 import { readFileSync, readdirSync } from "node:fs";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { methodPath } from "../../../common/grpc/service.js";
@@ -11,7 +11,7 @@ const EXAMPLES = new URL("../../../examples/", import.meta.url);
 
 export const openConfigurations: OpenInterface = async (target) => {
   const certificate = await target.certificate("client", "fuzz");
-  const callers = target.members.map(({ grpc }) => new RawGrpcClient(grpc, certificate));
+  const clients = target.members.map(({ grpc }) => new RawGrpcClient(grpc, certificate));
   const texts = [readFileSync(target.members[0]?.file ?? "", "utf8"), ...exampleTexts()];
   return {
     name: "configurations",
@@ -23,9 +23,9 @@ export const openConfigurations: OpenInterface = async (target) => {
         withRendered: chance.oneIn(2),
       });
       const frame = grpcFrame(toBinary(ApplyConfigRequestSchema, request));
-      await chance.pick(callers).call(methodPath(ControlService.method.applyConfig), [frame]);
+      await chance.pick(clients).call(methodPath(ControlService.method.applyConfig), [frame]);
     },
-    close: () => callers.forEach((caller) => caller.close()),
+    close: () => clients.forEach((client) => client.close()),
   };
 };
 

@@ -1,10 +1,10 @@
-/** The page's interface, probes and metrics. */
+/** Fuzzes the coordinator's HTTP server: the web UI, the REST API, probes and metrics. */
 import { connect } from "node:net";
 import { ROUTES } from "../../../coordinator/api/http/routes.js";
 import type { OpenInterface } from "../entrance.js";
 import { mangledText } from "../mangle.js";
 import { anyObject } from "../messages.js";
-import { send } from "./raw.js";
+import { sendRawBytes } from "./raw.js";
 
 const PAGES = [
   "/",
@@ -34,11 +34,11 @@ export const openHttp: OpenInterface = async ({ members, token }) => {
       const request = `${head.join("\r\n")}\r\n\r\n${body}`;
       const bytes = chance.oneIn(4) ? Buffer.from(request) : mangledText(request, chance);
       const socket = connect({ host: "127.0.0.1", port: Number(http.split(":")[1]) });
-      const answer = (await send(socket, bytes)).toString("latin1");
-      // The coordinator has no fault of its own here; 503 says that it does not know.
-      if (/^HTTP\/1\.1 500/.test(answer))
+      const response = (await sendRawBytes(socket, bytes)).toString("latin1");
+      // Bad input must never cause an internal error. A 503 is acceptable.
+      if (/^HTTP\/1\.1 500/.test(response))
         throw new Error(
-          `${JSON.stringify(bytes.toString("latin1").slice(0, 2_000))} is answered with ${answer}`,
+          `${JSON.stringify(bytes.toString("latin1").slice(0, 2_000))} is answered with ${response}`,
         );
     },
     close: () => undefined,
@@ -46,7 +46,7 @@ export const openHttp: OpenInterface = async ({ members, token }) => {
 };
 
 function requestOf({ verb, path }: (typeof ROUTES)[number]): readonly [string, string] {
-  // Nobody is made to leave, or to lead.
+  // Other path parameters get an unknown id, so that no coordinator is removed or made the leader.
   const filled = path.replaceAll("{cluster}", "web").replaceAll("{addr}", "127.0.0.1:7001");
   return [verb, `/api/v1${filled.replace("{name}", "web").replaceAll(/\{\w+\}/g, "nobody")}`];
 }

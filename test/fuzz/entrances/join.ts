@@ -1,4 +1,4 @@
-/** Hosts that join and renew, and strangers: with certificates that nobody has signed, in requests and in handshakes. */
+/** Fuzzes agent joins and renewals with untrusted and corrupted certificates, in requests and TLS handshakes. */
 import { createSecureContext } from "node:tls";
 import { methodPath } from "../../../common/grpc/service.js";
 import { createOwnCertificate } from "../../../common/tls/issue.js";
@@ -12,7 +12,7 @@ import type { OpenInterface } from "../entrance.js";
 import { mangledText } from "../mangle.js";
 import { messageBytes } from "../messages.js";
 
-/** Of DER: kinds of texts, times and alternative names. */
+/** DER tags of strings, times and subject alternative names. */
 const TAGS = [0x0c, 0x13, 0x17, 0x18, 0x1e, 0x81, 0x82, 0x86, 0x87, 0x88, 0xa0, 0xa4];
 
 export const openJoins: OpenInterface = async ({ tier, members }) => {
@@ -29,31 +29,31 @@ export const openJoins: OpenInterface = async ({ tier, members }) => {
     name: "joins",
     talk: async (chance) => {
       const { name, cert, key } = chance.pick(hosts);
-      const odd = changedCertificate(cert, (bytes) => withOtherBytes(bytes, chance));
-      const words = {
+      const corrupted = changedCertificate(cert, (bytes) => changeOneByte(bytes, chance));
+      const vocabulary = {
         token: [token, mangledText(token, chance).toString()],
-        ...{ agentId: [name], certificate: [cert, odd, mangledText(cert, chance).toString()] },
+        ...{ agentId: [name], certificate: [cert, corrupted, mangledText(cert, chance).toString()] },
       };
-      const shown = { key, cert: chance.pick([cert, odd, odd, `${cert}${odd}`]) };
-      const tls = { rejectUnauthorized: false, ...(canBeShown(shown) ? shown : {}) };
-      const caller = new RawGrpcClient(chance.pick(members).grpc, tls);
+      const keyPair = { key, cert: chance.pick([cert, corrupted, corrupted, `${cert}${corrupted}`]) };
+      const tls = { rejectUnauthorized: false, ...(isLoadable(keyPair) ? keyPair : {}) };
+      const client = new RawGrpcClient(chance.pick(members).grpc, tls);
       const method = chance.pick(AgentJoinService.methods);
-      await caller.call(methodPath(method), [grpcFrame(messageBytes(method.input, chance, words))]);
-      caller.close();
+      await client.call(methodPath(method), [grpcFrame(messageBytes(method.input, chance, vocabulary))]);
+      client.close();
     },
     close: () => undefined,
   };
 };
 
-/** Of the same length: what OpenSSL cannot take apart never reaches us. */
-function withOtherBytes(bytes: Buffer, chance: Chance): Buffer {
+/** Changes one byte but not the length, because a certificate that OpenSSL cannot parse never reaches our code. */
+function changeOneByte(bytes: Buffer, chance: Chance): Buffer {
   const tagged = [...bytes.keys()].filter((at) => TAGS.includes(bytes.readUInt8(at)));
   if (chance.oneIn(2)) bytes[chance.pick(tagged)] = chance.pick(TAGS);
   else bytes[chance.below(bytes.length)] = chance.below(256);
   return bytes;
 }
 
-function canBeShown(pair: KeyPair): boolean {
+function isLoadable(pair: KeyPair): boolean {
   try {
     createSecureContext(pair);
     return true;

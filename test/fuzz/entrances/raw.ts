@@ -1,4 +1,4 @@
-/** Bytes that are no call at all, or almost one: HTTP/2 frames, TLS records, and HTTP/1.1 where gRPC is spoken. */
+/** Fuzzes the gRPC and Raft ports below the message level, with corrupted HTTP/2 frames and TLS records. */
 import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { connect as connectTcp, createServer } from "node:net";
@@ -9,40 +9,40 @@ import type { OpenInterface } from "../entrance.js";
 import { grpcFrame, ALPN_OFFERS } from "../raw-grpc-client.js";
 import { mangled } from "../mangle.js";
 
-/** As long as such a connection stays, if it is left alone. */
-const STAY_MS = 30;
+/** How long a connection stays open if the server does not close it. */
+const LINGER_MS = 30;
 
 export const openRaw: OpenInterface = async (target) => {
   const certificate = await target.certificate("client", "fuzz");
   const call = await recordedCall();
   const hello = Buffer.from(`16030100c8010000c40303${"ab".repeat(200)}`, "hex");
-  const places = target.members.flatMap(({ grpc, raft }) => [grpc, raft]);
+  const addresses = target.members.flatMap(({ grpc, raft }) => [grpc, raft]);
   return {
     name: "bytes",
     talk: async (chance) => {
-      const port = Number(chance.pick(places).split(":")[1]);
+      const port = Number(chance.pick(addresses).split(":")[1]);
       const isEncrypted = !chance.oneIn(4);
       const socket = isEncrypted
         ? connectTls({ ...certificate, host: "127.0.0.1", port, ALPNProtocols: chance.pick(ALPN_OFFERS) })
         : connectTcp({ host: "127.0.0.1", port });
-      await send(socket, mangled(isEncrypted ? call : hello, chance, [call, hello]));
+      await sendRawBytes(socket, mangled(isEncrypted ? call : hello, chance, [call, hello]));
     },
     close: () => undefined,
   };
 };
 
-/** Writes, reads for a moment what comes, and is gone. */
-export async function send(socket: Socket, bytes: Uint8Array): Promise<Buffer> {
-  const answer: Buffer[] = [];
+/** Writes the bytes, collects the response for a short time, and closes the socket. */
+export async function sendRawBytes(socket: Socket, bytes: Uint8Array): Promise<Buffer> {
+  const response: Buffer[] = [];
   const closed = new Promise((resolve) => socket.on("close", resolve));
-  socket.on("error", () => undefined).on("data", (chunk: Buffer) => answer.push(chunk));
+  socket.on("error", () => undefined).on("data", (chunk: Buffer) => response.push(chunk));
   socket.write(bytes);
-  await Promise.race([closed, delay(STAY_MS)]);
+  await Promise.race([closed, delay(LINGER_MS)]);
   socket.destroy();
-  return Buffer.concat(answer);
+  return Buffer.concat(response);
 }
 
-/** What a client says first: preface, settings, headers and a message. */
+/** Records the first bytes that a gRPC client sends: preface, settings, headers and a message. */
 async function recordedCall(): Promise<Buffer> {
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -55,11 +55,11 @@ async function recordedCall(): Promise<Buffer> {
     .on("error", () => undefined)
     .end(grpcFrame(Buffer.alloc(0)));
   const [socket] = (await once(server, "connection")) as [Socket];
-  const heard: Buffer[] = [];
-  socket.on("error", () => undefined).on("data", (bytes: Buffer) => heard.push(bytes));
+  const received: Buffer[] = [];
+  socket.on("error", () => undefined).on("data", (bytes: Buffer) => received.push(bytes));
   await delay(200);
   session.destroy();
   socket.destroy();
   server.close();
-  return Buffer.concat(heard);
+  return Buffer.concat(received);
 }

@@ -1,8 +1,8 @@
-/** Clients of Redis Sentinel. */
+/** Fuzzes the Redis Sentinel protocol server. */
 import { connect } from "node:net";
 import type { OpenInterface } from "../entrance.js";
 import { mangledText } from "../mangle.js";
-import { send } from "./raw.js";
+import { sendRawBytes } from "./raw.js";
 
 const LINES = [
   "PING",
@@ -32,11 +32,11 @@ const COMMANDS = LINES.map((line) => {
 export const openSentinel: OpenInterface = async ({ sentinelPort }) => ({
   name: "Sentinel",
   talk: async (chance) => {
-    const asked = Array.from({ length: 1 + chance.size(200) }, () =>
+    const commands = Array.from({ length: 1 + chance.size(200) }, () =>
       chance.oneIn(5) ? `${chance.pick(LINES)}\r\n` : chance.pick(COMMANDS),
     );
-    const text = asked.join("");
-    await send(
+    const text = commands.join("");
+    await sendRawBytes(
       connect({ host: "127.0.0.1", port: sentinelPort }),
       chance.oneIn(4) ? Buffer.from(text) : mangledText(text, chance, COMMANDS),
     );

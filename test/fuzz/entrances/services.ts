@@ -1,4 +1,4 @@
-/** Every method of the services that operators, coordinators and Envoys call, each with a certificate that lets them. */
+/** Fuzzes every gRPC method that operators, coordinators and Envoy call, with a certificate for that role. */
 import type { DescService } from "@bufbuild/protobuf";
 import type { TlsRole } from "../../../common/tls/identity.js";
 import { methodPath } from "../../../common/grpc/service.js";
@@ -11,10 +11,10 @@ import { RawGrpcClient, grpcFrame } from "../raw-grpc-client.js";
 import type { OpenInterface } from "../entrance.js";
 import { messageBytes } from "../messages.js";
 import type { Vocabulary } from "../messages.js";
-import { wordsFor } from "../words.js";
+import { vocabularyFor } from "../words.js";
 
 const TYPE = "type.googleapis.com/envoy.config";
-const ENVOY_WORDS: Vocabulary = {
+const ENVOY_VOCABULARY: Vocabulary = {
   node: [
     { id: "e1", cluster: "edge" },
     { id: "e2", cluster: "edge", userAgentName: "gRPC" },
@@ -24,8 +24,8 @@ const ENVOY_WORDS: Vocabulary = {
   ),
   responseNonce: ["", "1", "2"],
 };
-/** Of what a configuration may say, no more than what is looked at and forgotten. */
-const OPERATORS_WORDS: Vocabulary = {
+/** Mostly dry runs and unknown ids, so that requests rarely change the configuration or the membership. */
+const OPERATOR_VOCABULARY: Vocabulary = {
   id: ["nobody"],
   to: ["nobody"],
   isDryRun: [true],
@@ -34,43 +34,49 @@ const OPERATORS_WORDS: Vocabulary = {
 
 const METHODS = Object.keys(ControlService.method);
 
-export const openOperators = opening("operators", [ControlService], "client", "grpc", OPERATORS_WORDS);
-export const openEnvoys = opening(
+export const openOperators = grpcInterface(
+  "operators",
+  [ControlService],
+  "client",
+  "grpc",
+  OPERATOR_VOCABULARY,
+);
+export const openEnvoys = grpcInterface(
   "Envoys",
   [AggregatedDiscoveryService, LoadReportingService],
   "balancer",
   "grpc",
-  ENVOY_WORDS,
+  ENVOY_VOCABULARY,
 );
-export const openMembers = opening("coordinators", [RaftService, TierService], "member", "raft", {
+export const openMembers = grpcInterface("coordinators", [RaftService, TierService], "member", "raft", {
   method: METHODS,
   caller: ["somebody"],
 });
 
-function opening(
+function grpcInterface(
   name: string,
   services: readonly DescService[],
   role: TlsRole,
-  place: "grpc" | "raft",
-  more: Vocabulary,
+  listener: "grpc" | "raft",
+  extraVocabulary: Vocabulary,
 ): OpenInterface {
   const methods = services.flatMap((service) => service.methods);
   return async (target) => {
     const holder = role === "member" ? target.played : role === "balancer" ? "edge" : "fuzz";
     const certificate = await target.certificate(role, holder);
-    const callers = target.members.map((member) => new RawGrpcClient(member[place], certificate));
-    const words = { ...wordsFor(target), ...more };
+    const clients = target.members.map((member) => new RawGrpcClient(member[listener], certificate));
+    const vocabulary = { ...vocabularyFor(target), ...extraVocabulary };
     return {
       name,
       talk: async (chance) => {
         const method = chance.pick(methods);
         const count = method.methodKind === "bidi_streaming" ? 1 + chance.size(30) : 1;
         const frames = Array.from({ length: count }, () =>
-          grpcFrame(messageBytes(method.input, chance, words)),
+          grpcFrame(messageBytes(method.input, chance, vocabulary)),
         );
-        await chance.pick(callers).call(methodPath(method), frames, chance.below(3));
+        await chance.pick(clients).call(methodPath(method), frames, chance.below(3));
       },
-      close: () => callers.forEach((caller) => caller.close()),
+      close: () => clients.forEach((caller) => caller.close()),
     };
   };
 }

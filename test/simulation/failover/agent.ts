@@ -5,39 +5,39 @@ import { encodeLease } from "../../../common/wire/lease.js";
 import { Fencers } from "../../../agent/fencing/fencers.js";
 import type { LeaseResponse } from "../../../common/model/lease.js";
 import { LeaseSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
-import { SimulatedLine } from "./line.js";
-import type { Network } from "./network.js";
-import { Process } from "./process.js";
+import { SimulatedRedisConnection } from "./line.js";
+import type { FailoverNetwork } from "./network.js";
+import { SimulatedProcess } from "./process.js";
 import type { SimulatedRedis } from "./redis.js";
 
-export type AgentOptions = {
-  readonly network: Network;
+export type SimulatedAgentOptions = {
+  readonly network: FailoverNetwork;
   readonly cluster: string;
   readonly checks: readonly CheckConfig[];
   readonly redis: SimulatedRedis;
   readonly servers: ReadonlyMap<string, SimulatedRedis>;
   readonly others: readonly string[];
   readonly logger: Logger;
-  /** Has all coordinators asked for a lease. */
+  /** Sends the agent's lease request to all coordinators. */
   readonly ask: (agent: SimulatedAgent) => void;
-  readonly onLease: (agent: SimulatedAgent, word: LeaseResponse, askedTrueMs: number) => void;
+  readonly onLease: (agent: SimulatedAgent, response: LeaseResponse, requestedAtWorldMs: number) => void;
 };
 
-/** The real fencing code of one server's agent, which can be killed and started again. */
+/** Runs the real fencing code of one server's agent. It can be killed and restarted. */
 export class SimulatedAgent {
   readonly id: string;
   readonly redis: SimulatedRedis;
-  readonly #options: AgentOptions;
-  /** On its disk. */
+  readonly #options: SimulatedAgentOptions;
+  /** The fencing state that the agent persists, which survives a restart. */
   #memories: Fencers["memories"] = new Map();
-  process!: Process;
+  process!: SimulatedProcess;
   #fencers!: Fencers;
   #stopping!: AbortController;
-  #isDue = false;
-  /** Since when it looks after its server. */
-  thereSinceMs = 0;
+  #isRequestScheduled = false;
+  /** When the agent last started or resumed. */
+  runningSinceMs = 0;
 
-  constructor(options: AgentOptions) {
+  constructor(options: SimulatedAgentOptions) {
     this.#options = options;
     this.redis = options.redis;
     this.id = `agent-${options.redis.host}`;
@@ -46,22 +46,22 @@ export class SimulatedAgent {
 
   start(): void {
     const { network, cluster, checks, redis, servers, others, logger } = this.#options;
-    const process = new Process(network.clock, redis.host);
+    const process = new SimulatedProcess(network.clock, redis.host);
     this.process = process;
-    this.thereSinceMs = network.clock.monotonicMs();
+    this.runningSinceMs = network.clock.monotonicMs();
     const fencers = new Fencers({
       clock: process,
       random: network.random,
       logger,
-      requestLeases: () => this.#ask(process),
+      requestLeases: () => this.#scheduleRequest(process),
       memories: this.#memories,
       onMemoryChange: () => (this.#memories = new Map(fencers.memories)),
       connect: (addr, onLoss) =>
-        new SimulatedLine(network, process, servers.get(addr) as SimulatedRedis, onLoss),
+        new SimulatedRedisConnection(network, process, servers.get(addr) as SimulatedRedis, onLoss),
       findProcess: () => ({ activity: () => redis.activity ?? "stuck" }),
     });
     this.#fencers = fencers;
-    this.#isDue = false;
+    this.#isRequestScheduled = false;
     this.#stopping = new AbortController();
     const node = { cluster, addr: redis.addr };
     fencers.assign([{ node, epoch: 1, clusterType: "redis", checks, guard: { others } }]);
@@ -75,7 +75,7 @@ export class SimulatedAgent {
   }
 
   wake(): void {
-    this.thereSinceMs = this.#options.network.clock.monotonicMs();
+    this.runningSinceMs = this.#options.network.clock.monotonicMs();
     this.process.wake();
   }
 
@@ -87,20 +87,20 @@ export class SimulatedAgent {
     return this.#fencers.request();
   }
 
-  /** A word of a coordinator has arrived. */
-  hear(word: LeaseResponse): void {
+  /** Handles a lease response from a coordinator. */
+  onLeaseResponse(response: LeaseResponse): void {
     const nowMs = this.process.monotonicMs();
-    const agoMs = (this.request()?.askedAtMs ?? 0) - word.askedAtMs;
-    const isOurs = word.askedAtMs === 0 || (agoMs >= 0 && agoMs <= nowMs);
-    if (isOurs) this.#options.onLease(this, word, this.#options.network.clock.monotonicMs() - agoMs);
-    this.#fencers.onLease(create(LeaseSchema, encodeLease(word)));
+    const agoMs = (this.request()?.askedAtMs ?? 0) - response.askedAtMs;
+    const isOurs = response.askedAtMs === 0 || (agoMs >= 0 && agoMs <= nowMs);
+    if (isOurs) this.#options.onLease(this, response, this.#options.network.clock.monotonicMs() - agoMs);
+    this.#fencers.onLease(create(LeaseSchema, encodeLease(response)));
   }
 
-  #ask(process: Process): void {
-    if (this.#isDue) return;
-    this.#isDue = true;
+  #scheduleRequest(process: SimulatedProcess): void {
+    if (this.#isRequestScheduled) return;
+    this.#isRequestScheduled = true;
     process.after(0, () => {
-      this.#isDue = false;
+      this.#isRequestScheduled = false;
       this.#options.ask(this);
     });
   }

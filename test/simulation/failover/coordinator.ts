@@ -8,47 +8,47 @@ import type { AgentSession, FleetListener } from "../../../coordinator/observe/f
 import type { NodeRecord } from "../../../coordinator/state/model.js";
 import { LeaseRequestSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { SimulatedAgent } from "./agent.js";
-import { SimulatedLine } from "./line.js";
+import { SimulatedRedisConnection } from "./line.js";
 import { Pipe } from "./network.js";
-import type { Network } from "./network.js";
-import type { Process } from "./process.js";
+import type { FailoverNetwork } from "./network.js";
+import type { SimulatedProcess } from "./process.js";
 import type { SimulatedRedis } from "./redis.js";
 import type { Member } from "./tier.js";
 
-/** Between a coordinator and an agent, as long as both live and hear each other. */
+/** The stream between an agent and a coordinator. It lasts while both are alive and can reach each other. */
 type Stream = {
-  readonly agent: Process;
+  readonly agent: SimulatedProcess;
   readonly up: Pipe;
   readonly down: Pipe;
-  heardMs: number;
+  lastMessageMs: number;
 };
 
-export type CoordinatorOptions = {
-  readonly network: Network;
+export type SimulatedCoordinatorOptions = {
+  readonly network: FailoverNetwork;
   readonly member: Member;
   readonly agents: readonly SimulatedAgent[];
   readonly servers: ReadonlyMap<string, SimulatedRedis>;
   readonly logger: Logger;
-  readonly backUp: (redis: SimulatedRedis, client: Process) => Promise<{ readonly bytes: number }>;
+  readonly backUp: (redis: SimulatedRedis, client: SimulatedProcess) => Promise<{ readonly bytes: number }>;
 };
 
-const LOOK_EVERY_MS = 200;
-/** One that does not answer for this long is down, though it may live. */
+const CHECK_INTERVAL_MS = 200;
+/** A server that does not respond for this long is marked down, even if its process is alive. */
 const SILENT_MS = 1_500;
-/** As the heartbeats of real streams. */
+/** The heartbeat timeout of real agent streams. */
 const STREAM_LOST_MS = 3_000;
 
-/** The real failover code of one coordinator, with simplified health checks. It can be killed and started again. */
+/** Runs the real failover code of one coordinator, with simplified health checks. It can be killed and restarted. */
 export class SimulatedCoordinator {
   readonly member: Member;
-  readonly #options: CoordinatorOptions;
+  readonly #options: SimulatedCoordinatorOptions;
   readonly #streams = new Map<string, Stream>();
   #listeners = new Set<FleetListener>();
-  readonly #answeredMs = new Map<string, number>();
+  readonly #lastResponseMs = new Map<string, number>();
   #isProposing = false;
   failovers!: Failovers;
 
-  constructor(options: CoordinatorOptions) {
+  constructor(options: SimulatedCoordinatorOptions) {
     this.#options = options;
     this.member = options.member;
     this.start();
@@ -63,17 +63,17 @@ export class SimulatedCoordinator {
     const listeners = this.#listeners;
     this.failovers = new Failovers({
       ...{ replica, log, logger, clock: process },
-      look: () => this.#look(process),
+      look: () => this.#checkServers(process),
       saveDataset: async ({ node }) => {
         const { bytes } = await this.#options.backUp(servers.get(node.addr) as SimulatedRedis, process);
         return { coordinator: member.id, path: `${node.addr}.rdb`, bytes };
       },
-      connect: (addr) => new SimulatedLine(network, process, servers.get(addr) as SimulatedRedis),
+      connect: (addr) => new SimulatedRedisConnection(network, process, servers.get(addr) as SimulatedRedis),
       fleet: {
-        lease: (agentId, word) => {
+        lease: (agentId, response) => {
           const stream = this.#streams.get(agentId);
           const agent = this.#options.agents.find(({ id }) => id === agentId);
-          stream?.down.send(() => stream.agent.run(() => agent?.hear(word)));
+          stream?.down.send(() => stream.agent.run(() => agent?.onLeaseResponse(response)));
         },
         listen: (listener) => {
           listeners.add(listener);
@@ -81,49 +81,49 @@ export class SimulatedCoordinator {
         },
       },
     });
-    this.#watch(process);
+    this.#scheduleChecks(process);
   }
 
-  /** An agent asks for leases. */
+  /** Sends the agent's lease request to this coordinator. */
   ask(agent: SimulatedAgent): void {
     const { network, member } = this.#options;
     const { process } = agent;
     let stream = this.#streams.get(agent.id);
     if (stream === undefined) {
-      // It finds this coordinator again when it can reach it.
+      // The agent reconnects as soon as this coordinator is reachable.
       if (!network.connects(agent.redis.host, member.id) || !member.process.isRunning) return;
       const { host } = agent.redis;
       const [up, down] = [new Pipe(network, host, member.id), new Pipe(network, member.id, host)];
-      stream = { agent: process, up, down, heardMs: network.clock.monotonicMs() };
+      stream = { agent: process, up, down, lastMessageMs: network.clock.monotonicMs() };
       this.#streams.set(agent.id, stream);
     }
     if (stream.agent !== process) return;
     const request = agent.request();
     if (request === null) return;
-    const life = member.process;
+    const receiver = member.process;
     const { askedAtMs, nodes } = decodeLeaseRequest(create(LeaseRequestSchema, request));
     const known = stream;
     stream.up.send(() => {
-      if (life.isRunning) known.heardMs = network.clock.monotonicMs();
-      life.run(() => {
+      if (receiver.isRunning) known.lastMessageMs = network.clock.monotonicMs();
+      receiver.run(() => {
         for (const { onLeaseRequest } of this.#listeners) onLeaseRequest?.(agent.id, askedAtMs, nodes);
       });
     });
   }
 
-  #watch(process: Process): void {
-    process.after(LOOK_EVERY_MS, () => {
-      this.#findLost();
-      this.#look(process);
-      this.#watch(process);
+  #scheduleChecks(process: SimulatedProcess): void {
+    process.after(CHECK_INTERVAL_MS, () => {
+      this.#closeLostStreams();
+      this.#checkServers(process);
+      this.#scheduleChecks(process);
     });
   }
 
-  #findLost(): void {
+  #closeLostStreams(): void {
     const { network, member } = this.#options;
     for (const [id, stream] of this.#streams) {
       const hasEnded = stream.agent.isDead && network.connects(stream.agent.host, member.id);
-      const hasGoneSilent = !hasEnded && network.clock.monotonicMs() - stream.heardMs > STREAM_LOST_MS;
+      const hasGoneSilent = !hasEnded && network.clock.monotonicMs() - stream.lastMessageMs > STREAM_LOST_MS;
       if (!hasEnded && !hasGoneSilent) continue;
       stream.up.close();
       stream.down.close();
@@ -132,37 +132,39 @@ export class SimulatedCoordinator {
     }
   }
 
-  /** Commits what has changed: by its own look, or by the word of the agent beside a server. */
-  #look(process: Process): void {
+  /** On the leader, checks all servers and commits their state changes. */
+  #checkServers(process: SimulatedProcess): void {
     const { member, network } = this.#options;
     if (!member.isLeader || this.#isProposing || process !== member.process) return;
     const nowMs = network.clock.monotonicMs();
-    const transitions = [...member.state.nodes.values()].flatMap((node) => this.#judge(node, nowMs));
+    const transitions = [...member.state.nodes.values()].flatMap((node) => this.#transitionsOf(node, nowMs));
     if (transitions.length === 0) return;
     this.#isProposing = true;
-    const over = (): void => {
+    const onSettled = (): void => {
       if (process === member.process) this.#isProposing = false;
     };
-    member.replica.propose({ type: "cut", transitions }, "leader").then(over, over);
+    member.replica.propose({ type: "cut", transitions }, "leader").then(onSettled, onSettled);
   }
 
-  #judge(record: NodeRecord, nowMs: number): readonly Transition[] {
-    const seen = this.#see(record, nowMs);
-    const role = seen?.role ?? record.role;
+  #transitionsOf(record: NodeRecord, nowMs: number): readonly Transition[] {
+    const observed = this.#observe(record, nowMs);
+    const role = observed?.role ?? record.role;
     if (
-      seen === null ||
-      (seen.state === record.state && seen.isConclusive === record.isConclusive && role === record.role)
+      observed === null ||
+      (observed.state === record.state &&
+        observed.isConclusive === record.isConclusive &&
+        role === record.role)
     )
       return [];
     const { cluster, addr, epoch, state: from } = record;
-    const { state: to, isConclusive } = seen;
+    const { state: to, isConclusive } = observed;
     const node: NodeRef = { cluster, addr };
     return [
       { node, epoch, from, to, isConclusive, cause: "", ballots: [], ...(role === null ? {} : { role }) },
     ];
   }
 
-  #see(
+  #observe(
     { addr }: NodeRecord,
     nowMs: number,
   ): { readonly state: NodeState; readonly isConclusive: boolean; readonly role: NodeRole | null } | null {
@@ -171,18 +173,18 @@ export class SimulatedCoordinator {
     const agent = agents.find((each) => each.redis === redis);
     const isReached = network.connects(member.id, redis.host);
     if (isReached && redis.process.isDead) {
-      // Only whoever stands beside it knows that its process has gone.
+      // Only the local agent can confirm that the process has exited.
       const isConclusive = agent?.process.isRunning === true;
       return { state: "down", isConclusive, role: null };
     }
     if (isReached && redis.process.isRunning) {
-      this.#answeredMs.set(addr, nowMs);
+      this.#lastResponseMs.set(addr, nowMs);
       const state =
         redis.isLoading || (redis.primary !== null && redis.link !== "connected") ? "degraded" : "healthy";
       return { state, isConclusive: false, role: redis.primary === null ? "primary" : "replica" };
     }
-    const isSilent = nowMs - (this.#answeredMs.get(addr) ?? nowMs) >= SILENT_MS;
-    if (!this.#answeredMs.has(addr)) this.#answeredMs.set(addr, nowMs);
+    const isSilent = nowMs - (this.#lastResponseMs.get(addr) ?? nowMs) >= SILENT_MS;
+    if (!this.#lastResponseMs.has(addr)) this.#lastResponseMs.set(addr, nowMs);
     return isSilent ? { state: "down", isConclusive: false, role: null } : null;
   }
 }

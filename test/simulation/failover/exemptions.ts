@@ -30,7 +30,7 @@ export class Exemptions {
     return this.#unattended.has(redis);
   }
 
-  /** The server's current role comes from a stranger's REPLICAOF, which Redis carries out without asking clusterduck. */
+  /** The server's role was set by a REPLICAOF from a stranger (a client other than clusterduck). */
   isSetByStranger(redis: SimulatedRedis): boolean {
     return this.#setByStranger.has(redis);
   }

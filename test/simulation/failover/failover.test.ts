@@ -5,12 +5,12 @@
 import { test } from "node:test";
 
 import { effort } from "../../support/effort.js";
-import { run } from "./run.js";
+import { runFailoverSeed } from "./run.js";
 
 test("under random faults, one primary accepts writes and no acknowledged write is destroyed", async (context) => {
   const one = process.env["SEED"];
   if (one !== undefined) {
-    await run(Number(one), (line) => process.stdout.write(`${line}\n`));
+    await runFailoverSeed(Number(one), (line) => process.stdout.write(`${line}\n`));
     return;
   }
   const totals = {
@@ -20,7 +20,7 @@ test("under random faults, one primary accepts writes and no acknowledged write 
     interventions: 0,
   };
   for (let seed = 1; seed <= totals.seeds; seed++) {
-    const { acknowledged, failovers, interventions } = await run(seed);
+    const { acknowledged, failovers, interventions } = await runFailoverSeed(seed);
     totals.acknowledged += acknowledged;
     totals.failovers += failovers;
     totals.interventions += interventions;
@@ -30,5 +30,5 @@ test("under random faults, one primary accepts writes and no acknowledged write 
 
 test("a replica that was attached to one primary is backed up before the next primary overwrites it", async () => {
   // The primary restarts with old data, and the operator promotes the primary before it, which lacks the replica's writes.
-  await run(814);
+  await runFailoverSeed(814);
 });

@@ -9,7 +9,7 @@ export function pick<T>(random: Random, items: readonly T[]): T {
 }
 
 /** Marks the server's host as disturbed until `end` has run. */
-export function until(world: World, { host }: SimulatedRedis, range: RangeMs, end: () => void): void {
+export function disturbUntil(world: World, { host }: SimulatedRedis, range: RangeMs, end: () => void): void {
   world.disturb(host, false);
   after(world, range, () => {
     end();

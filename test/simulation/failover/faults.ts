@@ -1,5 +1,5 @@
 import type { SimulatedCoordinator } from "./coordinator.js";
-import { after, pick, until } from "./fault-timing.js";
+import { after, pick, disturbUntil } from "./fault-timing.js";
 import { TRANSFER_MS } from "./redis.js";
 import type { SimulatedRedis } from "./redis.js";
 import { restart, restartCoordinator, restartSeveral } from "./restarts.js";
@@ -11,7 +11,7 @@ export const FAULTS = {
   freeze: (world) => {
     const redis = pick(world.random, world.servers);
     redis.process.freeze();
-    until(world, redis, [0, 6_000], () => redis.process.wake());
+    disturbUntil(world, redis, [0, 6_000], () => redis.process.wake());
     return redis.addr;
   },
   /** A whole host pauses, as a virtual machine can. */
@@ -20,7 +20,7 @@ export const FAULTS = {
     const agent = world.agentOf(redis);
     redis.process.freeze();
     agent.process.freeze();
-    until(world, redis, [100, 8_000], () => {
+    disturbUntil(world, redis, [100, 8_000], () => {
       // Either process may wake first.
       if (world.random() < 0.5) redis.process.wake();
       agent.wake();
@@ -42,8 +42,8 @@ export const FAULTS = {
     const setBroken = (isBroken: boolean): void => {
       for (const replica of replicas) {
         if (isSilent) {
-          network[isBroken ? "cut" : "mend"](primary.host, replica.host);
-          network[isBroken ? "cut" : "mend"](replica.host, primary.host);
+          network[isBroken ? "cut" : "restore"](primary.host, replica.host);
+          network[isBroken ? "cut" : "restore"](replica.host, primary.host);
         } else {
           replica.isLinkRejected = isBroken;
           if (isBroken) replica.process.run(() => replica.replication.disconnect());
@@ -80,7 +80,7 @@ export const FAULTS = {
     const redis = pick(world.random, world.servers);
     const agent = world.agentOf(redis);
     agent.kill();
-    until(world, redis, [50, 1_500], () => {
+    disturbUntil(world, redis, [50, 1_500], () => {
       if (agent.process.isDead && world.network.isOn(redis.host)) agent.start();
     });
     return redis.addr;
@@ -101,10 +101,10 @@ export const FAULTS = {
       if (direction !== "out") network.cut(host, redis.host);
       if (direction !== "in") network.cut(redis.host, host);
     }
-    until(world, redis, [100, 8_000], () => {
+    disturbUntil(world, redis, [100, 8_000], () => {
       for (const host of chosen) {
-        network.mend(host, redis.host);
-        network.mend(redis.host, host);
+        network.restore(host, redis.host);
+        network.restore(redis.host, host);
       }
     });
     return `${redis.host} from ${chosen.join()} (${direction})`;
@@ -121,8 +121,8 @@ export const FAULTS = {
     }
     after(world, [200, 8_000], () => {
       for (const host of hosts) {
-        network.mend(host, member.id);
-        network.mend(member.id, host);
+        network.restore(host, member.id);
+        network.restore(member.id, host);
       }
     });
     return `${member.id} from ${hosts.join()}`;

@@ -1,22 +1,21 @@
 /**
- * Runs seeds: node --import tsx test/simulation/failover/hunt-program.ts FROM TO [MOST]
- * Prints one line of JSON for each that broke a rule, at the most MOST of them, and the totals.
- * Exit 1 when one did.
+ * Runs a range of seeds: node --import tsx test/simulation/failover/hunt-program.ts FROM TO [MAX_FAILURES]
+ * Prints a JSON line for each seed that violates an invariant, then the totals. Exits with 1 if any seed failed.
  */
-import { run, SimulationFailure } from "./run.js";
+import { runFailoverSeed, FailoverSimulationFailure } from "./run.js";
 
-const [from = "1", to = "1", most = "10"] = process.argv.slice(2);
+const [from = "1", to = "1", maxFailures = "10"] = process.argv.slice(2);
 const totals = { seeds: 0, broken: 0, bothMaxMs: 0 };
 const counts = { acknowledged: 0, failovers: 0, backups: 0, interventions: 0, exemptLosses: 0 };
 const brokenByRule: Record<string, number> = {};
-for (let seed = Number(from); seed <= Number(to) && totals.broken < Number(most); seed++) {
+for (let seed = Number(from); seed <= Number(to) && totals.broken < Number(maxFailures); seed++) {
   totals.seeds++;
   try {
-    const report = await run(seed);
+    const report = await runFailoverSeed(seed);
     for (const name of Object.keys(counts) as (keyof typeof counts)[]) counts[name] += report[name];
     totals.bothMaxMs = Math.max(totals.bothMaxMs, report.bothMs);
   } catch (thrown) {
-    if (!(thrown instanceof SimulationFailure)) throw thrown;
+    if (!(thrown instanceof FailoverSimulationFailure)) throw thrown;
     totals.broken++;
     brokenByRule[thrown.rule] = (brokenByRule[thrown.rule] ?? 0) + 1;
     process.stdout.write(`${JSON.stringify({ seed, found: thrown.rule, text: thrown.message })}\n`);

@@ -3,28 +3,33 @@ import type { RedisLine } from "../../../redis/resp/connection.js";
 import { ReplyError } from "../../../redis/resp/reply-reader.js";
 import type { Reply } from "../../../redis/resp/reply-reader.js";
 import { Pipe } from "./network.js";
-import type { Network } from "./network.js";
-import type { Process } from "./process.js";
-import type { Session } from "./redis-commands.js";
+import type { FailoverNetwork } from "./network.js";
+import type { SimulatedProcess } from "./process.js";
+import type { ClientSession } from "./redis-commands.js";
 import type { SimulatedRedis } from "./redis.js";
 
 type Waiter = { readonly resolve: (reply: Reply) => void; readonly reject: (error: Error) => void };
 
-/** As `RedisConnection`, to a simulated server. What was sent arrives, though the connection has been closed since. */
-export class SimulatedLine implements RedisLine {
-  readonly #client: Process;
+/** A `RedisConnection` to a simulated server. Commands already sent still arrive after the connection closes. */
+export class SimulatedRedisConnection implements RedisLine {
+  readonly #client: SimulatedProcess;
   readonly #redis: SimulatedRedis;
   readonly #up: Pipe;
   readonly #down: Pipe;
   readonly #waiters: Waiter[] = [];
   readonly password = undefined;
-  #session: Session | null = null;
+  #session: ClientSession | null = null;
   #opening: Promise<void> | null = null;
   isEnded = false;
-  #isGreeted = false;
+  #isHandshakeDone = false;
   readonly #onIdleLoss: () => void;
 
-  constructor(network: Network, client: Process, redis: SimulatedRedis, onIdleLoss = (): void => undefined) {
+  constructor(
+    network: FailoverNetwork,
+    client: SimulatedProcess,
+    redis: SimulatedRedis,
+    onIdleLoss = (): void => undefined,
+  ) {
     this.#onIdleLoss = onIdleLoss;
     this.#client = client;
     this.#redis = redis;
@@ -33,12 +38,12 @@ export class SimulatedLine implements RedisLine {
   }
 
   get isOpen(): boolean {
-    return this.#isGreeted && !this.isEnded;
+    return this.#isHandshakeDone && !this.isEnded;
   }
 
   open(): Promise<void> {
     this.#opening ??= this.send("CLIENT", ["SETNAME", "clusterduck"]).then(() => {
-      this.#isGreeted = true;
+      this.#isHandshakeDone = true;
     });
     return this.#opening;
   }
@@ -47,25 +52,25 @@ export class SimulatedLine implements RedisLine {
     return new Promise((resolve, reject) => {
       if (this.isEnded) return reject(new ConnectionError("closed", "the server closed the connection"));
       this.#waiters.push({ resolve, reject });
-      this.#up.send(() => this.#arrive(name, args));
+      this.#up.send(() => this.#deliverCommand(name, args));
     });
   }
 
-  destroy(why: ConnectionError | null = null): void {
+  destroy(reason: ConnectionError | null = null): void {
     if (this.isEnded) return;
     this.isEnded = true;
     for (const { reject } of this.#waiters.splice(0))
-      reject(why ?? new ConnectionError("closed", "the server closed the connection"));
+      reject(reason ?? new ConnectionError("closed", "the server closed the connection"));
   }
 
-  #arrive(name: string, args: readonly string[]): void {
-    const hangUp = (): void => this.#down.send(() => this.#client.run(() => this.#lose()));
+  #deliverCommand(name: string, args: readonly string[]): void {
+    const hangUp = (): void => this.#down.send(() => this.#client.run(() => this.#onConnectionLost()));
     if (this.#session === null && !this.#redis.process.isDead) {
       this.#session = {
         run: this.#redis.run,
         isBlocked: false,
         queue: [],
-        reply: (reply) => this.#down.send(() => this.#client.run(() => this.#answer(reply))),
+        reply: (reply) => this.#down.send(() => this.#client.run(() => this.#deliverReply(reply))),
         hangUp,
         isAbandoned: () => this.isEnded,
       };
@@ -75,13 +80,13 @@ export class SimulatedLine implements RedisLine {
     else this.#redis.receive(this.#session, name, args);
   }
 
-  #lose(): void {
+  #onConnectionLost(): void {
     const isIdleLoss = this.isOpen && this.#waiters.length === 0;
     this.destroy();
     if (isIdleLoss) this.#onIdleLoss();
   }
 
-  #answer(reply: Reply): void {
+  #deliverReply(reply: Reply): void {
     const waiter = this.#waiters.shift();
     if (reply instanceof ReplyError) waiter?.reject(reply);
     else waiter?.resolve(reply);

@@ -5,7 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { inCopy, output, ROOT } from "../in-copy.js";
+import { withMutatedTree, runNode, ROOT } from "../in-copy.js";
 
 const FAILOVER = "coordinator/failover";
 const FENCER = "agent/fencing/fencer.ts";
@@ -51,16 +51,16 @@ const SCENARIOS = ["--test", "--test-reporter=tap", "test/simulation/failover/sc
 for (const [name, file, from, to] of MUTANTS) {
   const [before = "", after, ...more] = readFileSync(join(ROOT, file), "utf8").split(from);
   if (after === undefined || more.length > 0) throw new Error(`"${from}" is not in ${file} exactly once`);
-  const found = await inCopy({ file, text: before + to + after }, hunt);
+  const found = await withMutatedTree({ file, text: before + to + after }, hunt);
   process.stdout.write(`${found === null ? "survived" : "caught  "}  ${name}  ${found ?? ""}\n`);
   if (found === null) process.exitCode = 1;
 }
 
 async function hunt(folder: string): Promise<string | null> {
-  const failed = /^not ok \d+ - (.*)$/m.exec(await output(folder, SCENARIOS))?.[1];
+  const failed = /^not ok \d+ - (.*)$/m.exec(await runNode(folder, SCENARIOS))?.[1];
   if (failed !== undefined) return `scenario: ${failed}`;
   const [line = ""] = (
-    await output(folder, ["test/simulation/failover/hunt-program.ts", "1", SEEDS, "1"])
+    await runNode(folder, ["test/simulation/failover/hunt-program.ts", "1", SEEDS, "1"])
   ).split("\n");
   const { found, seed } = JSON.parse(line) as { readonly found?: string; readonly seed?: number };
   return found === undefined ? null : `seed ${seed}: ${found}`;

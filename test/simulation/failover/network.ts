@@ -1,19 +1,19 @@
 import type { Clock } from "../../../common/clock.js";
 import type { Random } from "../../../common/random.js";
 
-/** TCP sends again what was lost, after this long, and then after twice as long each time. Milliseconds. */
-const AGAIN_MS = 200;
-const AGAIN_MAX_MS = 5_000;
+/** The TCP retransmission timeout. It doubles with every attempt. */
+const RETRANSMIT_MS = 200;
+const RETRANSMIT_MAX_MS = 5_000;
 
-export class Network {
+export class FailoverNetwork {
   readonly clock: Clock;
   readonly random: Random;
-  /** Between two hosts at the most, one way. Milliseconds. */
+  /** The maximum one-way delay between two hosts. */
   maxDelayMs = 2;
   readonly #cuts = new Set<string>();
-  readonly #off = new Set<string>();
-  /** By way: when it was last opened again. */
-  readonly #mendedMs = new Map<string, number>();
+  readonly #poweredOff = new Set<string>();
+  /** When each directed link was last restored. */
+  readonly #restoredAtMs = new Map<string, number>();
 
   constructor(clock: Clock, random: Random) {
     this.clock = clock;
@@ -24,29 +24,29 @@ export class Network {
     this.#cuts.add(`${from}>${to}`);
   }
 
-  mend(from: string, to: string): void {
-    const way = `${from}>${to}`;
-    if (this.#cuts.delete(way)) this.#mendedMs.set(way, this.clock.monotonicMs());
+  restore(from: string, to: string): void {
+    const link = `${from}>${to}`;
+    if (this.#cuts.delete(link)) this.#restoredAtMs.set(link, this.clock.monotonicMs());
   }
 
-  /** Without power a host answers nobody. */
+  /** A host without power neither sends nor receives. */
   power(host: string, isOn: boolean): void {
-    if (isOn) this.#off.delete(host);
-    else this.#off.add(host);
+    if (isOn) this.#poweredOff.delete(host);
+    else this.#poweredOff.add(host);
   }
 
   isOn(host: string): boolean {
-    return !this.#off.has(host);
+    return !this.#poweredOff.has(host);
   }
 
   heal(): void {
-    for (const way of this.#cuts) this.#mendedMs.set(way, this.clock.monotonicMs());
+    for (const link of this.#cuts) this.#restoredAtMs.set(link, this.clock.monotonicMs());
     this.#cuts.clear();
-    this.#off.clear();
+    this.#poweredOff.clear();
   }
 
   carries(from: string, to: string): boolean {
-    if (this.#off.has(from) || this.#off.has(to)) return false;
+    if (this.#poweredOff.has(from) || this.#poweredOff.has(to)) return false;
     return from === to || !this.#cuts.has(`${from}>${to}`);
   }
 
@@ -54,24 +54,24 @@ export class Network {
     return this.carries(one, other) && this.carries(other, one);
   }
 
-  /** Since when no cut has kept two from hearing each other. */
+  /** Since when the two hosts have not been partitioned in either direction. */
   uncutSinceMs(one: string, other: string): number {
-    const ways = [`${one}>${other}`, `${other}>${one}`];
-    if (ways.some((way) => this.#cuts.has(way))) return this.clock.monotonicMs();
-    return Math.max(...ways.map((way) => this.#mendedMs.get(way) ?? 0));
+    const links = [`${one}>${other}`, `${other}>${one}`];
+    if (links.some((link) => this.#cuts.has(link))) return this.clock.monotonicMs();
+    return Math.max(...links.map((link) => this.#restoredAtMs.get(link) ?? 0));
   }
 }
 
-/** One direction of a connection: all arrives in order, however late. */
+/** One direction of a TCP connection. Messages arrive in order, however late. */
 export class Pipe {
-  readonly #network: Network;
+  readonly #network: FailoverNetwork;
   readonly #from: string;
   readonly #to: string;
   readonly #queue: (() => void)[] = [];
   #tries = 0;
   #isClosed = false;
 
-  constructor(network: Network, from: string, to: string) {
+  constructor(network: FailoverNetwork, from: string, to: string) {
     this.#network = network;
     this.#from = from;
     this.#to = to;
@@ -84,7 +84,7 @@ export class Pipe {
     this.#flushIn(this.#from === this.#to ? random() * 0.2 : 0.1 + random() * maxDelayMs);
   }
 
-  /** What is still on its way is lost. */
+  /** Messages in flight are lost. */
   close(): void {
     this.#isClosed = true;
   }
@@ -95,7 +95,7 @@ export class Pipe {
       if (this.#network.carries(this.#from, this.#to)) {
         this.#tries = 0;
         for (const deliver of this.#queue.splice(0)) deliver();
-      } else this.#flushIn(Math.min(AGAIN_MAX_MS, AGAIN_MS * 2 ** this.#tries++));
+      } else this.#flushIn(Math.min(RETRANSMIT_MAX_MS, RETRANSMIT_MS * 2 ** this.#tries++));
     });
   }
 }

@@ -3,32 +3,35 @@ import type { LeaseResponse } from "../../../common/model/lease.js";
 import { LEASE_MS } from "../../../common/model/lease.js";
 import { must } from "../raft/violation.js";
 import type { SimulatedAgent } from "./agent.js";
-import type { Process } from "./process.js";
+import type { SimulatedProcess } from "./process.js";
 import type { SimulatedRedis } from "./redis.js";
 
 /**
- * Two servers may accept writes for this long: after a stranger promotes one, or one wakes up, its agent has to check it
+ * The longest tolerated split brain. After a manual promotion or a resumed process, the agent has to check its server
  * and give the leader time to confirm it.
  */
-const BOTH_MS = 700;
+const SPLIT_BRAIN_MAX_MS = 700;
 /** An agent that has just started first has to learn the state of its server. */
-const FOUND_OUT_MS = LEASE_MS + BOTH_MS;
+const AGENT_STARTUP_MS = LEASE_MS + SPLIT_BRAIN_MAX_MS;
 
-export type ObserverOptions = {
+export type FencingRulesOptions = {
   readonly nowMs: () => number;
   readonly servers: () => readonly SimulatedRedis[];
   readonly agentOf: (redis: SimulatedRedis) => SimulatedAgent;
 };
 
 /** Checks the fencing invariants against the true state of all servers and agents. */
-export class Observer {
-  readonly #options: ObserverOptions;
+export class FencingRules {
+  readonly #options: FencingRulesOptions;
   /** The lease that each agent holds. It runs from the time of the request. */
-  readonly #leases = new Map<SimulatedRedis, { readonly askedMs: number; readonly agent: Process }>();
-  #bothSinceMs = Infinity;
+  readonly #leases = new Map<
+    SimulatedRedis,
+    { readonly askedMs: number; readonly agent: SimulatedProcess }
+  >();
+  #splitBrainSinceMs = Infinity;
   bothMaxMs = 0;
 
-  constructor(options: ObserverOptions) {
+  constructor(options: FencingRulesOptions) {
     this.#options = options;
   }
 
@@ -36,37 +39,41 @@ export class Observer {
   onChange(): void {
     const { nowMs, servers, agentOf } = this.#options;
     this.#checkLeases();
-    const taking = servers().filter((each) => {
-      const { process, thereSinceMs } = agentOf(each);
-      return each.takesWrites && process.isRunning && nowMs() - thereSinceMs > FOUND_OUT_MS;
+    const writable = servers().filter((each) => {
+      const { process, runningSinceMs } = agentOf(each);
+      return each.takesWrites && process.isRunning && nowMs() - runningSinceMs > AGENT_STARTUP_MS;
     });
-    if (taking.length < 2) this.#bothSinceMs = Infinity;
-    else this.#bothSinceMs = Math.min(this.#bothSinceMs, nowMs());
-    const bothMs = nowMs() - this.#bothSinceMs;
+    if (writable.length < 2) this.#splitBrainSinceMs = Infinity;
+    else this.#splitBrainSinceMs = Math.min(this.#splitBrainSinceMs, nowMs());
+    const bothMs = nowMs() - this.#splitBrainSinceMs;
     this.bothMaxMs = Math.max(this.bothMaxMs, bothMs);
     must(
-      bothMs <= BOTH_MS,
+      bothMs <= SPLIT_BRAIN_MAX_MS,
       "one primary takes writes",
-      () => `${taking.map(({ addr }) => addr).join(" and ")} both have for ${Math.round(bothMs)} ms`,
+      () => `${writable.map(({ addr }) => addr).join(" and ")} both have for ${Math.round(bothMs)} ms`,
     );
   }
 
-  onLease(redis: SimulatedRedis, { granted, refused, askedAtMs }: LeaseResponse, askedTrueMs: number): void {
+  onLease(
+    redis: SimulatedRedis,
+    { granted, refused, askedAtMs }: LeaseResponse,
+    requestedAtWorldMs: number,
+  ): void {
     const isNamed = (nodes: readonly NodeRef[]): boolean => nodes.some(({ addr }) => addr === redis.addr);
     if (isNamed(refused)) this.#leases.delete(redis);
     if (askedAtMs === 0 || !isNamed(granted)) return;
     const { nowMs, agentOf } = this.#options;
-    if (askedTrueMs + LEASE_MS <= nowMs()) return;
-    const askedMs = Math.max(askedTrueMs, this.#leases.get(redis)?.askedMs ?? 0);
+    if (requestedAtWorldMs + LEASE_MS <= nowMs()) return;
+    const askedMs = Math.max(requestedAtWorldMs, this.#leases.get(redis)?.askedMs ?? 0);
     this.#leases.set(redis, { askedMs, agent: agentOf(redis).process });
     this.#checkLeases();
   }
 
   /** A snapshot of `from` is about to replace the dataset of `to`. */
   onFullSync(from: SimulatedRedis, to: SimulatedRedis): void {
-    const { process, thereSinceMs } = this.#options.agentOf(from);
+    const { process, runningSinceMs } = this.#options.agentOf(from);
     must(
-      from.isConfirmed || !process.isRunning || thereSinceMs >= from.startedMs,
+      from.isConfirmed || !process.isRunning || runningSinceMs >= from.startedMs,
       "a restarted server serves no full sync before it is confirmed",
       () => `${to.addr} receives what ${from.addr} loaded from its disk`,
     );

@@ -5,22 +5,22 @@ import { Deadline } from "../../../common/deadline.js";
  * One process on a host, and its clock. While it is frozen or busy, events queue up and then run in their order of
  * arrival. A dead process receives no events.
  */
-export class Process implements Clock {
+export class SimulatedProcess implements Clock {
   readonly host: string;
   readonly #world: Clock;
-  readonly #bornMs: number;
+  readonly #startedAtMs: number;
   readonly #wallSkewMs: number;
   #state: "running" | "frozen" | "dead" = "running";
   #isBusy = false;
-  #held: (() => void)[] = [];
+  #queued: (() => void)[] = [];
   /** Completes work that ended while the process was frozen. */
   #finishWork: (() => void) | null = null;
 
   constructor(world: Clock, host: string, wallSkewMs = 0) {
     this.host = host;
     this.#world = world;
-    // As `performance.now()`, which begins with the program.
-    this.#bornMs = world.monotonicMs();
+    // Like `performance.now()`, the monotonic clock starts at 0 with the process.
+    this.#startedAtMs = world.monotonicMs();
     this.#wallSkewMs = wallSkewMs;
   }
 
@@ -39,7 +39,7 @@ export class Process implements Clock {
 
   run(task: () => void): void {
     if (this.isRunning) task();
-    else if (!this.isDead) this.#held.push(task);
+    else if (!this.isDead) this.#queued.push(task);
   }
 
   /** Uses the CPU for `durationMs` and handles no events. `onDone` runs before the queued events. */
@@ -66,16 +66,16 @@ export class Process implements Clock {
     this.#finishWork = null;
     if (finishWork !== null) this.#isBusy = false;
     finishWork?.();
-    for (const task of this.#held.splice(0)) this.run(task);
+    for (const task of this.#queued.splice(0)) this.run(task);
   }
 
   kill(): void {
     this.#state = "dead";
-    this.#held = [];
+    this.#queued = [];
   }
 
   monotonicMs(): number {
-    return this.#world.monotonicMs() - this.#bornMs;
+    return this.#world.monotonicMs() - this.#startedAtMs;
   }
 
   wallMs(): number {
@@ -83,14 +83,14 @@ export class Process implements Clock {
   }
 
   after(durationMs: number, callback: () => void): () => void {
-    let isOver = false;
+    let isCancelled = false;
     const cancel = this.#world.after(durationMs, () =>
       this.run(() => {
-        if (!isOver) callback();
+        if (!isCancelled) callback();
       }),
     );
     return () => {
-      isOver = true;
+      isCancelled = true;
       cancel();
     };
   }

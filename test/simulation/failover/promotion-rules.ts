@@ -2,7 +2,7 @@ import type { FailoverPolicy } from "../../../common/config/model.js";
 import type { FailoverRecord } from "../../../coordinator/state/model.js";
 import { must } from "../raft/violation.js";
 import type { Exemptions } from "./exemptions.js";
-import type { Entry } from "./redis-disk.js";
+import type { RedisWrite } from "./redis-disk.js";
 import type { SimulatedRedis } from "./redis.js";
 import type { WriteLedger } from "./write-ledger.js";
 
@@ -24,26 +24,26 @@ export type PromotionRulesOptions = {
   readonly steadySinceMs: (redis: SimulatedRedis) => number;
 };
 
-/** The primary as a leader last saw it. */
-type Sighting = {
+/** The primary's data when a leader last sampled it. */
+type PrimarySample = {
   readonly redis: SimulatedRedis;
   readonly run: number;
   /** Grows after `atMs`; only writes acknowledged before then count. */
-  readonly entries: readonly Entry[];
+  readonly entries: readonly RedisWrite[];
   readonly atMs: number;
 };
 
 /** Which server the coordinators may promote, and when. */
 export class PromotionRules {
   readonly #options: PromotionRulesOptions;
-  #sighting: Sighting | null = null;
+  #lastSample: PrimarySample | null = null;
   #visible: { readonly term: number; readonly redis: SimulatedRedis; readonly sinceMs: number } | null = null;
 
   constructor(options: PromotionRulesOptions) {
     this.#options = options;
   }
 
-  /** Called periodically. @param term Of the leader that can reach the committed primary; null: there is none. */
+  /** Called periodically. `term` is that of a leader that can reach the committed primary, or null if there is none. */
   sample(term: number | null): void {
     const { committedPrimary, exemptions } = this.#options;
     const redis = committedPrimary();
@@ -54,7 +54,7 @@ export class PromotionRules {
       this.#visible = { term, redis, sinceMs: nowMs };
     // A leader that could reach the primary only briefly may not have sampled it.
     if (nowMs - this.#visible.sinceMs >= SAMPLING_SLACK_MS)
-      this.#sighting = { redis, run, entries, atMs: nowMs };
+      this.#lastSample = { redis, run, entries, atMs: nowMs };
   }
 
   /** Call before a coordinator's REPLICAOF NO ONE takes effect. @throws Violation */
@@ -62,8 +62,8 @@ export class PromotionRules {
     const { committedPrimary, underWay, servers } = this.#options;
     const former = committedPrimary();
     const change = underWay();
-    const sighting = this.#sighting?.redis === former ? this.#sighting : null;
-    this.#sighting = null;
+    const sample = this.#lastSample?.redis === former ? this.#lastSample : null;
+    this.#lastSample = null;
     for (const other of servers()) {
       if (other === candidate) continue;
       if (change?.to === candidate.addr && change.from === other.addr)
@@ -72,7 +72,7 @@ export class PromotionRules {
     }
     if (former === undefined || former === candidate || change?.by === OPERATOR) return;
     this.#checkBusy(candidate, former);
-    this.#checkEligible(candidate, former, sighting);
+    this.#checkEligible(candidate, former, sample);
   }
 
   #checkSwitchover(candidate: SimulatedRedis, former: SimulatedRedis): void {
@@ -120,10 +120,10 @@ export class PromotionRules {
     );
   }
 
-  #checkEligible(candidate: SimulatedRedis, former: SimulatedRedis, sighting: Sighting | null): void {
+  #checkEligible(candidate: SimulatedRedis, former: SimulatedRedis, sample: PrimarySample | null): void {
     const { ledger, policy } = this.#options;
     // After a restart the server with the newest data becomes the primary, however far it lagged before.
-    const hasRestarted = former.run !== (sighting?.run ?? 1);
+    const hasRestarted = former.run !== (sample?.run ?? 1);
     if (hasRestarted && ledger.missing(former.entries, candidate.entries).length === 0) return;
     // A former primary has its dataset without a sync.
     must(
@@ -131,9 +131,9 @@ export class PromotionRules {
       "a replica that never synced is not promoted",
       () => `${candidate.addr} replaces ${former.addr}`,
     );
-    if (sighting === null) return;
-    const beforeMs = sighting.atMs - policy.maxLagMs - SAMPLING_SLACK_MS;
-    const { length } = ledger.missing(sighting.entries, candidate.entries, beforeMs);
+    if (sample === null) return;
+    const beforeMs = sample.atMs - policy.maxLagMs - SAMPLING_SLACK_MS;
+    const { length } = ledger.missing(sample.entries, candidate.entries, beforeMs);
     must(
       length === 0,
       "a lagging replica is not promoted",

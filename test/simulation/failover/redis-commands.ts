@@ -1,11 +1,11 @@
 /** The commands that coordinators and agents send to a simulated server. */
 import { ReplyError } from "../../../redis/resp/reply-reader.js";
 import type { Reply } from "../../../redis/resp/reply-reader.js";
-import { info, role } from "./redis-info.js";
+import { infoReply, roleReply } from "./redis-info.js";
 import type { InfoSource } from "./redis-info.js";
 
 /** One client connection, as the server sees it. */
-export type Session = {
+export type ClientSession = {
   readonly run: number;
   /** The client is neither a coordinator nor an agent. */
   readonly isStranger?: true;
@@ -21,10 +21,10 @@ export interface CommandTarget extends InfoSource {
   readonly primary: string | null;
   readonly isPaused: boolean;
   readonly config: Map<string, string>;
-  changeRole(primary: string | null, session: Session): void;
+  changeRole(primary: string | null, session: ClientSession): void;
   pauseWrites(durationMs: number): void;
   unpauseWrites(): void;
-  disconnectClients(except: Session | null): number;
+  disconnectClients(except: ClientSession | null): number;
   note(what: string): void;
 }
 
@@ -36,20 +36,25 @@ const REFUSED_WHILE_LOADING: ReadonlySet<string> = new Set([
   "DBSIZE",
 ]);
 
-export function execute(redis: CommandTarget, session: Session, name: string, args: readonly string[]): void {
+export function execute(
+  redis: CommandTarget,
+  session: ClientSession,
+  name: string,
+  args: readonly string[],
+): void {
   if (redis.isLoading && REFUSED_WHILE_LOADING.has(name))
     return session.reply(new ReplyError("LOADING Redis is loading the dataset in memory"));
   if (name === "WAIT") return wait(redis, session, Number(args[1]));
   session.reply(query(redis, name, args) ?? change(redis, session, name, args));
 }
 
-/** Null: the command changes something, or is unknown. */
+/** Handles read-only commands. Returns null if the command changes something or is unknown. */
 function query(redis: CommandTarget, name: string, args: readonly string[]): Reply {
   if (name === "PING") return "PONG";
-  if (name === "ROLE") return role(redis);
+  if (name === "ROLE") return roleReply(redis);
   if (name === "DBSIZE") return redis.entries.length;
   if (name === "INFO")
-    return info(
+    return infoReply(
       redis,
       args.map((section) => section.toLowerCase()),
     );
@@ -58,7 +63,7 @@ function query(redis: CommandTarget, name: string, args: readonly string[]): Rep
   return null;
 }
 
-function change(redis: CommandTarget, session: Session, name: string, args: readonly string[]): Reply {
+function change(redis: CommandTarget, session: ClientSession, name: string, args: readonly string[]): Reply {
   const [first = "", second = "", third = ""] = args;
   if (name === "REPLICAOF" || name === "SLAVEOF") return replicaOf(redis, session, first, second);
   redis.note([name, ...args].join(" "));
@@ -82,7 +87,7 @@ function change(redis: CommandTarget, session: Session, name: string, args: read
   }
 }
 
-function replicaOf(redis: CommandTarget, session: Session, host: string, port: string): Reply {
+function replicaOf(redis: CommandTarget, session: ClientSession, host: string, port: string): Reply {
   const isNoOne = `${host} ${port}`.toUpperCase() === "NO ONE";
   if (!isNoOne && !(/^\d+$/.test(port) && Number(port) <= 65_535))
     return new ReplyError("ERR Invalid master port");
@@ -92,7 +97,7 @@ function replicaOf(redis: CommandTarget, session: Session, host: string, port: s
   return "OK";
 }
 
-function killClients(redis: CommandTarget, session: Session, type: string): number {
+function killClients(redis: CommandTarget, session: ClientSession, type: string): number {
   if (type === "normal") return redis.disconnectClients(session);
   if (type !== "replica" && type !== "slave") return 0;
   const { length } = redis.replication.replicas;
@@ -118,7 +123,7 @@ function configGet({ config, disk }: CommandTarget, names: readonly string[]): R
 }
 
 /** Always waits for the timeout, as Redis does when the client asks for more replicas than there are. */
-function wait(redis: CommandTarget, session: Session, timeoutMs: number): void {
+function wait(redis: CommandTarget, session: ClientSession, timeoutMs: number): void {
   const { replication } = redis;
   if (redis.primary !== null)
     return session.reply(new ReplyError("ERR WAIT cannot be used with replica instances."));

@@ -2,18 +2,21 @@
 export type Persistence = "aof-always" | "aof-everysec" | "rdb" | "none";
 
 /** A place in a replication stream. The offset is in bytes. */
-export type Position = { readonly id: string; readonly offset: number };
+export type StreamPosition = { readonly id: string; readonly offset: number };
 
 /** One acknowledged write. Each adds one key. */
-export type Entry = { readonly write: number };
+export type RedisWrite = { readonly write: number };
 
 /** The contents of an RDB file. A server without a replication position stores none. */
-export type Snapshot = { readonly entries: readonly Entry[]; readonly position: Position | null };
+export type RdbSnapshot = {
+  readonly entries: readonly RedisWrite[];
+  readonly position: StreamPosition | null;
+};
 
-const EMPTY: Snapshot = { entries: [], position: null };
+const EMPTY: RdbSnapshot = { entries: [], position: null };
 
 /** The files of one server, which outlive its process. Source: `loadDataFromDisk` in Redis 7.0. */
-export class Disk {
+export class RedisDisk {
   persistence: Persistence = "aof-always";
   /** The `replicaof` line of the configuration file. */
   configuredPrimary: string | null = null;
@@ -26,12 +29,12 @@ export class Disk {
   }
 
   /** An AOF restores the data, but neither the replication ID nor the offset. */
-  load(): Snapshot {
+  load(): RdbSnapshot {
     return this.hasAof ? { entries: this.#stored.entries, position: null } : this.#stored;
   }
 
   /** Also called for a full sync: a replica stores the received RDB file even if persistence is off. */
-  save(snapshot: Snapshot): void {
+  save(snapshot: RdbSnapshot): void {
     this.#stored = snapshot;
     this.#fsynced = snapshot.entries.length;
   }
@@ -41,7 +44,7 @@ export class Disk {
   }
 
   /** Redis appends to the AOF before it replies, so only a power loss can lose the tail. */
-  close(memory: readonly Entry[], isPowerLoss: boolean): void {
+  close(memory: readonly RedisWrite[], isPowerLoss: boolean): void {
     if (!this.hasAof) return;
     const losesTail = isPowerLoss && this.persistence === "aof-everysec";
     this.save({ entries: losesTail ? memory.slice(0, this.#fsynced) : memory, position: null });

@@ -1,6 +1,6 @@
 /** The replies to INFO and ROLE. Source: `genRedisInfoString` and `roleCommand` in Redis 7.0. */
 import type { Reply } from "../../../redis/resp/reply-reader.js";
-import type { Disk } from "./redis-disk.js";
+import type { RedisDisk } from "./redis-disk.js";
 import { WRITE_BYTES } from "./redis-replication.js";
 import type { ReplicationHost } from "./redis-replication.js";
 
@@ -8,7 +8,7 @@ export interface InfoSource extends ReplicationHost {
   readonly run: number;
   readonly runId: string;
   readonly startedMs: number;
-  readonly disk: Disk;
+  readonly disk: RedisDisk;
 }
 
 const EMPTY_SERVER_BYTES = 900_000;
@@ -32,8 +32,8 @@ const SECTIONS: Readonly<Record<string, (redis: InfoSource) => readonly string[]
   Keyspace: (redis) => (keyCount(redis) === 0 ? [] : [`db0:keys=${keyCount(redis)},expires=0,avg_ttl=0`]),
 };
 
-/** @param sections In lower case. Empty: all. */
-export function info(redis: InfoSource, sections: readonly string[]): string {
+/** @param sections Lower-case section names. Empty means all sections. */
+export function infoReply(redis: InfoSource, sections: readonly string[]): string {
   const isAll = sections.length === 0 || sections.some((name) => /^(default|all|everything)$/.test(name));
   return Object.entries(SECTIONS)
     .filter(([name]) => isAll || sections.includes(name.toLowerCase()))
@@ -41,7 +41,7 @@ export function info(redis: InfoSource, sections: readonly string[]): string {
     .join("\r\n");
 }
 
-export function role({ replication }: InfoSource): Reply {
+export function roleReply({ replication }: InfoSource): Reply {
   const { primary, link, offset, replicas } = replication;
   if (primary === null) {
     const online = replicas.filter(({ state }) => state === "online");

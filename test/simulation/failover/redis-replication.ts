@@ -1,7 +1,7 @@
 import { Pipe } from "./network.js";
-import type { Network } from "./network.js";
-import type { Process } from "./process.js";
-import type { Entry, Position, Snapshot } from "./redis-disk.js";
+import type { FailoverNetwork } from "./network.js";
+import type { SimulatedProcess } from "./process.js";
+import type { RedisWrite, StreamPosition, RdbSnapshot } from "./redis-disk.js";
 
 /** Sizes in the replication stream. */
 export const WRITE_BYTES = 100;
@@ -17,19 +17,19 @@ export type FullSyncWatcher = {
   /** The source has sent the last byte of the snapshot. */
   readonly onSent: () => void;
   /** The snapshot is about to replace the replica's memory and disk. */
-  readonly onReceived: (entries: readonly Entry[]) => void;
+  readonly onReceived: (entries: readonly RedisWrite[]) => void;
 };
 
 /** What replication needs from its server. `SimulatedRedis` documents the members. */
 export interface ReplicationHost {
   readonly addr: string;
   readonly host: string;
-  readonly network: Network;
+  readonly network: FailoverNetwork;
   readonly peers: ReadonlyMap<string, ReplicationHost>;
-  readonly process: Process;
-  readonly replication: Replication;
+  readonly process: SimulatedProcess;
+  readonly replication: SimulatedReplication;
   readonly nowMs: number;
-  readonly entries: Entry[];
+  readonly entries: RedisWrite[];
   readonly isLoading: boolean;
   readonly isLinkRejected: boolean;
   readonly syncDelayMs: number;
@@ -37,18 +37,18 @@ export interface ReplicationHost {
   readonly backlogBytes: number;
   newId(): string;
   watchFullSync(replicaAddr: string): FullSyncWatcher;
-  replaceDataset(snapshot: Snapshot, onLoaded: () => void): void;
+  replaceDataset(snapshot: RdbSnapshot, onLoaded: () => void): void;
   onSynced(): void;
 }
 
 /** A write and the stream offset after it. */
-type Logged = { readonly entry: Entry; readonly end: number };
+type BacklogEntry = { readonly entry: RedisWrite; readonly end: number };
 
 /** One replication connection. Each side learns of a close only through the network. */
 type Connection = {
-  readonly replica: Replication;
+  readonly replica: SimulatedReplication;
   /** Null until the connection is accepted. */
-  primary: Replication | null;
+  primary: SimulatedReplication | null;
   readonly up: Pipe;
   readonly down: Pipe;
   state: "handshake" | "wait_bgsave" | "online";
@@ -59,23 +59,23 @@ type Connection = {
 };
 
 /** The replication state of one Redis process, as a primary and as a replica. Source: replication.c of Redis 7.0. */
-export class Replication {
+export class SimulatedReplication {
   readonly server: ReplicationHost;
-  readonly #process: Process;
+  readonly #process: SimulatedProcess;
   id: string;
   previousId = NO_ID;
   /** `second_repl_offset`: one more than the last offset shared with `previousId`. */
   secondOffset = -1;
   offset = 0;
   /** Without a backlog, writes do not advance the offset and no replica can resync partially. */
-  backlog: { readonly start: number; readonly writes: Logged[] } | null = null;
-  /** Null: this server is a primary. */
+  backlog: { readonly start: number; readonly writes: BacklogEntry[] } | null = null;
+  /** The address of its primary. Null if this server is a primary. */
   primary: string | null;
   /** As ROLE reports it. */
   link: "connect" | "handshake" | "sync" | "connected" = "connect";
   /** A replica that can request a partial resync: it has a `master` or `cached_master` client. */
   hasPosition = false;
-  /** Null: the link was never up in this process, or not since its last promotion. */
+  /** Null if the link has not been up since the process started or was last promoted. */
   linkDownSinceMs: number | null = null;
   lastIoMs = 0;
   #upstream: Connection | null = null;
@@ -96,13 +96,13 @@ export class Replication {
   }
 
   /** What an RDB file saved now would store. Source: `rdbPopulateSaveInfo`. */
-  get position(): Position | null {
+  get position(): StreamPosition | null {
     const isKnown = this.primary === null ? this.backlog !== null : this.hasPosition;
     return isKnown ? { id: this.id, offset: this.offset } : null;
   }
 
   /** Applies the position from an RDB file at startup. A replica has no backlog until it connects. */
-  restore({ id, offset }: Position): void {
+  restore({ id, offset }: StreamPosition): void {
     this.id = id;
     this.offset = offset;
     if (this.primary !== null) return void (this.hasPosition = true);
@@ -129,7 +129,7 @@ export class Replication {
   }
 
   /** Sends a client's write to the replicas. */
-  propagate(entry: Entry): void {
+  propagate(entry: RedisWrite): void {
     if (this.backlog !== null) this.#feed(this.offset + WRITE_BYTES, entry);
   }
 
@@ -218,7 +218,7 @@ export class Replication {
     if (wasConnected) this.connect();
   }
 
-  #onContinue({ id, offset }: Position, missed: readonly Logged[]): void {
+  #onContinue({ id, offset }: StreamPosition, missed: readonly BacklogEntry[]): void {
     if (id !== this.id) {
       this.#shiftId(id);
       this.disconnectReplicas();
@@ -230,7 +230,7 @@ export class Replication {
   }
 
   /** The old data and position stay intact until the whole snapshot has arrived. */
-  #onSnapshot(snapshot: Snapshot & { readonly position: Position }): void {
+  #onSnapshot(snapshot: RdbSnapshot & { readonly position: StreamPosition }): void {
     this.hasPosition = false;
     this.backlog = null;
     this.disconnectReplicas();
@@ -252,7 +252,7 @@ export class Replication {
     this.#acknowledge();
   }
 
-  #apply(end: number, command: Entry | "ping" | "getack"): void {
+  #apply(end: number, command: RedisWrite | "ping" | "getack"): void {
     // The reply to GETACK does not include the bytes of GETACK itself.
     if (command === "getack") this.#acknowledge();
     else if (command !== "ping") this.server.entries.push(command);
@@ -298,8 +298,8 @@ export class Replication {
     this.#send(connection, () => replica.#onContinue(position, missed));
   }
 
-  /** Null: a partial resync is impossible. Source: `masterTryPartialResynchronization`. */
-  #writesSince(position: Position | null): readonly Logged[] | null {
+  /** Null if a partial resync is impossible. Source: `masterTryPartialResynchronization`. */
+  #writesSince(position: StreamPosition | null): readonly BacklogEntry[] | null {
     if (position === null || this.backlog === null) return null;
     const { id, offset } = position;
     const isSameHistory = id === this.id || (id === this.previousId && offset < this.secondOffset);
@@ -337,7 +337,7 @@ export class Replication {
     });
   }
 
-  #feed(end: number, command: Entry | "ping" | "getack"): void {
+  #feed(end: number, command: RedisWrite | "ping" | "getack"): void {
     this.offset = end;
     if (typeof command !== "string") this.backlog?.writes.push({ entry: command, end });
     for (const connection of this.#accepted) {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 import { parseInfo } from "../../../redis/info-text.js";
 import type { Persistence } from "./redis-disk.js";
-import { info } from "./redis-info.js";
+import { infoReply } from "./redis-info.js";
 import { DETACHED } from "./redis.js";
 import type { SimulatedRedis } from "./redis.js";
 import { World } from "./world.js";
@@ -25,7 +25,7 @@ async function startPair(persistence: Persistence) {
 }
 
 function fields(redis: SimulatedRedis, ...names: readonly string[]): readonly (string | undefined)[] {
-  const all = parseInfo(info(redis, []));
+  const all = parseInfo(infoReply(redis, []));
   return names.map((name) => all.get(name));
 }
 

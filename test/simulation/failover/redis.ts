@@ -1,19 +1,19 @@
-import type { Network } from "./network.js";
-import { Process } from "./process.js";
+import type { FailoverNetwork } from "./network.js";
+import { SimulatedProcess } from "./process.js";
 import { execute } from "./redis-commands.js";
-import type { CommandTarget, Session } from "./redis-commands.js";
-import { Disk } from "./redis-disk.js";
-import type { Entry, Snapshot } from "./redis-disk.js";
-import { Replication } from "./redis-replication.js";
+import type { CommandTarget, ClientSession } from "./redis-commands.js";
+import { RedisDisk } from "./redis-disk.js";
+import type { RedisWrite, RdbSnapshot } from "./redis-disk.js";
+import { SimulatedReplication } from "./redis-replication.js";
 import type { FullSyncWatcher, ReplicationHost } from "./redis-replication.js";
 
 export type RedisEvents = {
   /** After anything that may change which servers accept writes. */
   readonly onChange: () => void;
   readonly onStart: (redis: SimulatedRedis) => void;
-  readonly onWrite: (redis: SimulatedRedis, entry: Entry) => void;
-  /** Before a REPLICAOF takes effect. @param primary Null: a promotion. */
-  readonly onRoleChange: (redis: SimulatedRedis, primary: string | null, session: Session) => void;
+  readonly onWrite: (redis: SimulatedRedis, entry: RedisWrite) => void;
+  /** Called before a REPLICAOF takes effect. `primary` is null for a promotion. */
+  readonly onRoleChange: (redis: SimulatedRedis, primary: string | null, session: ClientSession) => void;
   /** The source has accepted a request for a full sync. */
   readonly onFullSync: (from: SimulatedRedis, to: SimulatedRedis) => FullSyncWatcher;
   readonly note: (who: string, what: string, detail?: unknown) => void;
@@ -32,10 +32,10 @@ const SHUTDOWN_POLL_MS = 100;
 export class SimulatedRedis implements CommandTarget, ReplicationHost {
   readonly addr: string;
   readonly host: string;
-  readonly network: Network;
+  readonly network: FailoverNetwork;
   readonly peers: ReadonlyMap<string, SimulatedRedis>;
   readonly events: RedisEvents;
-  readonly disk = new Disk();
+  readonly disk = new RedisDisk();
   /** Values from CONFIG SET. */
   readonly config = new Map<string, string>();
 
@@ -52,13 +52,13 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   /** Its connections to a primary fail immediately, as with a wrong `masterauth` or a rejecting firewall. */
   isLinkRejected = false;
 
-  process: Process;
-  replication: Replication;
-  /** Counts its processes. */
+  process: SimulatedProcess;
+  replication: SimulatedReplication;
+  /** The number of the current process. It increases with every start. */
   run = 1;
   runId: string;
   /** The dataset in memory, or on disk while the server is dead. Replaced or appended to, never edited. */
-  entries: Entry[] = [];
+  entries: RedisWrite[] = [];
   isLoading = false;
   startedMs = 0;
   /** When it last changed from primary to replica. */
@@ -69,7 +69,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   hasSynced = false;
   /** The latest slow script. `untilMs` is infinite while it runs. */
   busy = { sinceMs: -Infinity, untilMs: -Infinity };
-  readonly #sessions = new Set<Session>();
+  readonly #sessions = new Set<ClientSession>();
   #pausedUntilMs = 0;
   #isShuttingDown = false;
   #pausedWrites: number[] = [];
@@ -77,7 +77,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
 
   constructor(
     addr: string,
-    network: Network,
+    network: FailoverNetwork,
     peers: ReadonlyMap<string, SimulatedRedis>,
     events: RedisEvents,
   ) {
@@ -87,8 +87,8 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     this.peers = peers;
     this.events = events;
     this.runId = this.newId();
-    this.process = new Process(network.clock, this.host);
-    this.replication = new Replication(this, null);
+    this.process = new SimulatedProcess(network.clock, this.host);
+    this.replication = new SimulatedReplication(this, null);
     this.#scheduleCron();
   }
 
@@ -96,12 +96,12 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     return this.network.clock.monotonicMs();
   }
 
-  /** The address that it replicates from. Null: it is a primary. */
+  /** The address that it replicates from. Null if it is a primary. */
   get primary(): string | null {
     return this.replication.primary;
   }
 
-  get link(): Replication["link"] {
+  get link(): SimulatedReplication["link"] {
     return this.replication.link;
   }
 
@@ -113,7 +113,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     return this.#isShuttingDown || this.nowMs < this.#pausedUntilMs;
   }
 
-  /** What the local agent can read from the operating system. Null: the process is idle or gone. */
+  /** What the local agent can read from the operating system. Null if the process is idle or has exited. */
   get activity(): "busy" | "stopped" | null {
     return this.process.activity;
   }
@@ -124,8 +124,11 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     const { entries, position } = this.disk.load();
     this.run++;
     this.runId = this.newId();
-    this.process = new Process(this.network.clock, this.host);
-    this.replication = new Replication(this, this.startsDetached ? DETACHED : this.disk.configuredPrimary);
+    this.process = new SimulatedProcess(this.network.clock, this.host);
+    this.replication = new SimulatedReplication(
+      this,
+      this.startsDetached ? DETACHED : this.disk.configuredPrimary,
+    );
     this.entries = [...entries];
     this.startedMs = this.nowMs;
     this.#savedMs = this.nowMs;
@@ -196,12 +199,12 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     });
   }
 
-  connected(session: Session): void {
+  connected(session: ClientSession): void {
     this.#sessions.add(session);
   }
 
   /** A command has arrived. */
-  receive(session: Session, name: string, args: readonly string[]): void {
+  receive(session: ClientSession, name: string, args: readonly string[]): void {
     this.process.run(() => {
       if (!this.#sessions.has(session)) return;
       if (session.isBlocked) session.queue.push(() => execute(this, session, name, args));
@@ -210,7 +213,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   }
 
   /** Includes coordinators and agents. Returns the number of closed connections. */
-  disconnectClients(except: Session | null): number {
+  disconnectClients(except: ClientSession | null): number {
     const closed = [...this.#sessions].filter((session) => session !== except);
     this.#pausedWrites = [];
     for (const session of closed) {
@@ -233,8 +236,8 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     this.#resumeWrites();
   }
 
-  /** REPLICAOF with a new target. @param primary Null: NO ONE. */
-  changeRole(primary: string | null, session: Session): void {
+  /** REPLICAOF with a new target. `primary` is null for NO ONE. */
+  changeRole(primary: string | null, session: ClientSession): void {
     this.note(`REPLICAOF ${primary ?? "NO ONE"}`, { was: this.primary });
     this.events.onRoleChange(this, primary, session);
     if (primary === null) {
@@ -261,7 +264,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   }
 
   /** A full sync replaces both memory and disk. */
-  replaceDataset(snapshot: Snapshot, onLoaded: () => void): void {
+  replaceDataset(snapshot: RdbSnapshot, onLoaded: () => void): void {
     const detail = { from: this.primary, had: this.entries.length, has: snapshot.entries.length };
     this.note("full sync", detail);
     this.entries = [...snapshot.entries];

@@ -1,12 +1,12 @@
 /** Clean and unclean restarts of servers, agents and coordinators. */
 import type { SimulatedCoordinator } from "./coordinator.js";
-import { after, pick, until } from "./fault-timing.js";
+import { after, pick, disturbUntil } from "./fault-timing.js";
 import type { SimulatedRedis } from "./redis.js";
 import type { World } from "./world.js";
 
 const KINDS = ["shutdown", "crash", "powerLoss"] as const;
 
-/** What is left out is random. */
+/** Omitted options are chosen at random. */
 type Restart = {
   readonly how?: (typeof KINDS)[number];
   readonly isWiped?: boolean;
@@ -39,11 +39,11 @@ export function restart(world: World, redis: SimulatedRedis, options: Restart = 
     if (!withAgent) return startServer();
     const [first, second] = random() < 0.6 ? [startAgent, startServer] : [startServer, startAgent];
     first();
-    until(world, redis, [0, 1_500], second);
+    disturbUntil(world, redis, [0, 1_500], second);
   };
   const awaitExit = (): void => {
-    if (process.isDead) until(world, redis, [how === "powerLoss" ? 500 : 20, downMaxMs], boot);
-    else until(world, redis, [50, 50], awaitExit);
+    if (process.isDead) disturbUntil(world, redis, [how === "powerLoss" ? 500 : 20, downMaxMs], boot);
+    else disturbUntil(world, redis, [50, 50], awaitExit);
   };
   awaitExit();
   return `${redis.addr} (${how}${withAgent ? ", with its agent" : ""}${isWiped ? ", disk wiped" : ""})`;

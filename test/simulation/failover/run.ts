@@ -5,14 +5,14 @@ import type { FaultName } from "./faults.js";
 import { World } from "./world.js";
 
 const NAMES = Object.keys(FAULTS) as FaultName[];
-const FAULTY_MS = 20_000;
+const FAULT_PHASE_MS = 20_000;
 /** Time for the cluster to become healthy. It covers the operator's delay and Redis's `repl-timeout`. */
-const SETTLED_MS = 120_000;
+const RECOVERY_TIMEOUT_MS = 120_000;
 /** The operator intervenes after this long without a writable primary. */
 const OPERATOR_DELAY_MS = 40_000;
 
 /** The counts of one seed. */
-export type Report = {
+export type FailoverSeedReport = {
   readonly acknowledged: number;
   readonly failovers: number;
   readonly backups: number;
@@ -25,7 +25,7 @@ export type Report = {
 };
 
 /** A seed that broke a rule, with the state and the latest events. */
-export class SimulationFailure extends Error {
+export class FailoverSimulationFailure extends Error {
   override readonly name = "SimulationFailure";
   readonly rule: string;
 
@@ -42,12 +42,15 @@ export class SimulationFailure extends Error {
 }
 
 /** Injects random faults, removes them, and waits for a healthy cluster. @throws SimulationFailure */
-export async function run(seed: number, echo?: (line: string) => void): Promise<Report> {
+export async function runFailoverSeed(
+  seed: number,
+  echo?: (line: string) => void,
+): Promise<FailoverSeedReport> {
   const world = new World(seed, echo);
   try {
-    await play(world);
+    await runFaults(world);
   } catch (thrown) {
-    throw new SimulationFailure(seed, thrown, world);
+    throw new FailoverSimulationFailure(seed, thrown, world);
   }
   const { ledger, observer, tier, backups, interventions } = world;
   const { acknowledged, exemptLosses } = ledger;
@@ -56,16 +59,16 @@ export async function run(seed: number, echo?: (line: string) => void): Promise<
 }
 
 /** Makes the other servers replicas of the first, and waits until the coordinators have adopted it. */
-export async function begin(world: World): Promise<void> {
+export async function setUpReplication(world: World): Promise<void> {
   const [first, ...others] = world.servers;
   for (const each of others) world.asStranger(each, "REPLICAOF", ...(first?.addr.split(":") ?? []));
-  await settled(world, "at the start");
+  await runUntilHealthy(world, "at the start");
 }
 
-async function play(world: World): Promise<void> {
+async function runFaults(world: World): Promise<void> {
   const { random, network, clock } = world;
   configure(world);
-  await begin(world);
+  await setUpReplication(world);
   for (const each of world.servers) {
     each.syncDelayMs = pick(random, [0, 0, 5_000]);
     if (random() < 0.7) world.asStranger(each, "CONFIG", "REWRITE");
@@ -77,7 +80,7 @@ async function play(world: World): Promise<void> {
   const some = NAMES.filter(() => random() < 0.35);
   const names = some.length === 0 ? NAMES : some;
   const everyMs = 200 + random() * 6_000;
-  const untilMs = clock.monotonicMs() + FAULTY_MS;
+  const untilMs = clock.monotonicMs() + FAULT_PHASE_MS;
   while (clock.monotonicMs() < untilMs) {
     await world.run(random() * 2 * everyMs);
     const name = pick(random, names);
@@ -88,7 +91,7 @@ async function play(world: World): Promise<void> {
   world.backupFaultRate = 0;
   heal(world);
   world.note("fault", "all removed");
-  await settled(world, "after the faults");
+  await runUntilHealthy(world, "after the faults");
 }
 
 function configure(world: World): void {
@@ -132,16 +135,16 @@ async function loseOne(world: World): Promise<void> {
     const name = pick(random, kinds);
     world.note("fault", name, FAULTS[name](world));
   }
-  await settled(world, `without ${lost.addr}`);
+  await runUntilHealthy(world, `without ${lost.addr}`);
   heal(world);
-  await settled(world, `with ${lost.addr} again`);
+  await runUntilHealthy(world, `with ${lost.addr} again`);
   must(world.interventions === 0, "a single fault needs no operator", () => `${lost.addr} was lost`);
 }
 
 /** Runs until the cluster is healthy. Failover may refuse to choose a primary, so an operator steps in after a delay. */
-export async function settled(world: World, when: string): Promise<void> {
+export async function runUntilHealthy(world: World, when: string): Promise<void> {
   const { clock } = world;
-  const untilMs = clock.monotonicMs() + SETTLED_MS;
+  const untilMs = clock.monotonicMs() + RECOVERY_TIMEOUT_MS;
   let waitingSinceMs = clock.monotonicMs();
   do {
     await world.run(200);

@@ -9,7 +9,7 @@ import { AUTOMATIC } from "../../../common/model/failover.js";
 import { failoverUnderWay } from "../../../coordinator/state/failovers.js";
 import { primaryRecord } from "../../../coordinator/state/primary.js";
 import { effort } from "../../support/effort.js";
-import { begin, settled } from "./run.js";
+import { setUpReplication, runUntilHealthy } from "./run.js";
 import type { SimulatedRedis } from "./redis.js";
 import type { Member } from "./tier.js";
 import { World } from "./world.js";
@@ -20,7 +20,7 @@ type Three = readonly [SimulatedRedis, SimulatedRedis, SimulatedRedis];
 
 async function start(): Promise<{ readonly world: World; readonly servers: Three; readonly first: number }> {
   const world = new World(1);
-  await begin(world);
+  await setUpReplication(world);
   await world.run(3_000);
   const servers = world.servers as unknown as Three;
   return { world, servers, first: servers[0].entries[0]?.write ?? 0 };
@@ -56,7 +56,7 @@ test("an empty primary that still loads when it is told to take no writes takes 
 
   old.crash();
   old.start({ isWiped: true, loadMs: 250 });
-  await settled(world, "after its start");
+  await runUntilHealthy(world, "after its start");
 
   mustHave(first, servers);
 });
@@ -74,7 +74,7 @@ test("replicas that have asked an empty primary for its data keep their own, whe
     for (const { process } of world.tier.members) process.freeze();
     await world.run(500);
     for (const { process } of world.tier.members) process.wake();
-    await settled(world, "after its start");
+    await runUntilHealthy(world, "after its start");
 
     mustHave(first, servers);
   }
@@ -94,7 +94,7 @@ test("a copy of an empty primary's data that has been asked for is not given onc
   world.agentOf(old).wake();
   await world.run(3_000);
   for (const process of standing) process.wake();
-  await settled(world, "after its start");
+  await runUntilHealthy(world, "after its start");
 
   mustHave(first, servers);
 });
@@ -117,7 +117,7 @@ test("an empty primary gives nothing to its replicas, though the agent beside it
     // With an AOF, the writes that it has accepted since could pass for its old data, so the operator decides.
     if (awayMs === 10_000) world.promote(others[0].addr, { force: true });
     world.agentOf(old).wake();
-    await settled(world, "after its start");
+    await runUntilHealthy(world, "after its start");
 
     mustHave(first, servers);
   }
@@ -136,7 +136,7 @@ test("an empty primary is met as one that has just started, though its agent sta
   agent.start();
   await world.run(1_000);
   for (const { process } of world.tier.members) process.wake();
-  await settled(world, "after its start");
+  await runUntilHealthy(world, "after its start");
 
   mustHave(first, servers);
 });
@@ -149,7 +149,7 @@ test("a new primary goes on leading when the old one is back and loads its data"
     old.crash();
     await world.run(awayMs);
     old.start({ loadMs: 5_000 });
-    await settled(world, "after its start");
+    await runUntilHealthy(world, "after its start");
 
     const { size } = (world.tier.leader as Member).state.failovers;
     assert.equal(size, 2, "the first choice, and one in place of the old one");
@@ -166,7 +166,7 @@ test("a new primary that has lost its data before it led does not lead", async (
   old.crash();
   const command = { type: "beginFailover", cluster: "cache", from: null, to: next.addr } as const;
   world.tier.append(encodeCommand({ atMs: world.clock.wallMs(), by: AUTOMATIC, command }));
-  await settled(world, "without the old one");
+  await runUntilHealthy(world, "without the old one");
 
   assert.equal(other.primary, null);
   mustHave(first, [next, other]);
@@ -178,9 +178,9 @@ test("one that was away while the primary changed twice is not promoted before o
 
   stale.crash();
   old.crash();
-  await settled(world, "without the old one");
+  await runUntilHealthy(world, "without the old one");
   old.start({ loadMs: 0 });
-  await settled(world, "with the old one again");
+  await runUntilHealthy(world, "with the old one again");
   world.promote(old.addr);
   await world.run(1_000);
   const late = old.entries.at(-1)?.write ?? 0;
@@ -194,7 +194,7 @@ test("one that was away while the primary changed twice is not promoted before o
   world.promote(stale.addr);
   await world.run(2_000);
   world.promote(next.addr);
-  await settled(world, "without the old one");
+  await runUntilHealthy(world, "without the old one");
 
   mustHave(late, [next, stale]);
 });
@@ -206,7 +206,7 @@ test("a change that a deposed coordinator has begun comes to its end", async () 
   const command = { type: "beginFailover", cluster: "cache", from: old.addr, to: next.addr } as const;
   world.tier.append(encodeCommand({ atMs: world.clock.wallMs(), by: "operator", command }));
 
-  await settled(world, "with the change that nobody carries out");
+  await runUntilHealthy(world, "with the change that nobody carries out");
 });
 
 test("a coordinator that could not carry out a change knows the primary when it leads", async () => {
@@ -242,7 +242,7 @@ test("two that follow each other are brought back to the primary", async () => {
   await world.run(1_000);
   world.network.heal();
 
-  await settled(world, "after the stranger");
+  await runUntilHealthy(world, "after the stranger");
 });
 
 test("one who has more, and comes within reach while an old lease runs out, leads in place of who was chosen", async () => {
@@ -265,7 +265,7 @@ test("one who has more, and comes within reach while an old lease runs out, lead
   await until(world, 20, () => behind.primary === FENCE_ADDR);
   network.heal();
   network.power(old.host, false);
-  await settled(world, "without the old one");
+  await runUntilHealthy(world, "without the old one");
 
   mustHave(late, [behind, ahead]);
 });
@@ -285,7 +285,7 @@ test("a lease of before a planned change counts for nothing when a stranger prom
     await world.run(3_000);
     world.network.heal();
 
-    await settled(world, "after the stranger");
+    await runUntilHealthy(world, "after the stranger");
   }
 });
 
@@ -298,7 +298,7 @@ test("what a primary still takes that no coordinator reaches is not lost", async
   const last = old.entries.at(-1)?.write ?? 0;
   await until(world, 20, () => others.some(({ primary }) => primary === null));
   world.network.heal();
-  await settled(world, "with the old one again");
+  await runUntilHealthy(world, "with the old one again");
 
   mustHave(last, servers);
 });
@@ -315,7 +315,7 @@ test("one that was out of reach follows the new primary, though it has not notic
   world.network.heal();
   world.network.power(old.host, false);
 
-  await settled(world, "without the old one");
+  await runUntilHealthy(world, "without the old one");
 });
 
 test("a primary that has just started is granted nothing while another one is about to lead", async () => {
@@ -336,7 +336,7 @@ test("a primary that has just started is granted nothing while another one is ab
     await world.run(2_000);
     world.network.heal();
 
-    await settled(world, "after the stranger");
+    await runUntilHealthy(world, "after the stranger");
   }
 });
 
@@ -368,7 +368,7 @@ test("a choice that a majority confirms only much later is made anew", async () 
   world.network.heal();
   await world.run(5_000);
   for (const { process } of members) process.wake();
-  await settled(world, "after the choice");
+  await runUntilHealthy(world, "after the choice");
 
   mustHave(late, servers);
 });
@@ -390,7 +390,7 @@ test("a primary that starts empty after it was replaced gives its data to nobody
   await world.run(4_000);
   for (const { process } of tier.members) process.wake();
   world.network.heal();
-  await settled(world, "after its start");
+  await runUntilHealthy(world, "after its start");
 
   mustHave(first, servers);
 });
@@ -429,7 +429,7 @@ test("nobody leads in place of a primary that is cut off while the agent beside 
   assert.ok(!others.some(({ takesWrites }) => takesWrites));
   world.network.heal();
   world.agentOf(old).wake();
-  await settled(world, "when all are back");
+  await runUntilHealthy(world, "when all are back");
 });
 
 test("two that follow each other while both are out of sync are brought back to the primary", async () => {
@@ -446,16 +446,16 @@ test("two that follow each other while both are out of sync are brought back to 
   world.asStranger(other, "REPLICAOF", ...one.addr.split(":"));
   old.syncDelayMs = 0;
 
-  await settled(world, "after the stranger");
+  await runUntilHealthy(world, "after the stranger");
 });
 
 test("a change that is asked for while the next unattended one has to wait comes to its end all the same", async () => {
   const { world, servers } = await start();
   const [old] = servers;
   old.crash();
-  await settled(world, "without the old one");
+  await runUntilHealthy(world, "without the old one");
   old.start({ loadMs: 0 });
-  await settled(world, "with the old one again");
+  await runUntilHealthy(world, "with the old one again");
 
   // The second within a minute.
   servers.find(({ primary }) => primary === null)?.crash();
@@ -484,7 +484,7 @@ test("one that was promoted by a leader that died keeps its writes, whenever it 
     await world.run(afterMs);
     // As the agent beside it does when nobody confirms it.
     world.asStranger(next, "CLIENT", "KILL", "TYPE", "normal");
-    await settled(world, `after a hang-up at ${afterMs} ms`);
+    await runUntilHealthy(world, `after a hang-up at ${afterMs} ms`);
 
     mustHave(-1, others);
     const givenUp = [...(world.tier.leader?.state.failovers.values() ?? [])].filter(
@@ -507,7 +507,7 @@ test("the replica that has most is not passed over because it hangs up when it i
     await until(world, 0.5, () => world.tier.leader?.state.nodes.get(key)?.state === "down");
     await world.run(afterMs / 2);
     world.asStranger(ahead, "CLIENT", "KILL", "TYPE", "normal");
-    await settled(world, `after a hang-up at ${afterMs / 2} ms`);
+    await runUntilHealthy(world, `after a hang-up at ${afterMs / 2} ms`);
 
     mustHave(-1, [behind, ahead]);
   }
@@ -522,7 +522,7 @@ test("an empty primary gives nothing to its replicas, though it is back before t
   old.crash();
   old.start({ isWiped: true, loadMs: 0 });
   await world.run(3_000);
-  await settled(world, "after its start");
+  await runUntilHealthy(world, "after its start");
 
   mustHave(first, servers);
 });
@@ -551,7 +551,7 @@ for (const [name, cause] of Object.entries(CAUSES)) {
       taking?.write(-1);
       await world.run(6_000);
       servers[0].process.wake();
-      await settled(world, `after ${afterMs} ms`);
+      await runUntilHealthy(world, `after ${afterMs} ms`);
 
       const living = servers.filter(({ process }) => !process.isDead);
       mustHave(taking === undefined ? last : -1, living);
@@ -573,8 +573,8 @@ test("a replica that could not be told of a change does not go on following by w
   await world.run(5_000);
   assert.deepEqual([other.primary, other.link], [old.addr, "connected"]);
   for (const { id } of world.tier.members.filter((each) => each !== leader)) {
-    world.network.mend(id, other.host);
-    world.network.mend(other.host, id);
+    world.network.restore(id, other.host);
+    world.network.restore(other.host, id);
   }
 
   await until(world, 100, () => other.primary === next.addr);
@@ -588,7 +588,7 @@ test("a new leader does not stumble over a change that the one before has ended 
   world.promote(next.addr);
   await until(world, 0.1, () => primaryRecord(leader.state, "cache")?.to === next.addr);
   leader.process.kill();
-  await settled(world, "with the next leader");
+  await runUntilHealthy(world, "with the next leader");
 
   assert.doesNotMatch(world.trace.lines().join("\n"), /failover.not_aligned/);
 });
@@ -602,7 +602,7 @@ test("a primary that is fenced before any replica has its data does not give way
   await until(world, 10, () => others.every((each) => each.primary === primary.addr));
 
   world.asStranger(primary, "REPLICAOF", ...FENCE_ADDR.split(":"));
-  await settled(world, "after the fence");
+  await runUntilHealthy(world, "after the fence");
 
   mustHave(-1, world.servers);
 });

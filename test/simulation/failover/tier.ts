@@ -5,8 +5,8 @@ import { encodeCommand } from "../../../coordinator/state/codec.js";
 import type { Command } from "../../../coordinator/state/commands.js";
 import { StateMachine } from "../../../coordinator/state/machine.js";
 import type { CommandResult } from "../../../coordinator/state/model.js";
-import type { Network } from "./network.js";
-import { Process } from "./process.js";
+import type { FailoverNetwork } from "./network.js";
+import { SimulatedProcess } from "./process.js";
 
 const ELECTION_MS = 1_000;
 const TICK_MS = 50;
@@ -16,11 +16,11 @@ const NO_PAYLOAD = new Uint8Array();
 /** One log that the members share, and who leads it: what Raft promises, and no more than that. */
 export class Tier {
   readonly members: readonly Member[];
-  readonly #network: Network;
+  readonly #network: FailoverNetwork;
   readonly entries: { readonly term: number; readonly payload: Uint8Array }[] = [];
   #term = 0;
 
-  constructor(ids: readonly string[], network: Network, note: (who: string, what: string) => void) {
+  constructor(ids: readonly string[], network: FailoverNetwork, note: (who: string, what: string) => void) {
     this.#network = network;
     this.members = ids.map((id) => new Member(id, this, network, note));
     this.#tick();
@@ -105,24 +105,24 @@ export class Tier {
 export class Member {
   readonly id: string;
   readonly #tier: Tier;
-  readonly #network: Network;
+  readonly #network: FailoverNetwork;
   readonly #machine = new StateMachine();
   readonly #note: (who: string, what: string) => void;
   readonly #results = new Map<number, CommandResult>();
   #waiting: { readonly index: number; readonly wake: () => void }[] = [];
   #applied = new Set<(applied: AppliedEntry) => void>();
   #leaderships = new Set<(leadership: Leadership) => void>();
-  process: Process;
+  process: SimulatedProcess;
   leadership: Leadership = { isLeader: false, leaderId: null, term: 0 };
   heardMs: number;
   patienceMs: number;
 
-  constructor(id: string, tier: Tier, network: Network, note: (who: string, what: string) => void) {
+  constructor(id: string, tier: Tier, network: FailoverNetwork, note: (who: string, what: string) => void) {
     this.id = id;
     this.#tier = tier;
     this.#network = network;
     this.#note = note;
-    this.process = new Process(network.clock, id);
+    this.process = new SimulatedProcess(network.clock, id);
     this.heardMs = network.clock.monotonicMs();
     this.patienceMs = ELECTION_MS * (1 + network.random());
   }
@@ -142,7 +142,7 @@ export class Member {
   /** The program starts again: its disk is as it was. */
   restart(): void {
     const { clock, random } = this.#network;
-    this.process = new Process(clock, this.id, (random() - 0.5) * 400);
+    this.process = new SimulatedProcess(clock, this.id, (random() - 0.5) * 400);
     this.#applied = new Set();
     this.#leaderships = new Set();
     this.#waiting = [];

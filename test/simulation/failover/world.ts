@@ -18,11 +18,11 @@ import { Trace } from "../raft/trace.js";
 import { SimulatedAgent } from "./agent.js";
 import { SimulatedCoordinator } from "./coordinator.js";
 import { Exemptions } from "./exemptions.js";
-import { Network } from "./network.js";
-import { Observer } from "./observer.js";
-import type { Process } from "./process.js";
+import { FailoverNetwork } from "./network.js";
+import { FencingRules } from "./observer.js";
+import type { SimulatedProcess } from "./process.js";
 import { OPERATOR, PromotionRules } from "./promotion-rules.js";
-import type { Session } from "./redis-commands.js";
+import type { ClientSession } from "./redis-commands.js";
 import { WRITE_BYTES } from "./redis-replication.js";
 import { SimulatedRedis } from "./redis.js";
 import type { RedisEvents } from "./redis.js";
@@ -41,13 +41,13 @@ const STEP_MS = 500;
 export class World {
   readonly clock = new VirtualClock({ turns: 0 });
   readonly random: Random;
-  readonly network: Network;
+  readonly network: FailoverNetwork;
   readonly trace: Trace;
   readonly servers: readonly SimulatedRedis[];
   readonly agents: readonly SimulatedAgent[];
   readonly tier: Tier;
   readonly coordinators: readonly SimulatedCoordinator[];
-  readonly observer: Observer;
+  readonly observer: FencingRules;
   readonly ledger: WriteLedger;
   readonly #exemptions = new Exemptions(this.clock, (redis) => this.agentOf(redis));
   readonly #promotions: PromotionRules;
@@ -70,10 +70,10 @@ export class World {
 
   constructor(seed: number, echo?: (line: string) => void) {
     this.random = seededRandom(seed);
-    this.network = new Network(this.clock, this.random);
+    this.network = new FailoverNetwork(this.clock, this.random);
     this.trace = new Trace(echo);
     const note = (who: string, what: string, detail?: unknown): void => this.note(who, what, detail);
-    this.observer = new Observer({
+    this.observer = new FencingRules({
       nowMs: () => this.clock.monotonicMs(),
       servers: () => this.servers,
       agentOf: (redis) => this.agentOf(redis),
@@ -168,7 +168,7 @@ export class World {
 
   /** Sends a command as a client that knows nothing of clusterduck. */
   asStranger(redis: SimulatedRedis, name: string, ...args: readonly string[]): void {
-    const session: Session = {
+    const session: ClientSession = {
       isStranger: true,
       run: redis.run,
       isBlocked: false,
@@ -194,7 +194,7 @@ export class World {
    */
   backUp(
     redis: SimulatedRedis,
-    client?: Process,
+    client?: SimulatedProcess,
   ): Promise<{ readonly keys: number; readonly bytes: number }> {
     const { random, network } = this;
     const { process } = redis;

@@ -1,6 +1,6 @@
 import { must } from "../raft/violation.js";
 import type { Exemptions } from "./exemptions.js";
-import type { Entry } from "./redis-disk.js";
+import type { RedisWrite } from "./redis-disk.js";
 import { WRITE_BYTES } from "./redis-replication.js";
 import type { FullSyncWatcher } from "./redis-replication.js";
 import type { SimulatedRedis } from "./redis.js";
@@ -27,23 +27,27 @@ export class WriteLedger {
     this.#options = options;
   }
 
-  onWrite(redis: SimulatedRedis, { write }: Entry): void {
+  onWrite(redis: SimulatedRedis, { write }: RedisWrite): void {
     this.acknowledged++;
     if (this.#options.exemptions.isSetByStranger(redis)) this.#fromStrangers.add(write);
     if (!this.#options.exemptions.isUnattended(redis)) this.#acknowledgedMs.set(write, redis.nowMs);
   }
 
   /** Accepted by a replica that a stranger had promoted. It must be kept, but does not make that server the freshest. */
-  isDiverged({ write }: Entry): boolean {
+  isDiverged({ write }: RedisWrite): boolean {
     return this.#fromStrangers.has(write);
   }
 
-  onBackup(entries: readonly Entry[]): void {
+  onBackup(entries: readonly RedisWrite[]): void {
     for (const { write } of entries) this.#backedUp.add(write);
   }
 
   /** The writes in `entries` that `other` lacks, of those acknowledged before `beforeMs`. */
-  missing(entries: readonly Entry[], other: readonly Entry[], beforeMs = Infinity): readonly Entry[] {
+  missing(
+    entries: readonly RedisWrite[],
+    other: readonly RedisWrite[],
+    beforeMs = Infinity,
+  ): readonly RedisWrite[] {
     const present = new Set(other.map(({ write }) => write));
     return entries.filter(
       ({ write }) => !present.has(write) && (this.#acknowledgedMs.get(write) ?? Infinity) < beforeMs,
@@ -71,7 +75,7 @@ export class WriteLedger {
   }
 
   /** A running server's disk holds nothing that its memory lacks, so `entries` covers both. */
-  #lastCopies(redis: SimulatedRedis, snapshot: readonly Entry[]): readonly Entry[] {
+  #lastCopies(redis: SimulatedRedis, snapshot: readonly RedisWrite[]): readonly RedisWrite[] {
     let entries = this.missing(redis.entries, snapshot).filter(({ write }) => !this.#backedUp.has(write));
     for (const other of this.#options.servers())
       if (other !== redis && entries.length > 0) entries = [...this.missing(entries, other.entries)];

@@ -5,7 +5,7 @@
  * Exit 1 when one survives. MUTANT_SEEDS: seeds to try, default 400.
  */
 import { availableParallelism } from "node:os";
-import { inCopy, output, ROOT } from "../in-copy.js";
+import { withMutatedTree, runNode, ROOT } from "../in-copy.js";
 import type { MutatedSource } from "../in-copy.js";
 import { mutate, MUTANTS } from "./mutants.js";
 import type { Mutant } from "./mutants.js";
@@ -48,14 +48,14 @@ async function work(): Promise<void> {
 type Found = { readonly where: string; readonly rule: string };
 
 async function hunt({ mode, name }: Mutant, source: MutatedSource): Promise<Found | null> {
-  if (mode !== "scenarios") return inCopy(source, (folder) => simulate(folder, mode));
+  if (mode !== "scenarios") return withMutatedTree(source, (folder) => simulate(folder, mode));
   // A scenario that fails by itself notices nothing.
   if ((await play(ROOT, name)) !== null) throw new Error(`The scenario of "${name}" fails by itself`);
-  return inCopy(source, (folder) => play(folder, name));
+  return withMutatedTree(source, (folder) => play(folder, name));
 }
 
 async function simulate(folder: string, mode: Mode): Promise<Found | null> {
-  const line = JSON.parse(await output(folder, [HUNT, mode, "1", String(SEEDS)])) as {
+  const line = JSON.parse(await runNode(folder, [HUNT, mode, "1", String(SEEDS)])) as {
     readonly found: string | null;
     readonly seed?: number;
   };
@@ -66,7 +66,7 @@ async function simulate(folder: string, mode: Mode): Promise<Found | null> {
 async function play(folder: string, name: string): Promise<Found | null> {
   const [bug = ""] = name.split(":");
   const files = SCENARIOS.map((file) => `test/simulation/raft/scenarios/${file}`);
-  const report = await output(folder, [
+  const report = await runNode(folder, [
     "--test",
     "--test-reporter=tap",
     `--test-name-pattern=^${bug}:`,

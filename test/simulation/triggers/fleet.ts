@@ -4,8 +4,8 @@ import { TriggerRuns } from "../../../agent/trigger-runs.js";
 import type { AgentSession, Fleet, FleetListener } from "../../../coordinator/observe/fleet.js";
 import type { RunEnd } from "../../../triggers/order.js";
 import { Pipe } from "../failover/network.js";
-import type { Network } from "../failover/network.js";
-import { Process } from "../failover/process.js";
+import type { FailoverNetwork } from "../failover/network.js";
+import { SimulatedProcess } from "../failover/process.js";
 import type { SimulatedHost } from "./host.js";
 
 /** Who has lost a stream opens another one after so long. Milliseconds. */
@@ -17,20 +17,20 @@ export const COMMAND = "note";
 type Stream = {
   readonly coordinator: Coordinator;
   readonly agent: SimulatedAgent;
-  readonly agentLife: Process;
+  readonly agentLife: SimulatedProcess;
   readonly down: Pipe;
   readonly up: Pipe;
 };
-type Coordinator = { readonly process: Process; listener: FleetListener };
+type Coordinator = { readonly process: SimulatedProcess; listener: FleetListener };
 
 /** The agents of a tier, and their streams to each of its coordinators. */
 export class SimulatedFleet {
   readonly agents: readonly SimulatedAgent[];
-  readonly #network: Network;
+  readonly #network: FailoverNetwork;
   readonly #coordinators = new Map<string, Coordinator>();
   #streams: readonly Stream[] = [];
 
-  constructor(hosts: ReadonlyMap<string, SimulatedHost>, network: Network) {
+  constructor(hosts: ReadonlyMap<string, SimulatedHost>, network: FailoverNetwork) {
     this.#network = network;
     this.agents = [...hosts].map(
       ([id, host]) => new SimulatedAgent(id, host, network.clock, (agent, end) => this.#tell(agent, end)),
@@ -39,7 +39,7 @@ export class SimulatedFleet {
   }
 
   /** As a new life of a coordinator sees it. */
-  of(process: Process): Pick<Fleet, "sessions" | "run" | "listen"> {
+  of(process: SimulatedProcess): Pick<Fleet, "sessions" | "run" | "listen"> {
     const coordinator: Coordinator = { process, listener: {} };
     this.#coordinators.set(process.host, coordinator);
     const streamTo = (agentId: string): Stream | undefined =>
@@ -106,7 +106,7 @@ export class SimulatedAgent {
   readonly #clock: Clock;
   readonly #onEnded: (agent: SimulatedAgent, end: RunEnd) => void;
   #begun: string | null = null;
-  process: Process;
+  process: SimulatedProcess;
   /** Null until it has read its disk. */
   runs: TriggerRuns | null = null;
 
@@ -120,13 +120,13 @@ export class SimulatedAgent {
     this.#host = host;
     this.#clock = clock;
     this.#onEnded = onEnded;
-    this.process = new Process(clock, id);
+    this.process = new SimulatedProcess(clock, id);
     this.start();
   }
 
   /** A new life of its program. */
   start(): void {
-    const process = new Process(this.#clock, this.id);
+    const process = new SimulatedProcess(this.#clock, this.id);
     this.process = process;
     this.runs = null;
     const command = { command: ["true"], cwd: null, env: {}, user: null, timeoutMs: 60_000, ports: null };

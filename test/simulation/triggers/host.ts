@@ -4,7 +4,7 @@ import type { RunKeeping } from "../../../coordinator/triggers/runner.js";
 import { NOTHING_DONE } from "../../../triggers/actions/action.js";
 import type { ActionOutcome } from "../../../triggers/actions/action.js";
 import type { Attempt } from "../../../triggers/run-notes.js";
-import type { Process } from "../failover/process.js";
+import type { SimulatedProcess } from "../failover/process.js";
 
 const SUCCEEDED: ActionOutcome = { ...NOTHING_DONE, exitCode: 0 };
 const WITHDRAWN: ActionOutcome = { ...NOTHING_DONE, isSuccess: false, error: "its order was withdrawn" };
@@ -32,7 +32,7 @@ export class SimulatedHost {
   }
 
   /** For one life of the program. */
-  keeping(process: Process): RunKeeping & { readonly leave: () => void } {
+  keeping(process: SimulatedProcess): RunKeeping & { readonly leave: () => void } {
     const [orders, notes] = [this.#orders, this.#notes];
     const order = async (run: Attempt): Promise<void> => {
       await process.sleep(this.#random() * 5);

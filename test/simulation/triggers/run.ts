@@ -11,7 +11,7 @@ import { placeOfRun } from "../../../coordinator/triggers/run-owners.js";
 import { startTriggerRunner } from "../../../coordinator/triggers/runner.js";
 import { clusterOf, triggerOf } from "../../support/cluster-config.js";
 import { pick } from "../failover/fault-timing.js";
-import { Network } from "../failover/network.js";
+import { FailoverNetwork } from "../failover/network.js";
 import { Tier } from "../failover/tier.js";
 import type { Member } from "../failover/tier.js";
 import { must } from "../raft/violation.js";
@@ -66,7 +66,7 @@ class World {
   readonly clock = new VirtualClock({ turns: 0 });
   readonly trace: Trace;
   readonly #random: () => number;
-  readonly #network: Network;
+  readonly #network: FailoverNetwork;
   readonly #tier: Tier;
   readonly #hosts: ReadonlyMap<Member, SimulatedHost>;
   /** Indexes of the entries whose events call for a run, by lane; and of those whose command has begun. */
@@ -81,7 +81,7 @@ class World {
   constructor(seed: number, echo?: (line: string) => void) {
     this.#random = seededRandom(seed);
     this.trace = new Trace(echo);
-    this.#network = new Network(this.clock, this.#random);
+    this.#network = new FailoverNetwork(this.clock, this.#random);
     this.#tier = new Tier(["c1", "c2", "c3"], this.#network, (who, what) => this.#note(who, what));
     const hostOf = (id: string): SimulatedHost =>
       new SimulatedHost(this.clock, this.#random, (input) => this.#onBegun(id, input));
@@ -224,7 +224,7 @@ class World {
       const others = members.filter((each) => each !== member);
       for (const other of others) this.#network.cut(id, other.id);
       this.clock.after(durationMs, () => {
-        for (const other of others) this.#network.mend(id, other.id);
+        for (const other of others) this.#network.restore(id, other.id);
       });
     }
   }
@@ -238,7 +238,7 @@ class World {
     if (isKilled) agent.process.kill();
     else this.#network.cut(agent.id, coordinator.id);
     this.clock.after(durationMs, () => {
-      if (!isKilled) this.#network.mend(agent.id, coordinator.id);
+      if (!isKilled) this.#network.restore(agent.id, coordinator.id);
       else if (agent.process.isDead) agent.start();
     });
   }
