@@ -6,20 +6,20 @@ import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { until } from "../support/until.js";
 import { Chance } from "./chance.js";
-import type { FuzzInterface, OpenInterface } from "./entrance.js";
-import { openAgents } from "./entrances/agent.js";
-import { openConfigurations } from "./entrances/configuration.js";
-import { openDiscovery } from "./entrances/discovery.js";
-import { openHttp } from "./entrances/http.js";
-import { openJoins } from "./entrances/join.js";
-import { openRaw } from "./entrances/raw.js";
-import { openReceivers } from "./entrances/receivers.js";
-import { openSentinel } from "./entrances/sentinel.js";
-import { openEnvoys, openMembers, openOperators } from "./entrances/services.js";
+import type { FuzzInterface, OpenInterface } from "./fuzz-interface.js";
+import { openAgents } from "./interfaces/agent.js";
+import { openConfigurations } from "./interfaces/configuration.js";
+import { openDiscovery } from "./interfaces/discovery.js";
+import { openHttp } from "./interfaces/http.js";
+import { openJoins } from "./interfaces/join.js";
+import { openRaw } from "./interfaces/raw.js";
+import { openReceivers } from "./interfaces/receivers.js";
+import { openSentinel } from "./interfaces/sentinel.js";
+import { openEnvoys, openMembers, openOperators } from "./interfaces/grpc-services.js";
 import { startFuzzTarget } from "./target.js";
 import type { FuzzTarget } from "./target.js";
-import { readResourceUsage } from "./watched.js";
-import type { ResourceUsage } from "./watched.js";
+import { readResourceUsage } from "./resource-usage.js";
+import type { ResourceUsage } from "./resource-usage.js";
 
 const INTERFACES: readonly OpenInterface[] = [
   ...[openAgents, openMembers, openEnvoys, openOperators],

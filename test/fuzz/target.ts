@@ -16,7 +16,7 @@ import type { RunningProgram } from "../support/program.js";
 import { createTlsTier } from "../support/tls.js";
 import { startWebServer } from "../support/web-server.js";
 import { startFuzzedServices } from "./services.js";
-import { watchedEnvironment } from "./watched.js";
+import { watchedEnvironment } from "./resource-usage.js";
 
 export type FuzzTarget = {
   readonly tier: CoordinatorTier;

@@ -5,7 +5,7 @@ import { encodeLease } from "../../../common/wire/lease.js";
 import { Fencers } from "../../../agent/fencing/fencers.js";
 import type { LeaseResponse } from "../../../common/model/lease.js";
 import { LeaseSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
-import { SimulatedRedisConnection } from "./line.js";
+import { SimulatedRedisConnection } from "./redis-connection.js";
 import type { FailoverNetwork } from "./network.js";
 import { SimulatedProcess } from "./process.js";
 import type { SimulatedRedis } from "./redis.js";

@@ -8,7 +8,7 @@ import type { AgentSession, FleetListener } from "../../../coordinator/observe/f
 import type { NodeRecord } from "../../../coordinator/state/model.js";
 import { LeaseRequestSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { SimulatedAgent } from "./agent.js";
-import { SimulatedRedisConnection } from "./line.js";
+import { SimulatedRedisConnection } from "./redis-connection.js";
 import { Pipe } from "./network.js";
 import type { FailoverNetwork } from "./network.js";
 import type { SimulatedProcess } from "./process.js";

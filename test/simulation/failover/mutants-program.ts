@@ -5,7 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { withMutatedTree, runNode, ROOT } from "../in-copy.js";
+import { withMutatedTree, runNode, ROOT } from "../mutant-tree.js";
 
 const FAILOVER = "coordinator/failover";
 const FENCER = "agent/fencing/fencer.ts";

@@ -19,7 +19,7 @@ import { SimulatedAgent } from "./agent.js";
 import { SimulatedCoordinator } from "./coordinator.js";
 import { Exemptions } from "./exemptions.js";
 import { FailoverNetwork } from "./network.js";
-import { FencingRules } from "./observer.js";
+import { FencingRules } from "./fencing-rules.js";
 import type { SimulatedProcess } from "./process.js";
 import { OPERATOR, PromotionRules } from "./promotion-rules.js";
 import type { ClientSession } from "./redis-commands.js";

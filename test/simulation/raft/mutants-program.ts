@@ -5,8 +5,8 @@
  * Exit 1 when one survives. MUTANT_SEEDS: seeds to try, default 400.
  */
 import { availableParallelism } from "node:os";
-import { withMutatedTree, runNode, ROOT } from "../in-copy.js";
-import type { MutatedSource } from "../in-copy.js";
+import { withMutatedTree, runNode, ROOT } from "../mutant-tree.js";
+import type { MutatedSource } from "../mutant-tree.js";
 import { mutate, MUTANTS } from "./mutants.js";
 import type { Mutant } from "./mutants.js";
 import type { Mode } from "./run.js";

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { join } from "node:path";
-import type { MutatedSource } from "../in-copy.js";
+import type { MutatedSource } from "../mutant-tree.js";
 import type { Mode } from "./run.js";
 
 /**

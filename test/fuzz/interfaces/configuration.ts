@@ -4,7 +4,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { methodPath } from "../../../common/grpc/service.js";
 import { ApplyConfigRequestSchema, ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { RawGrpcClient, grpcFrame } from "../raw-grpc-client.js";
-import type { OpenInterface } from "../entrance.js";
+import type { OpenInterface } from "../fuzz-interface.js";
 import { mangledText } from "../mangle.js";
 
 const EXAMPLES = new URL("../../../examples/", import.meta.url);

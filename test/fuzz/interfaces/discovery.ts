@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { encode } from "dns-packet";
 import type { Chance } from "../chance.js";
-import type { OpenInterface } from "../entrance.js";
+import type { OpenInterface } from "../fuzz-interface.js";
 import { mangled, mangledText } from "../mangle.js";
 import { sendRawBytes } from "./raw.js";
 

@@ -1,7 +1,7 @@
 /** Fuzzes the coordinator's HTTP server: the web UI, the REST API, probes and metrics. */
 import { connect } from "node:net";
 import { ROUTES } from "../../../coordinator/api/http/routes.js";
-import type { OpenInterface } from "../entrance.js";
+import type { OpenInterface } from "../fuzz-interface.js";
 import { mangledText } from "../mangle.js";
 import { anyObject } from "../messages.js";
 import { sendRawBytes } from "./raw.js";

@@ -1,6 +1,6 @@
 /** Makes the coordinators send webhooks and mail to receivers whose responses are corrupted (../services.ts). */
 import assert from "node:assert/strict";
-import type { OpenInterface } from "../entrance.js";
+import type { OpenInterface } from "../fuzz-interface.js";
 
 /** The limit on duckctl's output about the three responses, each of which may be megabytes long. */
 const OUTPUT_CHARS_MAX = 256 * 1024;

@@ -8,10 +8,10 @@ import { TierService } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
 import { AggregatedDiscoveryService } from "../../../proto/gen/envoy/service/discovery/v3/ads_pb.js";
 import { LoadReportingService } from "../../../proto/gen/envoy/service/load_stats/v3/lrs_pb.js";
 import { RawGrpcClient, grpcFrame } from "../raw-grpc-client.js";
-import type { OpenInterface } from "../entrance.js";
+import type { OpenInterface } from "../fuzz-interface.js";
 import { messageBytes } from "../messages.js";
 import type { Vocabulary } from "../messages.js";
-import { vocabularyFor } from "../words.js";
+import { vocabularyFor } from "../vocabulary.js";
 
 const TYPE = "type.googleapis.com/envoy.config";
 const ENVOY_VOCABULARY: Vocabulary = {

@@ -2,9 +2,9 @@
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { methodPath } from "../../../common/grpc/service.js";
 import { RawGrpcClient, grpcFrame, ALPN_OFFERS } from "../raw-grpc-client.js";
-import type { OpenInterface } from "../entrance.js";
+import type { OpenInterface } from "../fuzz-interface.js";
 import { anyMessage, messageBytes } from "../messages.js";
-import { vocabularyFor } from "../words.js";
+import { vocabularyFor } from "../vocabulary.js";
 
 export const openAgents: OpenInterface = async (target) => {
   const certificate = await target.certificate("agent", "a2");

@@ -8,7 +8,7 @@ import { succeed } from "../../support/duckctl.js";
 import { changedCertificate } from "../../support/odd-certificate.js";
 import { RawGrpcClient, grpcFrame } from "../raw-grpc-client.js";
 import type { Chance } from "../chance.js";
-import type { OpenInterface } from "../entrance.js";
+import type { OpenInterface } from "../fuzz-interface.js";
 import { mangledText } from "../mangle.js";
 import { messageBytes } from "../messages.js";
 

@@ -1,6 +1,6 @@
 /** Fuzzes the Redis Sentinel protocol server. */
 import { connect } from "node:net";
-import type { OpenInterface } from "../entrance.js";
+import type { OpenInterface } from "../fuzz-interface.js";
 import { mangledText } from "../mangle.js";
 import { sendRawBytes } from "./raw.js";
 

@@ -5,7 +5,7 @@ import { connect as connectTcp, createServer } from "node:net";
 import type { AddressInfo, Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
-import type { OpenInterface } from "../entrance.js";
+import type { OpenInterface } from "../fuzz-interface.js";
 import { grpcFrame, ALPN_OFFERS } from "../raw-grpc-client.js";
 import { mangled } from "../mangle.js";
 
