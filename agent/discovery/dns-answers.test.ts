@@ -6,21 +6,29 @@ import { silentLogger } from "../../common/logger.js";
 import type { Services } from "../../common/model/services.js";
 import { seededRandom } from "../../common/random.js";
 import { VirtualClock } from "../../common/virtual-clock.js";
-import { HERE, cluster, clusterOfSize, edns, known, query, rcodeOf } from "../../test/support/dns.js";
+import {
+  LOCAL_IDENTITY,
+  servicesOfCluster,
+  clusterOfSize,
+  edns,
+  knownServices,
+  query,
+  rcodeOf,
+} from "../../test/support/dns.js";
 import { DnsResponder } from "./dns-responder.js";
 import type { Client } from "./dns-responder.js";
 
 const WEB = "web.service.duck";
 
 test("a cluster's name leads to its nodes in rotation, and to those in reserve when there are no others", async () => {
-  const web = cluster("web", [
+  const web = servicesOfCluster("web", [
     { addr: "10.0.0.1:80" },
     { addr: "[fd00::1]:80" },
     { addr: "10.0.0.2:80", isBackup: true },
     { addr: "10.0.0.3:80", isActive: false },
     { addr: "unix:/run/web.sock" },
   ]);
-  const reserve = cluster("reserve", [{ addr: "10.0.0.2:80", isBackup: true }]);
+  const reserve = servicesOfCluster("reserve", [{ addr: "10.0.0.2:80", isBackup: true }]);
   const services = new Map([...web, ...reserve]);
 
   assert.deepEqual(await ask(services, "web.service.duck"), { rcode: "NOERROR", found: ["10.0.0.1"] });
@@ -30,7 +38,7 @@ test("a cluster's name leads to its nodes in rotation, and to those in reserve w
 });
 
 test("SRV records say port, weight and who is in reserve, by names that lead to the addresses", async () => {
-  const services = cluster("web", [
+  const services = servicesOfCluster("web", [
     { addr: "10.0.0.1:8080", weight: 3 },
     { addr: "[fd00::1]:80", isBackup: true },
     { addr: "db.example.org:5432", ip: "10.9.9.9" },
@@ -53,7 +61,10 @@ test("SRV records say port, weight and who is in reserve, by names that lead to 
 test("a role's name leads to the nodes that have it, and reads go to the primary when there is nobody else", async () => {
   const primary = { addr: "10.0.0.1:6379", isPrimary: true, isReplica: true };
   const replica = { addr: "10.0.0.2:6379", isActive: false, isReplica: true };
-  const services = new Map([...cluster("cache", [primary, replica]), ...cluster("alone", [primary])]);
+  const services = new Map([
+    ...servicesOfCluster("cache", [primary, replica]),
+    ...servicesOfCluster("alone", [primary]),
+  ]);
 
   assert.deepEqual((await ask(services, "cache.service.duck")).found, ["10.0.0.1"]);
   assert.deepEqual((await ask(services, "primary.cache.service.duck")).found, ["10.0.0.1"]);
@@ -62,7 +73,10 @@ test("a role's name leads to the nodes that have it, and reads go to the primary
 });
 
 test("what is not there is told from what has no such record, and neither is remembered", async () => {
-  const services = new Map([...cluster("web", [{ addr: "10.0.0.1:80" }]), ...cluster("shop.front", [])]);
+  const services = new Map([
+    ...servicesOfCluster("web", [{ addr: "10.0.0.1:80" }]),
+    ...servicesOfCluster("shop.front", []),
+  ]);
   const rcode = async (name: string, type?: RecordType) => (await ask(services, name, type)).rcode;
 
   for (const name of ["nope.service.duck", "nope.duck", "x.addr.duck", "a.web.service.duck"])
@@ -79,9 +93,9 @@ test("what is not there is told from what has no such record, and neither is rem
 });
 
 test("an address that means another host is not told, and names are looked up where nobody knows better", async () => {
-  const services = cluster("web", [
+  const services = servicesOfCluster("web", [
     { addr: "127.0.0.1:80", networkIdentity: "another host" },
-    { addr: "127.0.0.2:80", networkIdentity: HERE },
+    { addr: "127.0.0.2:80", networkIdentity: LOCAL_IDENTITY },
     { addr: "seen.example.org:80", ip: "10.0.0.1" },
     { addr: "unseen.example.org:80" },
   ]);
@@ -92,7 +106,10 @@ test("an address that means another host is not told, and names are looked up wh
 });
 
 test("every parent of a name that exists is NODATA, and every negative answer has the SOA record", async () => {
-  const services = new Map([...cluster("web", [{ addr: "10.0.0.1:80" }]), ...cluster("Shop.front", [])]);
+  const services = new Map([
+    ...servicesOfCluster("web", [{ addr: "10.0.0.1:80" }]),
+    ...servicesOfCluster("Shop.front", []),
+  ]);
   const negative = async (name: string): Promise<string | undefined> => {
     const response = await answer(services, name, "TXT");
     assert.deepEqual(
@@ -197,7 +214,7 @@ test("of a cluster that fits into no answer there is a part, without those in re
     addr: `10.0.${at >> 8}.${at % 256}:80`,
     isBackup: at % 2 === 0,
   }));
-  const { send } = agentWith(cluster("web", [...many, { addr: "[fd00::1]:80" }]));
+  const { send } = agentWith(servicesOfCluster("web", [...many, { addr: "[fd00::1]:80" }]));
   const askWithin = async (type: RecordType, bytesMax: number) =>
     decode(await send(query(WEB, type), { isTcp: bytesMax > 512 }));
 
@@ -254,7 +271,7 @@ test("the DO and CD bits are copied, and unknown EDNS flags and options are not"
 
 test("each node comes first as often as its weight says", async () => {
   const { send } = agentWith(
-    cluster("web", [
+    servicesOfCluster("web", [
       { addr: "10.0.0.1:80", weight: 3 },
       { addr: "10.0.0.2:80", weight: 1 },
     ]),
@@ -269,7 +286,7 @@ test("each node comes first as often as its weight says", async () => {
 
 function agentWith(services: Services | null, dnsTrustedClients: readonly string[] = []) {
   const ipsOf = async (name: string) => (name === "unseen.example.org" ? ["10.0.0.7"] : []);
-  const zone = { services: known(services), ownIps: ["127.0.0.1"], ipsOf, random: seededRandom(1) };
+  const zone = { services: knownServices(services), ownIps: ["127.0.0.1"], ipsOf, random: seededRandom(1) };
   const clock = new VirtualClock();
   const responder = new DnsResponder({
     zone,

@@ -8,7 +8,7 @@ import { forwardingLogger } from "../../common/logger.js";
 import { seededRandom } from "../../common/random.js";
 import { VirtualClock } from "../../common/virtual-clock.js";
 import { atEnd } from "../../test/support/at-end.js";
-import { clusterOfSize, edns, known, query, rcodeOf, startRecursor } from "../../test/support/dns.js";
+import { clusterOfSize, edns, knownServices, query, rcodeOf, startRecursor } from "../../test/support/dns.js";
 import { freeDnsPort } from "../../test/support/free-port.js";
 import { until } from "../../test/support/until.js";
 import { DnsResponder } from "./dns-responder.js";
@@ -117,7 +117,7 @@ function agentWith(
   dnsTrustedClients: readonly string[] = [],
 ) {
   const zone = {
-    services: known(clusterOfSize("web", 1)),
+    services: knownServices(clusterOfSize("web", 1)),
     ownIps: [],
     ipsOf: async () => [],
     random: seededRandom(1),

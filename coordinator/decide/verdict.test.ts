@@ -8,7 +8,7 @@ import type { CheckConfig } from "../../common/config/model.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import {
   BAD_STATUS,
-  CANNOT_TELL,
+  INCONCLUSIVE,
   IMPAIRED,
   PASSED,
   REFUSED,
@@ -179,7 +179,7 @@ test("while an agent's first word is expected, a lone coordinator's probe waits 
 test("a check that only the agent can run is decided by the agent", () => {
   const verdict = judged([
     { role: "local", sees: TIMED_OUT },
-    { role: "own", sees: CANNOT_TELL, times: 1 },
+    { role: "own", sees: INCONCLUSIVE, times: 1 },
   ]);
 
   assert.equal(verdict.state, "down");
@@ -273,8 +273,8 @@ test("two busy observers that hear nothing for long enough are believed", () => 
 
 test("an observer that cannot judge does not vote", () => {
   const verdict = judged([
-    { role: "local", sees: CANNOT_TELL },
-    { role: "own", sees: CANNOT_TELL },
+    { role: "local", sees: INCONCLUSIVE },
+    { role: "own", sees: INCONCLUSIVE },
   ]);
 
   assert.equal(verdict.state, "unknown");
@@ -334,7 +334,7 @@ test("a rule never says that nobody has looked at what has answered", () => {
     rule({ ageMs: 60_000 }),
     "agent local has stopped reporting this check; last result: passed 3 times in a row",
   );
-  assert.equal(rule({ sees: CANNOT_TELL }), "agent local has an inconclusive result: http: auth (NOAUTH)");
+  assert.equal(rule({ sees: INCONCLUSIVE }), "agent local has an inconclusive result: http: auth (NOAUTH)");
   assert.equal(
     rule({ sees: TIMED_OUT, doubtLevel: ABSTAIN_LEVEL }),
     "agent local gets no response, but may be isolated itself",

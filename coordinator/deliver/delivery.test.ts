@@ -12,7 +12,7 @@ import { silentLogger } from "../../common/logger.js";
 import type { Logger } from "../../common/logger.js";
 import { VirtualClock } from "../../common/virtual-clock.js";
 import { HelloSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import { NO_ENVOYS, WELL, bundleFixture, outcomeOf } from "../../test/support/delivery-fixtures.js";
+import { NO_ENVOYS, HEALTHY_PROXY, bundleFixture, outcomeOf } from "../../test/support/delivery-fixtures.js";
 import { fakeReplica, nodeRecord, type FakeReplica } from "../../test/support/fake-replica.js";
 import { haproxyConfig, proxyTarget } from "../../test/support/haproxy-views.js";
 import { decodeHello } from "../observe/agent-hello.js";
@@ -277,7 +277,7 @@ function start(
       if (applyMs !== undefined) await clock.sleep(applyMs, signal);
       return outcomeOf(bundle);
     },
-    health: async () => WELL,
+    health: async () => HEALTHY_PROXY,
     observe: async () => {
       const generation = bundles.at(-1)?.generation ?? "";
       return look.seen ?? { appliedGeneration: generation, observedGeneration: "", error: "" };

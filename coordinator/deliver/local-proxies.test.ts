@@ -3,14 +3,14 @@ import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 
 import { LocalProxySchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
-import { WELL } from "../../test/support/delivery-fixtures.js";
+import { HEALTHY_PROXY } from "../../test/support/delivery-fixtures.js";
 import type { BalancerLine, LedgerLine } from "./ledger.js";
 import { localProxiesToWire, withProxiesElsewhere } from "./local-proxies.js";
 
 const TAKEN: LedgerLine = {
   ...{ target: "local", wantedGeneration: "g1", appliedGeneration: "g1", observedGeneration: "g1" },
   ...{ state: "converged", error: "", warnings: [], ageMs: 3, lagMs: 0, method: "reload", durationMs: 1 },
-  health: { ...WELL, connections: 4 },
+  health: { ...HEALTHY_PROXY, connections: 4 },
 };
 const C1 = { id: "c1", boot: "boot of c1" };
 const REFUSED: LedgerLine = { ...TAKEN, state: "failed", error: "HAProxy refuses it", lagMs: 9 };
@@ -36,7 +36,7 @@ test("what was told a moment ago is older by that moment", () => {
     ...TAKEN,
     state: "behind",
     lagMs: 2_000,
-    health: { ...WELL, silentSinceMs: -2_000 },
+    health: { ...HEALTHY_PROXY, silentSinceMs: -2_000 },
   } as const;
 
   const [line] =

@@ -24,7 +24,7 @@ import {
   startCoordinator,
   until,
 } from "../support/fleet-harness.js";
-import { WELL } from "../support/delivery-fixtures.js";
+import { HEALTHY_PROXY } from "../support/delivery-fixtures.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePort } from "../support/free-port.js";
 
@@ -248,7 +248,7 @@ test("bundles reach only declared proxies, and a bundle with an older fencing to
           fencing: bundle.fencing,
         };
       },
-      health: async () => WELL,
+      health: async () => HEALTHY_PROXY,
       observe: async () => ({ appliedGeneration: "g0", observedGeneration: "g0", error: "" }),
     }),
   });
@@ -548,7 +548,7 @@ test("an agent polls its proxies and reports configuration drift once", async (t
     observeEveryMs: 20,
     createApplier: () => ({
       apply: () => Promise.reject(new Error("Not part of this test")),
-      health: async () => WELL,
+      health: async () => HEALTHY_PROXY,
       observe: async () => {
         pollCount += 1;
         return { appliedGeneration: "g1", observedGeneration: runs, error: "" };

@@ -10,7 +10,7 @@ import type { TestContext } from "node:test";
 
 import { ask } from "../../appliers/haproxy/cli.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
-import { cluster, clusterOfSize, startDns, startRecursor } from "../support/dns.js";
+import { servicesOfCluster, clusterOfSize, startDns, startRecursor } from "../support/dns.js";
 import { freeDnsPort, freePort } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
 import { until } from "../support/until.js";
@@ -18,8 +18,8 @@ import { until } from "../support/until.js";
 const SERVICES = new Map([
   ...clusterOfSize("web", 100),
   ...clusterOfSize("large", 180),
-  ...cluster("empty", []),
-  ...cluster("eu.cache", [{ addr: "10.0.0.1:6379", isPrimary: true }]),
+  ...servicesOfCluster("empty", []),
+  ...servicesOfCluster("eu.cache", [{ addr: "10.0.0.1:6379", isPrimary: true }]),
 ]);
 
 test("HAProxy finds every node by A and SRV records, with and without additional records", async (t) => {

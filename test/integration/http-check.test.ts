@@ -16,7 +16,7 @@ import type { JsonObject } from "../../common/config/model.js";
 import type { Address } from "../../common/model/address.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
-import { gist, makeCheck as checkMade, runOnce } from "../support/check-context.js";
+import { withoutLatency, makeCheck as checkMade, runOnce } from "../support/check-context.js";
 import { startFakeServer } from "../support/fake-server.js";
 import { freePort } from "../support/free-port.js";
 import { listening, type Listening } from "../support/listening.js";
@@ -63,7 +63,7 @@ test("a 2xx response passes, all runs share one connection, and Host is the node
 
   for (let run = 0; run < 5; run++) {
     const observation = await runOnce(check);
-    assert.deepEqual(gist(observation), { outcome: "passed", facts: { status: "200" } });
+    assert.deepEqual(withoutLatency(observation), { outcome: "passed", facts: { status: "200" } });
     assert.ok(observation.latencyMs > 0 && observation.latencyMs < 2_000);
   }
 
@@ -127,7 +127,7 @@ test("statuses outside the accepted ones fail, and degraded ones degrade", async
     response.setHeader("location", "/login").end("x");
   });
   const gistOf = async (status: number, options: JsonObject = {}) =>
-    gist(await runOnce(makeCheck(context, address, { url: `/${status}`, ...options })));
+    withoutLatency(await runOnce(makeCheck(context, address, { url: `/${status}`, ...options })));
 
   assert.match(
     JSON.stringify(await runOnce(makeCheck(context, address, { url: "/404?token=secret" }))),
@@ -158,7 +158,7 @@ test("redirects are followed on the node only, and no further than allowed", asy
     response.end("there");
   });
   const run = async (url: string, redirects: number) =>
-    gist(await runOnce(makeCheck(context, address, { url, redirects, expect_body: "there" })));
+    withoutLatency(await runOnce(makeCheck(context, address, { url, redirects, expect_body: "there" })));
 
   assert.equal((await run("/a", 2))["outcome"], "passed");
   assert.equal((await run("/a", 1))["outcome"], "failed");
@@ -169,7 +169,7 @@ test("redirects are followed on the node only, and no further than allowed", asy
 test("a regular expression searches only the first 64 KiB of a body, so it cannot block the process", async (context) => {
   const { address } = await serve(context, (_request, response) => void response.end("a".repeat(1_000_000)));
 
-  const found = gist(
+  const found = withoutLatency(
     await runOnce(makeCheck(context, address, { expect_body: { regex: ".*(ready|ok).*" } })),
   );
 
@@ -181,7 +181,7 @@ test("a body can be matched as text, by regular expression and as JSON", async (
   const body = JSON.stringify({ state: "ready", queue: { depth: 7 }, shards: [{ id: "a" }] });
   const { address } = await serve(context, (_request, response) => void response.end(body));
   const run = async (expect_body: JsonObject | string) =>
-    gist(await runOnce(makeCheck(context, address, { expect_body })));
+    withoutLatency(await runOnce(makeCheck(context, address, { expect_body })));
 
   assert.equal((await run("ready"))["outcome"], "passed");
   assert.equal((await run({ regex: '"depth":\\d+', not_contains: "error" }))["outcome"], "passed");
@@ -284,7 +284,7 @@ test("an unanswered TLS handshake times out when the signal aborts", async (cont
   const observation = await runOnce(makeCheck(context, address, { tls: true }), 100);
 
   assert.ok(performance.now() - startMs < 5_000);
-  assert.deepEqual(gist(observation), {
+  assert.deepEqual(withoutLatency(observation), {
     outcome: "failed",
     reason: "timedOut",
     detail: "timed out while connecting",
@@ -504,7 +504,8 @@ test("over TLS the certificate must be for the URL's host, whatever the node's a
   );
   const { address } = await listening(context, server);
   const tls = { ca_file: authority.caFile };
-  const run = async (options: JsonObject) => gist(await runOnce(makeCheck(context, address, options)));
+  const run = async (options: JsonObject) =>
+    withoutLatency(await runOnce(makeCheck(context, address, options)));
 
   assert.equal((await run({ url: "https://duck.test/", tls }))["outcome"], "passed");
   assert.deepEqual(names, ["duck.test"]);

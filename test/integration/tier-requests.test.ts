@@ -11,7 +11,7 @@ import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
-import { eventually, IS_IN_ETCD, startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually, USES_ETCD_STORE, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
 
 /** The number of concurrent writers. Each alternately adds and removes its own node. */
@@ -62,7 +62,7 @@ test("a paused leader that was replaced returns no stale data when it resumes", 
   const added = await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
   assert.equal(added.code, 0, added.err);
   // Join tokens do not exist when the state is in etcd.
-  const token = IS_IN_ETCD
+  const token = USES_ETCD_STORE
     ? null
     : (JSON.parse((await tier.duckctl("tokens", "create", "c9", "-o", "json")).out) as { id: string }).id;
   // Connect first, so that the requests queue in the paused leader's sockets ahead of the new leader's messages.

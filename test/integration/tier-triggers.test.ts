@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { eventually, IS_IN_ETCD, startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually, USES_ETCD_STORE, startCoordinatorTier } from "../support/coordinator-tier.js";
 import { longTest } from "../support/effort.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
 
@@ -115,7 +115,7 @@ async function startRun(t: TestContext, action: string) {
   const tier = await startCoordinatorTier(t, {
     yaml: `clusters: {web: {type: tcp, pass_without_checks: true, triggers: [{name: t, on: [nodes], do: [{type: shell, cwd: FOLDER, ${action}}]}]}}`,
     // A long election timeout keeps the same leader until the test stops it, even on a busy machine.
-    raft: () => (IS_IN_ETCD ? "" : "election_timeout: 3s"),
+    raft: () => (USES_ETCD_STORE ? "" : "election_timeout: 3s"),
   });
   await tier.settled();
   const begun = (): readonly string[] => linesOf(join(tier.folder, "begun"));

@@ -15,7 +15,7 @@ import type { JsonObject } from "../../common/config/model.js";
 import type { Address } from "../../common/model/address.js";
 import { atEnd } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
-import { gist, makeCheck as checkMade, runOnce } from "../support/check-context.js";
+import { withoutLatency, makeCheck as checkMade, runOnce } from "../support/check-context.js";
 import { freePort } from "../support/free-port.js";
 import { listening, type Listening } from "../support/listening.js";
 import { until } from "../support/until.js";
@@ -72,8 +72,8 @@ test("the original clusterduck's flow passes: send_json, then expect_json with m
   const skipping = await runOnce(makeCheck(context, address, { flow: flow(true) }));
   const strict = await runOnce(makeCheck(context, address, { flow: flow(false) }));
 
-  assert.deepEqual(gist(skipping), { outcome: "passed" });
-  assert.deepEqual(gist(strict), {
+  assert.deepEqual(withoutLatency(skipping), { outcome: "passed" });
+  assert.deepEqual(withoutLatency(strict), {
     outcome: "failed",
     reason: "mismatch",
     detail: 'step 2: event is "noise", expected eq "welcome"',
@@ -101,7 +101,7 @@ test("without a flow, the handshake and a ping are the check", async (context) =
   });
 
   assert.equal(await reasonOf(makeCheck(context, answering.address)), "passed");
-  assert.deepEqual(gist(await makeCheck(context, mute.address).run(pinged.signal)), {
+  assert.deepEqual(withoutLatency(await makeCheck(context, mute.address).run(pinged.signal)), {
     outcome: "failed",
     reason: "timedOut",
     detail: "step 1 of 1: timed out waiting for a pong",
@@ -166,7 +166,7 @@ test("each kind of failure has its own reason", async (context) => {
   const expectAny = { flow: [{ expect: "never" }] };
 
   const closed = await runOnce(makeCheck(context, closing.address, expectAny));
-  assert.deepEqual(gist(closed), {
+  assert.deepEqual(withoutLatency(closed), {
     outcome: "failed",
     reason: "closed",
     detail: 'the server closed the WebSocket with code 1008 "go away"',
@@ -220,7 +220,7 @@ test("an unanswered handshake times out when the signal aborts", async (context)
     100,
   );
 
-  assert.deepEqual(gist(observation), {
+  assert.deepEqual(withoutLatency(observation), {
     outcome: "failed",
     reason: "timedOut",
     detail: "timed out waiting for the WebSocket handshake",

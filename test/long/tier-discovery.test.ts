@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 
 import { succeed } from "../support/duckctl.js";
 import { atEnd } from "../support/at-end.js";
-import { eventually, IS_IN_ETCD, startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually, USES_ETCD_STORE, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier, TierProcess } from "../support/coordinator-tier.js";
 import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
@@ -30,7 +30,7 @@ test("an agent that is configured with only c1 works with c2 to c4 after c1 is r
 
   const fourth = await tier.prepare("c4");
   // With etcd, a new coordinator registers itself.
-  if (!IS_IN_ETCD) {
+  if (!USES_ETCD_STORE) {
     const token = (await succeed(tier, "tokens", "create", "c4", "-o", "name")).trim();
     const args = ["join", tier.of("c3").raft, "--token", token, "-c", fourth.file];
     const joined = runProgram("duck-coordinator", args);

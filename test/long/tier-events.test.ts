@@ -8,7 +8,7 @@ import type { CoordinatorTier } from "../support/coordinator-tier.js";
 import { runDuckctl } from "../support/duckctl.js";
 import { effort } from "../support/effort.js";
 import { readChanges } from "../support/event-source.js";
-import type { ToldChange } from "../support/event-source.js";
+import type { StreamedChange } from "../support/event-source.js";
 
 const KILLS = effort("ROUNDS", { usual: 1, all: 3 });
 const IMMUTABLE_FIELDS = ["index", "at", "events"];
@@ -119,7 +119,7 @@ function idsOf(events: readonly CloudEvent[]): readonly string[] {
 
 /** Reads the event stream like an `EventSource` that fails over between several addresses. */
 function startReader(tier: CoordinatorTier, signal: AbortSignal) {
-  const heard: ToldChange[] = [];
+  const heard: StreamedChange[] = [];
   let at = 0;
   const source = () => tier.members[at % tier.members.length] ?? assert.fail();
   void (async () => {
@@ -156,12 +156,12 @@ async function indexOf(http: string): Promise<number> {
   return Number(headers.get("clusterduck-index"));
 }
 
-async function listOf(http: string): Promise<readonly ToldChange[]> {
+async function listOf(http: string): Promise<readonly StreamedChange[]> {
   const answer = await fetch(`http://${http}/api/v1/events`, { headers: { accept: "application/json" } });
-  return (await answer.json()) as ToldChange[];
+  return (await answer.json()) as StreamedChange[];
 }
 
 /** Returns the immutable fields of a change, without the current state of its nodes. */
-function immutablePart(change: ToldChange): object {
+function immutablePart(change: StreamedChange): object {
   return Object.fromEntries(Object.entries(change).filter(([name]) => IMMUTABLE_FIELDS.includes(name)));
 }

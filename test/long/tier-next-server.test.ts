@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { atEnd } from "../support/at-end.js";
-import { eventually, IS_IN_ETCD, startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually, USES_ETCD_STORE, startCoordinatorTier } from "../support/coordinator-tier.js";
 import { runDuckctl } from "../support/duckctl.js";
 import type { CliResult } from "../support/duckctl.js";
 
@@ -11,7 +11,7 @@ const YAML = "clusters: {web: {type: tcp}}";
 
 test("duckctl skips a removed coordinator for changes and reads, and reports a lost response as an unknown outcome", async (t) => {
   // The leader must stay in office for as long as duckctl waits.
-  const raft = () => (IS_IN_ETCD ? "" : "election_timeout: 5s");
+  const raft = () => (USES_ETCD_STORE ? "" : "election_timeout: 5s");
   const tier = await startCoordinatorTier(t, { yaml: YAML, raft });
   await tier.settled();
   const [first, second] = [tier.of("c1"), tier.of("c2")];
@@ -32,7 +32,7 @@ test("duckctl skips a removed coordinator for changes and reads, and reports a l
   assert.match(listed.out, /10\.0\.0\.1:80/);
 
   // With etcd, a write does not need another coordinator.
-  if (IS_IN_ETCD) return;
+  if (USES_ETCD_STORE) return;
   const leader = await tier.leader(["c2", "c3"]);
   const follower = tier.of(leader.id === "c2" ? "c3" : "c2");
   follower.program().signal("SIGSTOP");
@@ -45,7 +45,7 @@ test("duckctl skips a removed coordinator for changes and reads, and reports a l
 
 for (const role of ["leader", "follower"]) {
   test(`duckctl skips an isolated ${role} as long as the next server has a leader`, async (t) => {
-    if (IS_IN_ETCD) return t.skip("with etcd one coordinator suffices to lead");
+    if (USES_ETCD_STORE) return t.skip("with etcd one coordinator suffices to lead");
     const tier = await startCoordinatorTier(t, { yaml: YAML });
     await tier.settled();
     const alone = await startCoordinatorTier(t, { yaml: YAML });

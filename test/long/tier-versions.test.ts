@@ -8,7 +8,7 @@ import { createGrpcClient } from "../../common/grpc/client.js";
 import { VERSION } from "../../common/version.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { atEnd } from "../support/at-end.js";
-import { eventually, IS_IN_ETCD, startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually, USES_ETCD_STORE, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier, TierProcess } from "../support/coordinator-tier.js";
 import { olderPrograms } from "../support/older-programs.js";
 import { runProgram } from "../support/program.js";
@@ -88,7 +88,7 @@ test("two versions work together, the feature level rises after the last upgrade
   await third.start();
 
   const newcomer = await tier.prepare("c4");
-  if (IS_IN_ETCD) {
+  if (USES_ETCD_STORE) {
     isOld.add("c4");
     assert.notEqual(await newcomer.launch().ended, 0);
     assert.match(

@@ -1,3 +1,4 @@
+/** Runs a real Prometheus Alertmanager for the duration of a test. */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -20,7 +21,7 @@ export type Alertmanager = {
   readonly url: string;
   readonly alerts: () => Promise<readonly FiringAlert[]>;
   readonly stop: () => Promise<void>;
-  /** Starts it again on the same port. It has no alerts then. */
+  /** Restarts Alertmanager on the same port, without its earlier alerts. */
   readonly start: () => Promise<void>;
 };
 

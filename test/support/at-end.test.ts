@@ -6,13 +6,13 @@ import { setTimeout as delay } from "node:timers/promises";
 
 import { atEnd, temporaryFolder } from "./at-end.js";
 
-test("what was made last ends first, and the next waits for it", async () => {
+test("cleanups run sequentially in reverse order of registration", async () => {
   const { t, end } = fakeTest();
   const ended: string[] = [];
   const folder = await temporaryFolder(t);
   atEnd(t, async () => {
     await delay(5);
-    // As a server does that still makes its socket while it is stopped.
+    // Simulates a server that creates its socket file while it is being stopped.
     writeFileSync(join(folder, "socket"), "");
     ended.push("server");
   });
@@ -24,7 +24,7 @@ test("what was made last ends first, and the next waits for it", async () => {
   assert.equal(existsSync(folder), false);
 });
 
-test("one that fails is told, and the others end all the same", async () => {
+test("a failing cleanup fails the test, and the other cleanups still run", async () => {
   const { t, end } = fakeTest();
   const ended: string[] = [];
   atEnd(t, () => ended.push("folder"));
@@ -37,7 +37,7 @@ test("one that fails is told, and the others end all the same", async () => {
   assert.deepEqual(ended, ["folder"]);
 });
 
-/** A test of which the end is ours to choose; as in node:test, its hooks run in the order of registration. */
+/** A test context that the caller ends. As in node:test, its hooks run in the order of registration. */
 function fakeTest() {
   const hooks: (() => unknown)[] = [];
   const after = (hook: unknown): void => void hooks.push(hook as () => unknown);

@@ -3,27 +3,27 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 
-type Ending = () => unknown;
+type Cleanup = () => unknown;
 
-/** What each test still has to end, oldest first. */
-const owners = new WeakMap<object, Ending[]>();
+/** The pending cleanups of each test, oldest first. */
+const cleanupsByTest = new WeakMap<object, Cleanup[]>();
 
 /**
- * Runs something when the test ends, newest first and one after the other: what was started last may use what
- * was made before it, such as a server its folder. (`t.after` runs in the order of registration.) One that
- * fails does not keep the others from running; the first failure is the test's.
+ * Registers a cleanup for the end of the test. Cleanups run sequentially in reverse order (unlike `t.after`), because a
+ * resource may depend on an earlier one, as a server does on its folder. If one fails, the others still run, and the
+ * test fails with the first error.
  */
-export function atEnd(t: Pick<TestContext, "after">, ending: Ending): void {
-  const known = owners.get(t);
-  if (known !== undefined) {
-    known.push(ending);
+export function atEnd(t: Pick<TestContext, "after">, cleanup: Cleanup): void {
+  const registered = cleanupsByTest.get(t);
+  if (registered !== undefined) {
+    registered.push(cleanup);
     return;
   }
-  const mine = [ending];
-  owners.set(t, mine);
+  const cleanups = [cleanup];
+  cleanupsByTest.set(t, cleanups);
   t.after(async () => {
     const failures: unknown[] = [];
-    for (let next = mine.pop(); next !== undefined; next = mine.pop()) {
+    for (let next = cleanups.pop(); next !== undefined; next = cleanups.pop()) {
       try {
         await next();
       } catch (thrown) {
@@ -34,7 +34,7 @@ export function atEnd(t: Pick<TestContext, "after">, ending: Ending): void {
   });
 }
 
-/** A new folder that is removed when the test ends, after everything that was started later. */
+/** Creates a folder that is removed when the test ends, after all cleanups that were registered later. */
 export async function temporaryFolder(t: Pick<TestContext, "after">, prefix = "duck-"): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), prefix));
   atEnd(t, () => rm(folder, { recursive: true, force: true, maxRetries: 10 }));

@@ -13,13 +13,13 @@ export type TestCertificate = {
 export type TestAuthority = {
   readonly ca: string;
   readonly caFile: string;
-  /** A leaf for names and IP addresses, such as `["DNS:duck.test", "IP:127.0.0.1"]`. */
+  /** Issues a leaf certificate for subject alternative names, such as `["DNS:duck.test", "IP:127.0.0.1"]`. */
   issue(names: readonly string[], options?: { readonly days?: number }): TestCertificate;
   /** Removes the files. */
   remove(): void;
 };
 
-/** A certificate authority in a directory of its own, made by the `openssl` program. */
+/** Creates a certificate authority in a temporary directory, using the `openssl` program. */
 export function createAuthority(): TestAuthority {
   const directory = mkdtempSync(join(tmpdir(), "duck-ca-"));
   const file = (name: string) => join(directory, name);

@@ -10,8 +10,14 @@ import { atEnd } from "./at-end.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
-/** The programs as a plugin changes them, in a folder like the package's own: `bin/duck-coordinator.js` and so on. */
-export async function changedPrograms(context: Pick<TestContext, "after">, plugin: Plugin): Promise<string> {
+/**
+ * Builds the programs with an esbuild plugin that patches them. Returns a folder with the layout of the package:
+ * `bin/duck-coordinator.js` and so on.
+ */
+export async function buildPatchedPrograms(
+  context: Pick<TestContext, "after">,
+  plugin: Plugin,
+): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), "duck-changed-"));
   atEnd(context, () => rm(folder, { recursive: true, force: true, maxRetries: 10 }));
   await buildPrograms({ outdir: join(folder, "dist"), plugins: [plugin], hasCodeCache: false });

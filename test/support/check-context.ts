@@ -1,3 +1,4 @@
+/** Helpers for tests of a single health check. */
 import type { TestContext } from "node:test";
 
 import { systemClock } from "../../common/clock.js";
@@ -9,22 +10,21 @@ import type { Observation } from "../../common/model/observation.js";
 import type { Check, CheckContext } from "../../checks/check.js";
 import { atEnd } from "./at-end.js";
 
-/** For tests that expect an answer: the machine may be busy. */
-const PATIENCE_MS = 10_000;
+/** The timeout for tests that expect a response. It is long because the machine may be busy. */
+const DEFAULT_TIMEOUT_MS = 10_000;
 
-/** A check that is closed when the test ends. */
-export function makeCheck<Made extends Check>(
+/** Creates a check that is closed when the test ends. */
+export function makeCheck<Created extends Check>(
   t: Pick<TestContext, "after">,
-  create: (context: CheckContext) => Made,
-  given: Parameters<typeof checkContext>[0],
-): Made {
-  const made = create(checkContext(given));
-  atEnd(t, () => made.close());
-  return made;
+  create: (context: CheckContext) => Created,
+  settings: Parameters<typeof checkContext>[0],
+): Created {
+  const check = create(checkContext(settings));
+  atEnd(t, () => check.close());
+  return check;
 }
 
-/** What a check gets to know, for tests of one check. */
-export function checkContext(given: {
+export function checkContext(settings: {
   readonly type: CheckType;
   readonly address: Address;
   readonly options: JsonObject;
@@ -32,36 +32,36 @@ export function checkContext(given: {
   readonly onConnectionLost?: (() => void) | undefined;
 }): CheckContext {
   return {
-    node: { cluster: "web", addr: formatAddress(given.address) },
-    address: given.address,
-    reach: given.address,
+    node: { cluster: "web", addr: formatAddress(settings.address) },
+    address: settings.address,
+    reach: settings.address,
     clusterType: "http",
     config: {
-      id: given.type,
-      type: given.type,
-      options: given.options,
+      id: settings.type,
+      type: settings.type,
+      options: settings.options,
       everyMs: 1_000,
-      timeoutMs: given.timeoutMs ?? PATIENCE_MS,
+      timeoutMs: settings.timeoutMs ?? DEFAULT_TIMEOUT_MS,
       fall: 3,
       rise: 2,
     },
     execChecks: {},
     extensions: {},
-    onConnectionLost: given.onConnectionLost ?? (() => undefined),
+    onConnectionLost: settings.onConnectionLost ?? (() => undefined),
   };
 }
 
-/** Runs a check once, aborting it at the timeout as the schedule does. */
-export function runOnce(check: Check, timeoutMs = PATIENCE_MS): Promise<Observation> {
+/** Runs a check once and aborts it at the timeout, as the scheduler does. */
+export function runOnce(check: Check, timeoutMs = DEFAULT_TIMEOUT_MS): Promise<Observation> {
   return withDeadline(systemClock, timeoutMs, (signal) => check.run(signal));
 }
 
-/** An observation in a word or two: `passed`, `failed/refused`. */
+/** Formats an observation as its outcome and reason: `passed`, `failed/refused`. */
 export function summary(observation: Observation): string {
   return observation.outcome === "passed" ? "passed" : `${observation.outcome}/${observation.reason}`;
 }
 
-/** An observation without its latency, which no test can know. */
-export function gist(observation: Observation): Record<string, unknown> {
+/** Removes the latency, which varies between runs, so that observations can be compared. */
+export function withoutLatency(observation: Observation): Record<string, unknown> {
   return Object.fromEntries(Object.entries(observation).filter(([key]) => key !== "latencyMs"));
 }

@@ -1,3 +1,4 @@
+/** Builders for parsed cluster configuration. */
 import assert from "node:assert/strict";
 import type {
   ActionConfig,
@@ -7,8 +8,8 @@ import type {
   TriggerConfig,
 } from "../../common/config/model.js";
 
-/** A cluster as the configuration would give it, with what a test does not mention left at its usual value. */
-export function clusterOf(wish: Partial<ClusterConfig> & Pick<ClusterConfig, "name">): ClusterConfig {
+/** A cluster configuration with defaults for the fields that the test omits. */
+export function clusterOf(overrides: Partial<ClusterConfig> & Pick<ClusterConfig, "name">): ClusterConfig {
   return {
     type: "http",
     nodes: [],
@@ -19,15 +20,15 @@ export function clusterOf(wish: Partial<ClusterConfig> & Pick<ClusterConfig, "na
     minSpareNodes: 0,
     purgeUnavailableMs: null,
     policy: { quorum: "majority", isDampingEnabled: true, removalBudget: 0.34, panicThreshold: 0.5 },
-    ...wish,
+    ...overrides,
   };
 }
 
-export function nodeOf(addr: string, wish: Partial<NodeConfig> = {}): NodeConfig {
-  return { addr, attributes: {}, isDisabled: false, isSpare: false, ...wish };
+export function nodeOf(addr: string, overrides: Partial<NodeConfig> = {}): NodeConfig {
+  return { addr, attributes: {}, isDisabled: false, isSpare: false, ...overrides };
 }
 
-/** For tests that look at what is particular to shell actions. */
+/** Asserts that the action is a shell action, and narrows its type. */
 export function shellOf(action: ActionConfig | undefined): ShellAction {
   assert.ok(action?.type === "shell");
   return action;
@@ -37,7 +38,7 @@ export function triggerOf(id: string, on: TriggerConfig["on"], throttleMs = 0): 
   return { id, on, throttleMs, env: {}, actions: [] };
 }
 
-/** A value as a program stored it that did not know these fields, at any depth. */
+/** Removes these fields at any depth, to simulate data stored by an older version. */
 export function withoutFields<Value>(value: Value, ...fields: readonly string[]): Value {
   return JSON.parse(JSON.stringify(value), (key, each: unknown) =>
     fields.includes(key) ? undefined : each,

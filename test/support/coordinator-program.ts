@@ -9,7 +9,7 @@ import { DATA_PARENT } from "./data-parent.js";
 import { runProgram } from "./program.js";
 import type { RunningProgram } from "./program.js";
 
-/** The built duck-coordinator in a folder of its own, as a user runs it. */
+/** A process of the built duck-coordinator, with its own folder. */
 export type CoordinatorProgram = {
   readonly folder: string;
   readonly file: string;
@@ -17,11 +17,11 @@ export type CoordinatorProgram = {
   readonly grpc: string;
   readonly http: string;
   readonly control: ServiceClient<typeof ControlService>;
-  /** Addresses of cluster `web`. */
+  /** Lists the node addresses of the cluster `web`. */
   readonly addrs: () => Promise<readonly string[]>;
 };
 
-/** `coordinator` is the section of that name; ports are free ones unless it says otherwise. */
+/** @param coordinator The keys of the `coordinator` section. By default the system chooses free ports. */
 export function coordinatorYaml(
   clusters: string,
   coordinator = 'listen: "127.0.0.1:0", http: "127.0.0.1:0"',
@@ -31,22 +31,25 @@ export function coordinatorYaml(
 
 export function temporaryFolder(context: Pick<TestContext, "after">): string {
   const folder = mkdtempSync(join(DATA_PARENT, "duck-hostile-"));
-  // The keeper of triggers outlives its coordinator and may write a last note meanwhile.
+  // The process that runs triggers outlives its coordinator and may still write a file during the removal.
   atEnd(context, () => rmSync(folder, { recursive: true, force: true, maxRetries: 10 }));
   return folder;
 }
 
-/** Starts it and waits until it works; killed when the test ends. `before`: as in `runProgram`. */
+/**
+ * Starts a coordinator and waits until it is ready. It is killed when the test ends.
+ * @param wrapper See `runProgram`.
+ */
 export async function startCoordinatorProgram(
   context: Pick<TestContext, "after">,
   yaml: string,
   folder = temporaryFolder(context),
-  before: readonly string[] = [],
+  wrapper: readonly string[] = [],
   flags: readonly string[] = [],
 ): Promise<CoordinatorProgram> {
   const file = join(folder, "clusterduck.yaml");
   writeFileSync(file, yaml);
-  const program = runProgram("duck-coordinator", [...flags, "-c", file], process.env, before);
+  const program = runProgram("duck-coordinator", [...flags, "-c", file], process.env, wrapper);
   atEnd(context, () => program.kill());
   const started = await program.event((line) => line.event === "coordinator.started");
   const grpc = String(started["grpc"]);

@@ -1,4 +1,4 @@
-/** Three (or more) real duck-coordinator processes on loopback that are one tier, and a duckctl that asks them. */
+/** A coordinator tier of real duck-coordinator processes on loopback, and a duckctl that connects to it. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
@@ -6,7 +6,7 @@ import type { TestContext } from "node:test";
 import { FEATURE_LEVEL } from "../../coordinator/state/features.js";
 import { atEnd } from "./at-end.js";
 import { temporaryFolder } from "./coordinator-program.js";
-import { lastAnswer, runDuckctl } from "./duckctl.js";
+import { lastDuckctlOutput, runDuckctl } from "./duckctl.js";
 import type { CliResult } from "./duckctl.js";
 import { EtcdTier } from "./etcd-tier.js";
 import { freePorts } from "./free-port.js";
@@ -22,11 +22,11 @@ export type TierProcess = {
   readonly grpc: string;
   readonly raft: string;
   readonly http: string;
-  /** The newest start. */
+  /** The most recently started process. */
   readonly program: () => RunningProgram;
-  /** Resolves when it answers on all its addresses. */
+  /** Starts the coordinator and resolves when it listens on all its addresses. */
   readonly start: () => Promise<void>;
-  /** Without waiting for anything. */
+  /** Starts the coordinator without waiting for it. */
   readonly launch: () => RunningProgram;
 };
 
@@ -34,58 +34,66 @@ export type CoordinatorTier = {
   readonly folder: string;
   readonly members: readonly TierProcess[];
   readonly of: (id: string) => TierProcess;
-  /** Asks whoever answers. */
+  /** Runs duckctl with the addresses of all coordinators. */
   readonly duckctl: (...args: readonly string[]) => Promise<CliResult>;
-  /** Asks one member only. */
+  /** Runs duckctl with the address of one coordinator. */
   readonly ask: (id: string, ...args: readonly string[]) => Promise<CliResult>;
   readonly leader: (among?: readonly string[]) => Promise<TierProcess>;
-  /** Resolves when somebody leads, the configuration is taken, and the feature level is this one (left out: the newest). */
+  /**
+   * Resolves when there is a leader, the configuration is committed, and the feature level is `level` (default: the
+   * newest).
+   */
   readonly settled: (level?: number) => Promise<void>;
-  /** Another coordinator's folder, configuration and addresses; it is not started. */
-  readonly prepare: (id: string, wish?: { readonly bootstrap?: readonly string[] }) => Promise<TierProcess>;
+  /** Creates the folder, configuration and addresses of an additional coordinator, without starting it. */
+  readonly prepare: (
+    id: string,
+    settings?: { readonly bootstrap?: readonly string[] },
+  ) => Promise<TierProcess>;
 };
 
 export type CoordinatorTierOptions = {
   readonly size?: number;
-  /** All but the sections `coordinator` and `transports`; `FOLDER` stands for the tier's own folder. */
+  /**
+   * The configuration without the sections `coordinator` and `transports`. `FOLDER` is replaced by the tier's folder.
+   */
   readonly yaml: string;
-  /** Default: they are started, and have found each other. */
+  /** Whether to start the coordinators and wait for their `coordinator.started` events. Default: true. */
   readonly isStarted?: boolean;
-  /** Name only what is needed to found the tier with `bootstrap`. */
+  /** Selects the `bootstrap` list from the Raft addresses. Default: all of them. */
   readonly bootstrap?: (addresses: readonly string[]) => readonly string[];
-  /** Environment of a member's process. Default: that of the test. */
+  /** The environment of a coordinator's process. Default: the test's environment. */
   readonly env?: (id: string) => Readonly<Record<string, string | undefined>>;
-  /** The folder with a member's programs in bin/, asked at every start; undefined: this package. */
+  /** The folder whose bin/ has a coordinator's programs, or undefined for this package. Called at every start. */
   readonly programs?: (id: string) => string | undefined;
-  /** More of the transport of type raft, in YAML's flow style: `passphrase: "…"`. */
+  /** Extra keys for the Raft transport, in YAML flow style: `passphrase: "…"`. */
   readonly raft?: (id: string) => string;
-  /** More of the section `coordinator`, in YAML's flow style: `, http: off`. */
+  /** Extra keys for the `coordinator` section, in YAML flow style with a leading comma: `, http: off`. */
   readonly coordinator?: (id: string) => string;
-  /** Everybody speaks TLS with certificates of this authority. */
+  /** Enables TLS for the coordinators and duckctl, with certificates from this CA. */
   readonly tls?: TestTlsTier;
-  /** Their pages are there for other hosts: over TLS, on all addresses. */
+  /** Serves the web UI on all interfaces instead of loopback. Use it together with `tls`. */
   readonly hasOpenPages?: true;
 };
 
-/** `DUCK_TESTS_STORE=etcd`: the tiers of tests keep their state in an etcd of three, each in one of its own. */
-export const IS_IN_ETCD = process.env["DUCK_TESTS_STORE"] === "etcd";
+/** With `DUCK_TESTS_STORE=etcd`, each test tier stores its state in its own three-member etcd cluster. */
+export const USES_ETCD_STORE = process.env["DUCK_TESTS_STORE"] === "etcd";
 
 export async function startCoordinatorTier(
   context: Pick<TestContext, "after">,
-  wanted: CoordinatorTierOptions,
+  requested: CoordinatorTierOptions,
 ): Promise<CoordinatorTier> {
-  const options = IS_IN_ETCD ? await withEtcd(context, wanted) : wanted;
+  const options = USES_ETCD_STORE ? await withEtcd(context, requested) : requested;
   const { size = 3, env = () => process.env } = options;
   const folder = temporaryFolder(context);
   const ids = Array.from({ length: size }, (_, at) => `c${at + 1}`);
-  const rafts = await freePorts(size);
-  const addresses = rafts.map((port) => `127.0.0.1:${port}`);
+  const raftPorts = await freePorts(size);
+  const addresses = raftPorts.map((port) => `127.0.0.1:${port}`);
   const bootstrap = options.bootstrap?.(addresses) ?? addresses;
   const yaml = options.yaml.replaceAll("FOLDER", folder);
   const members: TierProcess[] = [];
   for (const [at, id] of ids.entries())
     members.push(
-      await processOf(context, {
+      await prepareProcess(context, {
         ...options,
         id,
         folder,
@@ -132,7 +140,7 @@ export async function startCoordinatorTier(
     },
     settled: async (level = FEATURE_LEVEL) => {
       await eventually("the configuration", async () => {
-        // Without a leader it answers too, with a warning.
+        // The command also succeeds without a leader, but prints a warning.
         const { code, out, err } = await duckctl("config", "show");
         return code === 0 && !err.includes("No leader") && out.includes("clusters:");
       });
@@ -141,24 +149,24 @@ export async function startCoordinatorTier(
         return (JSON.parse(out || "{}") as { featureLevel?: number }).featureLevel === level;
       });
     },
-    prepare: async (id, wish = {}) => {
+    prepare: async (id, settings = {}) => {
       const [port = 0] = await freePorts(1);
-      const made = await processOf(context, {
+      const member = await prepareProcess(context, {
         ...options,
         id,
         folder,
         yaml,
         address: `127.0.0.1:${port}`,
         env,
-        bootstrap: wish.bootstrap ?? [],
+        bootstrap: settings.bootstrap ?? [],
       });
-      members.push(made);
-      return made;
+      members.push(member);
+      return member;
     },
   };
 }
 
-/** The same, with the state in an etcd that ends with the test. */
+/** Starts an etcd cluster for the duration of the test, and returns options that use it as the store. */
 export async function withEtcd(
   context: Pick<TestContext, "after">,
   options: CoordinatorTierOptions,
@@ -170,40 +178,46 @@ export async function withEtcd(
   return { ...options, coordinator: (id) => `${options.coordinator?.(id) ?? ""}${store}` };
 }
 
-async function processOf(
+async function prepareProcess(
   context: Pick<TestContext, "after">,
-  wish: Pick<CoordinatorTierOptions, "raft" | "tls" | "programs" | "coordinator" | "hasOpenPages"> & {
+  settings: Pick<CoordinatorTierOptions, "raft" | "tls" | "programs" | "coordinator" | "hasOpenPages"> & {
     readonly id: string;
     readonly folder: string;
     readonly yaml: string;
-    /** Where the others reach it. */
+    /** The Raft address. */
     readonly address: string;
     readonly bootstrap: readonly string[];
     readonly env: (id: string) => Readonly<Record<string, string | undefined>>;
   },
 ): Promise<TierProcess> {
-  const { id, yaml, address, bootstrap } = wish;
-  const folder = join(wish.folder, id);
+  const { id, yaml, address, bootstrap } = settings;
+  const folder = join(settings.folder, id);
   mkdirSync(folder);
   const file = join(folder, "clusterduck.yaml");
   const [grpcPort = 0, httpPort = 0] = await freePorts(2);
   const grpc = `127.0.0.1:${grpcPort}`;
   const http = `127.0.0.1:${httpPort}`;
-  const files = await wish.tls?.issue("member", id);
+  const files = await settings.tls?.issue("member", id);
   const tls = files === undefined ? "" : `, tls: ${JSON.stringify(files)}`;
-  const more = wish.raft?.(id) ?? "";
+  const more = settings.raft?.(id) ?? "";
   const extra = more === "" ? "" : `, ${more}`;
   writeFileSync(
     file,
     `${yaml}
-coordinator: {id: ${id}, data_dir: data, listen: "${grpc}", http: "${wish.hasOpenPages === true ? `0.0.0.0:${httpPort}` : http}"${tls}${wish.coordinator?.(id) ?? ""}}
+coordinator: {id: ${id}, data_dir: data, listen: "${grpc}", http: "${settings.hasOpenPages === true ? `0.0.0.0:${httpPort}` : http}"${tls}${settings.coordinator?.(id) ?? ""}}
 transports:
   - {type: raft, address: "${address}", bootstrap: [${bootstrap.map((each) => `"${each}"`).join(", ")}]${extra}}
 `,
   );
   let program: RunningProgram | null = null;
   const launch = (): RunningProgram => {
-    const started = runProgram("duck-coordinator", ["-c", file], wish.env(id), [], wish.programs?.(id));
+    const started = runProgram(
+      "duck-coordinator",
+      ["-c", file],
+      settings.env(id),
+      [],
+      settings.programs?.(id),
+    );
     atEnd(context, () => started.kill());
     program = started;
     return started;
@@ -228,10 +242,10 @@ function isStarted({ event }: { readonly event: string }): boolean {
   return event === "coordinator.started";
 }
 
-/** `until`, for those who ask duckctl: what that said last is told when it does not come. */
-export function eventually<Seen>(
+/** Like `until`, but the timeout error includes the last duckctl command and its output. */
+export function eventually<Value>(
   what: string,
-  look: () => Promise<Seen>,
-): Promise<Exclude<Seen, false | null>> {
-  return until(look, () => `${what}; the last answer was: ${lastAnswer()}`);
+  poll: () => Promise<Value>,
+): Promise<Exclude<Value, false | null>> {
+  return until(poll, () => `${what}; the last answer was: ${lastDuckctlOutput()}`);
 }

@@ -15,7 +15,7 @@ const PROGRAM = "duck-test";
 const [command, ...rest] = process.argv.slice(2);
 const options = Object.fromEntries(rest.map((pair) => pair.split("=", 2) as [string, string]));
 const { pidFile = "", logDir = "", behaviour = "well", journal = "" } = options;
-const note = (line: string) => appendFileSync(journal, `${line}\n`);
+const record = (line: string) => appendFileSync(journal, `${line}\n`);
 
 async function launch(): Promise<void> {
   try {
@@ -44,21 +44,21 @@ async function serve(): Promise<void> {
     logger,
     pidFile: pidFile === "" ? null : pidFile,
     onStop: (signal) => {
-      note(`stopping ${signal}`);
+      record(`stopping ${signal}`);
       if (behaviour === "stubborn") return;
       clearInterval(alive);
       void service.close();
     },
     stateDir: () => dirname(journal),
     onReload: async () => {
-      note("reloaded");
+      record("reloaded");
       if (behaviour === "refusing")
         throw new ClusterduckError("CONFIG_INVALID", "line 3 is wrong", { hint: "mend it" });
       return ["no change"];
     },
   });
   const alive = setInterval(() => undefined, 1_000);
-  note(`running ${process.pid}`);
+  record(`running ${process.pid}`);
   if (behaviour === "mute") return;
   await service.ready("serving");
   console.log("hello on stdout");

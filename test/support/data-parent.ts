@@ -1,7 +1,8 @@
 import { tmpdir } from "node:os";
 
 /**
- * Where servers that tests start keep their data: in memory, where scripts/test.mjs has found room. A killed process
- * leaves the same behind there. Benchmarks, the docs' commands and the tests of raft itself have the disk.
+ * The parent folder for the data of servers that tests start. scripts/test.mjs chooses a memory file system if one has
+ * enough space; a killed process leaves the same files there as on disk. Benchmarks, the commands in the docs and the
+ * Raft tests use the real disk.
  */
 export const DATA_PARENT = process.env["DUCK_TESTS_DATA"] ?? tmpdir();

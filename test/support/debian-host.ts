@@ -1,6 +1,6 @@
 /**
- * A Debian host of its own for programs that are installed as packages, with its own systemd: a root made by debootstrap in
- * namespaces of its own. Needs root and debootstrap (Linux, control groups of version 2).
+ * A Debian container with its own systemd, for testing the installed packages: a debootstrap root file system in
+ * separate namespaces. Requires Linux, root, debootstrap and cgroup v2.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -15,33 +15,33 @@ import { until } from "./until.js";
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const SUITE = "bookworm";
 const PACKAGES = ["systemd-sysv", "logrotate", "dbus", "systemd-resolved"];
-/** Made once, as that takes a minute and 100 MB of Debian's packages. */
+/** The base image. It is cached because building it takes a minute and downloads 100 MB. */
 const BASE = join(tmpdir(), `clusterduck-debian-${SUITE}-${PACKAGES.join("-")}`);
 
 export type DebianHost = {
-  /** Where the tests see its files. */
+  /** The path at which tests can access the container's file system. */
   readonly root: string;
-  /** Runs shell commands there. @throws Error with what they wrote when one of them fails. */
+  /** Runs shell commands in the container. @throws Error with their output if one of them fails. */
   readonly run: (commands: string) => string;
 };
 
-/** Why there can be none here, in words for a test that is left out; null: there can. */
+/** The reason to skip tests that need the container, or null if this machine can run it. */
 export function debianHostProblem(): string | null {
   if (process.getuid?.() !== 0) return "a host of its own needs root";
   if (spawnSync("debootstrap", ["--version"]).status !== 0)
     return "it needs debootstrap (apt-get install debootstrap)";
-  return groupsFolder() === null ? "it needs control groups of version 2" : null;
+  return cgroupRoot() === null ? "it needs control groups of version 2" : null;
 }
 
-/** Starts one; it ends with the test. */
+/** Starts a container that is removed when the test ends. */
 export async function startDebianHost(t: TestContext): Promise<DebianHost> {
   makeOnce(BASE, `debootstrap --variant=minbase --include=${PACKAGES.join()} ${SUITE} "$1"`);
   const folder = mkdtempSync(join(tmpdir(), "duck-debian-"));
   atEnd(t, () => rmSync(folder, { recursive: true, force: true }));
   for (const name of ["upper", "work", "root"]) mkdirSync(join(folder, name));
-  const group = join(groupsFolder() ?? "", `duck-${process.pid}`);
-  mkdirSync(group);
-  const script = `echo $$ > ${group}/cgroup.procs; exec unshare ${NAMESPACES} sh -ec '${BOOT}'`;
+  const cgroup = join(cgroupRoot() ?? "", `duck-${process.pid}`);
+  mkdirSync(cgroup);
+  const script = `echo $$ > ${cgroup}/cgroup.procs; exec unshare ${NAMESPACES} sh -ec '${BOOT}'`;
   const unshare = spawn("sh", ["-c", script], {
     env: { ...process.env, BASE, FOLDER: folder },
     stdio: "inherit",
@@ -50,9 +50,9 @@ export async function startDebianHost(t: TestContext): Promise<DebianHost> {
     const ended = new Promise((resolve) => unshare.once("exit", resolve));
     unshare.kill("SIGKILL");
     await ended;
-    // Those of its services are empty, and go from the innermost to the outermost.
+    // The cgroups of the container's services are empty now, and must be removed depth-first.
     await until(
-      () => spawnSync("find", [group, "-depth", "-type", "d", "-delete"]).status === 0,
+      () => spawnSync("find", [cgroup, "-depth", "-type", "d", "-delete"]).status === 0,
       "its groups are gone",
     );
   });
@@ -75,10 +75,10 @@ export async function startDebianHost(t: TestContext): Promise<DebianHost> {
   return { root: join("/proc", init(), "root"), run };
 }
 
-/** They end with the process that made them. */
+/** Flags for unshare. With `--kill-child`, killing unshare also kills the container. */
 const NAMESPACES = "--cgroup --mount --pid --uts --ipc --net --fork --kill-child --propagation private";
 
-/** The host sees its own devices, and can change no setting of the kernel. */
+/** The boot script. The container gets its own /dev and cannot change kernel settings. */
 const BOOT = `
   mount -t overlay overlay -o "lowerdir=$BASE,upperdir=$FOLDER/upper,workdir=$FOLDER/work" "$FOLDER/root"
   cd "$FOLDER/root"
@@ -101,7 +101,7 @@ const BOOT = `
   umount -l mnt
   exec env -i container=test PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd --show-status=0`;
 
-/** The package of this tree. Built once for all tests of a run. */
+/** Returns the path of this tree's Debian package, which is built once per test run. */
 export function debianPackage(): string {
   const file = join(
     process.env["DUCK_TEST_RUN"] ?? mkdtempSync(join(tmpdir(), "duck-package-")),
@@ -114,7 +114,10 @@ export function debianPackage(): string {
   return file;
 }
 
-/** Tests run side by side: one makes it, and the others wait. @param commands They make it as `$1`. */
+/**
+ * Creates `path` under a file lock unless it exists, because test files run concurrently.
+ * @param commands Shell commands that write the result to `$1`.
+ */
 function makeOnce(path: string, commands: string): void {
   const script = `[ -e "$2" ] && exit; ${commands}; mv -T "$1" "$2"`;
   const args = [`${path}.lock`, "sh", "-ec", script, "sh", `${path}.${process.pid}`, path];
@@ -122,8 +125,8 @@ function makeOnce(path: string, commands: string): void {
   if (status !== 0) throw new Error(`Cannot make ${path}:\n${`${stdout}${stderr}`.slice(-2_000)}`);
 }
 
-/** Where control groups of version 2 are, alone or beside the older ones. */
-function groupsFolder(): string | null {
+/** The mount point of cgroup v2, in the unified or the hybrid layout. */
+function cgroupRoot(): string | null {
   const folders = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified"];
   return folders.find((folder) => existsSync(join(folder, "cgroup.controllers"))) ?? null;
 }

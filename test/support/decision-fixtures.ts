@@ -74,7 +74,7 @@ export function aRecord(node: NodeRef, changes: Partial<NodeRecord> = {}): NodeR
   };
 }
 
-/** A state that a test changes by hand. */
+/** A state that a test can modify directly. */
 export type TestState = Pick<StateView, "config" | "featureLevel" | "agents" | "incidents"> & {
   readonly nodes: Map<NodeKey, NodeRecord>;
   readonly panics: Map<string, PanicRecord>;
@@ -122,7 +122,7 @@ export const IMPAIRED: Observation = {
   detail: "LOADING",
   latencyMs: 1,
 };
-export const CANNOT_TELL: Observation = {
+export const INCONCLUSIVE: Observation = {
   outcome: "inconclusive",
   reason: "auth",
   detail: "NOAUTH",

@@ -1,7 +1,8 @@
+/** Fixtures for tests of delivering generations to proxies. */
 import type { ApplyOutcome, Bundle, ProxyHealth } from "../../common/model/delivery.js";
 import type { DeliveryOptions } from "../../coordinator/deliver/delivery.js";
 
-/** An order of a generation that holds no file, for tests of what happens to orders. */
+/** A bundle without files, for tests that only follow its delivery. */
 export function bundleFixture(generation: string, changes: Partial<Bundle> = {}): Bundle {
   return {
     balancer: "front",
@@ -14,7 +15,7 @@ export function bundleFixture(generation: string, changes: Partial<Bundle> = {})
   };
 }
 
-/** What an applier answers when all went well, unless `changes` say otherwise. */
+/** An applier's outcome: a successful reload, unless `changes` overrides it. */
 export function outcomeOf(
   { balancer, generation, fencing }: Pick<Bundle, "balancer" | "generation" | "fencing">,
   changes: Partial<ApplyOutcome> = {},
@@ -33,7 +34,7 @@ export function outcomeOf(
   };
 }
 
-/** For balancers that have no Envoy. */
+/** A stub for load balancers that do not use Envoy. */
 export const NO_ENVOYS: DeliveryOptions["envoys"] = {
   want: () => undefined,
   retry: () => undefined,
@@ -41,8 +42,8 @@ export const NO_ENVOYS: DeliveryOptions["envoys"] = {
   lines: () => [],
 };
 
-/** Of a proxy that nothing is wrong with, and that cannot be asked more. */
-export const WELL: ProxyHealth = {
+/** The health of a proxy that has no problems and reports no statistics. */
+export const HEALTHY_PROXY: ProxyHealth = {
   problem: "",
   unanswered: [],
   silentSinceMs: null,

@@ -1,4 +1,4 @@
-/** The agent's DNS server inside the test process, and the queries and recursors to try it with. */
+/** Runs the agent's DNS server in the test process, and provides queries and fake recursors for it. */
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
@@ -16,9 +16,9 @@ import { atEnd } from "./at-end.js";
 import { freeDnsPort } from "./free-port.js";
 
 /** The network identity of the agent under test. */
-export const HERE = "this host";
+export const LOCAL_IDENTITY = "this host";
 
-export function cluster(
+export function servicesOfCluster(
   name: string,
   parts: readonly (Partial<ServiceNode> & { readonly addr: string })[],
 ): Services {
@@ -30,16 +30,16 @@ export function cluster(
 /** A cluster whose nodes are 127.0.1.1, 127.0.1.2 and so on. */
 export function clusterOfSize(name: string, size: number, port = 80): Services {
   const addrOf = (at: number): string => `127.0.${1 + Math.floor(at / 250)}.${1 + (at % 250)}:${port}`;
-  return cluster(
+  return servicesOfCluster(
     name,
     Array.from({ length: size }, (_, at) => ({ addr: addrOf(at) })),
   );
 }
 
-/** @param services Null: no coordinator has sent any yet. */
-export function known(services: Services | null): KnownServices {
-  const kept = services === null ? null : { position: { term: 1, index: 7 }, services, indexes: new Map() };
-  return new KnownServices(HERE, kept);
+/** @param services Null if no coordinator has sent any yet. */
+export function knownServices(services: Services | null): KnownServices {
+  const stored = services === null ? null : { position: { term: 1, index: 7 }, services, indexes: new Map() };
+  return new KnownServices(LOCAL_IDENTITY, stored);
 }
 
 /** Returns the port on 127.0.0.1. */
@@ -52,7 +52,7 @@ export async function startDns(
   const config = { dns: { host: "127.0.0.1", port }, http: null, recursors, dnsTrustedClients: [] };
   const [served] = await serveDiscovery({
     config,
-    services: known(services),
+    services: knownServices(services),
     clock: systemClock,
     random: seededRandom(1),
     logger: silentLogger,

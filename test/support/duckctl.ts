@@ -1,3 +1,4 @@
+/** Runs duckctl commands inside the test process. */
 import assert from "node:assert/strict";
 
 import { runCli } from "../../cli/command-line.js";
@@ -8,14 +9,14 @@ export type CliResult = { readonly code: number; readonly out: string; readonly 
 
 let last: (CliResult & { readonly args: readonly string[] }) | null = null;
 
-/** What was asked last in this process, and what came of it, for the words of a test that waited in vain. */
-export function lastAnswer(): string {
+/** The last duckctl command of this process with its output, for timeout messages. */
+export function lastDuckctlOutput(): string {
   if (last === null) return "none";
   const { args, code, out, err } = last;
   return `duckctl ${args.join(" ")}\n${out}${err}(exit code ${code})`;
 }
 
-/** Runs one command line with everything a terminal would give it replaced. */
+/** Runs one command line and captures its output. */
 export async function runDuckctl(args: readonly string[], io: Partial<CliIo> = {}): Promise<CliResult> {
   let out = "";
   let err = "";
@@ -23,7 +24,7 @@ export async function runDuckctl(args: readonly string[], io: Partial<CliIo> = {
     ...SILENT_IO,
     out: (text) => void (out += text),
     err: (text) => void (err += text),
-    // Each listens to its own.
+    // A separate signal for each command, so that abort listeners do not accumulate on a shared one.
     signal: new AbortController().signal,
     nowMs: () => Date.now(),
     ...io,
@@ -32,7 +33,7 @@ export async function runDuckctl(args: readonly string[], io: Partial<CliIo> = {
   return { code, out, err };
 }
 
-/** Asks a tier, fails the test with duckctl's own words unless that succeeds, and returns what it printed. */
+/** Runs a command and returns its stdout. Fails the test with duckctl's error message if the exit code is not 0. */
 export async function succeed(
   { duckctl }: { readonly duckctl: (...args: readonly string[]) => Promise<CliResult> },
   ...args: readonly string[]

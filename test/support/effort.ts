@@ -3,14 +3,14 @@ import type { TestContext } from "node:test";
 
 const isAll = process.env["DUCK_TESTS_ALL"] !== undefined;
 
-/** A test of `npm test -- --all` alone: it takes long, and quicker ones beside it notice most of what it would. */
+/** A slow test that runs only with `npm test -- --all`. Faster tests catch most of the same defects. */
 export function longTest(name: string, run: (context: TestContext) => Promise<void>): void {
   void test(name, { skip: isAll ? false : "needs --all" }, run);
 }
 
 /**
- * How much a test tries where more finds more: a little in `npm test`, much in `npm test -- --all`, and what the
- * environment says when it says so (`SEEDS=100000`).
+ * The number of seeds, rounds or seconds for a test that finds more defects the longer it runs: `usual` in `npm test`
+ * and `all` in `npm test -- --all`. An environment variable overrides both (`SEEDS=100000`).
  */
 export function effort(
   name: "SEEDS" | "ROUNDS" | "SECONDS",

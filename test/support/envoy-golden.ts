@@ -1,3 +1,4 @@
+/** The inputs for the golden files in test/golden/envoy. */
 import { fileURLToPath } from "node:url";
 
 import type { BalancerConfig, EnvoyConfig } from "../../common/config/model.js";
@@ -14,7 +15,7 @@ const DEFAULTS: EnvoyConfig = {
   lbPolicy: null,
 };
 
-/** A balancer of one cluster "web" behind port 18080, as the schema would fill it in. */
+/** An Envoy load balancer for the cluster "web" on port 18080, with the schema's defaults. */
 export function envoyConfig(
   changes: Partial<BalancerConfig> = {},
   envoy: Partial<EnvoyConfig> = {},
@@ -28,9 +29,9 @@ export function envoyConfig(
   });
 }
 
-const bind = (...places: readonly string[]) => ({ bind: places, options: [] });
+const bind = (...addresses: readonly string[]) => ({ bind: addresses, options: [] });
 
-/** What the golden files show. Key: file name. */
+/** The view that each golden file is rendered from, by file name. */
 export const envoyGoldenViews: Readonly<Record<string, BalancerView>> = {
   ...algorithmViews(envoyConfig),
   "http-places": viewOf(envoyConfig({ slowStartMs: 30_000 }), [

@@ -6,18 +6,18 @@ import { until } from "./until.js";
 
 export type EnvoyServer = {
   readonly pid: number;
-  /** What it has written so far, the end of it. */
+  /** The last 8,000 characters of Envoy's stdout and stderr. */
   readonly output: () => string;
-  /** Answer of its admin page, as text; it must have been given `admin`. */
+  /** Fetches a path from the admin interface. Requires the `admin` option. */
   readonly ask: (path: string) => Promise<string>;
-  /** Kills it at once, as a crash would. Idempotent. */
+  /** Kills Envoy with SIGKILL, like a crash. Idempotent. */
   readonly stop: () => Promise<void>;
 };
 
-/** Starts Envoy with a file; where `admin` is given, waits until it is ready. */
+/** Starts Envoy with a configuration file. If `admin` is set, waits until Envoy is ready. */
 export async function startEnvoy(options: {
   readonly file: string;
-  /** host:port, as the file has it. */
+  /** The host:port of the admin interface, as set in the file. */
   readonly admin?: string;
   readonly name?: string;
 }): Promise<EnvoyServer> {
@@ -27,12 +27,12 @@ export async function startEnvoy(options: {
     stdio: ["ignore", "pipe", "pipe"],
   });
   let text = "";
-  const keep = (chunk: Buffer): void => {
+  const appendOutput = (chunk: Buffer): void => {
     text = (text + chunk.toString()).slice(-8_000);
   };
-  child.stdout.on("data", keep);
-  child.stderr.on("data", keep);
-  // Rejects when there is no such program.
+  child.stdout.on("data", appendOutput);
+  child.stderr.on("data", appendOutput);
+  // Rejects if Envoy is not installed.
   await once(child, "spawn");
   const ask = async (path: string): Promise<string> => (await fetch(`http://${admin ?? ""}${path}`)).text();
   const stop = async (): Promise<void> => {

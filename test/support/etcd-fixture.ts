@@ -101,14 +101,14 @@ export async function openLog(
   return log;
 }
 
-/** All committed entries after an index. */
-export async function read(log: ReplicatedLog, afterIndex: number): Promise<readonly LogEntry[]> {
-  const found: LogEntry[] = [];
+/** Reads all committed entries after an index. */
+export async function readEntries(log: ReplicatedLog, afterIndex: number): Promise<readonly LogEntry[]> {
+  const entries: LogEntry[] = [];
   const upTo = await log.readBarrier();
-  if (upTo === afterIndex) return found;
+  if (upTo === afterIndex) return entries;
   for await (const entry of log.entries(afterIndex, new AbortController().signal)) {
-    found.push({ ...entry, payload: Buffer.from(entry.payload) });
+    entries.push({ ...entry, payload: Buffer.from(entry.payload) });
     if (entry.index === upTo) break;
   }
-  return found;
+  return entries;
 }

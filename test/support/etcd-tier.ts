@@ -1,4 +1,4 @@
-/** An etcd of several members on loopback, called through the same gRPC library as our members. */
+/** A real etcd cluster for tests and benchmarks, called through the same gRPC library as our Raft members. */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -16,14 +16,14 @@ const STATUS = "/etcdserverpb.Maintenance/Status";
 export type EtcdOptions = {
   /** Default: 3. */
   readonly size?: number;
-  /** Default: 100, as etcd's own. */
+  /** Default: 100, as in etcd. */
   readonly heartbeatMs?: number;
-  /** Default: 1000, as etcd's own. */
+  /** Default: 1000, as in etcd. */
   readonly electionMs?: number;
   readonly parent?: string;
-  /** With hosts `e0`, `e1` and so on, one for each member. Default: loopback. */
+  /** A network with one host per member, named `e0`, `e1` and so on. Default: loopback. */
   readonly network?: Pick<Network, "addressOf" | "on">;
-  /** It also answers at `secureEndpoint`, with TLS, those who have a certificate of this authority. */
+  /** Makes the first member also listen on `secureEndpoint`, with mTLS for certificates from this CA. */
   readonly authority?: TestAuthority;
   /** More command-line flags for every member. */
   readonly flags?: readonly string[];
@@ -32,7 +32,7 @@ export type EtcdOptions = {
 class EtcdMember {
   readonly name: string;
   readonly client: RawClient;
-  /** Where it answers clients. */
+  /** The host:port for clients. */
   readonly endpoint: string;
   readonly #args: readonly string[];
   #child: ChildProcess | null = null;
@@ -45,7 +45,7 @@ class EtcdMember {
     this.#args = args;
   }
 
-  /** Null while it does not run. */
+  /** Null while the member is stopped. */
   get pid(): number | null {
     return this.#child?.pid ?? null;
   }
@@ -90,7 +90,7 @@ class EtcdMember {
 
 export class EtcdTier {
   readonly members: readonly EtcdMember[];
-  /** Of the first member; empty without an authority. */
+  /** The first member's TLS endpoint. Empty without the `authority` option. */
   readonly secureEndpoint: string;
   readonly #directory: string;
 
@@ -104,7 +104,7 @@ export class EtcdTier {
     return this.members.map(({ endpoint }) => endpoint);
   }
 
-  /** Of the first member. */
+  /** The first member's data directory. */
   get dataDirectory(): string {
     return join(this.#directory, "e0");
   }
@@ -113,16 +113,16 @@ export class EtcdTier {
     const { size = 3, heartbeatMs = 100, electionMs = 1_000 } = options;
     const directory = await mkdtemp(join(options.parent ?? DATA_PARENT, "duck-etcd-"));
     const ports = await freePorts(2 * size);
-    const place = (at: number, port = 0): string =>
+    const hostPort = (at: number, port = 0): string =>
       `${options.network?.addressOf(`e${at}`) ?? "127.0.0.1"}:${port}`;
-    const peerUrl = (at: number): string => `http://${place(at, ports[at * 2])}`;
-    const clientUrl = (at: number): string => `http://${place(at, ports[at * 2 + 1])}`;
+    const peerUrl = (at: number): string => `http://${hostPort(at, ports[at * 2])}`;
+    const clientUrl = (at: number): string => `http://${hostPort(at, ports[at * 2 + 1])}`;
     const names = Array.from({ length: size }, (_, at) => `e${at}`);
     const cluster = names.map((name, at) => `${name}=${peerUrl(at)}`).join(",");
     const [securePort = 0] = await freePorts(1);
     const { authority } = options;
     const files = authority?.issue(["IP:127.0.0.1"]);
-    const secure =
+    const tlsFlags =
       authority === undefined || files === undefined
         ? []
         : [
@@ -134,13 +134,13 @@ export class EtcdTier {
       at === 0 && authority !== undefined ? `${clientUrl(at)},https://${secureEndpoint}` : clientUrl(at);
     const members = names.map(
       (name, at) =>
-        new EtcdMember(name, place(at, ports[at * 2 + 1]), [
+        new EtcdMember(name, hostPort(at, ports[at * 2 + 1]), [
           ...[...(options.network?.on(name) ?? []), "etcd"],
           ...["--name", name, "--data-dir", join(directory, name), "--logger", "zap", "--log-level", "error"],
           ...["--listen-peer-urls", peerUrl(at), "--initial-advertise-peer-urls", peerUrl(at)],
           ...["--listen-client-urls", listenUrls(at), "--advertise-client-urls", clientUrl(at)],
           ...["--initial-cluster", cluster, "--initial-cluster-state", "new", "--pre-vote"],
-          ...secure,
+          ...tlsFlags,
           ...(options.flags ?? []),
           ...["--heartbeat-interval", String(heartbeatMs), "--election-timeout", String(electionMs)],
         ]),
@@ -151,7 +151,7 @@ export class EtcdTier {
     return tier;
   }
 
-  /** From now on it asks who comes, and knows `root` alone. */
+  /** Enables authentication, with `root` as the only user. */
   async askForPassword(password: string): Promise<void> {
     const call = async (method: string, ...texts: readonly string[]): Promise<void> => {
       const request = Buffer.concat(texts.map((text, at) => field(at + 1, Buffer.from(text))));
@@ -162,7 +162,7 @@ export class EtcdTier {
     await call("AuthEnable");
   }
 
-  /** As when its space is used up, and when somebody has made room. */
+  /** Raises or clears the NOSPACE alarm, which etcd raises when it exceeds its storage quota. */
   async setFull(isFull: boolean): Promise<void> {
     // AlarmRequest: action (1) is ACTIVATE or DEACTIVATE, for any member (2), and the alarm (3) is NOSPACE.
     const request = Buffer.from([1 << 3, isFull ? 1 : 2, 2 << 3, 1, 3 << 3, 1]);
@@ -202,7 +202,7 @@ function varint(value: number): Buffer {
   return Buffer.from([...bytes, rest]);
 }
 
-/** StatusResponse: header (1) with member_id (2), and leader (4); both 64-bit, so they stay text. */
+/** Decodes a StatusResponse: header (1) with member_id (2), and leader (4). The 64-bit IDs become strings. */
 function readStatus(bytes: Buffer): { readonly leader: string; readonly self: string } {
   const top = readFields(bytes);
   const header = readFields(top.get(1)?.content ?? Buffer.alloc(0));

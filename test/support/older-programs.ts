@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import type { TestContext } from "node:test";
 import type { Plugin } from "esbuild";
 
-import { changedPrograms } from "./changed-programs.js";
+import { buildPatchedPrograms } from "./changed-programs.js";
 
 /** As `changedPrograms`. */
 export async function olderPrograms(
@@ -21,7 +21,7 @@ export async function olderPrograms(
       );
     },
   };
-  return changedPrograms(context, plugin);
+  return buildPatchedPrograms(context, plugin);
 }
 
 async function replaced(

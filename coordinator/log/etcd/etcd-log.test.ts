@@ -8,7 +8,7 @@ import { atEnd } from "../../../test/support/at-end.js";
 import { createAuthority } from "../../../test/support/certificates.js";
 import { temporaryFolder } from "../../../test/support/coordinator-program.js";
 import { longTest } from "../../../test/support/effort.js";
-import { openClient, openLog, read } from "../../../test/support/etcd-fixture.js";
+import { openClient, openLog, readEntries } from "../../../test/support/etcd-fixture.js";
 import { EtcdTier } from "../../../test/support/etcd-tier.js";
 import { whole } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
@@ -48,8 +48,8 @@ test("what two coordinators propose at the same time has one order, and each see
     Array.from({ length: 200 }, (_, at) => (at % 2 === 0 ? first : second).propose(Buffer.from(`${at}`))),
   );
 
-  const entries = await read(first, 0);
-  assert.deepEqual(await read(second, 0), entries);
+  const entries = await readEntries(first, 0);
+  assert.deepEqual(await readEntries(second, 0), entries);
   assert.deepEqual(
     entries.map(({ index }) => index),
     Array.from({ length: 200 }, (_, at) => at + 1),
@@ -70,7 +70,7 @@ longTest(
     await log.propose(Buffer.from("small"));
     await log.propose(large);
     const last = await log.propose(Buffer.from("last"));
-    assert.deepEqual((await read(log, 0))[1]?.payload, large);
+    assert.deepEqual((await readEntries(log, 0))[1]?.payload, large);
 
     const data = Buffer.from("x".repeat(5_000_000));
     await log.saveSnapshot({ last, data: [data] });
@@ -79,8 +79,8 @@ longTest(
     const late = await open("c2");
     const loaded = await late.loadSnapshot();
     assert.deepEqual([loaded?.last, data.equals(await whole(loaded?.data))], [last, true]);
-    assert.deepEqual(textsOf(await read(late, last.index)), ["after"]);
-    await assert.rejects(read(late, 0), { code: "CONFLICT" });
+    assert.deepEqual(textsOf(await readEntries(late, last.index)), ["after"]);
+    await assert.rejects(readEntries(late, 0), { code: "CONFLICT" });
     const client = new EtcdClient(config);
     atEnd(t, () => client.close());
     const keys = new Keys(config.prefix);
@@ -123,7 +123,7 @@ longTest("a coordinator that was removed changes nothing more, and does not come
   await assert.rejects(second.propose(Buffer.from("too late")), { code: "NOT_LEADER" });
   await second.close();
   await assert.rejects(open("c2"), { code: "CONFLICT", message: /was removed, and its ID cannot be reused/ });
-  assert.deepEqual(await read(first, 0), []);
+  assert.deepEqual(await readEntries(first, 0), []);
 });
 
 longTest("an etcd may want certificates, and a password", async (t) => {

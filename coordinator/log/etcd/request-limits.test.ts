@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import type { EtcdConfig } from "../../../common/config/model.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import { openClient, openLog, read, startEtcd } from "../../../test/support/etcd-fixture.js";
+import { openClient, openLog, readEntries, startEtcd } from "../../../test/support/etcd-fixture.js";
 import { whole } from "../../../test/support/snapshots.js";
 import { EtcdClient } from "./client.js";
 import { Keys } from "./keys.js";
@@ -49,7 +49,7 @@ test("batches, large entries and snapshots adapt to low request limits", async (
 
   const other = await openLog(t, config, "c2");
   assert.deepEqual(
-    (await read(other, 0)).map(({ payload }) => payload),
+    (await readEntries(other, 0)).map(({ payload }) => payload),
     payloads,
   );
   await other.saveSnapshot({ last: positions.at(-1) ?? assert.fail(), data: [STATE] });
