@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { buildPatchedPrograms } from "../test/support/changed-programs.js";
+import { buildPatchedPrograms } from "../test/support/patched-programs.js";
 import { startCoordinatorTier } from "../test/support/coordinator-tier.js";
 import type { CoordinatorTier } from "../test/support/coordinator-tier.js";
 import { succeed } from "../test/support/duckctl.js";

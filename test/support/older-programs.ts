@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import type { TestContext } from "node:test";
 import type { Plugin } from "esbuild";
 
-import { buildPatchedPrograms } from "./changed-programs.js";
+import { buildPatchedPrograms } from "./patched-programs.js";
 
 /** As `changedPrograms`. */
 export async function olderPrograms(
