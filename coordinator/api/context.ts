@@ -13,7 +13,7 @@ import type { NodeRef } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import type { BalancerLine } from "../deliver/ledger.js";
-import type { Failovers } from "../failover/failovers.js";
+import type { FailoverManager } from "../failover/failovers.js";
 import type { Declarations } from "../observe/declarations.js";
 import type { Fleet } from "../observe/fleet.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
@@ -46,7 +46,7 @@ export type ControlContext = {
   readonly declarations: Pick<Declarations, "waitingOf">;
   readonly schedule: Pick<Schedule, "runOnce" | "selfDoubt">;
   readonly knowledge: NodeKnowledge;
-  readonly failovers: Pick<Failovers, "promote" | "preview" | "resync" | "assess" | "problemsOf">;
+  readonly failovers: Pick<FailoverManager, "promote" | "preview" | "resync" | "assess" | "problemsOf">;
   readonly readiness: Pick<Readiness, "check" | "problemsOf">;
   /** Left out: this context has no resender. */
   readonly alerts?: Pick<AlertResender, "failures">;

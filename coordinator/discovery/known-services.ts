@@ -12,44 +12,44 @@ import { serviceNodesOf } from "./services-of.js";
 type Options = {
   readonly replica: Pick<Replica, "state" | "onApplied" | "onReplaced">;
   readonly log: Pick<ReplicatedLog, "onLeadership">;
-  /** Of this coordinator. */
+  /** The network identity of this coordinator. */
   readonly networkIdentity: string;
   readonly clock: Clock;
 };
 
-/** Clusters that nobody has judged yet are looked at again this often, milliseconds: time alone may change them. */
-const WAITING_EVERY_MS = 1_000;
+/** How often clusters without any verdict are recomputed, because their grace period ends without an event. */
+const GRACE_POLL_MS = 1_000;
 
-/** Where new traffic may go, for agents that answer programs on their hosts. What nobody asks for is not reckoned. */
-export class KnownServices implements ServicesSource {
+/** The nodes that may get new traffic, for the agents' service discovery. Computed lazily, per cluster. */
+export class ServiceCatalog implements ServicesSource {
   readonly #options: Options;
   readonly #listeners = new Set<() => void>();
   readonly #subscriptions: readonly (() => void)[];
   #services: Services = NO_SERVICES;
-  /** Clusters to be reckoned anew. */
+  /** Clusters that the next `current()` recomputes. */
   #stale: Set<string> | "all" = "all";
-  /** Clusters that time alone may change. */
+  /** Clusters in the grace period for their first verdict. */
   readonly #waiting = new Set<string>();
-  #cancelLook: (() => void) | null = null;
-  /** Network identities of agents: a loopback address leads to its nodes from there alone. */
-  #homes = new Map<string, string | undefined>();
+  #cancelPoll: (() => void) | null = null;
+  /** Network identities by agent ID. A node with a loopback address is reachable only from that network. */
+  #agentNetworks = new Map<string, string | undefined>();
 
   constructor(options: Options) {
     this.#options = options;
     const { replica, log } = options;
-    this.#learnHomes();
+    this.#loadAgentNetworks();
     this.#subscriptions = [
-      replica.onApplied((applied) => this.#outdate(this.#touchedBy(applied))),
+      replica.onApplied((applied) => this.#invalidate(this.#touchedBy(applied))),
       replica.onReplaced(() => {
-        this.#learnHomes();
-        this.#outdate("all");
+        this.#loadAgentNetworks();
+        this.#invalidate("all");
       }),
-      log.onLeadership(() => this.#tell()),
+      log.onLeadership(() => this.#notify()),
     ];
   }
 
   current(): Services {
-    if (this.#stale === "all" || this.#stale.size > 0) this.#reckon(this.#stale);
+    if (this.#stale === "all" || this.#stale.size > 0) this.#recompute(this.#stale);
     return this.#services;
   }
 
@@ -59,14 +59,14 @@ export class KnownServices implements ServicesSource {
   }
 
   close(): void {
-    this.#cancelLook?.();
-    for (const end of this.#subscriptions) end();
+    this.#cancelPoll?.();
+    for (const unsubscribe of this.#subscriptions) unsubscribe();
   }
 
-  #reckon(stale: ReadonlySet<string> | "all"): void {
+  #recompute(stale: ReadonlySet<string> | "all"): void {
     const { replica, clock, networkIdentity } = this.#options;
     const { state } = replica;
-    const around = { state, networkIdentity, nowMs: clock.wallMs() };
+    const context = { state, networkIdentity, nowMs: clock.wallMs() };
     const services = new Map<string, ServiceNodes>();
     for (const cluster of Object.values(state.config.value.clusters)) {
       const { name } = cluster;
@@ -75,7 +75,7 @@ export class KnownServices implements ServicesSource {
         services.set(name, before);
         continue;
       }
-      const { nodes, isWaiting } = serviceNodesOf(cluster, clusterNodes(state, name), around);
+      const { nodes, isWaiting } = serviceNodesOf(cluster, clusterNodes(state, name), context);
       services.set(name, before !== undefined && isSameNodes(before, nodes) ? before : nodes);
       if (isWaiting) this.#waiting.add(name);
       else this.#waiting.delete(name);
@@ -83,13 +83,13 @@ export class KnownServices implements ServicesSource {
     this.#stale = new Set();
     const isSame = [...services].every(([name, nodes]) => this.#services.get(name) === nodes);
     if (!isSame || services.size !== this.#services.size) this.#services = services;
-    if (this.#waiting.size > 0) this.#lookAgain();
+    if (this.#waiting.size > 0) this.#schedulePoll();
   }
 
-  #lookAgain(): void {
-    this.#cancelLook ??= this.#options.clock.after(WAITING_EVERY_MS, () => {
-      this.#cancelLook = null;
-      this.#outdate(this.#waiting);
+  #schedulePoll(): void {
+    this.#cancelPoll ??= this.#options.clock.after(GRACE_POLL_MS, () => {
+      this.#cancelPoll = null;
+      this.#invalidate(this.#waiting);
     });
   }
 
@@ -98,24 +98,26 @@ export class KnownServices implements ServicesSource {
     if (command?.type === "setMember") return "all";
     if (command?.type !== "agentFound") return clustersTouched(applied);
     const { id, networkIdentity } = command.agent;
-    const hasMoved = this.#homes.has(id) && this.#homes.get(id) !== networkIdentity;
-    this.#homes.set(id, networkIdentity);
+    const hasMoved = this.#agentNetworks.has(id) && this.#agentNetworks.get(id) !== networkIdentity;
+    this.#agentNetworks.set(id, networkIdentity);
     return hasMoved ? "all" : new Set();
   }
 
-  #learnHomes(): void {
+  #loadAgentNetworks(): void {
     const { agents } = this.#options.replica.state;
-    this.#homes = new Map([...agents.values()].map(({ id, networkIdentity }) => [id, networkIdentity]));
+    this.#agentNetworks = new Map(
+      [...agents.values()].map(({ id, networkIdentity }) => [id, networkIdentity]),
+    );
   }
 
-  #outdate(clusters: ReadonlySet<string> | "all"): void {
+  #invalidate(clusters: ReadonlySet<string> | "all"): void {
     if (clusters !== "all" && clusters.size === 0) return;
     if (clusters === "all" || this.#stale === "all") this.#stale = "all";
     else for (const cluster of clusters) this.#stale.add(cluster);
-    this.#tell();
+    this.#notify();
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const listener of this.#listeners) listener();
   }
 }

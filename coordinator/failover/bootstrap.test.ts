@@ -10,8 +10,8 @@ const primary = (addr: string, keys = 0, replicationId = addr) =>
   aServer(addr, { role: "primary", keys, replicationId });
 const replica = (addr: string, source: string, replicationId = source) =>
   aServer(addr, { source, keys: 1, replicationId, isLinkUp: true });
-const waiting = (addr: string, keys = 0) => aServer(addr, { role: "fenced", keys, replicationId: addr });
-const silent = (addr: string, wasPrimary = false) =>
+const fenced = (addr: string, keys = 0) => aServer(addr, { role: "fenced", keys, replicationId: addr });
+const unreachable = (addr: string, wasPrimary = false) =>
   aServer(addr, null, {
     node: nodeRecord("cache", addr, { role: wasPrimary ? "primary" : null }),
     failure: { kind: "refused", message: "refused" },
@@ -34,14 +34,9 @@ const CHOSEN: readonly (readonly [what: string, nodes: readonly ServerView[], ad
     ["a server alone", [primary("a", 5)], "a", /only node with data/],
     ["an empty server alone", [primary("a")], "a", /already the primary when discovered/],
     ["several empty servers", [primary("a"), primary("b"), primary("c")], "a", /first of 3 empty servers/],
-    [
-      "one of several that were started fenced",
-      [waiting("a"), waiting("b")],
-      "a",
-      /first of 2 empty servers/,
-    ],
-    ["one that waits, and has the data", [waiting("a"), waiting("b", 3)], "b", /only node with data/],
-    ["one with data", [primary("a"), primary("b", 1), silent("c")], "b", /only node with data/],
+    ["one of several that were started fenced", [fenced("a"), fenced("b")], "a", /first of 2 empty servers/],
+    ["a fenced one that has the data", [fenced("a"), fenced("b", 3)], "b", /only node with data/],
+    ["one with data", [primary("a"), primary("b", 1), unreachable("c")], "b", /only node with data/],
     [
       "one with data rather than an empty one with replicas",
       [primary("a"), replica("c", "a"), primary("b", 1)],
@@ -50,13 +45,13 @@ const CHOSEN: readonly (readonly [what: string, nodes: readonly ServerView[], ad
     ],
     [
       "a dead one that its replicas name",
-      [silent("a"), replica("b", "a"), replica("c", "b")],
+      [unreachable("a"), replica("b", "a"), replica("c", "b")],
       "a",
       /does not respond/,
     ],
     [
       "a dead one that was the primary",
-      [silent("a", true), replica("b", "cache-a:1")],
+      [unreachable("a", true), replica("b", "cache-a:1")],
       "a",
       /does not respond/,
     ],
@@ -75,19 +70,19 @@ for (const [what, nodes, addr, why] of CHOSEN) {
 const LOADING = aServer("b", { role: "primary", isLoading: true, keys: 0 });
 const SHARD = aServer("b", { role: "other", keys: 7 });
 
-const OPEN: readonly (readonly [what: string, nodes: readonly ServerView[], problem: RegExp])[] = [
+const UNDECIDED: readonly (readonly [what: string, nodes: readonly ServerView[], problem: RegExp])[] = [
   [
     "two have data",
     [primary("a", 5), primary("b", 1), primary("c")],
     /^Cannot choose a primary: a \(5 keys\) and b \(1 key\) are each a primary/,
   ],
-  ["a silent one may have the data", [primary("a"), silent("b")], /data may be on b \(refused\)/],
+  ["an unreachable one may have the data", [primary("a"), unreachable("b")], /data may be on b \(refused\)/],
   ["one is still loading", [primary("a"), LOADING], /data may be on b \(it is loading/],
-  ["all follow a stranger", [replica("a", "x"), replica("b", "x")], /they replicate from x$/],
-  ["all are of a Redis Cluster", [SHARD], /No node reports the role of primary or replica/],
+  ["all replicate from an unknown server", [replica("a", "x"), replica("b", "x")], /they replicate from x$/],
+  ["all belong to a Redis Cluster", [SHARD], /No node reports the role of primary or replica/],
 ];
 
-for (const [why, nodes, problem] of OPEN) {
+for (const [why, nodes, problem] of UNDECIDED) {
   test(`no primary is chosen when ${why}`, () => {
     const choice = firstPrimary(nodes);
 

@@ -7,7 +7,7 @@ export type FirstPrimary =
   | { readonly kind: "chosen"; readonly addr: string; readonly reason: string }
   | { readonly kind: "undecided"; readonly problem: Problem };
 
-const FOUND = "already the primary when discovered";
+const ALREADY_PRIMARY = "already the primary when discovered";
 
 /** @param servers In order of preference. */
 export function firstPrimary(servers: readonly ServerView[]): FirstPrimary {
@@ -15,22 +15,23 @@ export function firstPrimary(servers: readonly ServerView[]): FirstPrimary {
   const absent = servers.filter((server) => !ready.some((each) => each === server));
   // A server that was started fenced, to wait for its role, may be the primary too.
   const primaries = ready.filter(({ status }) => status.role === "primary" || status.role === "fenced");
-  const owners = primaries.filter(({ status }) => status.keys > 0);
-  if (owners.length > 1) return disputed(owners);
-  const isFollowed = (primary: LiveServer): boolean => ready.some((server) => follows(server, primary));
-  const found = owners[0] ?? primaries.find(isFollowed);
-  // The first sync would replace a replica's data with less.
-  const richer = ready.find(
+  const withData = primaries.filter(({ status }) => status.keys > 0);
+  if (withData.length > 1) return conflictingPrimaries(withData);
+  const hasReplica = (primary: LiveServer): boolean =>
+    ready.some((server) => replicatesFrom(server, primary));
+  const found = withData[0] ?? primaries.find(hasReplica);
+  // The first sync would overwrite this replica's dataset with a smaller one.
+  const largerReplica = ready.find(
     ({ status }) =>
       status.role === "replica" && !status.isLinkUp && status.keys > (found?.status.keys ?? Infinity),
   );
   if (
     found !== undefined &&
-    richer !== undefined &&
+    largerReplica !== undefined &&
     (found.status.role === "fenced" || found.status.keys === 0)
   ) {
     return undecided(
-      `No primary is chosen yet, because ${found.addr} has ${counted(found.status.keys, "key")} and the disconnected replica ${richer.addr} has ${richer.status.keys}`,
+      `No primary is chosen yet, because ${found.addr} has ${counted(found.status.keys, "key")} and the disconnected replica ${largerReplica.addr} has ${largerReplica.status.keys}`,
       "Choose the node whose data you need with duckctl nodes promote",
     );
   }
@@ -38,17 +39,17 @@ export function firstPrimary(servers: readonly ServerView[]): FirstPrimary {
     return {
       kind: "chosen",
       addr: found.addr,
-      reason: isFollowed(found) ? FOUND : "the only node with data",
+      reason: hasReplica(found) ? ALREADY_PRIMARY : "the only node with data",
     };
   const [first] = primaries;
   if (first === undefined) return withoutPrimary(ready, absent);
-  if (absent.length > 0) return awaiting(absent);
-  const reason = primaries.length === 1 ? FOUND : `the first of ${primaries.length} empty servers`;
+  if (absent.length > 0) return waitingForNodes(absent);
+  const reason = primaries.length === 1 ? ALREADY_PRIMARY : `the first of ${primaries.length} empty servers`;
   return { kind: "chosen", addr: first.addr, reason };
 }
 
 /** A replica may know its primary by another name, but then they share a replication ID. */
-function follows({ status }: LiveServer, primary: LiveServer): boolean {
+function replicatesFrom({ status }: LiveServer, primary: LiveServer): boolean {
   return (
     status.role === "replica" &&
     (status.source === primary.addr || status.replicationId === primary.status.replicationId)
@@ -66,7 +67,7 @@ function withoutPrimary(ready: readonly LiveServer[], absent: readonly ServerVie
       addr: former.addr,
       reason: "the other nodes replicate from it, although it does not respond",
     };
-  if (absent.length > 0) return awaiting(absent);
+  if (absent.length > 0) return waitingForNodes(absent);
   if (replicas.length === 0)
     return undecided(
       "No node reports the role of primary or replica",
@@ -78,8 +79,8 @@ function withoutPrimary(ready: readonly LiveServer[], absent: readonly ServerVie
   );
 }
 
-function disputed(owners: readonly LiveServer[]): FirstPrimary {
-  const named = owners.map(({ addr, status }) => `${addr} (${counted(status.keys, "key")})`);
+function conflictingPrimaries(withData: readonly LiveServer[]): FirstPrimary {
+  const named = withData.map(({ addr, status }) => `${addr} (${counted(status.keys, "key")})`);
   return undecided(
     `Cannot choose a primary: ${named.join(" and ")} are each a primary with its own data. Nothing was changed`,
     "Keep the one whose data you need, and empty each of the others: redis-cli -h HOST -p PORT FLUSHALL",
@@ -89,7 +90,7 @@ function disputed(owners: readonly LiveServer[]): FirstPrimary {
 /** Redis replies to a wrong or missing password. */
 const LOGIN_REJECTED = /WRONGPASS|NOAUTH|invalid password|invalid username-password/i;
 
-function awaiting(absent: readonly ServerView[]): FirstPrimary {
+function waitingForNodes(absent: readonly ServerView[]): FirstPrimary {
   const rejecting = absent.filter(({ failure }) => LOGIN_REJECTED.test(failure?.message ?? ""));
   if (rejecting.length > 0)
     return undecided(

@@ -10,7 +10,7 @@ const ROUNDING_MS = 1_000;
 /** Some keys expire or are deleted between the last observation and a crash. */
 const KEYS_TOLERANCE = 0.9;
 
-/** Why automatic failover must not promote a server, as a phrase that follows its address. Null: it is eligible. */
+/** Why automatic failover must not promote a server, as a phrase that follows its address. Null if eligible. */
 export function ineligibility(view: ClusterView, server: ServerView): string | null {
   const { status } = server;
   if (status === null) return "does not respond";
@@ -21,7 +21,7 @@ export function ineligibility(view: ClusterView, server: ServerView): string | n
   return wasPromotedByUs(view, server) ? null : staleness(view, server.addr, status);
 }
 
-/** Why a replica's data may be older than the policy allows. Null: it is recent enough. */
+/** Why a replica's data may be older than the policy allows. Null if it is recent enough. */
 export function staleness(view: ClusterView, addr: string, status: ServerStatus): string | null {
   const recorded = recordedStaleness(view, addr, status);
   return recorded === null || isProvenByLink(view, addr, status) ? null : recorded;
@@ -45,7 +45,8 @@ function recordedStaleness(view: ClusterView, addr: string, status: ServerStatus
   }
   if (entry.exclusion === "restarted" || entry.behindSinceMs !== null)
     return "restarted, and did not catch up before the primary was lost";
-  // An RDB file may be hours old, so only its offset can vouch for it. An AOF has no offset, but is written continuously.
+  // An RDB file may be hours old, so its offset must prove it recent. An AOF has no offset, but is written
+  // continuously.
   const isIntact =
     position === null
       ? status.hasAof && !hasFewerKeys(view, status)
@@ -53,7 +54,7 @@ function recordedStaleness(view: ClusterView, addr: string, status: ServerStatus
   return isIntact ? null : "restarted, and may have lost data";
 }
 
-/** A replica that caught up after the last observation: its own link shows that it was in sync. */
+/** Whether a replica's link status proves that it caught up after the leader's last observation. */
 function isProvenByLink(view: ClusterView, addr: string, status: ServerStatus): boolean {
   const { evidence, policy } = view;
   const exclusion = evidence?.replicas[addr]?.exclusion ?? "syncing";
@@ -77,7 +78,7 @@ function isProvenByLink(view: ClusterView, addr: string, status: ServerStatus): 
   );
 }
 
-/** How long a replica's link had been down when the primary last accepted writes. Null: that is not known. */
+/** How long a replica's link had been down when the primary last accepted writes. Null if unknown. */
 function disconnectedMs({ primary, nowMs }: ClusterView, { linkDownMs }: ServerStatus): number | null {
   const writableMs = primary?.writableMs ?? null;
   return linkDownMs === null || writableMs === null ? null : linkDownMs - (nowMs - writableMs);
@@ -88,10 +89,10 @@ export function eligibleReplicas(view: ClusterView): readonly LiveServer[] {
   const eligible = view.servers
     .filter(isLive)
     .filter((server) => server !== view.primary && ineligibility(view, server) === null);
-  return rank(view, eligible);
+  return rankCandidates(view, eligible);
 }
 
-export function rank(view: ClusterView, servers: readonly LiveServer[]): readonly LiveServer[] {
+export function rankCandidates(view: ClusterView, servers: readonly LiveServer[]): readonly LiveServer[] {
   const zone = view.primary?.agent?.zone ?? "";
   const criteria = (server: LiveServer): readonly number[] => [
     Number(wasPromotedByUs(view, server)),
@@ -109,7 +110,7 @@ export function rank(view: ClusterView, servers: readonly LiveServer[]): readonl
   });
 }
 
-/** The target of the change under way has been promoted already, and may have accepted writes since. */
+/** Whether the target of the failover in progress is already promoted. It may have accepted writes since. */
 export function wasPromotedByUs({ underWay, evidence }: ClusterView, { addr, status }: ServerView): boolean {
   if (underWay?.to !== addr || status === null || status.previous === null || status.role === "replica")
     return false;
@@ -155,7 +156,7 @@ export function hasFewerKeys({ evidence }: ClusterView, { keys }: ServerStatus):
   return keys < evidence.keys * (evidence.lastSeen === undefined ? 0.5 : KEYS_TOLERANCE);
 }
 
-/** A server whose agent does not hear the leader would be fenced as soon as it was promoted. */
+/** A server whose agent cannot reach the leader would be fenced as soon as it was promoted. */
 export function canHoldLease({ agentMissedMs }: ServerView): boolean {
   return agentMissedMs === null;
 }

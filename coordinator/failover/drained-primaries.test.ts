@@ -9,7 +9,7 @@ import type { Leadership } from "../log/replicated-log.js";
 import { FEATURE_LEVEL } from "../state/features.js";
 import { DrainedPrimaries } from "./drained-primaries.js";
 
-test("a primary on a host that is drained hands over as soon as it can, whoever leads the coordinators by then", async () => {
+test("a primary on a drained host is switched over as soon as possible, even if the leader changes meanwhile", async () => {
   const clock = new VirtualClock();
   const replica = machineReplica(clock);
   const yaml = `clusters: {cache: {type: redis, failover: manual, nodes: ["a:1", "b:1"], health_checks: [{type: info}]}}`;
@@ -30,11 +30,11 @@ test("a primary on a host that is drained hands over as soon as it can, whoever 
   }));
   await replica.propose({ type: "cut", transitions }, "test");
   let isInSync = false;
-  const asked: string[] = [];
+  const attempts: string[] = [];
   const coordinator = (name: string) => {
     const leadership = { isLeader: false };
     const listeners: ((leadership: Leadership) => void)[] = [];
-    const handOvers = new DrainedPrimaries({
+    const drainedPrimaries = new DrainedPrimaries({
       ...{ replica, clock, logger: silentLogger },
       log: {
         leadership: () => leadership as Leadership,
@@ -43,16 +43,16 @@ test("a primary on a host that is drained hands over as soon as it can, whoever 
           return () => undefined;
         },
       },
-      leave: async ({ addr }) => {
-        asked.push(`${name} ${addr}`);
+      switchOverFrom: async ({ addr }) => {
+        attempts.push(`${name} ${addr}`);
         if (!isInSync) throw new Error("nobody is in sync");
       },
     });
-    const lead = (isLeader: boolean): void => {
+    const setLeader = (isLeader: boolean): void => {
       leadership.isLeader = isLeader;
       for (const listener of listeners) listener(leadership as Leadership);
     };
-    return { handOvers, lead };
+    return { handOvers: drainedPrimaries, lead: setLeader };
   };
   const [one, two] = [coordinator("c1"), coordinator("c2")];
   const waiting = () => replica.state.agents.get("a")?.drain?.waiting;
@@ -70,6 +70,6 @@ test("a primary on a host that is drained hands over as soon as it can, whoever 
 
   assert.deepEqual(waiting(), {});
   assert.equal(replica.state.nodes.get("cache/a:1")?.overlay?.host, "a");
-  assert.deepEqual(asked, ["c1 a:1", "c2 a:1", "c2 a:1"]);
-  for (const { handOvers } of [one, two]) handOvers.close();
+  assert.deepEqual(attempts, ["c1 a:1", "c2 a:1", "c2 a:1"]);
+  for (const { handOvers: drainedPrimaries } of [one, two]) drainedPrimaries.close();
 });

@@ -12,8 +12,8 @@ export type DrainedPrimariesOptions = {
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Switches over to another node. Rejects with what prevents that. */
-  readonly leave: (node: NodeRef, by: string) => Promise<void>;
+  /** Switches over from this primary to another node. Rejects with the reason if that is not possible. */
+  readonly switchOverFrom: (node: NodeRef, by: string) => Promise<void>;
 };
 
 /** Each attempt can pause writes for a second if the replica lags. */
@@ -23,16 +23,16 @@ const RETRY_MS = 10_000;
 export class DrainedPrimaries {
   readonly #options: DrainedPrimariesOptions;
   readonly #unsubscribe: readonly (() => void)[];
-  readonly #busy = new Set<NodeKey>();
+  readonly #inProgress = new Set<NodeKey>();
   readonly #closed = new AbortController();
 
   constructor(options: DrainedPrimariesOptions) {
     const { log, replica } = options;
     this.#options = options;
     this.#unsubscribe = [
-      log.onLeadership(() => this.#review()),
+      log.onLeadership(() => this.#reconcile()),
       replica.onApplied(({ command }) => {
-        if (command?.type === "drainAgent") this.#review();
+        if (command?.type === "drainAgent") this.#reconcile();
       }),
     ];
   }
@@ -42,35 +42,37 @@ export class DrainedPrimaries {
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
   }
 
-  #review(): void {
+  #reconcile(): void {
     const { replica, log, logger } = this.#options;
     if (!log.leadership().isLeader) return;
     for (const { id, drain } of replica.state.agents.values())
       for (const key of Object.keys(drain?.waiting ?? {})) {
-        if (this.#busy.has(key)) continue;
-        this.#busy.add(key);
+        if (this.#inProgress.has(key)) continue;
+        this.#inProgress.add(key);
         this.#switchOver(id, key)
-          // The next leader continues.
+          // The next leader retries.
           .catch((thrown: unknown) =>
             logger.warn("drain.not_noted", { agent: id, node: key, message: messageOf(thrown) }),
           )
-          .finally(() => this.#busy.delete(key));
+          .finally(() => this.#inProgress.delete(key));
       }
   }
 
   /** Retries until it succeeds or the drain is cancelled. */
   async #switchOver(agentId: string, key: NodeKey): Promise<void> {
-    const { replica, log, clock, logger, leave } = this.#options;
+    const { replica, log, clock, logger, switchOverFrom } = this.#options;
     const { signal } = this.#closed;
     for (;;) {
       const drain = replica.state.agents.get(agentId)?.drain;
-      const known = drain?.waiting[key];
-      if (known === undefined || signal.aborted || !log.leadership().isLeader) return;
+      const recordedProblem = drain?.waiting[key];
+      if (recordedProblem === undefined || signal.aborted || !log.leadership().isLeader) return;
       const node = refOf(key);
-      const isThere = replica.state.nodes.has(key);
-      const problem = isThere ? await leave(node, `drain of agent ${agentId}`).then(() => "", messageOf) : "";
+      const exists = replica.state.nodes.has(key);
+      const problem = exists
+        ? await switchOverFrom(node, `drain of agent ${agentId}`).then(() => "", messageOf)
+        : "";
       if (!log.leadership().isLeader) return;
-      if (problem === "" || problem !== known) {
+      if (problem === "" || problem !== recordedProblem) {
         if (problem !== "") logger.warn("drain.held_up", { agent: agentId, node: key, message: problem });
         await replica.propose({ type: "noteHandOver", agentId, node, problem }, "leader");
       }

@@ -11,7 +11,7 @@ type Replica = (primaryOffset: number) => Partial<ServerStatus> | null;
 
 const IN_SYNC: Replica = (offset) => ({ isLinkUp: true, offset });
 
-/** A leader that observes a primary twice per second, and commits what the tracker asks it to. */
+/** A leader that observes a primary twice per second, and commits the evidence when the tracker requests it. */
 function leader(committed?: ReplicationEvidence, startMs = 0) {
   const tracker = new EvidenceTracker("1", committed);
   const state = { committed, commits: 0, nowMs: startMs, offset: 1_000 };

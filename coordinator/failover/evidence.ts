@@ -8,7 +8,7 @@ import type { ServerView } from "./view.js";
 
 type Sample = { readonly atMs: number; readonly offset: number };
 
-export type Observation = {
+export type ReplicationObservation = {
   readonly primary: ServerStatus;
   readonly replicas: readonly Pick<ServerView, "addr" | "status">[];
   readonly policy: FailoverPolicy;
@@ -23,10 +23,10 @@ const SETTLE_MS = 900;
 const SHRINK_COMMIT_MS = 600_000;
 
 export class EvidenceTracker {
-  /** The record that the evidence belongs to. */
+  /** The ID of the failover record that made this server the primary. */
   readonly recordId: string;
   #evidence: ReplicationEvidence | undefined;
-  /** Offsets of the primary, oldest first. One is older than `max_lag`. */
+  /** Offsets of the primary, oldest first. At most one sample is older than `max_lag`. */
   #samples: Sample[] = [];
   readonly #replicaOffsets = new Map<string, number>();
   #seenWallMs = 0;
@@ -41,7 +41,7 @@ export class EvidenceTracker {
     return this.#evidence;
   }
 
-  observe(observation: Observation): void {
+  observe(observation: ReplicationObservation): void {
     const { primary, replicas, policy, nowMs, wallMs, term } = observation;
     const before = this.#evidence;
     const isSameProcess = before?.runId === primary.runId;
@@ -50,7 +50,7 @@ export class EvidenceTracker {
     const entries = replicas.flatMap(({ addr, status }) => {
       const known = isSameProcess ? before.replicas[addr] : undefined;
       const isTainted = status !== null && mayHoldOwnWrites(status, known, history);
-      const entry = isTainted ? undefined : this.#judge(addr, status, known, observation);
+      const entry = isTainted ? undefined : this.#evaluateReplica(addr, status, known, observation);
       return entry === undefined ? [] : [[addr, entry] as const];
     });
     this.#evidence = {
@@ -65,7 +65,7 @@ export class EvidenceTracker {
     this.#seenWallMs = wallMs;
   }
 
-  /** Freezes the last observation. */
+  /** Stores the last observation of the primary as `lastSeen`. */
   primaryLost(): void {
     const last = this.#samples.at(-1);
     if (this.#evidence === undefined || last === undefined || this.#evidence.lastSeen !== undefined) return;
@@ -74,7 +74,7 @@ export class EvidenceTracker {
     this.#evidence = { ...this.#evidence, lastSeen };
   }
 
-  /** The leader has allowed the primary to overwrite a replica's dataset. */
+  /** Records that the leader has allowed the primary to overwrite a replica's dataset. */
   attached(addr: string, { runId, replicationId }: ServerStatus): void {
     const known = this.#evidence?.replicas[addr];
     if (this.#evidence === undefined || known?.exclusion === null) return;
@@ -92,12 +92,12 @@ export class EvidenceTracker {
     return !isDeepStrictEqual({ ...current, keys: 0, term: 0 }, { ...committed, keys: 0, term: 0 });
   }
 
-  /** Undefined: the replica has not completed a sync from this primary. */
-  #judge(
+  /** Returns undefined if the replica has not completed a sync from this primary. */
+  #evaluateReplica(
     addr: string,
     status: ServerStatus | null,
     known: ReplicaEvidence | undefined,
-    { primary, policy, nowMs, wallMs }: Observation,
+    { primary, policy, nowMs, wallMs }: ReplicationObservation,
   ): ReplicaEvidence | undefined {
     const hasSameId = status?.replicationId === primary.replicationId;
     if (hasSameId) this.#replicaOffsets.set(addr, status.offset);
@@ -110,7 +110,7 @@ export class EvidenceTracker {
       const settled = this.#offsetAt(nowMs - SETTLE_MS);
       if (offset >= (settled ?? this.#samples[0]?.offset ?? primary.offset))
         return { runId, behindSinceMs: null, exclusion: null };
-      // Without older samples, a small lag cannot be told from a large one.
+      // Without older samples, a small lag cannot be distinguished from a large one.
       if (settled === undefined) return known ?? { runId, behindSinceMs: null, exclusion: "syncing" };
       const wasExcluded = oldestRequired === undefined && known?.exclusion !== null;
       return { runId, behindSinceMs, exclusion: isLagging || wasExcluded ? "lagging" : null };

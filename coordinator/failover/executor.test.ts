@@ -6,7 +6,7 @@ import { NOW_MS, aServer, aView } from "../../test/support/failover-views.js";
 import { Executor } from "./executor.js";
 import type { ExecutorOptions } from "./executor.js";
 
-/** The sources that a replica is given when setting its password takes this long. */
+/** The addresses passed to REPLICAOF when setting `masterauth` takes `durationMs`. */
 async function attachAfter(durationMs: number): Promise<readonly string[]> {
   let nowMs = NOW_MS;
   const sources: string[] = [];
@@ -21,7 +21,7 @@ async function attachAfter(durationMs: number): Promise<readonly string[]> {
     observer: { driverOf: () => driver, noteAttempt: ignore, noteAttached: ignore },
     journal: { step: ignore },
     logger: silentLogger,
-    look: ignore,
+    checkNow: ignore,
   } as unknown as ExecutorOptions);
   const view = aView([aServer("a:1", { role: "primary" }), aServer("b:1", { role: "fenced" })]);
 
@@ -30,7 +30,7 @@ async function attachAfter(durationMs: number): Promise<readonly string[]> {
   return sources;
 }
 
-test("a leader that stalls while it sets masterauth does not attach the replica by its old observations", async () => {
+test("a leader that stalls while it sets masterauth does not attach the replica based on stale observations", async () => {
   assert.deepEqual(await attachAfter(100), ["a:1"]);
   assert.deepEqual(await attachAfter(60_000), []);
 });

@@ -34,8 +34,8 @@ export type ExecutorOptions = {
   readonly journal: Journal;
   readonly saveDataset: SaveDataset;
   /** Runs the health checks of these nodes now. */
-  readonly look: (nodes: readonly NodeRef[]) => void;
-  /** A backup has finished in the background. */
+  readonly checkNow: (nodes: readonly NodeRef[]) => void;
+  /** Called when a background backup has finished. */
   readonly onChange: () => void;
   readonly signal: AbortSignal;
 };
@@ -48,18 +48,18 @@ const BACKUP_BACKOFF = { firstMs: 5_000, maxMs: 600_000 };
 
 export class Executor {
   readonly #options: ExecutorOptions;
-  /** The record whose target's agent expects the promotion. */
-  #announced = "";
+  /** The ID of the failover record whose promotion has been announced to the target's agent. */
+  #announcedRecordId = "";
 
   constructor(options: ExecutorOptions) {
     this.#options = options;
   }
 
   /**
-   * @param asker The author of `view.request`.
-   * @throws ClusterduckError when the action fails. The server is then not tried again for a while.
+   * @param requester The author of `view.request`.
+   * @throws ClusterduckError when the action fails. A server that rejects a command is retried with backoff.
    */
-  async execute(action: Executable, view: ClusterView, asker: Asker | null): Promise<void> {
+  async execute(action: Executable, view: ClusterView, requester: Asker | null): Promise<void> {
     const { observer, journal } = this.#options;
     switch (action.kind) {
       case "fence":
@@ -74,19 +74,19 @@ export class Executor {
       case "expireLeases":
         return this.#expireLeases(view, action);
       case "begin":
-        return this.#begin(view, null, action.choice, asker).then(() => undefined);
+        return this.#begin(view, null, action.choice, requester).then(() => undefined);
       case "promote":
         return this.#promote(view, view.underWay as FailoverRecord, action.lostBytes);
       case "abort":
         return this.#abort(view, view.underWay as FailoverRecord, action.note);
       case "switchover":
         observer.noteAttempt(action.choice.addr, { switchoverAtMs: view.nowMs + BACKOFF.maxMs });
-        return this.#switchOver(view, action.from, action.choice, asker);
+        return this.#switchOver(view, action.from, action.choice, requester);
       case "backUp":
         return void this.#backUp(view, serverAt(view, action.addr) as LiveServer);
       case "attach":
         return this.#attempt(view, action.addr, (server) =>
-          this.#attach(view, server, action.isConfirmed ? asker : null),
+          this.#attach(view, server, action.isConfirmed ? requester : null),
         );
       case "authenticate": {
         const driver = observer.driverOf(action.addr);
@@ -118,28 +118,28 @@ export class Executor {
     view: ClusterView,
     from: string | null,
     { addr, by, reason }: Choice,
-    asker: Asker | null,
+    requester: Asker | null,
   ): Promise<FailoverRecord> {
     const { leases, journal } = this.#options;
-    const author = by === null && asker !== null ? asker : { by: by ?? "leader", requestId: "" };
+    const author = by === null && requester !== null ? requester : { by: by ?? "leader", requestId: "" };
     leases.transfer(view.name, from, addr);
     const [record] = await Promise.all([
       journal.begin({ from, to: addr, reason }, author),
       leases.announcePromotion({ cluster: view.name, addr }),
     ]);
-    this.#announced = record.id;
+    this.#announcedRecordId = record.id;
     return record;
   }
 
   async #promote(view: ClusterView, record: FailoverRecord, lostBytes: number): Promise<void> {
     const { leases, observer, journal, clock } = this.#options;
     const { cluster, from, to } = record;
-    if (this.#announced !== record.id) {
-      // An earlier leader began it. The next cycle promotes, with fresh observations.
+    if (this.#announcedRecordId !== record.id) {
+      // An earlier leader began this failover. The next cycle promotes, with fresh observations.
       leases.transfer(cluster, null, to);
       await leases.announcePromotion({ cluster, addr: to });
       journal.step("A new leader took over");
-      this.#announced = record.id;
+      this.#announcedRecordId = record.id;
       return;
     }
     leases.transfer(cluster, to, to);
@@ -151,14 +151,14 @@ export class Executor {
         throw thrown;
       });
     }
-    if (lostBytes > 0) journal.lost(lostBytes);
+    if (lostBytes > 0) journal.recordLoss(lostBytes);
     await this.#complete(view, record, from === null ? outageMs(view, record, clock.monotonicMs()) : null);
   }
 
-  async #switchOver(view: ClusterView, from: string, choice: Choice, asker: Asker | null): Promise<void> {
+  async #switchOver(view: ClusterView, from: string, choice: Choice, requester: Asker | null): Promise<void> {
     const { leases, observer, journal, clock, replica, log } = this.#options;
     const { addr: to } = choice;
-    const record = await this.#begin(view, from, choice, asker);
+    const record = await this.#begin(view, from, choice, requester);
     let isDemoted = false;
     const pauseMs = await switchOver(observer.driverOf(from), observer.driverOf(to), {
       clock,
@@ -177,13 +177,13 @@ export class Executor {
       if (isUntouched && log.leadership().isLeader) await this.#abort(view, record, messageOf(thrown), true);
       throw thrown;
     });
-    journal.lost(0);
+    journal.recordLoss(0);
     await this.#complete(view, record, pauseMs);
   }
 
   /** Commits the new primary before the old one closes its clients, because they look for the primary immediately. */
   async #complete(view: ClusterView, record: FailoverRecord, pauseMs: number | null): Promise<void> {
-    const { observer, journal, replica, leases, look } = this.#options;
+    const { observer, journal, replica, leases, checkNow } = this.#options;
     const { from, to, by, reason = "" } = record;
     const driver = observer.driverOf(to);
     const before = serverAt(view, to)?.status ?? null;
@@ -206,7 +206,7 @@ export class Executor {
         : evidenceAfterPromotion({ candidate: before, primary: status }, view.evidence, replica.state.term),
     );
     leases.settle(view.name);
-    look(view.servers.map(({ node }) => node));
+    checkNow(view.servers.map(({ node }) => node));
     if (from !== null && serverAt(view, from)?.status != null) {
       const old = observer.driverOf(from);
       // Most clients retry a write when the connection closes, but report READONLY to the application.
@@ -239,12 +239,12 @@ export class Executor {
 
   /** @param confirmedBy The operator who agreed to discard the dataset. */
   async #attach(view: ClusterView, server: LiveServer, confirmedBy: Asker | null): Promise<void> {
-    const { observer, journal, logger, look, clock } = this.#options;
+    const { observer, journal, logger, checkNow, clock } = this.#options;
     const { addr, status, node } = server;
     const primary = view.record?.to ?? "";
     const driver = observer.driverOf(addr);
     await driver.setMasterAuth(observer.driverOf(primary));
-    // That can outlast a stall of this process. The next cycle decides again, with fresh observations.
+    // This process may have stalled during that call. If so, the next cycle decides again with fresh observations.
     if (clock.monotonicMs() - view.nowMs > COMMAND_TIMEOUT_MS) return;
     await driver.replicateFrom(primary);
     observer.noteAttempt(addr, { allowedOverwrite: overwriteId(view, status) });
@@ -262,7 +262,7 @@ export class Executor {
       was: node.role ?? "unknown",
       follows: primary,
     });
-    look([node]);
+    checkNow([node]);
   }
 
   /** Runs in the background, so that a failover does not wait for it. Never rejects. */
@@ -295,7 +295,7 @@ export class Executor {
     onChange();
   }
 
-  /** What the old primary accepted alone is known only when it returns with its offset. */
+  /** Records the writes lost in a failover. They are known only when the former primary returns with its offset. */
   #reportLoss(view: ClusterView, server: LiveServer): void {
     const { record, formerPrimary, evidence } = view;
     const { addr, status } = server;
@@ -313,7 +313,7 @@ export class Executor {
     journal.step(
       `${addr} is back, with ${bytes === 0 ? "no writes" : `${counted(bytes, "byte")} of writes`} that ${record.to} lacks`,
     );
-    journal.lost(bytes);
+    journal.recordLoss(bytes);
   }
 
   async #attempt(
@@ -344,7 +344,7 @@ function isRejection(thrown: unknown): thrown is ClusterduckError {
   return thrown instanceof ClusterduckError && thrown.code === "CONFLICT";
 }
 
-/** How long no server accepted writes. Null: there was no outage, or its start is not known. */
+/** How long no server accepted writes. Null if there was no outage, or if its start is unknown. */
 function outageMs(
   { primary, servers, evidence, nowMs, wallMs }: ClusterView,
   { by }: FailoverRecord,

@@ -27,11 +27,11 @@ export type FailoverOptions = Omit<ReconcilerOptions, "cluster" | "leases" | "lo
   readonly fleet: Pick<Fleet, "lease" | "listen">;
 };
 
-export type Resync = { readonly primary: string; readonly keys: number; readonly isUnchanged: boolean };
+export type ResyncResult = { readonly primary: string; readonly keys: number; readonly isUnchanged: boolean };
 
 const PREVIEW_RETRY_MS = 100;
 
-export class Failovers {
+export class FailoverManager {
   readonly #options: FailoverOptions;
   readonly #leases: Leases;
   readonly #drained: DrainedPrimaries;
@@ -48,27 +48,35 @@ export class Failovers {
       onChange: (cluster) => this.#reconcilers.get(cluster)?.wake(),
     });
     this.#unsubscribe = [
-      log.onLeadership(({ isLeader }) => this.#follow(isLeader)),
-      replica.onReplaced(() => this.#follow(log.leadership().isLeader)),
+      log.onLeadership(({ isLeader }) => this.#syncReconcilers(isLeader)),
+      replica.onReplaced(() => this.#syncReconcilers(log.leadership().isLeader)),
       replica.onApplied(({ command, result }) => {
         if (command === null || !result.isAccepted || !log.leadership().isLeader) return;
-        if (command.type === "applyConfig" || command.type === "raiseFeatureLevel") this.#follow(true);
+        if (command.type === "applyConfig" || command.type === "raiseFeatureLevel")
+          this.#syncReconcilers(true);
         for (const cluster of clustersOf(command)) this.#reconcilers.get(cluster)?.wake();
       }),
     ];
-    this.#follow(log.leadership().isLeader);
-    this.#drained = new DrainedPrimaries({ ...options, leave: (node, by) => this.switchOverFrom(node, by) });
+    this.#syncReconcilers(log.leadership().isLeader);
+    this.#drained = new DrainedPrimaries({
+      ...options,
+      switchOverFrom: (node, by) => this.switchOverFrom(node, by),
+    });
   }
 
   /**
-   * Makes a node the primary. Resolves when its replicas have been reconfigured; null: it was the primary already.
-   * @throws ClusterduckError CONFLICT or UNREACHABLE, with what would work.
+   * Makes a node the primary. Resolves when its replicas are reconfigured, or with null if it already was the primary.
+   * @throws ClusterduckError CONFLICT or UNREACHABLE, with a hint for the operator.
    */
-  async promote({ cluster, addr }: NodeRef, asker: Asker, isForced = false): Promise<FailoverRecord | null> {
+  async promote(
+    { cluster, addr }: NodeRef,
+    requester: Asker,
+    isForced = false,
+  ): Promise<FailoverRecord | null> {
     const { state } = this.#options.replica;
     const before = primaryRecord(state, cluster)?.id;
-    const view = await this.#managed(cluster)
-      .submit({ kind: "promote", addr, isForced }, asker)
+    const view = await this.#managedReconciler(cluster)
+      .submit({ kind: "promote", addr, isForced }, requester)
       .catch(cannotPromote(addr));
     const record = [...state.failovers.values()].findLast(
       (each) => each.cluster === cluster && each.to === addr && each.end?.isDone === true,
@@ -83,7 +91,7 @@ export class Failovers {
     return { ...record, end: { ...record.end, note: note.join("; ") } };
   }
 
-  /** What `promote` would do now; null: nothing. @throws as `promote`. */
+  /** What `promote` would do now, or null if it would do nothing. @throws as `promote`. */
   async preview(
     { cluster, addr }: NodeRef,
     isForced = false,
@@ -100,15 +108,15 @@ export class Failovers {
 
   /** Switches over to the best replica on another host if the node is still the primary. @throws as `promote`. */
   async switchOverFrom({ cluster, addr }: NodeRef, by: string): Promise<void> {
-    await this.#managed(cluster).submit({ kind: "switchOverFrom", addr }, { by, requestId: "" });
+    await this.#managedReconciler(cluster).submit({ kind: "switchOverFrom", addr }, { by, requestId: "" });
   }
 
   /** Discards a node's dataset without a backup, and makes it a replica of the primary. @throws as `promote`. */
-  async resync({ cluster, addr }: NodeRef, asker: Asker, isDryRun: boolean): Promise<Resync> {
+  async resync({ cluster, addr }: NodeRef, requester: Asker, isDryRun: boolean): Promise<ResyncResult> {
     const request = { kind: "resync", addr } as const;
     const { view, action } = await this.#dryRun(cluster, request);
     const isUnchanged = action.kind === "wait";
-    if (!isDryRun && !isUnchanged) await this.#managed(cluster).submit(request, asker);
+    if (!isDryRun && !isUnchanged) await this.#managedReconciler(cluster).submit(request, requester);
     return { primary: view.primary?.addr ?? "", keys: serverAt(view, addr)?.status?.keys ?? 0, isUnchanged };
   }
 
@@ -127,12 +135,12 @@ export class Failovers {
   async close(): Promise<void> {
     this.#drained.close();
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
-    this.#follow(false);
+    this.#syncReconcilers(false);
     this.#leases.close();
     await Promise.all(this.#stopping);
   }
 
-  #follow(isLeader: boolean): void {
+  #syncReconcilers(isLeader: boolean): void {
     const configured = Object.values(this.#options.replica.state.config.value.clusters);
     const wanted = new Set(
       configured.filter(({ type }) => isLeader && CLUSTER_TYPES[type].hasFailover).map(({ name }) => name),
@@ -154,7 +162,7 @@ export class Failovers {
     request: Request,
   ): Promise<{ readonly view: ClusterView; readonly action: Action }> {
     for (;;) {
-      const view = await this.#managed(cluster).inspect();
+      const view = await this.#managedReconciler(cluster).inspect();
       const action = planRequest(view, request);
       if (action.kind === "refuse") throw refusal(action.problem);
       if (action.kind !== "probeAgain") return { view, action };
@@ -162,7 +170,7 @@ export class Failovers {
     }
   }
 
-  #managed(cluster: string): Reconciler {
+  #managedReconciler(cluster: string): Reconciler {
     const reconciler = this.#reconcilerOf(cluster);
     if (clusterConfig(this.#options.replica.state, cluster)?.failover !== "off") return reconciler;
     throw new ClusterduckError(

@@ -1,4 +1,4 @@
-/** Writes the failover records of one cluster: the intent before any promotion, the outcome, and the steps for people. */
+/** Writes one cluster's failover records: the intent before a promotion, the outcome, and the steps for operators. */
 import type { Clock } from "../../common/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logger.js";
@@ -20,10 +20,10 @@ type Note = Omit<Extract<Command, { type: "noteFailover" }>, "type" | "id" | "st
 
 export class Journal {
   readonly #options: JournalOptions;
-  /** Committed by `flush` once no client waits. A leader that dies before that loses only this text. */
+  /** Committed by `flush`, off the critical path. If the leader dies before that, only this text is lost. */
   #steps: FailoverStep[] = [];
   #lostBytes: number | undefined;
-  /** The record that `#steps` belong to. Null: none has been begun yet. */
+  /** The record that `#steps` belong to. Null if none has begun yet. */
   #recordId: string | null = null;
 
   constructor(options: JournalOptions) {
@@ -34,7 +34,7 @@ export class Journal {
     if (this.#steps.at(-1)?.text !== text) this.#steps.push({ atMs: this.#options.clock.wallMs(), text });
   }
 
-  lost(bytes: number): void {
+  recordLoss(bytes: number): void {
     this.#lostBytes = Math.max(bytes, this.#lostBytes ?? 0);
   }
 
@@ -90,14 +90,17 @@ export class Journal {
     );
   }
 
-  /** Leaves out what older coordinators in the tier could not apply. @throws as `Replica.propose`. */
+  /** Omits fields that coordinators of an older version could not apply. @throws as `Replica.propose`. */
   async note(id: string, steps: readonly FailoverStep[], note: Note): Promise<void> {
     const { replica } = this.#options;
     const { backup: _backup, replication: _replication, ...older } = note;
-    const known = this.#allowsEvidence() ? note : older;
-    if (!allows(replica.state, "failoverSteps") || (steps.length === 0 && Object.keys(known).length === 0))
+    const supported = this.#allowsEvidence() ? note : older;
+    if (
+      !allows(replica.state, "failoverSteps") ||
+      (steps.length === 0 && Object.keys(supported).length === 0)
+    )
       return;
-    await replica.propose({ type: "noteFailover", id, steps, ...known }, "leader");
+    await replica.propose({ type: "noteFailover", id, steps, ...supported }, "leader");
   }
 
   #allowsEvidence(): boolean {

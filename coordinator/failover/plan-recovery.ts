@@ -8,7 +8,7 @@ import {
   ineligibility,
   isKnownBehind,
   isUpToDate,
-  rank,
+  rankCandidates,
   staleness,
   wasPromotedByUs,
 } from "./candidates.js";
@@ -98,7 +98,7 @@ function planAfterRestart(view: ClusterView, primary: LiveServer): Action {
     (server) => server !== primary && !(server.isStranger && server.status?.role !== "replica"),
   );
   if (others.some((server) => maybeSlow(view, server))) return { kind: "probeAgain" };
-  const newer = rank(
+  const newer = rankCandidates(
     view,
     others.filter(isLive).filter((server) => hasNewerData(view, server, primary)),
   );

@@ -1,7 +1,7 @@
 /** What to do about an operator's request. The operator may choose a replica that automatic failover would not. */
 import { causeWords } from "../../common/cause-words.js";
 import { counted } from "../../common/plural.js";
-import { canHoldLease, rank, wasPromotedByUs } from "./candidates.js";
+import { canHoldLease, rankCandidates, wasPromotedByUs } from "./candidates.js";
 import { compareData } from "./lineage.js";
 import { planPromotion } from "./plan-promotion.js";
 import { isServing, maybeSlow } from "./primary-health.js";
@@ -65,7 +65,7 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
     return { kind: "probeAgain" };
   const history = view.evidence?.history ?? [];
   const isNewer = (server: LiveServer): boolean => compareData(history, server.status, status) > 0;
-  const [ahead] = rank(view, others.filter(isLive).filter(isNewer));
+  const [ahead] = rankCandidates(view, others.filter(isLive).filter(isNewer));
   if (ahead !== undefined && !isForced && !wasPromotedByUs(view, target)) {
     const bytes = ahead.status.offset - status.offset;
     return refuse(
@@ -93,7 +93,7 @@ function planSwitchOverFrom(view: ClusterView, from: LiveServer): Action {
     !server.isLeaving &&
     canHoldLease(server);
   // A switchover waits for the replica to catch up, so small differences in offset do not matter.
-  const suitable = rank(view, view.servers.filter(isLive).filter(isSuitable));
+  const suitable = rankCandidates(view, view.servers.filter(isLive).filter(isSuitable));
   const [to] = suitable.toSorted((left, right) => left.status.priority - right.status.priority);
   if (to === undefined)
     return refuse(

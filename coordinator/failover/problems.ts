@@ -1,6 +1,6 @@
 /** What `duckctl status` says when failover needs the operator. No hint here may lead to two primaries. */
 import { counted } from "../../common/plural.js";
-import { ineligibility, rank } from "./candidates.js";
+import { ineligibility, rankCandidates } from "./candidates.js";
 import { divergedBytes, positionIn } from "./lineage.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer, Problem, ServerView } from "./view.js";
@@ -8,7 +8,7 @@ import type { ClusterView, LiveServer, Problem, ServerView } from "./view.js";
 /** Lists every node that could be promoted, with what that would lose. */
 export function operatorDecision(view: ClusterView, situation: string): Problem {
   const { name, primary } = view;
-  const options = rank(view, view.servers.filter(isLive)).filter(({ status }) => !status.isLoading);
+  const options = rankCandidates(view, view.servers.filter(isLive)).filter(({ status }) => !status.isLoading);
   const described = options.map((server) => {
     const why = server === primary ? null : ineligibility(view, server);
     return `${server.addr} ${why === null ? "" : `${why}, and `}${lossOf(view, server)}`;

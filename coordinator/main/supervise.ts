@@ -8,9 +8,9 @@ import type { DecisionLoop } from "../decide/loop/decision-loop.js";
 import { startDelivery } from "../deliver/delivery.js";
 import type { Delivery } from "../deliver/delivery.js";
 import { EnvoyService } from "../deliver/envoy/service.js";
-import { KnownServices } from "../discovery/known-services.js";
+import { ServiceCatalog } from "../discovery/known-services.js";
 import { backupsIn } from "../failover/backups.js";
-import { Failovers } from "../failover/failovers.js";
+import { FailoverManager } from "../failover/failovers.js";
 import { ownerOf } from "../members/identity.js";
 import type { OwnIdentity } from "../members/identity.js";
 import { FleetServer } from "../observe/agent-streams.js";
@@ -38,7 +38,7 @@ export type Supervision = {
   readonly triggers: TriggerRunner;
   readonly alerts: AlertResender;
   readonly declarations: Declarations;
-  readonly failovers: Failovers;
+  readonly failovers: FailoverManager;
   readonly readiness: Readiness;
   readonly redisClusters: RedisClusters;
 };
@@ -69,7 +69,7 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
   const redisClusters = new RedisClusters({ replica, checks: () => decisions, clock: options.clock });
   closers.add(() => redisClusters.close());
   const { networkIdentity } = parts.identity.self();
-  const services = new KnownServices({ replica, log, networkIdentity, clock: options.clock });
+  const services = new ServiceCatalog({ replica, log, networkIdentity, clock: options.clock });
   closers.add(() => services.close());
   const fleet = startFleet(parts, declarations, redisClusters, services);
   closers.add(() => fleet.close());
@@ -113,11 +113,11 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
     createApplier: createAppliers({ stateDir: config.dataDir, clock: options.clock }),
   });
   closers.add(() => delivery.close());
-  const failovers = new Failovers({
+  const failovers = new FailoverManager({
     ...{ replica, log, fleet },
     clock: options.clock,
     logger: logger.child("failover"),
-    look: (nodes) => loop.look(nodes),
+    checkNow: (nodes) => loop.look(nodes),
     saveDataset: backupsIn(config.dataDir, config.id, options.clock, logger.child("failover")),
   });
   closers.add(() => failovers.close());
@@ -171,7 +171,7 @@ function startFleet(
   { options, opened, identity }: SupervisionParts,
   declarations: Declarations,
   clusters: RedisClusters,
-  services: KnownServices,
+  services: ServiceCatalog,
 ): FleetServer {
   const { replica, log } = opened;
   const { id, version, networkIdentity } = identity.self();

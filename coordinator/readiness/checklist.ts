@@ -1,7 +1,7 @@
 /** Builds the failover checklist of one cluster, as if it had `failover: auto`. Changes nothing. */
 import type { ClusterConfig } from "../../common/config/model.js";
 import { nodeKey } from "../../common/model/node.js";
-import type { Failovers } from "../failover/failovers.js";
+import type { FailoverManager } from "../failover/failovers.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { Fleet } from "../observe/fleet.js";
 import { failoverPolicyOf } from "../state/primary.js";
@@ -13,7 +13,7 @@ import { topologyChecks } from "./topology-checks.js";
 export type ChecklistSources = {
   readonly replica: Pick<Replica, "state">;
   readonly fleet: Pick<Fleet, "agentBeside" | "sessions">;
-  readonly failovers: Pick<Failovers, "assess">;
+  readonly failovers: Pick<FailoverManager, "assess">;
 };
 
 export type Checklist = {

@@ -8,7 +8,7 @@ import { systemClock } from "../../common/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
 import { createLogger } from "../../common/logger.js";
 import { AUTOMATIC } from "../../common/model/failover.js";
-import { Failovers } from "../../coordinator/failover/failovers.js";
+import { FailoverManager } from "../../coordinator/failover/failovers.js";
 import type { FailoverOptions } from "../../coordinator/failover/failovers.js";
 import { encodeCommand } from "../../coordinator/state/codec.js";
 import type { Command } from "../../coordinator/state/commands.js";
@@ -138,9 +138,9 @@ test("a replica needs no backup when the promoted node was fenced before the nex
 });
 
 /** Simulates another coordinator becoming the leader. */
-function takeOver(t: TestContext, replica: FailoverOptions["replica"]): Failovers {
-  const failovers = new Failovers({
-    ...{ replica, clock: systemClock, look: () => undefined },
+function takeOver(t: TestContext, replica: FailoverOptions["replica"]): FailoverManager {
+  const failovers = new FailoverManager({
+    ...{ replica, clock: systemClock, checkNow: () => undefined },
     saveDataset: () => assert.fail("no dataset has diverged"),
     fleet: { lease: () => undefined, listen: () => () => undefined },
     logger: createLogger({ program: "test", write: () => undefined }),

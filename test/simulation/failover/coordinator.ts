@@ -3,7 +3,7 @@ import type { Logger } from "../../../common/logger.js";
 import type { Transition } from "../../../common/model/cut.js";
 import type { NodeRef, NodeRole, NodeState } from "../../../common/model/node.js";
 import { decodeLeaseRequest } from "../../../common/wire/lease.js";
-import { Failovers } from "../../../coordinator/failover/failovers.js";
+import { FailoverManager } from "../../../coordinator/failover/failovers.js";
 import type { AgentSession, FleetListener } from "../../../coordinator/observe/fleet.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
 import { LeaseRequestSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
@@ -46,7 +46,7 @@ export class SimulatedCoordinator {
   #listeners = new Set<FleetListener>();
   readonly #lastResponseMs = new Map<string, number>();
   #isProposing = false;
-  failovers!: Failovers;
+  failovers!: FailoverManager;
 
   constructor(options: SimulatedCoordinatorOptions) {
     this.#options = options;
@@ -61,9 +61,9 @@ export class SimulatedCoordinator {
     this.#streams.clear();
     this.#isProposing = false;
     const listeners = this.#listeners;
-    this.failovers = new Failovers({
+    this.failovers = new FailoverManager({
       ...{ replica, log, logger, clock: process },
-      look: () => this.#checkServers(process),
+      checkNow: () => this.#checkServers(process),
       saveDataset: async ({ node }) => {
         const { bytes } = await this.#options.backUp(servers.get(node.addr) as SimulatedRedis, process);
         return { coordinator: member.id, path: `${node.addr}.rdb`, bytes };
