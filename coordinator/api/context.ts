@@ -13,7 +13,7 @@ import type { NodeRef } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import type { BalancerLine } from "../deliver/ledger.js";
-import type { FailoverManager } from "../failover/failovers.js";
+import type { FailoverManager } from "../failover/failover-manager.js";
 import type { Declarations } from "../observe/declarations.js";
 import type { Fleet } from "../observe/fleet.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";

@@ -1,7 +1,7 @@
 /** Builds the failover checklist of one cluster, as if it had `failover: auto`. Changes nothing. */
 import type { ClusterConfig } from "../../common/config/model.js";
 import { nodeKey } from "../../common/model/node.js";
-import type { FailoverManager } from "../failover/failovers.js";
+import type { FailoverManager } from "../failover/failover-manager.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { Fleet } from "../observe/fleet.js";
 import { failoverPolicyOf } from "../state/primary.js";

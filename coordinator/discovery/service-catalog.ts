@@ -7,7 +7,7 @@ import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { AppliedEntry, Replica } from "../log/replica/replica.js";
 import type { ServicesSource } from "../observe/services-told.js";
 import { clusterNodes } from "../state/state.js";
-import { serviceNodesOf } from "./services-of.js";
+import { serviceNodesOf } from "./service-nodes.js";
 
 type Options = {
   readonly replica: Pick<Replica, "state" | "onApplied" | "onReplaced">;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { ClusterConfig } from "../../common/config/model.js";
 import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { NodeRecord } from "../state/model.js";
-import { serviceNodesOf } from "./services-of.js";
+import { serviceNodesOf } from "./service-nodes.js";
 
 const AGENTS = new Map([["a1", { id: "a1", networkIdentity: "its host" }]]);
 
