@@ -16,8 +16,8 @@ import { startCheckTargets } from "./support/check-targets.js";
 import { median, readOptions, rounded, textTable } from "./support/figures.js";
 import { familyOf, loadAverage, usageOf, usageOfAll } from "./support/process-usage.js";
 import { ALONE_ON_CPU, startProgram } from "./support/program.js";
-import { startTier } from "./support/tier.js";
-import type { Tier } from "./support/tier.js";
+import { startBenchTier } from "./support/tier.js";
+import type { BenchTier } from "./support/tier.js";
 
 const { numbers, isJson } = readOptions(process.argv.slice(2), {
   redis: 1_000,
@@ -69,7 +69,7 @@ async function measureAgent(): Promise<
   Omit<Figures, "haproxyCpuMsPer1000" | "haproxyRssMb"> & { readonly loadBefore: number }
 > {
   const loadBefore = loadAverage();
-  const tier = await startTier(clustersYaml());
+  const tier = await startBenchTier(clustersYaml());
   try {
     const agent = await tier.startAgent(prefix);
     await untilChecking(tier);
@@ -139,19 +139,19 @@ async function measureHaproxy(): Promise<Pick<Figures, "haproxyCpuMsPer1000" | "
   }
 }
 
-async function untilChecking(tier: Tier): Promise<void> {
+async function untilChecking(tier: BenchTier): Promise<void> {
   const wanted = numbers.redis + numbers.http;
   while ((await agentStatus(tier)).checks.checks < wanted) await sleep(100);
 }
 
-async function untilNotOverloaded(tier: Tier): Promise<void> {
+async function untilNotOverloaded(tier: BenchTier): Promise<void> {
   const deadlineMs = performance.now() + OVERLOAD_TIMEOUT_MS;
   while ((await agentStatus(tier)).selfDoubt.level > 0 && performance.now() < deadlineMs) await sleep(250);
   // Let the overloaded period leave the agent's ten-second lateness window.
   await sleep(AGENT_WARM_UP_MS);
 }
 
-function agentStatus(tier: Tier): ReturnType<typeof readStatus> {
+function agentStatus(tier: BenchTier): ReturnType<typeof readStatus> {
   return readStatus(`${tier.folder}/agent`);
 }
 

@@ -16,7 +16,7 @@ import { startHaproxy } from "../test/support/haproxy.js";
 import { until } from "../test/support/until.js";
 import { startWebService } from "./support/faulty-service.js";
 import { median, readOptions, rounded, textTable } from "./support/figures.js";
-import { startTier } from "./support/tier.js";
+import { startBenchTier } from "./support/tier.js";
 
 const { numbers, isJson } = readOptions(process.argv.slice(2), { nodes: 1_000, kills: 5, changes: 5_000 });
 
@@ -30,7 +30,7 @@ try {
   const services = [await startWebService(), await startWebService()] as const;
   for (const service of services) t.after(() => service.stop());
   const fillers = Array.from({ length: numbers.nodes }, (_, at) => `"10.${at >> 8}.${at & 255}.1:80"`);
-  const tier = await startTier(`clusters:
+  const tier = await startBenchTier(`clusters:
   web:
     type: http
     nodes: ${JSON.stringify(services.map(({ port }) => `127.0.0.1:${port}`))}
@@ -56,10 +56,10 @@ try {
   const detectionsMs: number[] = [];
   for (let kill = 0; kill < numbers.kills; kill++) {
     await headline.getByText(/^All \d+ nodes are healthy\./).waitFor({ timeout: 120_000 });
-    const atMs = await victim.breakIt("kill");
+    const atMs = await victim.injectFault("kill");
     await headline.getByText("1 of 2").waitFor();
     detectionsMs.push(performance.now() - atMs);
-    await victim.mend("kill");
+    await victim.recover("kill");
   }
   figures["killed server, ms"] = median(detectionsMs);
 

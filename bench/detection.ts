@@ -13,11 +13,11 @@ import { readStatus } from "../agent/status.js";
 import { freePort } from "../test/support/free-port.js";
 import { startHaproxy } from "../test/support/haproxy.js";
 import { EventLog } from "./support/event-log.js";
-import { FAULTS, startRedisService, startWebService } from "./support/faulty-service.js";
-import type { Fault, FaultyService } from "./support/faulty-service.js";
+import { SERVICE_FAULTS, startRedisService, startWebService } from "./support/faulty-service.js";
+import type { ServiceFault, FaultyService } from "./support/faulty-service.js";
 import { percentile, readOptions, rounded, textTable } from "./support/figures.js";
 import { loadAverage } from "./support/process-usage.js";
-import { startTier } from "./support/tier.js";
+import { startBenchTier } from "./support/tier.js";
 import { Traffic } from "./support/traffic.js";
 
 const { numbers, isJson } = readOptions(process.argv.slice(2), {
@@ -26,7 +26,7 @@ const { numbers, isJson } = readOptions(process.argv.slice(2), {
   stop: 1,
   refuse: 1,
 });
-const SELECTED_FAULTS = FAULTS.filter((fault) => numbers[fault] !== 0);
+const SELECTED_FAULTS = SERVICE_FAULTS.filter((fault) => numbers[fault] !== 0);
 
 const KINDS = ["http", "redis"] as const;
 type Kind = (typeof KINDS)[number];
@@ -47,7 +47,7 @@ type Phases = {
 };
 type Trial = {
   readonly kind: Kind;
-  readonly fault: Fault;
+  readonly fault: ServiceFault;
   /** The agent's observer overload level at the end of the fault. A higher level extends its timeouts. */
   readonly selfDoubt: number;
   readonly away: Phases;
@@ -96,7 +96,7 @@ async function setUp(): Promise<{ lanes: readonly Lane[]; shared: Shared }> {
     ours: { http: await freePort(), redis: await freePort() },
     theirs: { http: await freePort(), redis: await freePort() },
   };
-  const tier = await startTier(clustersYaml(services, ports.ours));
+  const tier = await startBenchTier(clustersYaml(services, ports.ours));
   closers.push(() => tier.stop());
   const events = new EventLog(tier.address);
   closers.push(() => events.close());
@@ -159,7 +159,7 @@ async function runTrial(options: {
   readonly lane: Lane;
   readonly shared: Shared;
   readonly service: FaultyService;
-  readonly fault: Fault;
+  readonly fault: ServiceFault;
 }): Promise<Trial> {
   const { lane, shared, service, fault } = options;
   const { events, agentState } = shared;
@@ -174,7 +174,7 @@ async function runTrial(options: {
     )?.atMs ?? null;
 
   for (const traffic of [ours, theirs]) traffic.forget();
-  const brokenMs = await service.breakIt(fault);
+  const brokenMs = await service.injectFault(fault);
   const away = await waitForPhases(brokenMs, {
     cut: () => cut(brokenMs, true),
     trigger: () => trigger(cut(brokenMs, true) ?? Infinity),
@@ -182,7 +182,7 @@ async function runTrial(options: {
     theirs: () => theirs.avoidsSince(service.port, brokenMs, ERROR_FREE_MS),
   });
   const { selfDoubt } = await readStatus(agentState);
-  const recoveredMs = await service.mend(fault);
+  const recoveredMs = await service.recover(fault);
   const back = await waitForPhases(recoveredMs, {
     cut: () => cut(recoveredMs, false),
     trigger: () => trigger(cut(recoveredMs, false) ?? Infinity),

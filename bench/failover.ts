@@ -14,15 +14,23 @@ import { parseArgs } from "node:util";
 
 import { median, textTable } from "./support/figures.js";
 import { startClients } from "./support/redis-clients.js";
-import type { Clients, Sample } from "./support/redis-clients.js";
-import { FAULTS } from "./support/redis-faults.js";
-import type { Fault } from "./support/redis-faults.js";
+import type { FailoverClients, FailoverSample } from "./support/redis-clients.js";
+import { REDIS_FAULTS } from "./support/redis-faults.js";
+import type { RedisFault } from "./support/redis-faults.js";
 import { startRedisHosts, watchWithClusterduck, watchWithSentinels } from "./support/redis-hosts.js";
-import type { Context, RedisHosts, Watcher } from "./support/redis-hosts.js";
+import type { CleanupContext, RedisHosts, FailoverManager } from "./support/redis-hosts.js";
 
-type Watch = (context: Context, hosts: RedisHosts) => Promise<Watcher>;
-type Side = { readonly hosts: RedisHosts; readonly watcher: Watcher; readonly clients: Clients };
-type Result = { readonly fault: Fault; readonly clusterduck: Sample[]; readonly sentinel: Sample[] };
+type Watch = (context: CleanupContext, hosts: RedisHosts) => Promise<FailoverManager>;
+type Side = {
+  readonly hosts: RedisHosts;
+  readonly watcher: FailoverManager;
+  readonly clients: FailoverClients;
+};
+type Result = {
+  readonly fault: RedisFault;
+  readonly clusterduck: FailoverSample[];
+  readonly sentinel: FailoverSample[];
+};
 
 /** Lets leases and replication settle after the start, so that the fault hits a steady system. */
 const WARM_UP_MS = 2_000;
@@ -41,7 +49,7 @@ const COLUMNS = {
 const { values: options } = parseArgs({
   options: {
     rounds: { type: "string", default: "3" },
-    rows: { type: "string", default: Object.keys(FAULTS).join() },
+    rows: { type: "string", default: Object.keys(REDIS_FAULTS).join() },
     "down-after": { type: "string", default: "1000" },
     "in-turns": { type: "boolean", default: false },
     saturate: { type: "string" },
@@ -52,7 +60,7 @@ const { values: options } = parseArgs({
 if (options.saturate === undefined) await compare(options.rows.split(",").map(faultNamed));
 else await saturate(positive("saturate"));
 
-async function compare(faults: readonly Fault[]): Promise<void> {
+async function compare(faults: readonly RedisFault[]): Promise<void> {
   const rounds = positive("rounds");
   const watches = [watchWithClusterduck, watchWithSentinels(positive("down-after"))];
   // By default both sides get the fault at the same moment: they share the machine's load, and the run takes half as long.
@@ -62,7 +70,7 @@ async function compare(faults: readonly Fault[]): Promise<void> {
     const result: Result = { fault, clusterduck: [], sentinel: [] };
     results.push(result);
     for (let round = 1; round <= rounds; round++) {
-      const samples: Sample[] = [];
+      const samples: FailoverSample[] = [];
       for (const group of groups)
         samples.push(...(await withSides(group, fault.leaderHost ?? 1, (side) => measure(side, fault))));
       result.clusterduck.push(...samples.slice(0, 1));
@@ -103,13 +111,13 @@ async function saturate(seconds: number): Promise<void> {
 async function withSides<Outcome>(
   watches: readonly Watch[],
   leaderHost: number,
-  trial: (side: Side, context: Context) => Promise<Outcome>,
+  trial: (side: Side, context: CleanupContext) => Promise<Outcome>,
 ): Promise<Outcome[]> {
   const folder = mkdtempSync(join(tmpdir(), "duck-failover-"));
   const cleanups: (() => unknown)[] = [
     () => rmSync(folder, { recursive: true, force: true, maxRetries: 20 }),
   ];
-  const context: Context = { after: (cleanup) => void cleanups.push(cleanup) };
+  const context: CleanupContext = { after: (cleanup) => void cleanups.push(cleanup) };
   try {
     const unwatched: { readonly watch: Watch; readonly hosts: RedisHosts }[] = [];
     for (const watch of watches)
@@ -131,7 +139,7 @@ async function withSides<Outcome>(
   }
 }
 
-async function measure({ hosts, watcher, clients }: Side, fault: Fault): Promise<Sample> {
+async function measure({ hosts, watcher, clients }: Side, fault: RedisFault): Promise<FailoverSample> {
   clients.begin();
   await fault.inject(hosts, watcher);
   const survivors = fault.isPermanent === true ? [1, 2] : [0, 1, 2];
@@ -145,8 +153,8 @@ async function measure({ hosts, watcher, clients }: Side, fault: Fault): Promise
 }
 
 function tableOf(results: readonly Result[]): string {
-  const keys = Object.keys(COLUMNS) as (keyof Sample)[];
-  const cell = (samples: readonly Sample[], key: keyof Sample): string => {
+  const keys = Object.keys(COLUMNS) as (keyof FailoverSample)[];
+  const cell = (samples: readonly FailoverSample[], key: keyof FailoverSample): string => {
     const values = samples.map((sample) => sample[key]).filter((value) => !Number.isNaN(value));
     if (values.length === 0) return "-";
     const partial = values.length < samples.length ? ` in ${values.length} of ${samples.length}` : "";
@@ -163,9 +171,9 @@ function goalsOf(results: readonly Result[]): string {
   const rows = results.flatMap(({ fault: { title, goals }, clusterduck, sentinel }) => {
     if (goals === undefined) return [];
     // A round without an announcement counts as the slowest one.
-    const of = (samples: readonly Sample[], key: keyof Sample): number =>
+    const of = (samples: readonly FailoverSample[], key: keyof FailoverSample): number =>
       median(samples.map((sample) => (Number.isNaN(sample[key]) ? Infinity : sample[key])));
-    const ratio = (key: keyof Sample): number => of(clusterduck, key) / of(sentinel, key);
+    const ratio = (key: keyof FailoverSample): number => of(clusterduck, key) / of(sentinel, key);
     const row = (what: string, value: number, goal: number, digits: number): string[] => [
       `${title}: ${what}`,
       value.toFixed(digits),
@@ -181,10 +189,10 @@ function goalsOf(results: readonly Result[]): string {
   return rows.length === 0 ? "" : `\n${textTable(["goal", "median", "at most", ""], rows)}`;
 }
 
-function faultNamed(name: string): Fault {
-  const fault = Object.hasOwn(FAULTS, name) ? FAULTS[name] : undefined;
+function faultNamed(name: string): RedisFault {
+  const fault = Object.hasOwn(REDIS_FAULTS, name) ? REDIS_FAULTS[name] : undefined;
   if (fault !== undefined) return fault;
-  throw new Error(`--rows has "${name}": expected some of ${Object.keys(FAULTS).join(", ")}`);
+  throw new Error(`--rows has "${name}": expected some of ${Object.keys(REDIS_FAULTS).join(", ")}`);
 }
 
 function positive(name: "rounds" | "down-after" | "saturate"): number {

@@ -26,15 +26,15 @@ import { until } from "../test/support/until.js";
 import { startWebServer } from "../test/support/web-server.js";
 import { median, readOptions, rounded, textTable } from "./support/figures.js";
 import { certificatesLike } from "./support/many-certificates.js";
-import type { Player, PlayersOrder, PlayersTold } from "./support/player.js";
+import type { FleetAgent, FleetAgentsOptions, ConnectionCounts } from "./support/player.js";
 import { familyOf, loadAverage, usageOf, usageOfAll } from "./support/process-usage.js";
-import { simulate } from "./support/simulated-agents.js";
+import { simulateAgents } from "./support/simulated-agents.js";
 
 const { numbers, isJson } = readOptions(process.argv.slice(2), {
   ...{ agents: 2_000, heartbeat: 1, nodes: 1, every: 10, members: 3, workers: 1 },
   ...{ steps: 2, seconds: 10, kills: 9, simulated: 0 },
 });
-const EMULATOR_PATH = fileURLToPath(new URL("support/agent-players.ts", import.meta.url));
+const EMULATOR_PATH = fileURLToPath(new URL("support/agent-emulator.ts", import.meta.url));
 const SIMULATED = fileURLToPath(new URL("support/simulated-agents.ts", import.meta.url));
 const TIMEOUT_MS = 300_000;
 /** Keeps the work left over from connecting out of the steady-state cost. */
@@ -44,7 +44,7 @@ const AGENTS_PER_CLUSTER = 100;
 const cleanups: (() => Promise<void> | void)[] = [];
 const owner = { after: (cleanup: () => Promise<void> | void) => void cleanups.push(cleanup) };
 const shutdown = new AbortController();
-const emulators: (() => PlayersTold)[] = [];
+const emulators: (() => ConnectionCounts)[] = [];
 const tls = await createTlsTier();
 cleanups.push(() => tls.remove());
 const certificateOf = await certificatesLike(tls, "host-000000");
@@ -94,7 +94,7 @@ function simulatingPrograms(): Promise<string> {
   });
 }
 
-function emulatedAgentOf(at: number): Player {
+function emulatedAgentOf(at: number): FleetAgent {
   const [id, host] = [`host-${String(at).padStart(6, "0")}`, `127.1.${at >> 8}.${at & 255}`];
   const cluster = `c${Math.floor(at / AGENTS_PER_CLUSTER)}`;
   const nodes = Array.from({ length: numbers.nodes }, (_, port) => ({
@@ -104,7 +104,7 @@ function emulatedAgentOf(at: number): Player {
   return { id, host, nodes, tls: certificateOf(id) };
 }
 
-async function addAgentsInSteps(tier: CoordinatorTier, fleet: readonly Player[]) {
+async function addAgentsInSteps(tier: CoordinatorTier, fleet: readonly FleetAgent[]) {
   const coordinators = tier.members.map(({ grpc }) => grpc);
   const { pid } = (await tier.leader()).program();
   const idle = await costOf([pid]);
@@ -119,7 +119,7 @@ async function addAgentsInSteps(tier: CoordinatorTier, fleet: readonly Player[])
       everyMs: numbers.every * 1_000,
       heartbeatMs: numbers.heartbeat * 1_000,
     };
-    emulators.push(numbers.simulated > 0 ? simulate(order, shutdown.signal) : startEmulator(order));
+    emulators.push(numbers.simulated > 0 ? simulateAgents(order, shutdown.signal) : startEmulator(order));
     for (const at of coordinators.keys()) await untilConnected(at, agents);
     const joinMs = performance.now() - beganMs;
     await sleep(SETTLE_MS);
@@ -226,11 +226,11 @@ async function costOf(pids: readonly number[]) {
 }
 
 /** Forks a process that emulates some of the agents. The returned function gives its latest connection counts. */
-function startEmulator(order: PlayersOrder): () => PlayersTold {
+function startEmulator(order: FleetAgentsOptions): () => ConnectionCounts {
   const child = fork(EMULATOR_PATH, [], { execArgv: ["--import", "tsx", "--max-semi-space-size=128"] });
   const exited = once(child, "exit");
-  let counts: PlayersTold = [];
-  child.on("message", (latest: PlayersTold) => (counts = latest));
+  let counts: ConnectionCounts = [];
+  child.on("message", (latest: ConnectionCounts) => (counts = latest));
   child.send(order);
   cleanups.push(async () => {
     child.kill("SIGKILL");

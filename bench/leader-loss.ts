@@ -66,13 +66,13 @@ async function timeDecision(
   await sleep(Math.random() * CHECK_EVERY_MS);
   const isWithLeader = fault === "Redis and the leader";
   const [brokenAtMs] = await Promise.all([
-    service.breakIt("kill"),
+    service.injectFault("kill"),
     isWithLeader ? leader.program().kill() : Promise.resolve(),
   ]);
   const decidedAtMs = await firstDecisionAtMs(logs, service.port, brokenAtMs);
   for (const log of logs) log.close();
   if (isWithLeader) await leader.start();
-  await service.mend("kill");
+  await service.recover("kill");
   return decidedAtMs === null ? null : decidedAtMs - brokenAtMs;
 }
 

@@ -16,8 +16,8 @@ import type { FaultyService } from "./support/faulty-service.js";
 import { median, percentile, readOptions, rounded, textTable } from "./support/figures.js";
 import { startProgram } from "./support/program.js";
 import { usageOf } from "./support/process-usage.js";
-import { startTier } from "./support/tier.js";
-import type { Tier } from "./support/tier.js";
+import { startBenchTier } from "./support/tier.js";
+import type { BenchTier } from "./support/tier.js";
 
 const { numbers, isJson } = readOptions(process.argv.slice(2), {
   ...{ readers: 1_000, changes: 100, seconds: 10, kills: 5 },
@@ -39,7 +39,7 @@ type Phase = {
 
 const service = await startWebService();
 const fillers = Array.from({ length: NODES }, (_, at) => `"10.255.0.${at + 1}:80"`).join(", ");
-const tier = await startTier(`clusters:
+const tier = await startBenchTier(`clusters:
   web: {type: http, nodes: ["127.0.0.1:${service.port}"], health_checks: [{type: http, every: 1s, timeout: 1s}]}
   idle: {type: tcp, pass_without_checks: true, nodes: [${fillers}]}
 `);
@@ -60,7 +60,11 @@ try {
   await service.stop();
 }
 
-async function measure({ httpAddress, coordinator }: Tier, token: string, readers: number): Promise<Phase> {
+async function measure(
+  { httpAddress, coordinator }: BenchTier,
+  token: string,
+  readers: number,
+): Promise<Phase> {
   const delays: number[] = [];
   let onDown: (atMs: number) => void = () => undefined;
   const reader = await subscribe(httpAddress, token, (text) => {
@@ -83,7 +87,7 @@ async function measure({ httpAddress, coordinator }: Tier, token: string, reader
   for (let kill = 0; kill < numbers.kills; kill++) {
     const decided = new Promise<number>((resolve) => (onDown = resolve));
     const brokenAtMs = Date.now();
-    await service.breakIt("kill");
+    await service.injectFault("kill");
     detections.push((await decided) - brokenAtMs);
     await restartService(service, httpAddress, token);
   }
@@ -140,8 +144,12 @@ async function toggleNodes(address: string, token: string, signal: AbortSignal):
   return done;
 }
 
-async function restartService({ mend, port }: FaultyService, address: string, token: string): Promise<void> {
-  await mend("kill");
+async function restartService(
+  { recover, port }: FaultyService,
+  address: string,
+  token: string,
+): Promise<void> {
+  await recover("kill");
   const headers = { authorization: `Bearer ${token}` };
   const deadlineMs = performance.now() + RECOVERY_TIMEOUT_MS;
   while (performance.now() < deadlineMs) {

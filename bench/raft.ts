@@ -1,11 +1,10 @@
 /**
- * Our tier of three beside etcd's: how long one committed write takes, how many a second, and how long nobody
- * takes writes after a leader was killed or told to stop. Both are processes on loopback and the same disk,
- * called through the same gRPC library, in turns: `node --import tsx bench/raft.ts [--seconds 5] [--trials 10]
- * [--rounds 2] [--json]`. Needs `etcd` (Debian: etcd-server).
+ * Compares three clusterduck Raft members with three etcd members: write latency, throughput, and how long writes are
+ * unavailable after the leader is killed or stopped. Both use loopback, the same disk and the same gRPC library.
+ * Run: node --import tsx bench/raft.ts [--seconds 5] [--trials 10] [--rounds 2] [--json]. Needs etcd (etcd-server).
  */
 import { RaftTier } from "../test/support/raft-tier.js";
-import { buildProgram } from "./support/build-member.js";
+import { bundleProgram } from "./support/build-member.js";
 import { EtcdTier } from "../test/support/etcd-tier.js";
 import { loadAverage, usageOfAll } from "./support/process-usage.js";
 import { median, percentile, readOptions, rounded, textTable } from "./support/figures.js";
@@ -14,7 +13,7 @@ const { numbers, isJson } = readOptions(process.argv.slice(2), { seconds: 5, tri
 const VALUE = "x".repeat(256);
 const DEFAULT_TIMING = { heartbeatMs: 100, electionMs: 1_000 };
 const FAST_TIMING = { heartbeatMs: 10, electionMs: 100 };
-/** Between two attempts at the first write after a fault, and how long one may take. */
+/** After a fault, each surviving member is sent a write at five times this interval. */
 const PROBE_EVERY_MS = 2;
 const PROBE_TIMEOUT_MS = 300;
 
@@ -29,7 +28,7 @@ type Member = Target & {
 type Tier = { readonly members: readonly Member[]; leader(): Promise<Member>; close(): Promise<void> };
 type Subject = { readonly name: string; readonly start: (timing: Timing) => Promise<Tier> };
 
-const program = await buildProgram("test/support/raft-member-program.ts");
+const program = await bundleProgram("test/support/raft-member-program.ts");
 const SUBJECTS: readonly Subject[] = [
   {
     name: "clusterduck",
@@ -41,7 +40,7 @@ const SUBJECTS: readonly Subject[] = [
 const figures = new Map<string, Map<string, number[]>>();
 
 await measureLoad();
-await measureInside();
+await measureInProcess();
 for (const [name, timing] of [
   ["default timing", DEFAULT_TIMING],
   ["10/100 ms", FAST_TIMING],
@@ -55,20 +54,20 @@ async function measureLoad(): Promise<void> {
   const tiers = await Promise.all(
     SUBJECTS.map(async ({ name, start }) => ({ name, tier: await start(DEFAULT_TIMING) })),
   );
-  // Programs of both kinds, and their client, take a while until they run as fast as they can.
+  // Warm up both systems and the client.
   for (const { tier } of tiers) {
-    for (const clients of [512, 1, 1]) await load(await tier.leader(), clients);
+    for (const clients of [512, 1, 1]) await runLoad(await tier.leader(), clients);
   }
   for (let round = 0; round < numbers.rounds; round++) {
     for (const clients of [1, 64, 512]) {
       for (const { name, tier } of tiers) {
         const cpuBeforeMs = cpuMsOf(tier);
-        const { rate, latenciesMs, writes } = await load(await tier.leader(), clients);
-        note(`${clients} clients, writes/s`, name, rate);
-        note(`${clients} clients, p50 ms`, name, median(latenciesMs));
-        note(`${clients} clients, p99 ms`, name, percentile(latenciesMs, 0.99));
-        // Other work on the machine hardly changes this one.
-        note(
+        const { rate, latenciesMs, writes } = await runLoad(await tier.leader(), clients);
+        record(`${clients} clients, writes/s`, name, rate);
+        record(`${clients} clients, p50 ms`, name, median(latenciesMs));
+        record(`${clients} clients, p99 ms`, name, percentile(latenciesMs, 0.99));
+        // Unlike latency and throughput, CPU time hardly depends on other load on the machine.
+        record(
           `${clients} clients, CPU of the members, µs/write`,
           name,
           ((cpuMsOf(tier) - cpuBeforeMs) / writes) * 1_000,
@@ -80,11 +79,10 @@ async function measureLoad(): Promise<void> {
 }
 
 /**
- * As our own decisions are written: by callers inside a coordinator's process, the leader's or another's that passes
- * them on over the members' gRPC stream. etcd's clients have the unary call only, which costs client and server
- * more than the write itself.
+ * Measures writes the way coordinators make them: from inside the leader's process, or from inside a follower that
+ * forwards them over the Raft stream. etcd's clients have only the unary call, which costs more than the write itself.
  */
-async function measureInside(): Promise<void> {
+async function measureInProcess(): Promise<void> {
   const tier = await RaftTier.start({ size: 3, snapshotEntries: 10_000, program: [program] });
   const leader = await tier.leader();
   const follower = tier.members.find((member) => member !== leader) ?? leader;
@@ -99,8 +97,8 @@ async function measureInside(): Promise<void> {
       for (const [place, member] of places) {
         const { seconds } = numbers;
         const { writes, latenciesMs } = await member.load({ callers, seconds, valueBytes });
-        note(`${callers} callers inside ${place}, writes/s`, "clusterduck", writes / seconds);
-        note(`${callers} callers inside ${place}, p50 ms`, "clusterduck", median(latenciesMs));
+        record(`${callers} callers inside ${place}, writes/s`, "clusterduck", writes / seconds);
+        record(`${callers} callers inside ${place}, p50 ms`, "clusterduck", median(latenciesMs));
       }
     }
   }
@@ -111,9 +109,9 @@ function cpuMsOf(tier: Tier): number {
   return usageOfAll(tier.members.flatMap(({ pid }) => pid ?? [])).cpuMs;
 }
 
-type Measured = { readonly rate: number; readonly latenciesMs: readonly number[]; readonly writes: number };
+type LoadResult = { readonly rate: number; readonly latenciesMs: readonly number[]; readonly writes: number };
 
-async function load(target: Target, clients: number): Promise<Measured> {
+async function runLoad(target: Target, clients: number): Promise<LoadResult> {
   let writes = 0;
   const latenciesMs: number[] = [];
   const warmUpMs = 500;
@@ -131,42 +129,42 @@ async function load(target: Target, clients: number): Promise<Measured> {
   return { rate: latenciesMs.length / numbers.seconds, latenciesMs, writes };
 }
 
-async function measureFailover(what: string, signal: "SIGKILL" | "SIGTERM", timing: Timing): Promise<void> {
+async function measureFailover(label: string, signal: "SIGKILL" | "SIGTERM", timing: Timing): Promise<void> {
   const tiers = await Promise.all(
     SUBJECTS.map(async ({ name, start }) => ({ name, tier: await start(timing) })),
   );
   for (let trial = 0; trial < numbers.trials; trial++) {
-    for (const { name, tier } of tiers) note(what, name, await failover(tier, signal));
+    for (const { name, tier } of tiers) record(label, name, await failover(tier, signal));
   }
   for (const { tier } of tiers) await tier.close();
 }
 
-/** Milliseconds from the signal to the first write that was asked for after it and is accepted, by any member. */
+/** Milliseconds from the signal until any member accepts a write that was sent after it. */
 async function failover(tier: Tier, signal: "SIGKILL" | "SIGTERM"): Promise<number> {
   const leader = await tier.leader();
   const others = tier.members.filter((member) => member !== leader && member.isRunning);
   await leader.put("before", VALUE, 10_000);
-  // All members answer, and have seen the leader for a while: the timer of each is somewhere.
+  // Confirm that every member responds, then inject the fault at a random point of the timers.
   for (const other of others) await other.put("before", VALUE, 10_000);
   await sleep(Math.random() * 300);
   const beganAtMs = performance.now();
-  const gone = leader.kill(signal);
+  const exited = leader.kill(signal);
   const tookMs = await Promise.any(others.map((other) => firstWrite(other, beganAtMs)));
-  await gone;
+  await exited;
   await leader.start();
   await sleep(1_500);
   return tookMs;
 }
 
 async function firstWrite(target: Target, beganAtMs: number): Promise<number> {
-  let isOver = false;
+  let hasSucceeded = false;
   return new Promise((resolve) => {
     const probe = async (): Promise<void> => {
-      while (!isOver) {
-        // Not one after the other: a write that was asked too early may hang until its own timeout.
+      while (!hasSucceeded) {
+        // Probes overlap, because a write that was sent too early may hang until its timeout.
         void target.put("probe", VALUE, PROBE_TIMEOUT_MS).then(
           () => {
-            isOver = true;
+            hasSucceeded = true;
             resolve(performance.now() - beganAtMs);
           },
           () => undefined,
@@ -178,23 +176,23 @@ async function firstWrite(target: Target, beganAtMs: number): Promise<number> {
   });
 }
 
-function note(what: string, subject: string, value: number): void {
-  const bySubject = figures.get(what) ?? new Map<string, number[]>();
-  figures.set(what, bySubject);
+function record(label: string, subject: string, value: number): void {
+  const bySubject = figures.get(label) ?? new Map<string, number[]>();
+  figures.set(label, bySubject);
   bySubject.set(subject, [...(bySubject.get(subject) ?? []), value]);
-  if (!isJson) process.stderr.write(`${what}: ${subject} ${rounded(value)}\n`);
+  if (!isJson) process.stderr.write(`${label}: ${subject} ${rounded(value)}\n`);
 }
 
 function report(): void {
   if (isJson) {
     const plain = Object.fromEntries(
-      [...figures].map(([what, values]) => [what, Object.fromEntries(values)]),
+      [...figures].map(([label, values]) => [label, Object.fromEntries(values)]),
     );
     process.stdout.write(`${JSON.stringify(plain, null, 2)}\n`);
     return;
   }
-  const rows = [...figures].map(([what, values]) => [
-    what,
+  const rows = [...figures].map(([label, values]) => [
+    label,
     ...SUBJECTS.map(({ name }) => {
       const all = values.get(name);
       if (all === undefined) return "";
@@ -202,7 +200,7 @@ function report(): void {
     }),
   ]);
   process.stdout.write(`Load average ${loadAverage()}\n`);
-  process.stdout.write(textTable(["median (least to most)", ...SUBJECTS.map(({ name }) => name)], rows));
+  process.stdout.write(textTable(["median (min to max)", ...SUBJECTS.map(({ name }) => name)], rows));
 }
 
 function sleep(durationMs: number): Promise<void> {

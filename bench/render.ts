@@ -1,6 +1,8 @@
 /**
- * What rendering costs, all servers at first and then after each change of one: `node --import tsx bench/render.ts [SERVERS...]`.
- * Target: 10,000 servers under 50 ms. Processor time, so that a busy machine counts less; tsx adds to it what a bundle does not have.
+ * Measures the CPU time to render a load balancer's configuration, initially and after one server changes.
+ * Run: node --import tsx bench/render.ts [SERVERS...]. Target: 10,000 servers in under 50 ms.
+ * CPU time is less sensitive to machine load than wall time. It includes overhead from tsx that the bundles do not
+ * have.
  */
 import { readConfiguration } from "../appliers/haproxy/config-parser.js";
 import type { BalancerConfig } from "../common/config/model.js";
@@ -27,7 +29,7 @@ const rows: string[][] = [];
 
 for (const size of sizes.length > 0 ? sizes : [10, 1_000, 10_000])
   for (const [kind, config] of Object.entries(KINDS)) measure(size, kind, config);
-console.log(textTable(["servers", "proxy", "all, ms", "after a change p50", "worst", "then"], rows));
+console.log(textTable(["servers", "proxy", "first, ms", "change p50", "worst", "parse/encode p50"], rows));
 
 function measure(size: number, kind: string, config: BalancerConfig): void {
   const nodes = Array.from({ length: size }, (_, at) =>
@@ -37,8 +39,8 @@ function measure(size: number, kind: string, config: BalancerConfig): void {
     }),
   );
   const replica = fakeReplica([config], nodes);
-  const rendered: number[] = [];
-  const taken: number[] = [];
+  const renderMs: number[] = [];
+  const parseAndEncodeMs: number[] = [];
   let snapshot: Snapshot | null = null;
   for (let round = 0; round <= ROUNDS; round++) {
     const node = nodes[(round * 7) % size];
@@ -46,16 +48,16 @@ function measure(size: number, kind: string, config: BalancerConfig): void {
       replica.nodes.set(nodeKey(node), { ...node, rotation: { ...node.rotation, place: "out" } });
     let text = "";
     let generation = "";
-    rendered.push(
-      processorMs(() => {
+    renderMs.push(
+      cpuMsOf(() => {
         const rendering = renderBalancer(replica.state, config);
         if (rendering.kind === "refused") throw new Error(rendering.problems.join());
         text = rendering.files[0]?.text ?? "";
         generation = rendering.generation;
       }),
     );
-    taken.push(
-      processorMs(() => {
+    parseAndEncodeMs.push(
+      cpuMsOf(() => {
         if (kind === "haproxy") readConfiguration(text, "all");
         if (kind !== "envoy") return;
         snapshot = snapshotOf(generation, text, snapshot);
@@ -63,12 +65,17 @@ function measure(size: number, kind: string, config: BalancerConfig): void {
       }),
     );
   }
-  const [first = 0, ...later] = rendered;
-  const figures = [first, percentile(later, 0.5), percentile(later, 1), percentile(taken.slice(1), 0.5)];
+  const [first = 0, ...later] = renderMs;
+  const figures = [
+    first,
+    percentile(later, 0.5),
+    percentile(later, 1),
+    percentile(parseAndEncodeMs.slice(1), 0.5),
+  ];
   rows.push([String(size), kind, ...figures.map((ms) => ms.toFixed(1))]);
 }
 
-function processorMs(work: () => void): number {
+function cpuMsOf(work: () => void): number {
   const before = process.cpuUsage();
   work();
   const { user, system } = process.cpuUsage(before);

@@ -1,5 +1,5 @@
 /**
- * What the schedule itself costs: 10,000 checks a second that look at nothing.
+ * Measures the overhead of the check scheduler with 10,000 no-op checks per second.
  * Run: node --import tsx bench/schedule.ts [checks] [seconds]
  */
 import { spreadMs } from "../checks/schedule/cadence.js";
@@ -24,19 +24,19 @@ const config: CheckConfig = {
 };
 const PASSED: Observation = { outcome: "passed", latencyMs: 0 };
 
-/** Starts of one check: how far they lie from a grid of EVERY_MS shows drift. */
+/** The start times of one check. Their deviation from multiples of EVERY_MS is the drift. */
 type Starts = { firstMs: number; lastMs: number; count: number };
 const starts: Starts[] = [];
 
 function noop(): Check {
-  const mine: Starts = { firstMs: 0, lastMs: 0, count: 0 };
-  starts.push(mine);
+  const checkStarts: Starts = { firstMs: 0, lastMs: 0, count: 0 };
+  starts.push(checkStarts);
   return {
     run: () => {
       const nowMs = performance.now();
-      if (mine.count === 0) mine.firstMs = nowMs;
-      mine.lastMs = nowMs;
-      mine.count += 1;
+      if (checkStarts.count === 0) checkStarts.firstMs = nowMs;
+      checkStarts.lastMs = nowMs;
+      checkStarts.count += 1;
       return Promise.resolve(PASSED);
     },
     close: () => {},
@@ -50,7 +50,7 @@ const schedule = createSchedule({
   createCheck: noop,
   execChecks: {},
   onReports: (batch) => (reports += batch.length),
-  // A busy machine must not stretch the intervals that are measured here.
+  // Disable overload detection, which would stretch the measured intervals on a busy machine.
   selfDoubtSource: null,
   selfDoubtRules: { ...SELF_DOUBT_DEFAULTS, loopDelayMs: Infinity },
 });
@@ -64,7 +64,7 @@ schedule.assign(
   })),
 );
 
-// The first seconds compile and fill; they are not measured.
+// Warm-up: JIT compilation and the staggered start of the checks are not measured.
 await systemClock.sleep(3_000 + spreadMs(checks));
 for (const each of starts) each.count = 0;
 const runsBefore = schedule.stats().runs;

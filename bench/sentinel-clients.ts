@@ -1,8 +1,8 @@
 /**
- * Clients in their Sentinel modes, as their manuals set them up, through the loss of a primary and a planned change: with
- * clusterduck beside Redis Sentinel, in turns. All write at once, one key after the other.
- * `node --import tsx bench/sentinel-clients.ts [--rounds 3] [--down-after 1000]`. Needs redis-server, npm, python3, go, mvn and
- * java 17 on the PATH, and fetches the clients from their registries.
+ * Compares how Sentinel client libraries get through a killed primary and a switchover, with clusterduck and with Redis
+ * Sentinel. Each client is set up as its manual recommends and writes keys sequentially; all run concurrently.
+ * Run: node --import tsx bench/sentinel-clients.ts [--rounds 3] [--down-after 1000]
+ * Needs redis-server, npm, python3, go, mvn and Java 17, and downloads the clients from their registries.
  */
 import { execFileSync, spawn } from "node:child_process";
 import { cpSync } from "node:fs";
@@ -16,15 +16,15 @@ import { Redis } from "ioredis";
 import type { RedisServer } from "../test/support/redis-server.js";
 import { until } from "../test/support/until.js";
 import { median, readOptions, textTable } from "./support/figures.js";
-import { WATCHERS, startReplicated } from "./support/redis-watchers.js";
-import type { Watcher } from "./support/redis-watchers.js";
+import { SENTINEL_PROVIDERS, startReplicated } from "./support/redis-watchers.js";
+import type { SentinelProvider } from "./support/redis-watchers.js";
 
 const { rounds, "down-after": downAfterMs } = readOptions(process.argv.slice(2), {
   rounds: 3,
   "down-after": 1_000,
 }).numbers;
 
-/** Kept, so that the next run fetches nothing. */
+/** Not deleted afterwards, so that the next run downloads nothing. */
 const FOLDER = join(tmpdir(), "duck-sentinel-clients");
 const CLIENTS: Readonly<Record<string, readonly string[]>> = {
   ioredis: ["node", "node/ioredis.mjs"],
@@ -36,19 +36,19 @@ const CLIENTS: Readonly<Record<string, readonly string[]>> = {
   "Lettuce MasterReplica": ["java", "-cp", "java/lib/*:java", "Writer", "lettuce-replicas"],
 };
 const EVENTS: Readonly<
-  Record<string, (watcher: Watcher, servers: readonly RedisServer[]) => Promise<unknown>>
+  Record<string, (watcher: SentinelProvider, servers: readonly RedisServer[]) => Promise<unknown>>
 > = {
   "kill -9": async (_watcher, [primary]) => primary?.kill("SIGKILL"),
   planned: async (watcher) => watcher.promote(),
 };
-/** Sentinel turns the old primary into a replica some ten seconds later, and what it took alone is gone then. */
-const AFTERWARDS_MS = 20_000;
-/** Whoever has not written for so long at the end has not followed. */
-const FOLLOWED_MS = 2_000;
+/** Long enough for Sentinel to demote the old primary (about ten seconds), which discards its unreplicated writes. */
+const OBSERVE_MS = 20_000;
+/** A client has recovered if it made a surviving write within this time before the end of the trial. */
+const RECOVERED_WITHIN_MS = 2_000;
 
 type Sample = {
-  readonly hasFollowed: boolean;
-  /** The longest time in which no write was taken that lasted. */
+  readonly hasRecovered: boolean;
+  /** The longest gap between writes that survived on the final primary. */
   readonly gapMs: number;
   readonly lost: number;
   readonly errors: readonly string[];
@@ -56,39 +56,39 @@ type Sample = {
 
 prepare();
 const rows: string[][] = [];
-const texts = new Set<string>();
-for (const [event, happen] of Object.entries(EVENTS)) {
+const errorTexts = new Set<string>();
+for (const [event, inject] of Object.entries(EVENTS)) {
   const samples = new Map<string, Sample[]>();
   for (let round = 0; round < rounds; round++) {
-    for (const [name, watch] of Object.entries(WATCHERS)) {
+    for (const [name, watch] of Object.entries(SENTINEL_PROVIDERS)) {
       const servers = await startReplicated();
       const watcher = await watch(servers, { downAfterMs });
-      for (const [client, sample] of await play(watcher, servers, happen)) {
+      for (const [client, sample] of await runTrial(watcher, servers, inject)) {
         const key = `${client}\t${name}`;
         samples.set(key, [...(samples.get(key) ?? []), sample]);
         for (const text of sample.errors)
-          texts.add(`${client}: ${text.replaceAll(/\d{4,}/g, "N").slice(0, 150)}`);
+          errorTexts.add(`${client}: ${text.replaceAll(/\d{4,}/g, "N").slice(0, 150)}`);
       }
       await watcher.stop();
       await Promise.all(servers.map((server) => server.stop()));
     }
   }
   for (const client of Object.keys(CLIENTS)) {
-    for (const name of Object.keys(WATCHERS)) {
+    for (const name of Object.keys(SENTINEL_PROVIDERS)) {
       const all = samples.get(`${client}\t${name}`) ?? [];
       const figures = (values: readonly number[]): string =>
         `${median(values).toFixed(0)} / ${Math.max(...values).toFixed(0)}`;
       rows.push([
-        ...[client, event, name, `${all.filter(({ hasFollowed }) => hasFollowed).length} of ${all.length}`],
+        ...[client, event, name, `${all.filter(({ hasRecovered }) => hasRecovered).length} of ${all.length}`],
         ...[figures(all.map(({ gapMs }) => gapMs)), figures(all.map(({ errors }) => errors.length))],
         figures(all.map(({ lost }) => lost)),
       ]);
     }
   }
 }
-const header = ["client", "event", "watched by", "followed", "no lasting write ms", "errors", "lost writes"];
+const header = ["client", "event", "managed by", "recovered", "write outage ms", "errors", "lost writes"];
 process.stdout.write(
-  `${textTable(header, rows)}\nMedian / worst. Errors seen:\n${[...texts].sort().join("\n")}\n`,
+  `${textTable(header, rows)}\nMedian / worst. Errors seen:\n${[...errorTexts].sort().join("\n")}\n`,
 );
 process.exit(0);
 
@@ -105,31 +105,33 @@ function prepare(): void {
   run("java", ["javac", "-cp", "lib/*", "Writer.java"]);
 }
 
-async function play(
-  watcher: Watcher,
+async function runTrial(
+  watcher: SentinelProvider,
   servers: readonly RedisServer[],
-  happen: (watcher: Watcher, servers: readonly RedisServer[]) => Promise<unknown>,
+  inject: (watcher: SentinelProvider, servers: readonly RedisServer[]) => Promise<unknown>,
 ): Promise<ReadonlyMap<string, Sample>> {
   const writers = Object.entries(CLIENTS).map(([name, command]) => startWriter(name, command, watcher.ports));
   await until(() => writers.every(({ acknowledged }) => acknowledged.length > 300), "all clients write");
   const eventMs = performance.now();
   const promoted = promotionMs(servers.slice(1), eventMs);
-  await happen(watcher, servers);
-  process.stderr.write(`another primary after ${(await promoted).toFixed(0)} ms\n`);
-  await delay(AFTERWARDS_MS);
+  await inject(watcher, servers);
+  process.stderr.write(`new primary after ${(await promoted).toFixed(0)} ms\n`);
+  await delay(OBSERVE_MS);
   const endMs = performance.now();
   for (const writer of writers) writer.stop();
   const primary = await primaryOf(servers);
   const samples = new Map<string, Sample>();
   for (const { name, acknowledged, errors } of writers) {
-    const found = await Promise.all(acknowledged.map(({ number }) => primary.exists(`${name}:${number}`)));
-    const lasting = acknowledged.filter((_each, at) => found[at] === 1);
-    const timesMs = lasting.map(({ atMs }) => atMs).filter((atMs) => atMs > eventMs && atMs < endMs);
+    const existsReplies = await Promise.all(
+      acknowledged.map(({ number }) => primary.exists(`${name}:${number}`)),
+    );
+    const surviving = acknowledged.filter((_each, at) => existsReplies[at] === 1);
+    const timesMs = surviving.map(({ atMs }) => atMs).filter((atMs) => atMs > eventMs && atMs < endMs);
     const gapsMs = [...timesMs, endMs].map((atMs, at) => atMs - (timesMs[at - 1] ?? eventMs));
     samples.set(name, {
-      hasFollowed: endMs - (timesMs.at(-1) ?? eventMs) < FOLLOWED_MS,
+      hasRecovered: endMs - (timesMs.at(-1) ?? eventMs) < RECOVERED_WITHIN_MS,
       gapMs: Math.max(...gapsMs),
-      lost: acknowledged.length - lasting.length,
+      lost: acknowledged.length - surviving.length,
       errors: errors.filter(({ atMs }) => atMs > eventMs).map(({ text }) => text),
     });
   }
@@ -156,7 +158,7 @@ function startWriter(name: string, [program = "", ...args]: readonly string[], p
   return { name, acknowledged, errors, stop: () => child.kill("SIGKILL") };
 }
 
-/** How long after an event one of the replicas says that it leads. */
+/** Milliseconds from the event until one of the replicas reports role:master. */
 async function promotionMs(replicas: readonly RedisServer[], eventMs: number): Promise<number> {
   const clients = replicas.map(({ port }) => new Redis(port, "127.0.0.1"));
   for (;;) {
@@ -168,7 +170,7 @@ async function promotionMs(replicas: readonly RedisServer[], eventMs: number): P
   return performance.now() - eventMs;
 }
 
-/** The one that the others follow by now. */
+/** Connects to the first server that reports role:master. */
 async function primaryOf(servers: readonly RedisServer[]): Promise<Redis> {
   for (const { port } of servers) {
     const client = new Redis(port, "127.0.0.1", { retryStrategy: () => null, maxRetriesPerRequest: 0 });

@@ -1,7 +1,7 @@
 /**
- * CPU time of a start of each program, beside a bare `node -e 0`, and the memory of an idle agent.
- * `node --import tsx bench/startup.ts [--rounds 11] [--idle 30] [--json] [OTHER_CHECKOUT ...]`
- * Other built checkouts are measured in the same rounds. The programs come from dist/: `npm run build` first.
+ * Measures the start-up CPU time of each program, compared with a bare `node -e 0`, and the memory of idle daemons.
+ * Run `npm run build`, then: node --import tsx bench/startup.ts [--rounds 11] [--idle 30] [--json] [OTHER_CHECKOUT ...]
+ * Other built checkouts are measured in the same rounds.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 import { median, readOptions, rounded, textTable } from "./support/figures.js";
 import { loadAverage, usageOf } from "./support/process-usage.js";
 import { timeNode } from "./support/time-node.js";
-import { startTier } from "./support/tier.js";
+import { startBenchTier } from "./support/tier.js";
 
 const CLUSTERS = `
 clusters:
@@ -20,7 +20,7 @@ clusters:
     health_checks:
       - { type: http, url: /health }`;
 
-// With this variable Node parses a file of certificates at every start, which can take longer than the rest.
+// With this variable set, Node parses a certificate file at every start, which can dominate the measurement.
 delete process.env["NODE_EXTRA_CA_CERTS"];
 
 const args = process.argv.slice(2);
@@ -35,7 +35,7 @@ const checkouts = [fileURLToPath(new URL("..", import.meta.url)), ...args.filter
 
 /** Samples by figure, then by checkout. */
 const samples = new Map<string, number[][]>();
-// In turns, so that other load on the machine affects all checkouts alike.
+// Interleaved, so that other load on the machine affects all checkouts equally.
 for (let round = 0; round < numbers.rounds; round++)
   for (const [column, checkout] of checkouts.entries()) record(column, await measureStart(checkout));
 for (const [column, checkout] of checkouts.entries()) record(column, await measureIdle(checkout));
@@ -62,7 +62,7 @@ function record(column: number, figures: Readonly<Record<string, number>>): void
 
 /** A daemon's start ends when it logs that it has started. */
 async function measureStart(checkout: string): Promise<Record<string, number>> {
-  const tier = await startTier(CLUSTERS, checkout);
+  const tier = await startBenchTier(CLUSTERS, checkout);
   try {
     const coordinatorMs = exactCpuMs(tier.coordinator.pid);
     const agentMs = exactCpuMs((await tier.startAgent()).pid);
@@ -81,7 +81,7 @@ async function measureStart(checkout: string): Promise<Record<string, number>> {
 
 /** A connected agent without checks, `--idle` seconds after its start. */
 async function measureIdle(checkout: string): Promise<Record<string, number>> {
-  const tier = await startTier(CLUSTERS, checkout);
+  const tier = await startBenchTier(CLUSTERS, checkout);
   try {
     const agent = await tier.startAgent();
     await sleep(numbers.idle * 1_000);
@@ -96,7 +96,7 @@ async function measureIdle(checkout: string): Promise<Record<string, number>> {
   }
 }
 
-/** The scheduler's count for all threads. `usageOf` counts in ticks of 10 ms. */
+/** CPU time of all threads from the kernel scheduler, which is more precise than the 10 ms ticks of `usageOf`. */
 function exactCpuMs(pid: number): number {
   const nanoseconds = readdirSync(`/proc/${pid}/task`).map((thread) =>
     Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8")),

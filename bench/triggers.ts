@@ -1,9 +1,9 @@
 /**
- * From an event, as the log stamps it, to the moment at which the action of its trigger begins: a command that says so
- * first, and a webhook as its receiver gets it. Three coordinators, and each event is an operator's word on a node.
- * Run: node --import tsx bench/triggers.ts [--rate 100] [--seconds 20] [--clusters 25] [--members 3] [--warmup 10] [--json]
- * The first `--warmup` seconds after the start, in which Node still compiles, come on top and have a row of their own.
- * The programs come from dist/: `npm run build` first.
+ * Measures the time from an event's log timestamp to the start of its trigger action, for a shell command and a
+ * webhook. Each event comes from disabling or enabling a node.
+ * Run `npm run build`, then: node --import tsx bench/triggers.ts [--rate 100] [--seconds 20] [--clusters 25]
+ * [--members 3] [--warmup 10] [--json]
+ * The `--warmup` seconds (JIT compilation) are in addition to `--seconds` and are reported in their own row.
  */
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
@@ -30,37 +30,37 @@ const { numbers, isJson } = readOptions(process.argv.slice(2), {
   members: 3,
   warmup: 10,
 });
-/** Events whose actions have not begun so long after the last one are counted as missing. */
-const PATIENCE_MS = 10_000;
-const FIRST_MS = 3_000;
+/** An action that has not started this long after the last event counts as missing. */
+const TIMEOUT_MS = 10_000;
+const SETTLE_MS = 3_000;
 const ADDR = "10.0.0.1:80";
 
-/** Of the host's clock, which the log's stamps are of, too. */
-type Began = { readonly eventMs: number; readonly beganMs: number };
+/** Both times are Unix milliseconds from this host's clock. */
+type ActionStart = { readonly eventMs: number; readonly beganMs: number };
 
-const readBegan = (beganMs: number, event: string): Began => ({
+const toActionStart = (beganMs: number, event: string): ActionStart => ({
   eventMs: (JSON.parse(event) as { readonly atMs: number }).atMs,
   beganMs,
 });
 
-const endings: (() => Promise<void> | void)[] = [];
-const owner = { after: (ending: () => Promise<void> | void) => void endings.push(ending) };
-const posted: Began[] = [];
+const cleanups: (() => Promise<void> | void)[] = [];
+const owner = { after: (cleanup: () => Promise<void> | void) => void cleanups.push(cleanup) };
+const actionStarts: ActionStart[] = [];
 const receiver = createServer((request, response) => {
   const beganMs = Date.now();
   void text(request).then((body) => {
-    posted.push(readBegan(beganMs, body));
+    actionStarts.push(toActionStart(beganMs, body));
     response.end();
   });
 }).listen(0, "127.0.0.1");
-endings.push(() => void receiver.close());
+cleanups.push(() => void receiver.close());
 await once(receiver, "listening");
-// A command that asked for the time would start a second program first, and that would be measured.
+// The command writes to a FIFO and this process takes the time. Running `date` would add a process start.
 const pipe = join(await temporaryFolder(owner), "began");
 execFileSync("mkfifo", [pipe]);
 const input = new Socket({ fd: openSync(pipe, constants.O_RDWR | constants.O_NONBLOCK), writable: false });
-createInterface({ input }).on("line", (line) => posted.push(readBegan(Date.now(), line)));
-endings.push(() => void input.destroy());
+createInterface({ input }).on("line", (line) => actionStarts.push(toActionStart(Date.now(), line)));
+cleanups.push(() => void input.destroy());
 
 try {
   const { port } = receiver.address() as AddressInfo;
@@ -74,7 +74,7 @@ try {
     console.log(textTable(["action", "events", "missing", "p50 ms", "p99 ms", "worst ms", "load"], cells));
   }
 } finally {
-  for (const ending of endings.reverse()) await ending();
+  for (const cleanup of cleanups.reverse()) await cleanup();
 }
 
 async function measure(action: string, yaml: string) {
@@ -86,11 +86,11 @@ async function measure(action: string, yaml: string) {
   });
   await tier.settled();
   const client = createGrpcClient(ControlService, (await tier.leader()).grpc);
-  // The first ones, of the configuration itself, come together.
-  await sleep(FIRST_MS);
+  // Let the burst of events from the initial configuration pass.
+  await sleep(SETTLE_MS);
   const sinceMs = Date.now();
   const delays = (): readonly number[] =>
-    posted
+    actionStarts
       .filter(({ eventMs }) => eventMs >= sinceMs)
       .sort((left, right) => left.eventMs - right.eventMs)
       .map(({ eventMs, beganMs }) => beganMs - eventMs);
@@ -101,28 +101,28 @@ async function measure(action: string, yaml: string) {
     await sleep(startedMs + (at * 1_000) / numbers.rate - performance.now());
     const node = { cluster: names[at % names.length] ?? "", addr: ADDR };
     const intent = Math.floor(at / names.length) % 2 === 0 ? "disable" : "enable";
-    // A word that overtakes the one before on its node changes nothing, and is no event.
+    // Wait for the node's previous request: one that overtook it would change nothing and cause no event.
     const change = Promise.resolve(sent[at - names.length]).then(() =>
-      client.call.setNodeIntent({ node, intent }, { timeoutMs: PATIENCE_MS }),
+      client.call.setNodeIntent({ node, intent }, { timeoutMs: TIMEOUT_MS }),
     );
-    // One that fails is met below, where all that was started is ended.
+    // Avoid an unhandled rejection. `Promise.all` below throws the error, so that the cleanup runs.
     change.catch(() => undefined);
     sent.push(change);
   }
   await Promise.all(sent);
   const load = loadAverage();
-  const deadlineMs = performance.now() + PATIENCE_MS;
+  const deadlineMs = performance.now() + TIMEOUT_MS;
   while (delays().length < events && performance.now() < deadlineMs) await sleep(100);
   client.close();
   for (const member of tier.members) await member.program().kill();
-  const found = delays();
+  const delaysMs = delays();
   const rowOf = (name: string, some: readonly number[], wanted: number) => {
     const [p50Ms, p99Ms, worstMs] = [0.5, 0.99, 1].map((share) => percentile(some, share));
     return { action: name, events: wanted, missing: wanted - some.length, p50Ms, p99Ms, worstMs, load };
   };
   const first = numbers.rate * numbers.warmup;
   return [
-    rowOf(`${action}, just started`, found.slice(0, first), first),
-    rowOf(action, found.slice(first), events - first),
+    rowOf(`${action}, warm-up`, delaysMs.slice(0, first), first),
+    rowOf(action, delaysMs.slice(first), events - first),
   ];
 }

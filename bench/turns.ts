@@ -1,7 +1,8 @@
 /**
- * How long a coordinator's event loop stands still when much fails at once: `node --import tsx bench/turns.ts [--nodes 10000]
- * [--agents 1000] [--failures 1000] [--clusters 1]`. Target: no turn over 50 ms. Processor time of each piece that runs without a break, so
- * that a busy machine does not count; three coordinators vote, and five agents look at each node that fails.
+ * Measures how long a coordinator's event loop stalls when many nodes fail together. A turn is one synchronous piece of
+ * work, measured in CPU time to exclude machine load. Target: no turn over 50 ms. Three coordinators vote, and five
+ * peer agents check each failing node.
+ * Run: node --import tsx bench/turns.ts [--nodes 10000] [--agents 1000] [--failures 1000] [--clusters 1]
  */
 import { readFileSync } from "node:fs";
 import type { Transition } from "../common/model/cut.js";
@@ -31,7 +32,7 @@ const { numbers } = readOptions(process.argv.slice(2), {
 const MEMBERS = ["c1", "c2", "c3"];
 const PEERS = 5;
 const START_MS = 1_000_000;
-/** Long enough for all to be decided, and too short for what was seen to become stale. */
+/** Long enough for all decisions, and too short for the observations to become stale. */
 const PHASE_MS = 10_000;
 
 const agents = Array.from({ length: numbers.agents }, (_, at) => ({
@@ -49,21 +50,21 @@ const failing = nodes.filter((_, at) => at % Math.ceil(numbers.nodes / numbers.f
 
 const turns = new Map<string, { count: number; longestMs: number; allMs: number }>();
 
-/** Processor time of this thread alone: others collect garbage and compile. */
+/** CPU time of this thread only, which excludes the garbage collection and compiler threads. */
 function threadMs(): number {
   return Number(readFileSync("/proc/thread-self/schedstat", "utf8").split(" ")[0]) / 1e6;
 }
 
-/** A piece that nothing else comes between. */
-function turn<Result>(name: string, work: () => Result): Result {
+/** Runs one synchronous piece of work and records its CPU time under `name`. */
+function measureTurn<Result>(name: string, work: () => Result): Result {
   const beforeMs = threadMs();
   const result = work();
   const lastedMs = threadMs() - beforeMs;
-  const known = turns.get(name) ?? { count: 0, longestMs: 0, allMs: 0 };
+  const totals = turns.get(name) ?? { count: 0, longestMs: 0, allMs: 0 };
   turns.set(name, {
-    count: known.count + 1,
-    longestMs: Math.max(known.longestMs, lastedMs),
-    allMs: known.allMs + lastedMs,
+    count: totals.count + 1,
+    longestMs: Math.max(totals.longestMs, lastedMs),
+    allMs: totals.allMs + lastedMs,
   });
   return result;
 }
@@ -72,10 +73,10 @@ const machine = new StateMachine();
 let nowMs = START_MS;
 
 function commit(command: Command, name = "other"): void {
-  const payload = turn(`${name}: encode`, () =>
+  const payload = measureTurn(`${name}: encode`, () =>
     packPayload(encodeCommand({ atMs: nowMs, by: "leader", command })),
   );
-  turn(`${name}: apply`, () =>
+  measureTurn(`${name}: apply`, () =>
     machine.apply({ index: machine.view.index + 1, term: 1, payload: unpackPayload(payload) }),
   );
 }
@@ -113,15 +114,15 @@ const decider = new Decider(world, nowMs);
 for (const { id } of agents) decider.observerFound(id, "boot", nowMs);
 decider.leadership(true, nowMs, 1);
 
-/** What everybody sees of these nodes, and what the other two coordinators make of it. */
-function see(seen: readonly NodeRef[], isWell: boolean): void {
-  for (const [at, node] of seen.entries()) {
+/** Feeds the decider observations of these nodes, and matching votes from the other two coordinators. */
+function observe(observed: readonly NodeRef[], isHealthy: boolean): void {
+  for (const [at, node] of observed.entries()) {
     const observers = [agentOf.get(nodeKey(node)) ?? "", "coordinator:c1"];
-    if (!isWell)
+    if (!isHealthy)
       for (let peer = 0; peer < PEERS; peer++) observers.push(agents[(at + peer) % agents.length]?.id ?? "");
-    const changes = { check, consecutive: 3, refusals: isWell ? 0 : 3 };
+    const changes = { check, consecutive: 3, refusals: isHealthy ? 0 : 3 };
     for (const observer of observers)
-      decider.reports(observer, [aReport(node, isWell ? PASSED : REFUSED, nowMs, changes)], nowMs);
+      decider.reports(observer, [aReport(node, isHealthy ? PASSED : REFUSED, nowMs, changes)], nowMs);
     const own = decider.judgement(node, { nowMs, leaderNowMs: nowMs })?.votes[0];
     for (const voter of MEMBERS.slice(1))
       if (own !== undefined)
@@ -129,54 +130,54 @@ function see(seen: readonly NodeRef[], isWell: boolean): void {
   }
 }
 
-/** Ticks as often as the decider asks for it until nothing is left to commit. */
+/** Ticks the decider for PHASE_MS of simulated time and commits its decisions. */
 function decide(name: string): void {
-  let waiting: readonly Transition[] = [];
+  let transitions: readonly Transition[] = [];
   for (const endMs = nowMs + PHASE_MS; nowMs < endMs;) {
-    const step = turn(`${name}: decide`, () => decider.tick({ nowMs, leaderNowMs: nowMs }));
+    const step = measureTurn(`${name}: decide`, () => decider.tick({ nowMs, leaderNowMs: nowMs }));
     if (step.probes.length > 0)
-      turn(`${name}: choose who looks`, () => {
+      measureTurn(`${name}: choose observers`, () => {
         for (const { node } of step.probes)
           chooseObservers(
             node.node,
             ring.near(node.node, () => true),
           );
       });
-    waiting = step.cut ?? [];
-    if (waiting.length > 0) {
-      const command: Command = { type: "cut", transitions: waiting, term: 1 };
+    transitions = step.cut ?? [];
+    if (transitions.length > 0) {
+      const command: Command = { type: "cut", transitions, term: 1 };
       commit(command, name);
-      turn(`${name}: settle`, () => decider.committed(command));
+      measureTurn(`${name}: settle`, () => decider.committed(command));
     }
     nowMs = Math.max(nowMs + 1, Math.min(step.nextTickAtMs, nowMs + 50));
   }
 }
 
-see(nodes, true);
+observe(nodes, true);
 decide("all come up");
 nowMs += 60_000;
-see(nodes, true);
+observe(nodes, true);
 decide("quiet");
-see(nodes, true);
-see(failing, false);
+observe(nodes, true);
+observe(failing, false);
 decide("many fail");
 
 const plan = new Plan({ state: machine.view }, "here");
 for (const [at, { id }] of agents.entries())
-  turn("an agent comes, and is told its work", () => {
+  measureTurn("assign checks to a new agent", () => {
     const where = { host: id, addresses: [`10.0.${at >> 8}.${at & 255}`], networkIdentity: id, unshown: [] };
     plan.place(id, { id, ...where, isCertified: true, isConnected: true });
     plan.workOf(id);
   });
-turn("chores", () => nodeChores(machine.view, nowMs));
+measureTurn("chores", () => nodeChores(machine.view, nowMs));
 for (
   const steps = capture(machine.view)[Symbol.iterator]();
-  turn("snapshot: a piece", () => steps.next()).done !== true;
+  measureTurn("snapshot: one chunk", () => steps.next()).done !== true;
 );
 
 const down = [...machine.view.nodes.values()].filter(({ state }) => state === "down").length;
 console.log(
-  `${numbers.nodes} nodes, ${numbers.agents} agents, ${numbers.failures} failures at once; ${down} are down`,
+  `${numbers.nodes} nodes, ${numbers.agents} agents, ${numbers.failures} simultaneous failures; ${down} are down`,
 );
 console.log(
   textTable(

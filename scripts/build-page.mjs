@@ -1,7 +1,4 @@
-/**
- * Bundles the page that coordinators serve. What its files are called changes with what they hold, so browsers keep them for
- * ever; index.html names them.
- */
+/** Bundles the web UI. Asset names contain a content hash, so browsers can cache them forever. */
 import { build } from "esbuild";
 import { readFile, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
@@ -9,7 +6,7 @@ import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
-/** @param {string} outdir A folder of its own. */
+/** @param {string} outdir A folder used only for the web UI. */
 export async function buildPage(outdir) {
   const built = await build({
     absWorkingDir: root,

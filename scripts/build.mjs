@@ -15,7 +15,7 @@ export const PROGRAMS = {
   duckctl: "cli/program.ts",
   "duck-agent": "agent/program.ts",
   "duck-coordinator": "coordinator/program.ts",
-  // Started by duck-coordinator, not by people.
+  // Internal helper programs, which operators do not start.
   "duck-trigger-keeper": "triggers/keeper-program.ts",
   "duck-stream-worker": "coordinator/observe/workers/worker-program.ts",
   "duck-config-parser": "common/config/parse-program.ts",
@@ -32,14 +32,14 @@ export const PROGRAMS = {
 export async function buildPrograms({ outdir = join(root, "dist"), plugins = [], hasCodeCache = true } = {}) {
   const fresh = `${outdir}.${process.pid}`;
   try {
-    const made = [
+    const results = [
       await bundlePrograms({ root, programs: PROGRAMS, outdir: join(fresh, "bundles"), plugins }),
       await buildPage(join(fresh, "web")),
     ];
     await writeEntryFiles(fresh);
-    const inputs = made.flatMap(({ metafile }) => Object.keys(metafile.inputs));
+    const inputs = results.flatMap(({ metafile }) => Object.keys(metafile.inputs));
     await writeFile(join(fresh, "licences.txt"), await licencesOf(root, inputs));
-    // Types alone, so it is a declaration as it stands.
+    // The file contains only types, so it is a valid declaration file.
     await copyFile(join(root, "common/extension/api.ts"), join(fresh, "extension.d.ts"));
     if (hasCodeCache)
       execFileSync(process.execPath, [join(root, "bin/write-code-cache.js"), fresh], {

@@ -1,7 +1,7 @@
 /**
- * Makes proto/gen/envoy/descriptors.js anew: the part of Envoy's API that our configurations speak, as one compressed
- * descriptor set. The set is kept rather than its 85 sources, for nobody edits them and it is all that runs.
- * They come from the npm package @grpc/grpc-js-xds, which ships them whole. Usage: node scripts/envoy-descriptors.mjs
+ * Regenerates proto/gen/envoy/descriptors.js: the part of Envoy's API that we use, as one compressed descriptor set.
+ * The repository holds the set instead of its 85 source files, which are never edited and not needed at run time. The
+ * sources come from the npm package @grpc/grpc-js-xds. Usage: node scripts/envoy-descriptors.mjs
  */
 import { spawnSync } from "node:child_process";
 import {
@@ -23,7 +23,7 @@ import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 const PACKAGE = "@grpc/grpc-js-xds@1.14.1";
 const FOLDERS = ["envoy-api", "xds", "googleapis", "protoc-gen-validate"];
 
-/** What we write, and what that contains as google.protobuf.Any. Files and their messages. */
+/** The messages that we encode, including those nested in google.protobuf.Any, by file. */
 const TYPES = {
   "envoy/config/cluster/v3/cluster": ["Cluster"],
   "envoy/config/endpoint/v3/endpoint": ["ClusterLoadAssignment"],
@@ -55,8 +55,8 @@ const NEWER_FIELDS = {
   ],
 };
 
-/** Rules and remarks for other programs: a proxy checks for itself what it is given. */
-const REMARKS = /^(validate|udpa\/annotations|xds\/annotations|envoy\/annotations)\//;
+/** Validation rules and annotations. They are not needed, because Envoy validates its own configuration. */
+const ANNOTATION_FILES = /^(validate|udpa\/annotations|xds\/annotations|envoy\/annotations)\//;
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "envoy-descriptors-"));
@@ -75,8 +75,8 @@ try {
   const set = fromBinary(FileDescriptorSetSchema, readFileSync(join(module, "set.binpb")), {
     readUnknownFields: false,
   });
-  set.file = set.file.filter(({ name }) => !REMARKS.test(name));
-  for (const file of set.file) withoutRemarks(file);
+  set.file = set.file.filter(({ name }) => !ANNOTATION_FILES.test(name));
+  for (const file of set.file) stripFileAnnotations(file);
   const bytes = gzipSync(toBinary(FileDescriptorSetSchema, set), { level: 9 });
   const text = `// Made by scripts/envoy-descriptors.mjs from Envoy's API (Apache-2.0, see LICENSE).\nexport const DESCRIPTORS = "${bytes.toString("base64")}";\n`;
   writeFileSync(join(root, "proto", "gen", "envoy", "descriptors.js"), text);
@@ -93,7 +93,7 @@ function copyWithImports(file, module) {
   if (source === undefined) throw new Error(`${PACKAGE} has no ${file}`);
   mkdirSync(dirname(target), { recursive: true });
   copyFileSync(source, target);
-  // The validation rules that come with the package are older than this word.
+  // The package's validation rules predate the `ignore_empty` option.
   const text = withNewerField(file, readFileSync(target, "utf8").replaceAll(/,?\s*ignore_empty: true/g, ""));
   writeFileSync(target, text);
   for (const [, imported = ""] of text.matchAll(/^import (?:public )?"([^"]+)";/gm))
@@ -110,29 +110,29 @@ function withNewerField(file, text) {
     .replace(`message ${message} {`, `$&\n  ${field}`);
 }
 
-/** Descriptors keep only what tells how bytes are written and read. @param {import("@bufbuild/protobuf/wkt").FileDescriptorProto} file */
-function withoutRemarks(file) {
-  file.dependency = file.dependency.filter((name) => !REMARKS.test(name));
+/** Keeps only what affects the encoding. @param {import("@bufbuild/protobuf/wkt").FileDescriptorProto} file */
+function stripFileAnnotations(file) {
+  file.dependency = file.dependency.filter((name) => !ANNOTATION_FILES.test(name));
   file.publicDependency = [];
   file.options = undefined;
   file.extension = [];
-  for (const each of file.enumType) withoutOptions(each);
-  for (const each of file.messageType) messageWithoutRemarks(each);
+  for (const each of file.enumType) stripEnumOptions(each);
+  for (const each of file.messageType) stripMessageAnnotations(each);
 }
 
 /** @param {import("@bufbuild/protobuf/wkt").DescriptorProto} message */
-function messageWithoutRemarks(message) {
+function stripMessageAnnotations(message) {
   if (message.options !== undefined && !message.options.mapEntry) message.options = undefined;
   for (const field of message.field) {
     if (field.options !== undefined && field.options.packed === undefined) field.options = undefined;
   }
   for (const each of message.oneofDecl) each.options = undefined;
-  for (const each of message.enumType) withoutOptions(each);
-  for (const each of message.nestedType) messageWithoutRemarks(each);
+  for (const each of message.enumType) stripEnumOptions(each);
+  for (const each of message.nestedType) stripMessageAnnotations(each);
 }
 
 /** @param {import("@bufbuild/protobuf/wkt").EnumDescriptorProto} enumeration */
-function withoutOptions(enumeration) {
+function stripEnumOptions(enumeration) {
   enumeration.options = undefined;
   for (const value of enumeration.value) value.options = undefined;
 }

@@ -49,8 +49,8 @@ try {
   await runAll([...(named.length === 0 ? checkParts() : []), ...testParts({ files, skippedFiles, folder })]);
   await endProcessesOf(folder);
 } finally {
-  for (const made of [folder, data ?? []].flat())
-    await rm(made, { recursive: true, force: true, maxRetries: 10 });
+  for (const path of [folder, data ?? []].flat())
+    await rm(path, { recursive: true, force: true, maxRetries: 10 });
 }
 if (interruption.signal.aborted) {
   process.stderr.write("\nInterrupted: nothing is left running\n");
@@ -95,18 +95,18 @@ async function runAll(parts) {
 }
 
 /**
- * A folder for the data of servers; null if there is not enough memory. While another test unpacks packages, an fsync
- * on disk takes seconds, and a leader rightly steps down.
+ * Creates an in-memory folder for server data, or returns null if that is not possible. While another test unpacks
+ * packages, an fsync on disk takes seconds, which makes a leader step down.
  */
 async function folderInMemory() {
   try {
     const { bavail, bsize } = await statfs(MEMORY);
     const mayExecute = !new RegExp(` ${MEMORY} .*noexec`).test(readFileSync("/proc/mounts", "utf8"));
     if (!mayExecute || bavail * bsize < MEMORY_FREE_BYTES) return null;
-    const made = await mkdtemp(join(MEMORY, "duck-"));
+    const path = await mkdtemp(join(MEMORY, "duck-"));
     // Some servers run as other users.
-    await chmod(made, 0o755);
-    return made;
+    await chmod(path, 0o755);
+    return path;
   } catch {
     return null;
   }

@@ -1,7 +1,7 @@
 /**
- * Agents as far as their coordinators can tell: each with a certificate and the real stream to every coordinator. At an interval
- * each says that its nodes are well. Told over IPC which they are; tells how many are
- * connected to each coordinator.
+ * A child process that emulates many agents, each with a certificate and a real stream to every coordinator. Each agent
+ * periodically reports its nodes as healthy. The parent sends the agent list over IPC and receives the connection
+ * counts.
  */
 import { connect as connectTls, createSecureContext } from "node:tls";
 
@@ -17,19 +17,22 @@ import { systemRandom } from "../../common/random.js";
 import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
 import { KEY_EXCHANGES } from "../../common/tls/material.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import { helloOf, reportsOf } from "./player.js";
-import type { Player, PlayersOrder, PlayersTold } from "./player.js";
+import { fleetHelloOf, passedReportsOf } from "./player.js";
+import type { FleetAgent, FleetAgentsOptions, ConnectionCounts } from "./player.js";
 
-const TELL_EVERY_MS = 200;
-/** Of an interval: each agent speaks in one of them. */
+const SEND_COUNTS_EVERY_MS = 200;
+/** The report interval is divided into this many slots, and each agent reports in one of them. */
 const SLOTS = 100;
-/** One process cannot shake thousands of hands at once, as thousands of hosts would: those that are connected would fall silent. */
+/** Limits concurrent TLS handshakes. Thousands in one process would delay the heartbeats of connected agents. */
 const HANDSHAKES_MAX = 128;
 let handshakes = 0;
 const waiting: (() => void)[] = [];
 
-/** All are told where services are, and all but one leave it unread: thousands of copies do not fit into one process. */
-const SERVICE = {
+/**
+ * The agent service without the `services` field. Only the first agent decodes service lists, because thousands of
+ * copies would not fit into one process.
+ */
+const SERVICE_WITHOUT_DISCOVERY = {
   ...AgentService,
   methods: AgentService.methods.map(({ output, ...method }) => ({
     ...method,
@@ -37,44 +40,47 @@ const SERVICE = {
   })),
 };
 
-/** As that one knows them. */
+/** The service list as the first agent received it. */
 let services: Services | null = null;
 
-// Each stream that ends makes errors, whose stacks would cost more than all else.
+// Each closed stream creates errors, and capturing their stacks would dominate the CPU time.
 Error.stackTraceLimit = 0;
 process.once("disconnect", () => process.exit());
-process.once("message", ({ coordinators, agents, everyMs }: PlayersOrder) => {
-  const players = agents.map((agent, at) => {
+process.once("message", ({ coordinators, agents, everyMs }: FleetAgentsOptions) => {
+  const emulated = agents.map((agent, at) => {
     const options = { clock: systemClock, random: systemRandom, logger: silentLogger };
-    const own = { connect: connectAs(agent, at === 0 ? AgentService : SERVICE), handlers: handlersOf(agent) };
+    const own = {
+      connect: connectAs(agent, at === 0 ? AgentService : SERVICE_WITHOUT_DISCOVERY),
+      handlers: handlersOf(agent),
+    };
     const streams = coordinators.map((address) => new CoordinatorStream({ ...options, ...own, address }));
     return { nodes: agent.nodes, streams };
   });
-  for (const { streams } of players)
+  for (const { streams } of emulated)
     for (const stream of streams) void stream.run(new AbortController().signal);
   const beganMs = performance.now();
   let slot = 0;
   setInterval(() => {
     for (const due = ((performance.now() - beganMs) * SLOTS) / everyMs; slot < due; slot++)
-      for (let at = slot % SLOTS; at < players.length; at += SLOTS) {
-        const { nodes = [], streams = [] } = players[at] ?? {};
+      for (let at = slot % SLOTS; at < emulated.length; at += SLOTS) {
+        const { nodes = [], streams = [] } = emulated[at] ?? {};
         for (const stream of streams)
-          if (stream.isConnected) speak(stream, nodes, 1 + Math.floor(slot / SLOTS));
+          if (stream.isConnected) sendReports(stream, nodes, 1 + Math.floor(slot / SLOTS));
       }
   }, everyMs / SLOTS);
   setInterval(() => {
-    const told: PlayersTold = coordinators.map(
-      (_, at) => players.filter(({ streams }) => streams[at]?.isConnected === true).length,
+    const counts: ConnectionCounts = coordinators.map(
+      (_, at) => emulated.filter(({ streams }) => streams[at]?.isConnected === true).length,
     );
-    process.send?.(told);
-  }, TELL_EVERY_MS);
+    process.send?.(counts);
+  }, SEND_COUNTS_EVERY_MS);
 });
 
-function speak(stream: CoordinatorStream, nodes: readonly NodeRef[], consecutive: number): void {
-  if (nodes.length > 0) stream.report(reportsOf(nodes, systemClock.monotonicMs(), consecutive), true);
+function sendReports(stream: CoordinatorStream, nodes: readonly NodeRef[], consecutive: number): void {
+  if (nodes.length > 0) stream.report(passedReportsOf(nodes, systemClock.monotonicMs(), consecutive), true);
 }
 
-function connectAs({ tls, host }: Player, service: typeof AgentService): Connect {
+function connectAs({ tls, host }: FleetAgent, service: typeof AgentService): Connect {
   const secureContext = createSecureContext({ ...tls, ca: [], ecdhCurve: KEY_EXCHANGES });
   const options = {
     secureContext,
@@ -83,34 +89,34 @@ function connectAs({ tls, host }: Player, service: typeof AgentService): Connect
     rejectUnauthorized: false,
   };
   return async function* (address, requests, signal) {
-    const leave = await takePlace();
-    const open = (to: Address) => connectTls({ ...to, ...options }).once("secureConnect", leave);
+    const release = await acquireHandshakeSlot();
+    const open = (to: Address) => connectTls({ ...to, ...options }).once("secureConnect", release);
     const client = createGrpcClient(service, address, { ...STREAM_LIMITS, open, headers: () => ({}) });
     try {
       yield* client.call.connect(requests, { signal });
     } finally {
-      leave();
+      release();
       client.close();
     }
   };
 }
 
-/** Resolves when one more may shake hands, with what ends that. */
-async function takePlace(): Promise<() => void> {
+/** Waits for a free handshake slot. Returns an idempotent function that releases it. */
+async function acquireHandshakeSlot(): Promise<() => void> {
   if (++handshakes > HANDSHAKES_MAX) await new Promise<void>((resolve) => void waiting.push(resolve));
-  let hasLeft = false;
+  let isReleased = false;
   return () => {
-    if (hasLeft) return;
-    hasLeft = true;
+    if (isReleased) return;
+    isReleased = true;
     handshakes--;
     waiting.shift()?.();
   };
 }
 
-function handlersOf({ id, nodes }: Player): StreamHandlers {
+function handlersOf({ id, nodes }: FleetAgent): StreamHandlers {
   const selfDoubt = { level: 0, cause: "", loopDelayP99Ms: 0, cpuPressure: 0 };
   return {
-    hello: () => helloOf({ id, nodes }),
+    hello: () => fleetHelloOf({ id, nodes }),
     heartbeat: () => ({
       selfDoubt,
       checks: nodes.length,
@@ -121,7 +127,7 @@ function handlersOf({ id, nodes }: Player): StreamHandlers {
     }),
     ...{ latest: () => [], services: () => services, leaseRequest: () => null },
     ...{ onWelcome: ignore, onMembers: ignore, onPrimaries: ignore, onPoolOrders: ignore },
-    onServices: (told) => void (services = told.services),
+    onServices: (update) => void (services = update.services),
     ...{ onAssignment: ignore, onProbe: ignore, onBundle: ignore },
     ...{ onLease: ignore, onRun: ignore },
   };

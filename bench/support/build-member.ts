@@ -5,10 +5,10 @@ import { build } from "esbuild";
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
 /**
- * Bundles a program as ours are bundled for use: run through tsx it would also pay for the names that tsx
- * gives to every function. Returns the path of what `node` can run.
+ * Bundles a program like the production build, and returns the bundle's path. Running it through tsx would add the
+ * overhead of the name helpers that tsx wraps around every function.
  */
-export async function buildProgram(source: string): Promise<string> {
+export async function bundleProgram(source: string): Promise<string> {
   const outfile = join(ROOT, "node_modules", ".cache", "clusterduck-bench", "program.mjs");
   await build({
     absWorkingDir: ROOT,

@@ -1,27 +1,27 @@
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 
-/** An event of the coordinator, with when it arrived here: this process's `performance.now()`. */
+/** A coordinator event. `atMs` is its arrival time on this process's `performance.now()` clock. */
 export type TimedEvent = {
   readonly type: string;
   readonly cluster: string;
   readonly addr: string;
-  /** The new state, of a `state` event. */
+  /** The new state in a `state` event; otherwise empty. */
   readonly to: string;
   readonly message: string;
   readonly atMs: number;
 };
 
-/** Follows a coordinator's events from now on. */
+/** Subscribes to a coordinator's events and records them with their arrival times. */
 export class EventLog {
   readonly events: TimedEvent[] = [];
   readonly #closing = new AbortController();
 
   constructor(address: string) {
-    void this.#follow(address);
+    void this.#subscribe(address);
   }
 
-  /** The first event since then that matches; null: none yet. */
+  /** The first matching event that arrived at or after `sinceMs`, or null if there is none yet. */
   first(sinceMs: number, matches: (event: TimedEvent) => boolean): TimedEvent | null {
     return this.events.find((event) => event.atMs >= sinceMs && matches(event)) ?? null;
   }
@@ -30,7 +30,7 @@ export class EventLog {
     this.#closing.abort();
   }
 
-  async #follow(address: string): Promise<void> {
+  async #subscribe(address: string): Promise<void> {
     const client = createGrpcClient(ControlService, address);
     try {
       const { signal } = this.#closing;

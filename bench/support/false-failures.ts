@@ -4,25 +4,25 @@ import { readStatus } from "../../agent/status.js";
 import { startCheckTargets } from "./check-targets.js";
 import { EventLog } from "./event-log.js";
 import { startProgram } from "./program.js";
-import { startTier } from "./tier.js";
+import { startBenchTier } from "./tier.js";
 
 export type FalseFailuresOptions = {
-  /** Checks of healthy services, half of them Redis and half HTTP, each once a second. */
+  /** The number of healthy services, half Redis and half HTTP. Each is checked once per second. */
   readonly checks: number;
   readonly durationMs: number;
-  /** Processes that do nothing but use a CPU, from when every node is healthy on. */
+  /** The number of busy-loop processes. They start once every node is healthy. */
   readonly hogs: number;
   readonly onSecond?: (line: string) => void;
 };
 
 export type FalseFailures = {
   /**
-   * Committed cuts to down or degraded although every service was healthy: what must not happen. Unknown is no
-   * failure but the observers' self-doubt showing: traffic goes on.
+   * Decisions that marked a healthy service as down or degraded. A change to unknown does not count: it reflects
+   * observer overload, and the node stays in rotation.
    */
   readonly falseFailures: readonly string[];
   readonly runs: number;
-  /** How often the agent itself stood still. */
+  /** How often the agent itself stalled. */
   readonly stalls: number;
   readonly selfDoubtMax: number;
   readonly latenessP99MaxMs: number;
@@ -30,7 +30,7 @@ export type FalseFailures = {
 
 const HEALTHY_WITHIN_MS = 60_000;
 
-/** Watches healthy services on a host whose CPUs are taken, and counts what is wrongly called a failure. */
+/** Checks healthy services on a host with saturated CPUs, and counts the failures that are wrongly reported. */
 export async function countFalseFailures(options: FalseFailuresOptions): Promise<FalseFailures> {
   const { checks, durationMs, hogs, onSecond = () => undefined } = options;
   const closers: (() => Promise<void> | void)[] = [];
@@ -39,7 +39,7 @@ export async function countFalseFailures(options: FalseFailuresOptions): Promise
     closers.push(() => redis.program.stop());
     const http = await startCheckTargets("http", Math.ceil(checks / 2));
     closers.push(() => http.program.stop());
-    const tier = await startTier(clustersYaml(redis.ports, http.ports));
+    const tier = await startBenchTier(clustersYaml(redis.ports, http.ports));
     closers.push(() => tier.stop());
     const log = new EventLog(tier.address);
     closers.push(() => log.close());
@@ -63,7 +63,7 @@ export async function countFalseFailures(options: FalseFailuresOptions): Promise
       last = await status();
       selfDoubtMax = Math.max(selfDoubtMax, last.selfDoubt.level);
       latenessP99MaxMs = Math.max(latenessP99MaxMs, last.checks.latenessP99Ms);
-      onSecond(`${last.checks.runs - before.checks.runs} runs, self-doubt ${last.selfDoubt.level}`);
+      onSecond(`${last.checks.runs - before.checks.runs} runs, overload level ${last.selfDoubt.level}`);
     }
     const falseFailures = log.events
       .filter(

@@ -4,33 +4,32 @@ import { join } from "node:path";
 import { until } from "../../test/support/until.js";
 
 export type FastClock = {
-  /** For all programs to be started with: they live in the same time, whenever each was started. */
+  /** Start every program with this environment. They then share one clock, regardless of their start times. */
   readonly env: Readonly<Record<string, string>>;
-  /** What a program holds of its heap after a collection of all garbage, bytes. */
+  /** A program's heap size after a full garbage collection, in bytes. */
   readonly heapOf: (pid: number) => Promise<number>;
-  /** How much time has passed for them beyond the true one, milliseconds. */
+  /** How far the programs' clock is ahead of real time. */
   readonly aheadMs: () => number;
 };
 
-/** Timers up to this keep their length: heartbeats, timeouts, what waits for others. Milliseconds. */
-const MACHINERY_MS = 60_000;
-/** Nothing that is due once in minutes comes more often than this. Milliseconds. */
-const EVERY_MIN_MS = 1_000;
+/** Timers up to this length, such as heartbeats and timeouts, are not shortened. */
+const UNSCALED_TIMER_MAX_MS = 60_000;
+/** Longer timers are never shortened below this. */
+const SCALED_TIMER_MIN_MS = 1_000;
 
 /**
- * Time that goes by in leaps, the same ones for all programs: as when all hosts were stopped together, and went on
- * together. In between it passes as it does, so heartbeats, elections and checks work. Both clocks leap, and long timers
- * end as much sooner.
- * @param folder where programs write what is asked of them.
+ * Accelerates time for several programs. Their wall and monotonic clocks all jump forward by `byMs` every `everyMs`, as
+ * if all hosts were suspended and resumed together. Between jumps time passes normally, so heartbeats, elections and
+ * checks work. Long timers are shortened in proportion. The programs write their heap sizes to `folder`.
  */
-export function fastClock(leap: {
+export function fastClock(options: {
   readonly folder: string;
   readonly everyMs: number;
   readonly byMs: number;
 }): FastClock {
-  const { folder, everyMs, byMs } = leap;
+  const { folder, everyMs, byMs } = options;
   const startMs = Date.now();
-  // Runs inside of each program, before anything else.
+  // Preloaded into each program.
   const code = `
 import { writeFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
@@ -55,7 +54,7 @@ globalThis.Date = class Date extends Real {
   }
 };
 Object.defineProperty(performance, "now", { value: () => monotonic() + aheadMs() });
-const sooner = (ms) => (ms > ${MACHINERY_MS} ? Math.max(${EVERY_MIN_MS}, (ms * ${everyMs}) / ${everyMs + byMs}) : ms);
+const sooner = (ms) => (ms > ${UNSCALED_TIMER_MAX_MS} ? Math.max(${SCALED_TIMER_MIN_MS}, (ms * ${everyMs}) / ${everyMs + byMs}) : ms);
 const { setTimeout: once, setInterval: again } = globalThis;
 globalThis.setTimeout = (callback, ms, ...args) => once(callback, sooner(ms), ...args);
 globalThis.setInterval = (callback, ms, ...args) => again(callback, sooner(ms), ...args);
@@ -82,7 +81,7 @@ process.on("SIGUSR2", () => {
         } catch {
           return null;
         }
-      }, `what process ${pid} holds`);
+      }, `the heap size of process ${pid}`);
     },
     aheadMs: () => Math.floor((Date.now() - startMs) / everyMs) * byMs,
   };

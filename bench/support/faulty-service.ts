@@ -5,26 +5,26 @@ import { fileURLToPath } from "node:url";
 import { freePort } from "../../test/support/free-port.js";
 import { startRedis } from "../../test/support/redis-server.js";
 import { startProgram } from "./program.js";
-import type { Program } from "./program.js";
+import type { BenchProcess } from "./program.js";
 
-/** kill: `kill -9`. stop: SIGSTOP, so ports stay open and nobody answers. refuse: it lives, but listens no more. */
-export type Fault = "kill" | "stop" | "refuse";
-export const FAULTS = ["kill", "stop", "refuse"] as const;
+/** kill: SIGKILL. stop: SIGSTOP, so the port stays open but never responds. refuse: the process closes its port. */
+export type ServiceFault = "kill" | "stop" | "refuse";
+export const SERVICE_FAULTS = ["kill", "stop", "refuse"] as const;
 
-/** A real service that can be broken and mended. Times are this process's `performance.now()`. */
+/** A real service with fault injection. Times are on this process's `performance.now()` clock. */
 export type FaultyService = {
   readonly port: number;
-  /** When the fault was put in, taken just before. */
-  readonly breakIt: (fault: Fault) => Promise<number>;
-  /** When it served again. */
-  readonly mend: (fault: Fault) => Promise<number>;
+  /** Injects the fault and returns the time just before the injection. */
+  readonly injectFault: (fault: ServiceFault) => Promise<number>;
+  /** Undoes the fault and returns the time at which the service works again. */
+  readonly recover: (fault: ServiceFault) => Promise<number>;
   readonly stop: () => Promise<void>;
 };
 
 export async function startWebService(): Promise<FaultyService> {
   const port = await freePort();
   const script = fileURLToPath(new URL("./web-service.mjs", import.meta.url));
-  let program: Program;
+  let program: BenchProcess;
   const start = async (): Promise<void> => {
     program = await startProgram({
       command: process.execPath,
@@ -34,7 +34,7 @@ export async function startWebService(): Promise<FaultyService> {
     });
     await once(program.child, "message");
   };
-  const tell = async (word: string): Promise<void> => {
+  const sendCommand = async (word: string): Promise<void> => {
     const done = once(program.child, "message");
     program.child.send(word);
     await done;
@@ -42,15 +42,15 @@ export async function startWebService(): Promise<FaultyService> {
   await start();
   return {
     port,
-    breakIt: async (fault) => {
+    injectFault: async (fault) => {
       const atMs = performance.now();
-      if (fault === "refuse") await tell("refuse");
+      if (fault === "refuse") await sendCommand("refuse");
       else if (fault === "stop") program.child.kill("SIGSTOP");
       else await program.stop();
       return atMs;
     },
-    mend: async (fault) => {
-      if (fault === "refuse") await tell("listen");
+    recover: async (fault) => {
+      if (fault === "refuse") await sendCommand("listen");
       else if (fault === "stop") program.child.kill("SIGCONT");
       else await start();
       return performance.now();
@@ -59,41 +59,41 @@ export async function startWebService(): Promise<FaultyService> {
   };
 }
 
-/** A Redis that holds its own port under the key `whoami`. */
+/** Starts a Redis server that stores its own port under the key `whoami`. */
 export async function startRedisService(): Promise<FaultyService> {
   let server = await startRedis();
   const { port } = server;
-  const nameIt = (): Promise<void> => tellRedis(server.socketPath, [["SET", "whoami", String(port)]]);
-  await nameIt();
+  const storePort = (): Promise<void> => sendToRedis(server.socketPath, [["SET", "whoami", String(port)]]);
+  await storePort();
   return {
     port,
-    breakIt: async (fault) => {
+    injectFault: async (fault) => {
       const atMs = performance.now();
       if (fault === "kill") await server.kill("SIGKILL");
       else if (fault === "stop") await server.kill("SIGSTOP");
       else {
-        await tellRedis(server.socketPath, [
+        await sendToRedis(server.socketPath, [
           ["CONFIG", "SET", "port", "0"],
           ["CLIENT", "KILL", "TYPE", "normal"],
         ]);
       }
       return atMs;
     },
-    mend: async (fault) => {
+    recover: async (fault) => {
       if (fault === "kill") {
         await server.stop();
         server = await startRedis({ port });
-        await nameIt();
+        await storePort();
       } else if (fault === "stop") await server.kill("SIGCONT");
-      else await tellRedis(server.socketPath, [["CONFIG", "SET", "port", String(port)]]);
+      else await sendToRedis(server.socketPath, [["CONFIG", "SET", "port", String(port)]]);
       return performance.now();
     },
     stop: () => server.stop(),
   };
 }
 
-/** Sends commands over the unix socket, each of which must succeed. */
-async function tellRedis(path: string, commands: readonly (readonly string[])[]): Promise<void> {
+/** Sends commands over the Unix socket. Throws if one fails. */
+async function sendToRedis(path: string, commands: readonly (readonly string[])[]): Promise<void> {
   const socket = connect({ path });
   try {
     for (const words of commands) {

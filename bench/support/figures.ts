@@ -1,4 +1,4 @@
-/** The value below which this share of the values lies, nearest rank; NaN of none. */
+/** The nearest-rank percentile, with `share` from 0 to 1. NaN for an empty list. */
 export function percentile(values: readonly number[], share: number): number {
   const sorted = [...values].sort((one, other) => one - other);
   return sorted[Math.max(0, Math.ceil(sorted.length * share) - 1)] ?? Number.NaN;
@@ -13,7 +13,7 @@ export function rounded(value: number, digits = 1): number {
   return Math.round(value * factor) / factor;
 }
 
-/** Columns aligned for a terminal; the first one to the left, the others to the right. */
+/** Formats a table for a terminal. The first column is left-aligned and the others are right-aligned. */
 export function textTable(header: readonly string[], rows: readonly (readonly string[])[]): string {
   const widths = header.map((title, column) =>
     Math.max(title.length, ...rows.map((row) => (row[column] ?? "").length)),
@@ -28,7 +28,7 @@ export function textTable(header: readonly string[], rows: readonly (readonly st
   return [line(header), ...rows.map(line), ""].join("\n");
 }
 
-/** `--name value` and `--flag` of a bench's command line. @throws Error for what it does not know. */
+/** Parses `--name NUMBER` options and `--json`. @throws Error for an unknown option or a non-numeric value. */
 export function readOptions<Name extends string>(
   args: readonly string[],
   defaults: Readonly<Record<Name, number>>,

@@ -11,17 +11,17 @@ import { runProgram } from "../../test/support/program.js";
 import type { RunningProgram } from "../../test/support/program.js";
 import { until } from "../../test/support/until.js";
 
-/** Three coordinators, and an agent that keeps a HAProxy. */
+/** Three coordinators, and an agent that manages one HAProxy. */
 export type FleetTier = {
   readonly coordinators: CoordinatorTier;
   readonly agent: RunningProgram;
   readonly haproxy: HaproxyServer;
 };
 
-/** So many names of each kind are new in each configuration. */
+/** Each configuration has this many newly named clusters, load balancers and triggers. */
 const NEW_NAMES = 10;
 
-/** The configuration of a fleet whose `round` has come: what bears its number is new, and what bore another one is gone. */
+/** The configuration for one round. Names contain the round number, so each round replaces the previous objects. */
 export function fleetYaml(services: readonly string[], port: number, round: number): string {
   const names = Array.from({ length: NEW_NAMES }, (_, at) => `${round}-${at}`);
   const shop = Array.from({ length: 10 }, (_, at) => `10.9.${round % 256}.${at + 1}:80`);
@@ -64,7 +64,7 @@ export function fleetYaml(services: readonly string[], port: number, round: numb
     .join("");
 }
 
-/** @param env for the programs of ours. */
+/** `env` is added to the environment of the coordinators and the agent. */
 export async function startFleetTier(
   context: Pick<TestContext, "after">,
   { yaml, env }: { readonly yaml: string; readonly env: Readonly<Record<string, string>> },

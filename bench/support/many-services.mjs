@@ -1,6 +1,6 @@
 /**
- * Many small services in one process: each port answers Redis commands, or HTTP requests, with constant
- * bytes. Usage (with an IPC channel): node many-services.mjs redis|http COUNT. Sends its ports when all listen.
+ * Many stub services in one process: each port answers Redis commands or HTTP requests with a constant response.
+ * Usage (with an IPC channel): node many-services.mjs redis|http COUNT. Sends the ports once all are listening.
  */
 import { once } from "node:events";
 import { createServer } from "node:net";
@@ -16,7 +16,7 @@ const HTTP_LAST = Buffer.from(
 function serveRedis(socket) {
   socket.on("data", (bytes) => {
     const text = bytes.toString("latin1");
-    // One command each, or the few of a handshake in one piece.
+    // A chunk holds one command, or the few pipelined commands of a handshake.
     for (const command of text.split("*").slice(1)) socket.write(command.includes("PING") ? PONG : OK);
   });
 }

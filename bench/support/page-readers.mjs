@@ -1,7 +1,7 @@
 /**
- * Many who follow a coordinator's events and take what comes. They stand for other hosts, so they work only when nobody
- * else wants the processor. Usage (with an IPC channel): node page-readers.mjs HOST:PORT TOKEN COUNT. Sends how many were
- * cut off: once all follow, and whenever it is asked.
+ * Many subscribers that read and discard a coordinator's events. They represent other hosts, so they run at the lowest
+ * priority. Usage (with an IPC channel): node page-readers.mjs HOST:PORT TOKEN COUNT. Sends the number of disconnected
+ * subscribers once all have subscribed, and in reply to every message.
  */
 import { once } from "node:events";
 import { connect } from "node:net";

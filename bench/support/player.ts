@@ -1,4 +1,4 @@
-/** An agent of bench/fleet.ts, whether it is played or simulated. */
+/** An agent of bench/fleet.ts, run by agent-emulator.ts or simulated-agents.ts. */
 import type { Introduction } from "../../agent/identity.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
@@ -6,25 +6,25 @@ import type { KeyPair } from "../../common/tls/issue.js";
 import { VERSION } from "../../common/version.js";
 import { PASSED, aReport } from "../../test/support/decision-fixtures.js";
 
-export type Player = {
+export type FleetAgent = {
   readonly id: string;
   readonly tls: KeyPair;
-  /** A loopback address of its own, which its connections come from. */
+  /** The agent's own loopback address, used as the source of its connections. */
   readonly host: string;
   readonly nodes: readonly NodeRef[];
 };
 
-export type PlayersOrder = {
+export type FleetAgentsOptions = {
   readonly coordinators: readonly string[];
-  readonly agents: readonly Player[];
+  readonly agents: readonly FleetAgent[];
   readonly everyMs: number;
   readonly heartbeatMs: number;
 };
 
-/** By coordinator, in the order that was given. */
-export type PlayersTold = readonly number[];
+/** The number of connected agents per coordinator, in the order of `coordinators`. */
+export type ConnectionCounts = readonly number[];
 
-export function helloOf({ id, nodes }: Pick<Player, "id" | "nodes">): Introduction {
+export function fleetHelloOf({ id, nodes }: Pick<FleetAgent, "id" | "nodes">): Introduction {
   return {
     ...{ agentId: id, bootId: id, host: id, zone: "", labels: {}, version: VERSION, networkIdentity: id },
     nodes: nodes.map((node) => ({ node, attributes: {} })),
@@ -34,8 +34,8 @@ export function helloOf({ id, nodes }: Pick<Player, "id" | "nodes">): Introducti
   };
 }
 
-/** All are well. */
-export function reportsOf(
+/** A passed check for every node. */
+export function passedReportsOf(
   nodes: readonly NodeRef[],
   nowMs: number,
   consecutive: number,

@@ -1,8 +1,8 @@
 import { readFileSync, readdirSync } from "node:fs";
 
-/** What a process has used since it began. */
+/** A process's total CPU time and current resident memory. */
 export type ProcessUsage = {
-  /** User and system time of all its threads, milliseconds. Counted in ticks of 10 ms. */
+  /** User and system time of all threads, with a resolution of 10 ms. */
   readonly cpuMs: number;
   readonly rssMb: number;
 };
@@ -13,14 +13,13 @@ const TICK_MS = 10;
 /** @throws Error when there is no such process. */
 export function usageOf(pid: number): ProcessUsage {
   const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-  // The name stands in brackets and may hold blanks; what follows begins with the third field.
+  // The command name is in parentheses and may contain spaces. The text after it starts with the third field.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const ticks = Number(fields[11]) + Number(fields[12]);
   const rss = /^VmRSS:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"));
   return { cpuMs: ticks * TICK_MS, rssMb: Number(rss?.[1] ?? Number.NaN) / 1_024 };
 }
 
-/** The same of several processes together. */
 export function usageOfAll(pids: readonly number[]): ProcessUsage {
   const each = pids.map(usageOf);
   return {
@@ -43,7 +42,7 @@ export function familyOf(pid: number): readonly number[] {
   return [pid, ...children.map(Number)];
 }
 
-/** How busy the machine is: load average of the last minute. */
+/** The one-minute load average. */
 export function loadAverage(): number {
   return Number(readFileSync("/proc/loadavg", "utf8").split(" ")[0]);
 }

@@ -4,30 +4,30 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-/** A process that a bench started, and that ends with it. */
-export type Program = {
+/** A child process of a benchmark. */
+export type BenchProcess = {
   readonly pid: number;
   readonly child: ChildProcess;
-  /** The end of what it wrote. */
+  /** The tail of its stdout and stderr. */
   output(): string;
-  /** Ends it whatever its state, and waits for its exit. Idempotent. */
+  /** Kills the process and waits for its exit. Idempotent. */
   stop(): Promise<void>;
 };
 
-export type ProgramOptions = {
+export type BenchProcessOptions = {
   readonly command: string;
   readonly args: readonly string[];
-  /** It is ready once it has written something that matches. Null: at once. */
+  /** The process is ready once its output matches. If null, it is ready as soon as it is spawned. */
   readonly readyWhen: RegExp | null;
   readonly hasIpc?: boolean;
   readonly env?: Readonly<Record<string, string | undefined>>;
 };
 
 const START_TIMEOUT_MS = 60_000;
-const OUTPUT_KEPT = 16_000;
+const OUTPUT_LENGTH_MAX = 16_000;
 
-/** @throws Error with what the process wrote, when it ends or does not get ready within a minute. */
-export async function startProgram(options: ProgramOptions): Promise<Program> {
+/** @throws Error with the process's output if it exits or is not ready within a minute. */
+export async function startProgram(options: BenchProcessOptions): Promise<BenchProcess> {
   const { command, args, readyWhen, hasIpc = false, env = process.env } = options;
   const child = spawn(command, args, {
     env,
@@ -37,7 +37,7 @@ export async function startProgram(options: ProgramOptions): Promise<Program> {
   let onText: () => void = () => undefined;
   for (const stream of [child.stdout, child.stderr]) {
     stream?.setEncoding("utf8").on("data", (chunk: string) => {
-      text = (text + chunk).slice(-OUTPUT_KEPT);
+      text = (text + chunk).slice(-OUTPUT_LENGTH_MAX);
       onText();
     });
   }
@@ -57,7 +57,7 @@ export async function startProgram(options: ProgramOptions): Promise<Program> {
       if (readyWhen?.test(text) === true) settle(null);
     };
     child.once("error", (error) => settle(error.message));
-    child.once("exit", (code, signal) => settle(`ended with ${signal ?? `exit code ${code ?? "none"}`}`));
+    child.once("exit", (code, signal) => settle(`exited with ${signal ?? `exit code ${code ?? "none"}`}`));
     if (readyWhen === null) child.once("spawn", () => settle(null));
   });
   onText = () => undefined;
@@ -68,16 +68,16 @@ export async function startProgram(options: ProgramOptions): Promise<Program> {
   return { pid: child.pid, child, output: () => text, stop };
 }
 
-/** Puts a command on the first CPU alone and before all others, for figures of a machine that others use too. */
+/** A command prefix that pins a process to CPU 0 with real-time priority, for measuring on a shared machine. */
 export const ALONE_ON_CPU = ["taskset", "-c", "0", "chrt", "-r", "5"] as const;
 
-/** One of our own programs, as it is installed: through bin/, from dist/. `prefix`: a command that starts it. */
-export function startOurs(
+/** Starts a built clusterduck daemon through bin/. `prefix` is a wrapper command such as ALONE_ON_CPU. */
+export function startBuiltDaemon(
   program: "duck-agent" | "duck-coordinator",
   configFile: string,
   prefix: readonly string[] = [],
   checkout = fileURLToPath(new URL("../..", import.meta.url)),
-): Promise<Program> {
+): Promise<BenchProcess> {
   const bin = join(checkout, "bin", `${program}.js`);
   const [command, ...args] = [...prefix, process.execPath, bin, "-c", configFile];
   return startProgram({

@@ -4,10 +4,10 @@ import { Redis } from "ioredis";
 
 import { until } from "../../test/support/until.js";
 import { REDIS_PORT, SENTINEL_PORT } from "./redis-hosts.js";
-import type { Context } from "./redis-hosts.js";
+import type { CleanupContext } from "./redis-hosts.js";
 
-export type Sample = {
-  /** From the fault to the first `+switch-master` on a surviving host. NaN: there was none. */
+export type FailoverSample = {
+  /** From the fault to the first `+switch-master` on a surviving host; NaN if there was none. */
   readonly announcedMs: number;
   /** The longest time without an acknowledged write, for ioredis in Sentinel mode. */
   readonly ioredisMs: number;
@@ -19,30 +19,30 @@ export type Sample = {
   readonly twoPrimariesMs: number;
 };
 
-export type Clients = {
+export type FailoverClients = {
   /** Call immediately before the fault. */
   readonly begin: () => void;
-  /** How many different primaries have been announced since then. */
+  /** The number of distinct primary changes announced since `begin`. */
   readonly announcements: () => number;
   /** Whether the given hosts have one primary and connected replicas, and both routed clients write. */
   readonly isRecovered: (hosts: readonly number[]) => Promise<boolean>;
-  readonly finish: () => Promise<Sample>;
+  readonly finish: () => Promise<FailoverSample>;
 };
 
 const RECONNECT = { retryStrategy: () => 10, maxRetriesPerRequest: 0 };
-/** A writer that works had a write acknowledged this recently. */
+/** A writer counts as working if it had a write acknowledged within this time. */
 const RECENT_MS = 200;
 const OVERLAP_SAMPLE_MS = 20;
 
 /**
- * One writer uses the Sentinel protocol, one goes through HAProxy, and one stays at each server, like a client that is
- * partitioned together with it. Each writes up to 1,000 keys a second. Resolves when the first two are writing.
+ * One writer uses the Sentinel protocol, one goes through HAProxy, and one stays connected to each server, like a
+ * client in the same partition. Each writes up to 1,000 keys per second. Resolves when the first two are writing.
  */
 export async function startClients(
-  context: Context,
+  context: CleanupContext,
   addresses: readonly string[],
   proxyPort: number,
-): Promise<Clients> {
+): Promise<FailoverClients> {
   const open = (client: Redis): Redis => {
     context.after(() => client.disconnect());
     return client.on("error", () => undefined);
@@ -112,9 +112,15 @@ export async function startClients(
       const [ioredisMs, haproxyMs] = [routed[0].longestGapMs(), routed[1].longestGapMs()];
       const written = writers.flatMap((writer) => writer.written);
       // Without a primary the loss is unknown, not zero.
-      const found = await countKeys(discovering, written).catch(() => Number.NaN);
+      const survivingWrites = await countKeys(discovering, written).catch(() => Number.NaN);
       for (const writer of writers) writer.stop();
-      return { announcedMs, ioredisMs, haproxyMs, lostWrites: written.length - found, twoPrimariesMs };
+      return {
+        announcedMs,
+        ioredisMs,
+        haproxyMs,
+        lostWrites: written.length - survivingWrites,
+        twoPrimariesMs,
+      };
     },
   };
 }

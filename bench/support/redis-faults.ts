@@ -1,11 +1,11 @@
 /** The rows of the failover benchmark. Each fault hits host 0, which has the primary. */
 import { setTimeout as delay } from "node:timers/promises";
 
-import type { RedisHosts, Watcher } from "./redis-hosts.js";
+import type { RedisHosts, FailoverManager } from "./redis-hosts.js";
 
-export type Fault = {
+export type RedisFault = {
   readonly title: string;
-  readonly inject: (hosts: RedisHosts, watcher: Watcher) => Promise<unknown>;
+  readonly inject: (hosts: RedisHosts, watcher: FailoverManager) => Promise<unknown>;
   /** The host of the Raft leader. Default: 1, so that the leader survives. */
   readonly leaderHost?: number;
   /** The Redis of host 0 does not come back. */
@@ -19,26 +19,26 @@ export type Fault = {
 };
 
 /** How long a server is frozen or a host is partitioned. */
-const AWAY_MS = 20_000;
+const OUTAGE_MS = 20_000;
 const RATIO_GOALS = { ioredisRatio: 1, haproxyRatio: 0.6 };
 
 /** Key: the name for `--rows`. */
-export const FAULTS: Readonly<Record<string, Fault>> = {
+export const REDIS_FAULTS: Readonly<Record<string, RedisFault>> = {
   kill: { title: "kill -9", inject: async (hosts) => hosts.signal(0, "SIGKILL"), isPermanent: true },
   switchover: { title: "planned switchover", inject: (_hosts, { promote }) => promote() },
   freeze: {
     title: "frozen for 20 s",
     inject: async (hosts) => {
       hosts.signal(0, "SIGSTOP");
-      await delay(AWAY_MS);
+      await delay(OUTAGE_MS);
       hosts.signal(0, "SIGCONT");
     },
   },
   partition: {
     title: "host partitioned for 20 s",
     inject: async (hosts) => {
-      await hosts.cutOff(0);
-      await delay(AWAY_MS);
+      await hosts.partition(0);
+      await delay(OUTAGE_MS);
       await hosts.heal();
     },
   },

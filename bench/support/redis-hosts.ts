@@ -21,37 +21,37 @@ const HOSTS = ["h1", "h2", "h3"] as const;
 const GRPC_PORT = 7400;
 const RAFT_PORT = 9910;
 
-export type Context = { readonly after: (ending: () => unknown) => void };
+export type CleanupContext = { readonly after: (cleanup: () => unknown) => void };
 
 export type RedisHosts = {
   /** The first one is the primary at the start. */
   readonly addresses: readonly string[];
   readonly folder: string;
-  /** A signal to the Redis of a host. */
+  /** Sends a signal to the host's Redis server. */
   readonly signal: (host: number, signal: NodeJS.Signals) => void;
-  /** Starts it again, without data and as a primary, unless more options say otherwise. */
+  /** Restarts the host's Redis server without data, as a primary unless `options` say otherwise. */
   readonly restart: (host: number, ...options: readonly string[]) => Promise<void>;
-  /** Nobody on another host reaches this one, nor is reached from it. */
-  readonly cutOff: (host: number) => Promise<void>;
+  /** Partitions the host from the other hosts, in both directions. */
+  readonly partition: (host: number) => Promise<void>;
   readonly heal: () => Promise<void>;
   /** Takes the link down, then kills the host's processes: its peers get no TCP reset. */
   readonly powerOff: (host: number) => Promise<void>;
   /** Registers how to kill a process of a host, at power-off and at the end of the trial. */
   readonly own: (host: number, kill: () => unknown) => void;
-  /** Put before a command, it runs there. */
+  /** The command prefix that runs a program in the host's network namespace. */
   readonly on: (host: number) => readonly string[];
 };
 
-export type Watcher = {
+export type FailoverManager = {
   /** Starts a planned switchover to a replica. */
   readonly promote: () => Promise<unknown>;
   /** Makes the coordinator on this host the Raft leader. Sentinel elects a leader per failover, so there it does nothing. */
   readonly moveLeaderTo: (host: number) => Promise<unknown>;
-  /** Where HAProxy takes writes for the primary, on loopback. */
+  /** The loopback port on which HAProxy routes writes to the primary. */
   readonly proxyPort: number;
 };
 
-export async function startRedisHosts(context: Context, folder: string): Promise<RedisHosts> {
+export async function startRedisHosts(context: CleanupContext, folder: string): Promise<RedisHosts> {
   const network = await createNetwork(HOSTS);
   context.after(() => network.close());
   const on = (host: number): readonly string[] => network.on(HOSTS[host] ?? "");
@@ -63,7 +63,7 @@ export async function startRedisHosts(context: Context, folder: string): Promise
     context.after(kill);
   };
   const start = async (host: number, ...more: readonly string[]): Promise<void> => {
-    // A replica keeps there what it got, and would have it again.
+    // Use a new directory, because a former replica would reload the RDB file of its last sync.
     const dir = mkdtempSync(join(folder, "redis-"));
     const options = [
       "--port",
@@ -97,7 +97,7 @@ export async function startRedisHosts(context: Context, folder: string): Promise
     },
     signal: (host, signal) => void servers[host]?.kill(signal),
     restart: start,
-    cutOff: (host) => {
+    partition: (host) => {
       const others = HOSTS.filter((_, at) => at !== host);
       const cuts = others.flatMap((other) => {
         const alone = HOSTS[host] ?? "";
@@ -109,7 +109,10 @@ export async function startRedisHosts(context: Context, folder: string): Promise
   };
 }
 
-export async function watchWithClusterduck(context: Context, hosts: RedisHosts): Promise<Watcher> {
+export async function watchWithClusterduck(
+  context: CleanupContext,
+  hosts: RedisHosts,
+): Promise<FailoverManager> {
   const { addresses, folder, on } = hosts;
   const authority = await createTlsTier("bench");
   context.after(() => authority.remove());
@@ -145,7 +148,7 @@ transports: [${JSON.stringify({ type: "raft", address: `${address}:${RAFT_PORT}`
     const agent = { id: `a${host}`, state_dir: join(folder, `a${host}`), coordinators, tls };
     agents.push(start("duck-agent", host, `agent: ${JSON.stringify(agent)}\n`));
   }
-  await serveBeside(context, hosts, { coordinators, tls: await authority.issue("agent", "edge") });
+  await startManagedHaproxy(context, hosts, { coordinators, tls: await authority.issue("agent", "edge") });
   const { ca, cert, key } = await authority.issue("client", "admin");
   const env = { DUCK_SERVER: coordinators.join(","), DUCK_CACERT: ca, DUCK_CERT: cert, DUCK_KEY: key };
   const duckctl = (...args: readonly string[]) => runDuckctl(args, { env });
@@ -167,8 +170,12 @@ transports: [${JSON.stringify({ type: "raft", address: `${address}:${RAFT_PORT}`
   };
 }
 
-/** HAProxy and its agent stand where the clients are: on none of the hosts. */
-async function serveBeside(context: Context, { folder }: RedisHosts, agent: object): Promise<void> {
+/** Starts HAProxy and its agent next to the clients, outside the three hosts. */
+async function startManagedHaproxy(
+  context: CleanupContext,
+  { folder }: RedisHosts,
+  agent: object,
+): Promise<void> {
   const [path, master, stats] = ["haproxy.cfg", "m.sock", "s.sock"].map((name) => join(folder, name));
   const proxies = { edge: { path, reload: { master }, stats_socket: stats } };
   const file = join(folder, "edge.yaml");
@@ -182,7 +189,10 @@ async function serveBeside(context: Context, { folder }: RedisHosts, agent: obje
 }
 
 export function watchWithSentinels(downAfterMs: number) {
-  return async (context: Context, { addresses, folder, on, own }: RedisHosts): Promise<Watcher> => {
+  return async (
+    context: CleanupContext,
+    { addresses, folder, on, own }: RedisHosts,
+  ): Promise<FailoverManager> => {
     for (const host of addresses.keys()) {
       const home = join(folder, `s${host}`);
       mkdirSync(home);
@@ -211,16 +221,16 @@ sentinel down-after-milliseconds cache ${downAfterMs}
         "the Sentinels know each other and the replicas",
       );
     return {
-      proxyPort: await serveWithChecks(context, folder, addresses),
+      proxyPort: await startCheckingHaproxy(context, folder, addresses),
       promote: async () => sentinels[0]?.call("SENTINEL", "FAILOVER", "cache"),
       moveLeaderTo: async () => undefined,
     };
   };
 }
 
-/** HAProxy finds the primary by checks of its own, as people have it beside Redis Sentinel. */
-async function serveWithChecks(
-  context: Context,
+/** The usual setup with Redis Sentinel: HAProxy finds the primary with its own checks. */
+async function startCheckingHaproxy(
+  context: CleanupContext,
   folder: string,
   addresses: readonly string[],
 ): Promise<number> {

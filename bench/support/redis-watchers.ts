@@ -1,4 +1,4 @@
-/** clusterduck and Redis Sentinel, each over the same three Redis, for benches that set them side by side. */
+/** Runs clusterduck or Redis Sentinel over three Redis servers on loopback, for bench/sentinel-clients.ts. */
 import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,17 +12,20 @@ import { startRedis } from "../../test/support/redis-server.js";
 import type { RedisServer } from "../../test/support/redis-server.js";
 import { until } from "../../test/support/until.js";
 
-/** Who watches three Redis, and lets one of the replicas lead when asked. */
-export type Watcher = {
-  /** Where its clients ask for the primary. */
+/** A system that monitors the servers and performs failovers. `promote` starts a switchover. */
+export type SentinelProvider = {
+  /** The Sentinel protocol ports. */
   readonly ports: readonly number[];
   readonly promote: () => Promise<void>;
   readonly stop: () => Promise<void>;
 };
-type Watch = (servers: readonly RedisServer[], options: { readonly downAfterMs: number }) => Promise<Watcher>;
+type Watch = (
+  servers: readonly RedisServer[],
+  options: { readonly downAfterMs: number },
+) => Promise<SentinelProvider>;
 
-export const WATCHERS: Readonly<Record<string, Watch>> = {
-  clusterduck: watchOurselves,
+export const SENTINEL_PROVIDERS: Readonly<Record<string, Watch>> = {
+  clusterduck: watchWithClusterduck,
   "Redis Sentinel": watchWithSentinels,
 };
 
@@ -33,11 +36,11 @@ export async function startReplicated(): Promise<readonly RedisServer[]> {
   return [primary, await startRedis({ config }), await startRedis({ config })];
 }
 
-async function watchOurselves(servers: readonly RedisServer[]): Promise<Watcher> {
-  const ends: (() => unknown)[] = [];
+async function watchWithClusterduck(servers: readonly RedisServer[]): Promise<SentinelProvider> {
+  const cleanups: (() => unknown)[] = [];
   const ports = await freePorts(3);
   const tier = await startCoordinatorTier(
-    { after: (end) => void ends.push(end as () => unknown) },
+    { after: (cleanup) => void cleanups.push(cleanup as () => unknown) },
     {
       yaml: `clusters: {cache: {type: redis, failover: auto, nodes: ${JSON.stringify(servers.map(({ addr }) => addr))}, health_checks: [{type: info, every: 1s}]}}`,
       coordinator: (id) => `, sentinel: ${ports[Number(id.slice(1)) - 1]}`,
@@ -51,7 +54,7 @@ async function watchOurselves(servers: readonly RedisServer[]): Promise<Watcher>
     ports,
     promote: async () => void (await tier.duckctl("nodes", "promote", "cache", servers[1]?.addr ?? "")),
     stop: async () => {
-      for (const end of ends.reverse()) await end();
+      for (const cleanup of cleanups.reverse()) await cleanup();
     },
   };
 }
@@ -59,7 +62,7 @@ async function watchOurselves(servers: readonly RedisServer[]): Promise<Watcher>
 async function watchWithSentinels(
   servers: readonly RedisServer[],
   { downAfterMs }: { readonly downAfterMs: number },
-): Promise<Watcher> {
+): Promise<SentinelProvider> {
   const folder = mkdtempSync(join(tmpdir(), "duck-sentinels-"));
   const ports = await freePorts(3);
   const children = ports.map((port) => {
@@ -72,17 +75,17 @@ async function watchWithSentinels(
     writeFileSync(file, [`port ${port}`, "bind 127.0.0.1", `dir ${folder}`, ...watched, ""].join("\n"));
     return spawn("redis-server", [file, "--sentinel"], { stdio: "ignore" });
   });
-  const asking = new Redis(ports[0] ?? 0, "127.0.0.1", { enableReadyCheck: false });
-  asking.on("error", () => undefined);
+  const sentinel = new Redis(ports[0] ?? 0, "127.0.0.1", { enableReadyCheck: false });
+  sentinel.on("error", () => undefined);
   await until(async () => {
-    const info = await asking.info("sentinel").catch(() => "");
+    const info = await sentinel.info("sentinel").catch(() => "");
     return /slaves=2,sentinels=3/.test(info);
   }, "the sentinels know each other");
   return {
     ports,
-    promote: async () => void (await asking.call("SENTINEL", "FAILOVER", "cache")),
+    promote: async () => void (await sentinel.call("SENTINEL", "FAILOVER", "cache")),
     stop: async () => {
-      asking.disconnect();
+      sentinel.disconnect();
       for (const child of children) child.kill("SIGKILL");
       await delay(100);
       rmSync(folder, { recursive: true, force: true });

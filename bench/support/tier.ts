@@ -3,28 +3,28 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { freePort } from "../../test/support/free-port.js";
-import { startOurs } from "./program.js";
-import type { Program } from "./program.js";
+import { startBuiltDaemon } from "./program.js";
+import type { BenchProcess } from "./program.js";
 
-/** A coordinator as a process of its own, and the file that it and an agent beside it read. */
-export type Tier = {
+/** One coordinator process, and the configuration file that it shares with a local agent. */
+export type BenchTier = {
   readonly folder: string;
   readonly configFile: string;
-  /** Its gRPC address. */
+  /** The coordinator's gRPC address. */
   readonly address: string;
   readonly httpAddress: string;
-  readonly coordinator: Program;
-  /** Starts an agent beside it; it ends with the tier at the latest. */
-  readonly startAgent: (prefix?: readonly string[]) => Promise<Program>;
+  readonly coordinator: BenchProcess;
+  /** Starts a local agent. `stop` also stops it. */
+  readonly startAgent: (prefix?: readonly string[]) => Promise<BenchProcess>;
   readonly stop: () => Promise<void>;
 };
 
 /**
- * Starts a coordinator on a folder of its own.
- * @param yaml The clusters. `FOLDER` stands for that folder.
- * @param checkout Whose programs to run. Default: this checkout.
+ * Starts a coordinator in a new temporary folder.
+ * @param yaml The clusters. `FOLDER` is replaced by that folder.
+ * @param checkout The checkout whose programs are run. Default: this one.
  */
-export async function startTier(yaml: string, checkout?: string): Promise<Tier> {
+export async function startBenchTier(yaml: string, checkout?: string): Promise<BenchTier> {
   const folder = await mkdtemp(join(tmpdir(), "duck-bench-"));
   const configFile = join(folder, "clusterduck.yaml");
   const address = `127.0.0.1:${await freePort()}`;
@@ -36,12 +36,12 @@ coordinator: {id: c1, data_dir: ${folder}/coordinator, listen: "${address}", htt
 agent: {id: a1, coordinators: ["${address}"], state_dir: ${folder}/agent}
 `,
   );
-  const programs: Program[] = [];
+  const programs: BenchProcess[] = [];
   const start = async (
-    name: Parameters<typeof startOurs>[0],
+    name: Parameters<typeof startBuiltDaemon>[0],
     prefix: readonly string[] = [],
-  ): Promise<Program> => {
-    const program = await startOurs(name, configFile, prefix, checkout);
+  ): Promise<BenchProcess> => {
+    const program = await startBuiltDaemon(name, configFile, prefix, checkout);
     programs.push(program);
     return program;
   };
@@ -51,7 +51,7 @@ agent: {id: a1, coordinators: ["${address}"], state_dir: ${folder}/agent}
   };
   try {
     const coordinator = await start("duck-coordinator");
-    const startAgent = (prefix: readonly string[] = []): Promise<Program> => start("duck-agent", prefix);
+    const startAgent = (prefix: readonly string[] = []): Promise<BenchProcess> => start("duck-agent", prefix);
     return { folder, configFile, address, httpAddress, coordinator, startAgent, stop };
   } catch (thrown) {
     await stop();

@@ -3,7 +3,7 @@ import { connect } from "node:net";
 /** One request over a fresh connection. Times are this process's `performance.now()`. */
 type Sample = {
   readonly startedMs: number;
-  /** The port of the server that answered; null: none did in time. */
+  /** The port of the server that responded, or null if the request failed or timed out. */
   readonly server: number | null;
 };
 
@@ -11,19 +11,18 @@ export type TrafficOptions = {
   /** The proxy's port. */
   readonly port: number;
   readonly kind: "http" | "redis";
-  /** Time between two requests. */
   readonly everyMs: number;
 };
 
-const ANSWER_WITHIN_MS = 300;
-/** What the timer of a hanging request may be late. */
+const REQUEST_TIMEOUT_MS = 300;
+/** Allows for the timeout of a hanging request firing late. */
 const SETTLE_SLACK_MS = 200;
 const REQUESTS = {
   http: "GET / HTTP/1.0\r\n\r\n",
   redis: "*2\r\n$3\r\nGET\r\n$6\r\nwhoami\r\n",
 } as const;
 
-/** A steady stream of requests through a proxy, each of which tells who was behind it. */
+/** A steady stream of requests through a proxy. Each response identifies the server that handled it. */
 export class Traffic {
   readonly #options: TrafficOptions;
   readonly #samples: Sample[] = [];
@@ -31,10 +30,9 @@ export class Traffic {
 
   constructor(options: TrafficOptions) {
     this.#options = options;
-    this.#timer = setInterval(() => void this.#ask(), options.everyMs);
+    this.#timer = setInterval(() => void this.#takeSample(), options.everyMs);
   }
 
-  /** Ends the stream. */
   close(): void {
     clearInterval(this.#timer);
   }
@@ -43,22 +41,19 @@ export class Traffic {
     this.#samples.length = 0;
   }
 
-  /**
-   * When requests began to go well for good: the first of at least `goodMs` without one that failed or that
-   * `faulty` answered. Null: not yet.
-   */
+  /** The start of the latest run of requests that neither failed nor reached `faulty`. Null until it spans `goodMs`. */
   avoidsSince(faulty: number, sinceMs: number, goodMs: number): number | null {
-    // One that hangs shows only when it is given up: what began since then cannot be judged yet.
-    const settledMs = performance.now() - ANSWER_WITHIN_MS - SETTLE_SLACK_MS;
-    const asked = this.#since(sinceMs).filter(({ startedMs }) => startedMs < settledMs);
-    const lastBad = asked.findLastIndex(({ server }) => server === null || server === faulty);
-    const firstGood = asked[lastBad + 1];
-    const newest = asked.at(-1);
+    // A hanging request is recorded only at its timeout, so more recent requests cannot be evaluated yet.
+    const settledMs = performance.now() - REQUEST_TIMEOUT_MS - SETTLE_SLACK_MS;
+    const samples = this.#since(sinceMs).filter(({ startedMs }) => startedMs < settledMs);
+    const lastBad = samples.findLastIndex(({ server }) => server === null || server === faulty);
+    const firstGood = samples[lastBad + 1];
+    const newest = samples.at(-1);
     if (firstGood === undefined || newest === undefined) return null;
     return newest.startedMs - firstGood.startedMs >= goodMs ? firstGood.startedMs : null;
   }
 
-  /** When `server` first answered a request that began after `sinceMs`; null: not yet. */
+  /** The start of the first request since `sinceMs` that `server` handled, or null if there is none yet. */
   reachesSince(server: number, sinceMs: number): number | null {
     return this.#since(sinceMs).find((sample) => sample.server === server)?.startedMs ?? null;
   }
@@ -69,12 +64,12 @@ export class Traffic {
       .sort((one, other) => one.startedMs - other.startedMs);
   }
 
-  async #ask(): Promise<void> {
+  async #takeSample(): Promise<void> {
     const startedMs = performance.now();
-    this.#samples.push({ startedMs, server: await this.#answer() });
+    this.#samples.push({ startedMs, server: await this.#request() });
   }
 
-  #answer(): Promise<number | null> {
+  #request(): Promise<number | null> {
     const { port, kind } = this.#options;
     return new Promise((resolve) => {
       const socket = connect({ host: "127.0.0.1", port, noDelay: true });
@@ -84,7 +79,7 @@ export class Traffic {
         socket.destroy();
         resolve(server);
       };
-      const timer = setTimeout(() => settle(null), ANSWER_WITHIN_MS);
+      const timer = setTimeout(() => settle(null), REQUEST_TIMEOUT_MS);
       socket.on("connect", () => socket.write(REQUESTS[kind]));
       socket.on("data", (chunk) => {
         text += chunk.toString("latin1");

@@ -1,6 +1,6 @@
 /**
- * An HTTP server that says who it is and can close its listening socket while its process lives on.
- * Usage (with an IPC channel): node web-service.mjs PORT. Takes "refuse" and "listen", answers each when done.
+ * An HTTP server that responds with its port number and can close its listening socket without exiting.
+ * Usage (with an IPC channel): node web-service.mjs PORT. Accepts "refuse" and "listen", and confirms each when done.
  */
 import { createServer } from "node:http";
 
@@ -17,6 +17,6 @@ function refuse() {
   server.closeAllConnections();
 }
 
-process.on("message", (word) => (word === "refuse" ? refuse() : listen()));
+process.on("message", (command) => (command === "refuse" ? refuse() : listen()));
 process.on("disconnect", () => process.exit(0));
 listen();

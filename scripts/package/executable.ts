@@ -8,13 +8,14 @@ import { buildPrograms, PROGRAMS } from "../build.mjs";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
-/** What Node looks for in itself: https://nodejs.org/docs/latest-v20.x/api/single-executable-applications.html */
+/**
+ * The resource name and fuse that Node expects:
+ * https://nodejs.org/docs/latest-v20.x/api/single-executable-applications.html
+ */
 const BLOB = "NODE_SEA_BLOB";
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
 
-/**
- * Makes one file of the Node that runs this, all programs and the page. `work` is a folder for what comes between.
- */
+/** Builds one executable from the running Node binary, all programs and the web UI. `work` is a scratch folder. */
 export async function buildExecutable(file: string, work: string): Promise<void> {
   const dist = join(work, "dist");
   await buildPrograms({ outdir: dist });
@@ -46,9 +47,9 @@ export async function buildExecutable(file: string, work: string): Promise<void>
   execFileSync(process.execPath, ["--experimental-sea-config", join(work, "sea.json")], { stdio: "pipe" });
   await copyFile(process.execPath, file);
   await chmod(file, 0o755);
-  // The names of its functions, a sixth of it, help nobody here. Without binutils they stay.
+  // Debug symbols are a sixth of the binary. If binutils is not installed, they stay.
   spawnSync("strip", [file]);
-  // By its command, whose remarks on the names of sections can be left unread.
+  // Run postject as a child process to hide its warnings about section names.
   const postject = join(ROOT, "node_modules/postject/dist/cli.js");
   execFileSync(process.execPath, [postject, file, BLOB, config.output, "--sentinel-fuse", FUSE], {
     stdio: "pipe",

@@ -9,7 +9,7 @@ import { daemonCommands } from "../../common/daemon/command-line.js";
 import { VERSION } from "../../common/version.js";
 import { coordinatorDaemon } from "../../coordinator/main/daemon.js";
 
-/** The manual, by file name: what the programs' own help says, of every command. */
+/** Generates the man pages, by file name, from the help texts of every command. */
 export async function manualPages(): Promise<Readonly<Record<string, string>>> {
   const context = { io: SILENT_IO, exit: () => undefined };
   const tool = buildProgram(context);
@@ -37,15 +37,15 @@ function manualPage(program: Command, section: number, others: readonly string[]
   return [
     `.TH ${name.toUpperCase()} ${section} "" "clusterduck ${VERSION}" "clusterduck"`,
     ".SH NAME",
-    text(`${name} - ${program.description()}`),
+    escapeRoff(`${name} - ${program.description()}`),
     ".SH SYNOPSIS",
-    `.B ${text(usageOf(program))}`,
+    `.B ${escapeRoff(usageOf(program))}`,
     ".SH OPTIONS",
-    ...wordsOf(program),
+    ...argumentsAndOptionsOf(program),
     ...(examplesOf(program).length === 0 ? [] : [".SH EXAMPLES", ...examplesOf(program)]),
     ...commandSections(program),
     ".SH SEE ALSO",
-    text([...others, "https://github.com/kakserpom/clusterduck"].join(", ")),
+    escapeRoff([...others, "https://github.com/kakserpom/clusterduck"].join(", ")),
     "",
   ].join("\n");
 }
@@ -54,7 +54,7 @@ function manualPage(program: Command, section: number, others: readonly string[]
 function commandSections(program: Command): readonly string[] {
   const headings = new Set(commandsOf(program).map((command) => command.helpGroup()));
   return [...headings].flatMap((heading) => [
-    heading === "" ? ".SH COMMANDS" : `.SH ${text(heading.replace(/:$/, "").toUpperCase())}`,
+    heading === "" ? ".SH COMMANDS" : `.SH ${escapeRoff(heading.replace(/:$/, "").toUpperCase())}`,
     ...commandsOf(program)
       .filter((command) => command.helpGroup() === heading)
       .flatMap(describe),
@@ -63,14 +63,14 @@ function commandSections(program: Command): readonly string[] {
 
 function examplesOf(command: Command): readonly string[] {
   const examples = EXAMPLES[pathOf(command)] ?? [];
-  return examples.flatMap(([purpose, line]) => [".TP", text(purpose), `.B ${text(line)}`]);
+  return examples.flatMap(([purpose, line]) => [".TP", escapeRoff(purpose), `.B ${escapeRoff(line)}`]);
 }
 
 function describe(command: Command): readonly string[] {
   return [
-    `.SS ${text(usageOf(command))}`,
-    text(command.description()),
-    ...wordsOf(command),
+    `.SS ${escapeRoff(usageOf(command))}`,
+    escapeRoff(command.description()),
+    ...argumentsAndOptionsOf(command),
     ...(examplesOf(command).length === 0 ? [] : [".PP", "Examples:", ...examplesOf(command)]),
     ...commandsOf(command).flatMap(describe),
   ];
@@ -87,8 +87,7 @@ function commandsOf(command: Command): readonly Command[] {
     .filter((each) => each.name() !== "help");
 }
 
-/** Arguments and options. */
-function wordsOf(command: Command): readonly string[] {
+function argumentsAndOptionsOf(command: Command): readonly string[] {
   const help = command.createHelp();
   const items = [
     ...help
@@ -99,12 +98,16 @@ function wordsOf(command: Command): readonly string[] {
       .filter((option) => option.long !== "--help")
       .map((each) => [help.optionTerm(each), help.optionDescription(each)]),
   ];
-  return items.flatMap(([term = "", description = ""]) => [".TP", `.B ${text(term)}`, text(description)]);
+  return items.flatMap(([term = "", description = ""]) => [
+    ".TP",
+    `.B ${escapeRoff(term)}`,
+    escapeRoff(description),
+  ]);
 }
 
-/** No character of it is a command of roff's, and a hyphen is one that can be typed. */
-function text(words: string): string {
-  return words
+/** Escapes roff control characters, and makes hyphens render as ASCII so that options can be copied. */
+function escapeRoff(plain: string): string {
+  return plain
     .replaceAll("\\", "\\e")
     .replaceAll("-", "\\-")
     .replaceAll("\n", "\n.br\n")

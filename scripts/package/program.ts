@@ -1,6 +1,6 @@
 /**
- * Makes what hosts without Node install, in package/: the one executable, and a Debian package around it.
- * The Node that runs this is the one that is packed.
+ * Builds the single executable and a Debian package of it into package/, for hosts without Node.
+ * The executable embeds the Node binary that runs this script.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
@@ -32,7 +32,7 @@ const DOCUMENTATION = [
   "LICENSE",
 ];
 
-/** What the package takes as it stands, by its place on the host. */
+/** Files that are copied unchanged, by their installed path. */
 const COPIED: Readonly<Record<string, string>> = {
   "usr/lib/systemd/system/duck-agent.service": "deploy/systemd/duck-agent.service",
   "usr/lib/systemd/system/duck-coordinator.service": "deploy/systemd/duck-coordinator.service",
@@ -69,22 +69,22 @@ try {
   await rm(work, { recursive: true, force: true });
 }
 
-/** Puts a whole file into package/ at once: somebody else may be packing, or installing what is there. */
+/** Copies a file into package/ atomically, because another process may be building or installing the package. */
 async function publish(file: string): Promise<string> {
-  const place = join(OUT, basename(file));
-  const incoming = `${place}.${process.pid}`;
+  const destination = join(OUT, basename(file));
+  const incoming = `${destination}.${process.pid}`;
   await cp(file, incoming);
-  await rename(incoming, place);
-  return place;
+  await rename(incoming, destination);
+  return destination;
 }
 
 async function layOut(tree: string, executable: string): Promise<void> {
-  const put = async (place: string, content: string | Buffer): Promise<void> => {
-    await mkdir(dirname(join(tree, place)), { recursive: true });
-    await writeFile(join(tree, place), content);
+  const put = async (destination: string, content: string | Buffer): Promise<void> => {
+    await mkdir(dirname(join(tree, destination)), { recursive: true });
+    await writeFile(join(tree, destination), content);
   };
-  for (const [place, source] of Object.entries(COPIED))
-    await cp(join(ROOT, source), join(tree, place), { recursive: true });
+  for (const [destination, source] of Object.entries(COPIED))
+    await cp(join(ROOT, source), join(tree, destination), { recursive: true });
   await cp(executable, join(tree, "usr/lib/clusterduck/clusterduck"));
   await mkdir(join(tree, "usr/bin"));
   for (const name of COMMANDS) await symlink("../lib/clusterduck/clusterduck", join(tree, "usr/bin", name));
@@ -95,7 +95,7 @@ async function layOut(tree: string, executable: string): Promise<void> {
   await put("usr/share/bash-completion/completions/duckctl", completionScript("bash"));
   await put("usr/share/zsh/vendor-completions/_duckctl", completionScript("zsh"));
   await put("usr/share/fish/vendor_completions.d/duckctl.fish", completionScript("fish"));
-  // Small images keep no other file of a package's documentation.
+  // Slim container images keep only this file of a package's documentation.
   await put("usr/share/doc/clusterduck/copyright", await licences());
 
   await put("DEBIAN/conffiles", "/etc/logrotate.d/clusterduck\n");
@@ -112,7 +112,7 @@ async function layOut(tree: string, executable: string): Promise<void> {
   execFileSync("chmod", ["-R", "u=rwX,go=rX", tree]);
 }
 
-/** Ours, and those of all that the executable holds. */
+/** Our licence, followed by those of everything that the executable contains. */
 async function licences(): Promise<string> {
   const node = [join(dirname(process.execPath), "../LICENSE"), "/usr/share/doc/nodejs/LICENSE"].find(
     existsSync,

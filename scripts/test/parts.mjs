@@ -27,7 +27,7 @@ const CHECKS = {
   package: ["publint", "--strict"],
 };
 
-/** These load every core, so the servers of other tests would time out beside them. */
+/** These load every core, so the servers of concurrent tests would time out. */
 const EXCLUSIVE = new Set(
   ["fuzz", "no-false-failure", "stress", "tier-partitions"].map((name) => `test/long/${name}.test.ts`),
 );

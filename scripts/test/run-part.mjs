@@ -17,7 +17,7 @@ import { ROOT } from "./parts.mjs";
  * @property {number} cpuSeconds Includes the processes that the part started and waited for.
  */
 
-/** A part that takes longer hangs, even on a busy machine. */
+/** A part that runs longer than this is considered hung, even on a busy machine. */
 const TIMEOUT_MS = 30 * 60_000;
 /** The unit of times in /proc. */
 const TICKS_PER_SECOND = 100;

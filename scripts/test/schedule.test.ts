@@ -34,7 +34,7 @@ test("a new part starts first, and the others from the longest to the shortest",
   assert.deepEqual([...started.keys()], ["added", "long", "medium", "short"]);
 });
 
-test("only background parts run beside an exclusive one", async () => {
+test("only background parts run concurrently with an exclusive one", async () => {
   const lanes = { server: "shared", stress: "exclusive", fuzz: "exclusive", lint: "background" } as const;
 
   const started = await starts(lanes, { server: 100, stress: 2, fuzz: 1, lint: 1 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { buildProgram } from "../../bench/support/build-member.js";
+import { bundleProgram } from "../../bench/support/build-member.js";
 import type { MembershipChange } from "../../coordinator/log/raft/membership.js";
 import { longTest } from "../support/effort.js";
 import { RaftTier } from "../support/raft-tier.js";
@@ -12,7 +12,7 @@ import { until } from "../support/until.js";
 
 const TIMING = { heartbeatMs: 50, electionMs: 500 };
 /** A bundled member starts several times faster than from source, and these tests start about fifty. */
-const program = await buildProgram("test/support/raft-member-program.ts");
+const program = await bundleProgram("test/support/raft-member-program.ts");
 
 test("nothing acknowledged is lost when leaders are killed under load", async (context) => {
   const tier = await startTier(context);

@@ -8,7 +8,7 @@ import { EventLog } from "../../bench/support/event-log.js";
 import { countFalseFailures } from "../../bench/support/false-failures.js";
 import { startWebService } from "../../bench/support/faulty-service.js";
 import { startProgram } from "../../bench/support/program.js";
-import { startTier } from "../../bench/support/tier.js";
+import { startBenchTier } from "../../bench/support/tier.js";
 import { atEnd } from "../support/at-end.js";
 import { until } from "../support/until.js";
 
@@ -35,7 +35,7 @@ test("while every CPU is saturated, new servers get the right state and a paused
   const [healthy, stopped] = [await startWebService(), await startWebService()];
   for (const service of [healthy, stopped]) atEnd(context, () => service.stop());
   const ports = [healthy.port, stopped.port, (broken.address() as AddressInfo).port];
-  const tier = await startTier(`clusters:
+  const tier = await startBenchTier(`clusters:
   web:
     type: http
     nodes: [${ports.map((port) => `"127.0.0.1:${port}"`).join(", ")}]
@@ -54,7 +54,7 @@ test("while every CPU is saturated, new servers get the right state and a paused
     until(() => states().join() === wanted.join(), `${wanted.join()}`, 60_000);
 
   await untilStates(["healthy", "healthy", "down"]);
-  await stopped.breakIt("stop");
+  await stopped.injectFault("stop");
   await untilStates(["healthy", "down", "down"]);
 
   const changes = log.events.filter(({ type }) => type === "state");
