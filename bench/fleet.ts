@@ -26,7 +26,7 @@ import { until } from "../test/support/until.js";
 import { startWebServer } from "../test/support/web-server.js";
 import { median, readOptions, rounded, textTable } from "./support/figures.js";
 import { certificatesLike } from "./support/many-certificates.js";
-import type { FleetAgent, FleetAgentsOptions, ConnectionCounts } from "./support/player.js";
+import type { FleetAgent, FleetAgentsOptions, ConnectionCounts } from "./support/fleet-agent.js";
 import { familyOf, loadAverage, usageOf, usageOfAll } from "./support/process-usage.js";
 import { simulateAgents } from "./support/simulated-agents.js";
 

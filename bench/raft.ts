@@ -4,7 +4,7 @@
  * Run: node --import tsx bench/raft.ts [--seconds 5] [--trials 10] [--rounds 2] [--json]. Needs etcd (etcd-server).
  */
 import { RaftTier } from "../test/support/raft-tier.js";
-import { bundleProgram } from "./support/build-member.js";
+import { bundleProgram } from "./support/bundle-program.js";
 import { EtcdTier } from "../test/support/etcd-tier.js";
 import { loadAverage, usageOfAll } from "./support/process-usage.js";
 import { median, percentile, readOptions, rounded, textTable } from "./support/figures.js";

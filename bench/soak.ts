@@ -15,7 +15,7 @@ import { atEnd, temporaryFolder } from "../test/support/at-end.js";
 import { freePort } from "../test/support/free-port.js";
 import { fastClock } from "./support/fast-clock.js";
 import { readOptions, rounded, textTable } from "./support/figures.js";
-import { FleetChurn } from "./support/fleet-life.js";
+import { FleetChurn } from "./support/fleet-churn.js";
 import { fleetYaml, startFleetTier } from "./support/fleet-tier.js";
 import { findLeaks, measureFootprint } from "./support/footprint.js";
 import type { Footprint } from "./support/footprint.js";

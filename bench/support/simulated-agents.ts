@@ -19,8 +19,8 @@ import { createRelayServer as createRealServer } from "../../common/grpc/server.
 import { parseAddress } from "../../common/model/address.js";
 import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
 import { ConnectRequestSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import { fleetHelloOf, passedReportsOf } from "./player.js";
-import type { FleetAgent, FleetAgentsOptions, ConnectionCounts } from "./player.js";
+import { fleetHelloOf, passedReportsOf } from "./fleet-agent.js";
+import type { FleetAgent, FleetAgentsOptions, ConnectionCounts } from "./fleet-agent.js";
 
 type SimulatedAgent = Omit<FleetAgent, "tls"> & Pick<FleetAgentsOptions, "everyMs" | "heartbeatMs">;
 

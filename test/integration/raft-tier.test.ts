@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { bundleProgram } from "../../bench/support/build-member.js";
+import { bundleProgram } from "../../bench/support/bundle-program.js";
 import type { MembershipChange } from "../../coordinator/log/raft/membership.js";
 import { longTest } from "../support/effort.js";
 import { RaftTier } from "../support/raft-tier.js";

@@ -17,8 +17,8 @@ import { systemRandom } from "../../common/random.js";
 import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
 import { KEY_EXCHANGES } from "../../common/tls/material.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import { fleetHelloOf, passedReportsOf } from "./player.js";
-import type { FleetAgent, FleetAgentsOptions, ConnectionCounts } from "./player.js";
+import { fleetHelloOf, passedReportsOf } from "./fleet-agent.js";
+import type { FleetAgent, FleetAgentsOptions, ConnectionCounts } from "./fleet-agent.js";
 
 const SEND_COUNTS_EVERY_MS = 200;
 /** The report interval is divided into this many slots, and each agent reports in one of them. */
