@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import type { Socket } from "node:net";
-import { systemClock } from "../common/clock.js";
+import { systemClock } from "../common/async/clock.js";
 import type { ListenConfig } from "../common/config/model.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import type { OwnWord } from "./own-word.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { PassThrough, addAbortSignal } from "node:stream";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { VirtualClock } from "../common/virtual-clock.js";
+import { VirtualClock } from "../test/support/virtual-clock.js";
 import { ConnectResponseSchema } from "../proto/gen/clusterduck/v1/agent_pb.js";
 import { startAgent } from "../test/support/fleet-harness.js";
 import { until } from "../test/support/until.js";

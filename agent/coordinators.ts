@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Welcome } from "../proto/gen/clusterduck/v1/agent_pb.js";
-import type { Logger } from "../common/logger.js";
+import type { Logger } from "../common/logging/logger.js";
 import type { ObservationReport } from "../common/model/observation.js";
 import type { CoordinatorStream } from "./stream.js";
 

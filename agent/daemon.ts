@@ -2,7 +2,7 @@ import { Option } from "commander";
 import { addGenTlsCommand } from "../common/daemon/gen-tls.js";
 import { ClusterduckError } from "../common/errors.js";
 import type { DaemonProgram } from "../common/daemon/command-line.js";
-import { counted } from "../common/plural.js";
+import { counted } from "../common/text/plural.js";
 import { addJoinCommand } from "./join/join-command.js";
 import { addStatusCommand } from "./status-command.js";
 

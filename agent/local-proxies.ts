@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { ApplierFactory } from "../appliers/applier.js";
-import type { Clock } from "../common/clock.js";
+import type { Clock } from "../common/async/clock.js";
 import type { AgentConfig, AgentProxyConfig } from "../common/config/model.js";
 import type { ProxyHealth } from "../common/model/delivery.js";
 import { Applies } from "./applies.js";

@@ -9,9 +9,9 @@ import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { createCheck } from "../checks/registry.js";
 import { createSchedule } from "../checks/schedule/create.js";
-import { silentLogger } from "../common/logger.js";
+import { silentLogger } from "../common/logging/logger.js";
 import type { ApplyOutcome } from "../common/model/delivery.js";
-import { VirtualClock } from "../common/virtual-clock.js";
+import { VirtualClock } from "../test/support/virtual-clock.js";
 import { decodeNode } from "../common/wire/assignment.js";
 import {
   ApplySchema,

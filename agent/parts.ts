@@ -1,11 +1,11 @@
 import type { ApplierFactory } from "../appliers/applier.js";
 import type { Schedule } from "../checks/schedule.js";
-import type { Clock } from "../common/clock.js";
+import type { Clock } from "../common/async/clock.js";
 import type { FileTrouble } from "../common/config/file-trouble.js";
 import type { AgentConfig } from "../common/config/model.js";
-import type { Logger } from "../common/logger.js";
+import type { Logger } from "../common/logging/logger.js";
 import type { ObservationReport } from "../common/model/observation.js";
-import type { Random } from "../common/random.js";
+import type { Random } from "../common/async/random.js";
 import type { Connect } from "./stream.js";
 
 /** The dependencies of an agent. `main.ts` supplies the real ones; a test can supply its own. */

@@ -4,11 +4,11 @@ import { FileTroubleKeeper } from "../common/config/file-trouble.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import type { AgentConfig } from "../common/config/model.js";
 import { readFileConfig } from "../common/config/load.js";
-import { systemClock } from "../common/clock.js";
+import { systemClock } from "../common/async/clock.js";
 import { enterService } from "../common/daemon/service.js";
-import type { Logger } from "../common/logger.js";
-import { counted } from "../common/plural.js";
-import { systemRandom } from "../common/random.js";
+import type { Logger } from "../common/logging/logger.js";
+import { counted } from "../common/text/plural.js";
+import { systemRandom } from "../common/async/random.js";
 import { runAgent } from "./main.js";
 import type { RunningAgentProgram } from "./main.js";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createLogger } from "../common/logger.js";
-import { VirtualClock } from "../common/virtual-clock.js";
+import { createLogger } from "../common/logging/logger.js";
+import { VirtualClock } from "../test/support/virtual-clock.js";
 import type { KeptServices } from "./discovery/known-services.js";
 import { StateSaver } from "./state-saver.js";
 import type { AgentState } from "./state-store.js";

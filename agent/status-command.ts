@@ -4,7 +4,7 @@ import { readFileConfig } from "../common/config/load.js";
 import type { CommonFlags, DaemonCommands } from "../common/daemon/command-line.js";
 import { EXIT } from "../common/exit-code.js";
 import { ABSTAIN_LEVEL } from "../common/model/assignment.js";
-import { counted } from "../common/plural.js";
+import { counted } from "../common/text/plural.js";
 import { readStatus } from "./status.js";
 import type { AgentStatus } from "./status.js";
 

@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Outbox } from "../common/async/outbox.js";
-import { RunningTime } from "../common/deadline.js";
+import { RunningTime } from "../common/async/deadline.js";
 import { encodeFileTrouble } from "../common/wire/file-trouble.js";
 import type { FileTrouble } from "../common/config/file-trouble.js";
 import type {
@@ -9,8 +9,8 @@ import type {
   LeaseRequestSchema,
 } from "../proto/gen/clusterduck/v1/agent_pb.js";
 import type { SelfDoubt } from "../checks/schedule.js";
-import type { Clock } from "../common/clock.js";
-import { formatDuration } from "../common/duration.js";
+import type { Clock } from "../common/async/clock.js";
+import { formatDuration } from "../common/text/duration.js";
 import { ClusterduckError } from "../common/errors.js";
 import type { ApplyOutcome, ProxyHealth } from "../common/model/delivery.js";
 import type { ObservationReport } from "../common/model/observation.js";

@@ -8,20 +8,20 @@ import type {
   Welcome,
 } from "../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ScheduledNode } from "../checks/schedule.js";
-import type { Clock } from "../common/clock.js";
+import type { Clock } from "../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import { createGrpcClient } from "../common/grpc/client.js";
-import type { Logger } from "../common/logger.js";
+import type { Logger } from "../common/logging/logger.js";
 import type { ApplyOutcome } from "../common/model/delivery.js";
 import type { ObservationReport } from "../common/model/observation.js";
 import type { PoolOrders } from "../common/model/pool.js";
-import type { Random } from "../common/random.js";
+import type { Random } from "../common/async/random.js";
 import { STREAM_PROTOCOL } from "../common/tls/client-hello.js";
 import type { TlsSource } from "../common/tls/source.js";
 import { decodeNode } from "../common/wire/assignment.js";
 import { decodePoolOrders } from "../common/wire/pool.js";
 import { fromDuration, fromUint64, toUint64 } from "../common/wire/values.js";
-import { underEither } from "../common/under-either.js";
+import { underEither } from "../common/async/any-signal.js";
 import { NO_SERVICES } from "../common/model/services.js";
 import type { Services } from "../common/model/services.js";
 import { decodeServices, digestOf } from "../common/wire/services.js";

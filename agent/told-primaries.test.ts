@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { systemClock } from "../common/clock.js";
+import { systemClock } from "../common/async/clock.js";
 import type { Instance } from "../sentinel/known-clusters.js";
 import { NOTHING_TOLD, PrimariesTold } from "./told-primaries.js";
 

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 
 import { isOlder } from "../appliers/file/newest-wins.js";
-import type { Clock } from "../common/clock.js";
+import type { Clock } from "../common/async/clock.js";
 import type { Fencing } from "../common/model/delivery.js";
 import { KnownClusters, withoutProgress } from "../sentinel/known-clusters.js";
 import { reachedFrom } from "../sentinel/records.js";

@@ -1,4 +1,4 @@
-import type { Clock } from "../common/clock.js";
+import type { Clock } from "../common/async/clock.js";
 import type { ProxyKind, ProxyTargetConfig } from "../common/config/model.js";
 import type { ApplyOutcome, Bundle, ProxyHealth } from "../common/model/delivery.js";
 

@@ -1,4 +1,4 @@
-import type { Clock } from "../common/clock.js";
+import type { Clock } from "../common/async/clock.js";
 import type { ProxyKind } from "../common/config/model.js";
 import type { Applier, ApplierFactory, ApplierOptions } from "./applier.js";
 import { createEnvoyApplier } from "./envoy/applier.js";

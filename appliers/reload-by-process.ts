@@ -2,10 +2,10 @@ import { readFile } from "node:fs/promises";
 
 import type { ProxyKind, ReloadConfig } from "../common/config/model.js";
 import { PROXY_RULES } from "../common/config/proxy-kinds.js";
-import { withDeadline } from "../common/deadline.js";
-import { formatDuration } from "../common/duration.js";
+import { withDeadline } from "../common/async/deadline.js";
+import { formatDuration } from "../common/text/duration.js";
 import { messageOf } from "../common/errors.js";
-import { runCommand } from "../common/run-command.js";
+import { runCommand } from "../common/process/run-command.js";
 import type { ReloadContext, ReloadOutcome } from "./file/driver.js";
 import { pidIn } from "./file/process-table.js";
 import { describeFailure } from "./file/user-command.js";

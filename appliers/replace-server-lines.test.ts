@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { systemClock } from "../common/clock.js";
+import { systemClock } from "../common/async/clock.js";
 import { proxyTarget } from "../test/support/haproxy-views.js";
 import { driverOf } from "./haproxy/applier.js";
 

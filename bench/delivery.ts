@@ -11,10 +11,10 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 
 import { runAgent } from "../agent/main.js";
-import { systemClock } from "../common/clock.js";
+import { systemClock } from "../common/async/clock.js";
 import { parseConfigText } from "../common/config/load.js";
-import { silentLogger } from "../common/logger.js";
-import { systemRandom } from "../common/random.js";
+import { silentLogger } from "../common/logging/logger.js";
+import { systemRandom } from "../common/async/random.js";
 import { createGrpcClient } from "../common/grpc/client.js";
 import { ControlService } from "../proto/gen/clusterduck/v1/control_pb.js";
 import { startEnvoy } from "../test/support/envoy.js";

@@ -6,10 +6,10 @@ import { spreadMs } from "../checks/schedule/cadence.js";
 import { createSchedule } from "../checks/schedule/create.js";
 import { SELF_DOUBT_DEFAULTS } from "../checks/schedule/self-doubt.js";
 import type { Check } from "../checks/check.js";
-import { systemClock } from "../common/clock.js";
+import { systemClock } from "../common/async/clock.js";
 import type { CheckConfig } from "../common/config/model.js";
 import type { Observation } from "../common/model/observation.js";
-import { systemRandom } from "../common/random.js";
+import { systemRandom } from "../common/async/random.js";
 
 const [checks = 10_000, seconds = 20] = process.argv.slice(2).map(Number);
 const EVERY_MS = 1_000;

@@ -1,8 +1,8 @@
-import type { Clock } from "../common/clock.js";
+import type { Clock } from "../common/async/clock.js";
 import { DAY_MS, EXPIRY_FACT, EXPIRY_WARNING_DAYS, isExpiring } from "../common/model/node-certificate.js";
 import type { ExpiryDays } from "../common/model/node-certificate.js";
 import type { Facts, Observation } from "../common/model/observation.js";
-import { counted } from "../common/plural.js";
+import { counted } from "../common/text/plural.js";
 
 /** An open connection keeps showing the old certificate after a renewal. Milliseconds. */
 const RECONNECT_EVERY_MS = 30_000;

@@ -1,14 +1,14 @@
-import { systemClock, type Clock } from "../common/clock.js";
+import { systemClock, type Clock } from "../common/async/clock.js";
 import { execOptions } from "../common/config/checks/exec.js";
 import type { ExecCommandConfig } from "../common/config/model.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import { formatAddress } from "../common/model/address.js";
 import type { Observation } from "../common/model/observation.js";
-import { runCommand, type CommandOutcome } from "../common/run-command.js";
-import { lookUpUser } from "../common/users.js";
-import { underEither } from "../common/under-either.js";
+import { runCommand, type CommandOutcome } from "../common/process/run-command.js";
+import { lookUpUser } from "../common/system/users.js";
+import { underEither } from "../common/async/any-signal.js";
 import type { Check, CheckContext } from "./check.js";
-import { inheritedEnvironment } from "../common/inherited-environment.js";
+import { inheritedEnvironment } from "../common/system/inherited-environment.js";
 import { parseOptions } from "./parse-options.js";
 
 /** How much of the end of a command's output is kept; all of it is read. */

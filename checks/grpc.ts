@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { Client, connectivityState, credentials, Metadata, type ChannelOptions } from "@grpc/grpc-js";
-import { systemClock, type Clock } from "../common/clock.js";
+import { systemClock, type Clock } from "../common/async/clock.js";
 import { grpcOptions, type GrpcOptions } from "../common/config/checks/grpc.js";
 import { formatAddress, publicHost, type Address } from "../common/model/address.js";
 import type { Observation } from "../common/model/observation.js";

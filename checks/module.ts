@@ -1,11 +1,11 @@
 import { constants } from "node:os";
-import { systemClock } from "../common/clock.js";
-import type { Clock } from "../common/clock.js";
+import { systemClock } from "../common/async/clock.js";
+import type { Clock } from "../common/async/clock.js";
 import { moduleOptions } from "../common/config/checks/module.js";
 import type { JsonObject } from "../common/config/model.js";
 import { ModuleHost } from "../common/extension/module-host.js";
 import type { HostAnswer } from "../common/extension/module-host.js";
-import { inheritedEnvironment } from "../common/inherited-environment.js";
+import { inheritedEnvironment } from "../common/system/inherited-environment.js";
 import { formatAddress } from "../common/model/address.js";
 import type { Observation } from "../common/model/observation.js";
 import type { Check, CheckContext } from "./check.js";

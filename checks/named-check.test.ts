@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 
-import { VirtualClock } from "../common/virtual-clock.js";
+import { VirtualClock } from "../test/support/virtual-clock.js";
 import { atEnd } from "../test/support/at-end.js";
 import { checkContext, runOnce, summary } from "../test/support/check-context.js";
 import { createHttpCheck } from "./http/http.js";

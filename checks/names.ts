@@ -1,7 +1,7 @@
 import { lookup } from "node:dns/promises";
 
-import { systemClock } from "../common/clock.js";
-import type { Clock } from "../common/clock.js";
+import { systemClock } from "../common/async/clock.js";
+import type { Clock } from "../common/async/clock.js";
 
 /** How long an answer is good while nobody doubts it. Milliseconds. */
 const FRESH_MS = 5_000;

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import type { TcpAnswer, TcpOptions, TcpPayload } from "../common/config/checks/tcp.js";
-import { Pattern } from "../common/pattern.js";
+import { Pattern } from "../common/text/pattern.js";
 
 /** One step of a conversation, ready to use. */
 export type TcpStep =

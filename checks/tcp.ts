@@ -1,6 +1,6 @@
 import { connect, type Socket } from "node:net";
 import { connect as connectTls, TLSSocket } from "node:tls";
-import { systemClock, type Clock } from "../common/clock.js";
+import { systemClock, type Clock } from "../common/async/clock.js";
 import { tcpOptions, type TcpOptions } from "../common/config/checks/tcp.js";
 import type { Address } from "../common/model/address.js";
 import type { Observation, Reason } from "../common/model/observation.js";

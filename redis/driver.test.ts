@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 
-import { systemClock } from "../common/clock.js";
+import { systemClock } from "../common/async/clock.js";
 import { parseConfigText } from "../common/config/load.js";
 import { atEnd } from "../test/support/at-end.js";
 import { startRedis } from "../test/support/redis-server.js";

@@ -1,5 +1,5 @@
 /** The commands that read and change the replication role of one Redis server. */
-import type { Clock } from "../common/clock.js";
+import type { Clock } from "../common/async/clock.js";
 import type { CheckConfig } from "../common/config/model.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import { parseAddress } from "../common/model/address.js";

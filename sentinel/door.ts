@@ -1,7 +1,7 @@
 import { createHash, timingSafeEqual } from "node:crypto";
 
 import type { SentinelConfig } from "../common/config/model.js";
-import { readSecretFile } from "../common/secret-file.js";
+import { readSecretFile } from "../common/system/secret-file.js";
 
 /** Whom clients are when they name nobody. */
 const DEFAULT_USER = "default";

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 
-import { systemClock } from "../common/clock.js";
+import { systemClock } from "../common/async/clock.js";
 import { atEnd } from "../test/support/at-end.js";
 import { startRedis } from "../test/support/redis-server.js";
 import { until } from "../test/support/until.js";

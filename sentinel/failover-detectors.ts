@@ -9,7 +9,7 @@
  */
 import { connect } from "node:net";
 
-import type { Clock } from "../common/clock.js";
+import type { Clock } from "../common/async/clock.js";
 import type { Client } from "./commands.js";
 import type { Endpoint } from "./known-clusters.js";
 

@@ -1,7 +1,7 @@
 /** Redis clusters as Sentinel clients see them: one primary at a time, and the same reply for every client. */
 import { isDeepStrictEqual } from "node:util";
 
-import type { Clock } from "../common/clock.js";
+import type { Clock } from "../common/async/clock.js";
 
 export type Endpoint = { readonly host: string; readonly port: number };
 

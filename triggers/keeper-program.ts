@@ -3,9 +3,9 @@
  * output and their exit codes when the coordinator is killed. It then finishes what is under way, leaves
  * each outcome in a note for the next coordinator, and ends.
  */
-import { systemClock } from "../common/clock.js";
-import { identify } from "../common/daemon/processes.js";
-import { afterPendingInput } from "../common/deadline.js";
+import { systemClock } from "../common/async/clock.js";
+import { identify } from "../common/process/processes.js";
+import { afterPendingInput } from "../common/async/deadline.js";
 import { messageOf } from "../common/errors.js";
 import type { FromKeeper, KeptRun, ToKeeper } from "./keeper-messages.js";
 import { SLACK_MS } from "./keeper.js";

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import type { ShellAction } from "../common/config/model.js";
-import { silentLogger } from "../common/logger.js";
-import { VirtualClock } from "../common/virtual-clock.js";
+import { silentLogger } from "../common/logging/logger.js";
+import { VirtualClock } from "../test/support/virtual-clock.js";
 import { RunKeeper, SLACK_MS } from "./keeper.js";
 
 test("the keeper ends a run within its limit, even if the timeout of an action has not expired", async (t) => {

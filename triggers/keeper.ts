@@ -1,10 +1,10 @@
 import type { ChildProcess } from "node:child_process";
-import type { Clock } from "../common/clock.js";
+import type { Clock } from "../common/async/clock.js";
 import type { ActionConfig } from "../common/config/model.js";
-import { signalProcesses } from "../common/daemon/process-group.js";
-import { identify, isRunning } from "../common/daemon/processes.js";
+import { signalProcesses } from "../common/process/process-group.js";
+import { identify, isRunning } from "../common/process/processes.js";
 import { messageOf } from "../common/errors.js";
-import type { Logger } from "../common/logger.js";
+import type { Logger } from "../common/logging/logger.js";
 import { exitOf, forkHelper } from "../common/process/child.js";
 import type { FromKeeper, KeptRun, ToKeeper } from "./keeper-messages.js";
 import { endGroup, readRunNote, RunNotes } from "./run-notes.js";

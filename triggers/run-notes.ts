@@ -1,9 +1,9 @@
 import { appendFileSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { mkdir, unlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { signalGroups } from "../common/daemon/process-group.js";
-import { identify, isRunning } from "../common/daemon/processes.js";
-import type { ProcessId } from "../common/daemon/processes.js";
+import { signalGroups } from "../common/process/process-group.js";
+import { identify, isRunning } from "../common/process/processes.js";
+import type { ProcessId } from "../common/process/processes.js";
 import type { ActionOutcome } from "./actions/action.js";
 
 /** Of a run: its record says more. */

@@ -1,6 +1,6 @@
 import { useEffect } from "preact/hooks";
 
-import { describeCounts } from "../common/node-counts.js";
+import { describeCounts } from "../common/display/node-counts.js";
 import {
   heardMs,
   isClosed,

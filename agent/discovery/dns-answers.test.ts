@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CHECKING_DISABLED, DNSSEC_OK, decode, encode } from "dns-packet";
 import type { Answer, DecodedPacket, RecordType } from "dns-packet";
-import { silentLogger } from "../../common/logger.js";
+import { silentLogger } from "../../common/logging/logger.js";
 import type { Services } from "../../common/model/services.js";
-import { seededRandom } from "../../common/random.js";
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { seededRandom } from "../../common/async/random.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import {
   LOCAL_IDENTITY,
   servicesOfCluster,

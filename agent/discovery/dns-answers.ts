@@ -4,7 +4,7 @@ import type { Answer, Question } from "dns-packet";
 import { assertNever } from "../../common/errors.js";
 import { parseAddress } from "../../common/model/address.js";
 import type { ServiceNode } from "../../common/model/services.js";
-import type { Random } from "../../common/random.js";
+import type { Random } from "../../common/async/random.js";
 import type { Reply } from "./dns-message.js";
 import { firstChoice } from "./known-services.js";
 import type { KnownServices } from "./known-services.js";

@@ -4,7 +4,7 @@
  */
 import ipaddr from "ipaddr.js";
 import { TokenBucket } from "../../common/async/rate-limit.js";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { UNFRAGMENTED_BYTES } from "./dns-message.js";
 
 /** `trusted`: loopback, and `agent.dns_trusted_clients`. Only these clients' queries are forwarded. */

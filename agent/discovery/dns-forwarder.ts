@@ -4,13 +4,13 @@ import { createSocket } from "node:dgram";
 import { setMaxListeners } from "node:events";
 import { connect, isIPv6 } from "node:net";
 import { AUTHENTIC_DATA, CHECKING_DISABLED, RECURSION_DESIRED } from "dns-packet";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { ListenConfig } from "../../common/config/model.js";
-import { withDeadline } from "../../common/deadline.js";
+import { withDeadline } from "../../common/async/deadline.js";
 import { messageOf } from "../../common/errors.js";
 import type { RefusalLog } from "../../common/grpc/refusals.js";
 import { formatAddress } from "../../common/model/address.js";
-import { underEither } from "../../common/under-either.js";
+import { underEither } from "../../common/async/any-signal.js";
 import {
   HEADER_BYTES,
   RCODES,

@@ -5,7 +5,7 @@ import type { Socket } from "node:net";
 import type { ListenConfig } from "../../common/config/model.js";
 import { limitConnections } from "../../common/net/connection-limit.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
-import { nextTurn } from "../../common/next-turn.js";
+import { nextTurn } from "../../common/async/next-turn.js";
 import { UNFRAGMENTED_BYTES, withLength } from "./dns-message.js";
 import { DnsResponder } from "./dns-responder.js";
 import type { Client, ResponderOptions } from "./dns-responder.js";

@@ -2,15 +2,15 @@
 import { isIP } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { Names } from "../../checks/names.js";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { AgentConfig, ListenConfig } from "../../common/config/model.js";
-import { raceDeadline } from "../../common/deadline.js";
+import { raceDeadline } from "../../common/async/deadline.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { formatAddress } from "../../common/model/address.js";
 import { localAddresses } from "../../common/net/host-identity.js";
-import type { Random } from "../../common/random.js";
+import type { Random } from "../../common/async/random.js";
 import type { KnownServices } from "./known-services.js";
 
 /** Whoever asks for a service waits no longer for the names of its nodes. Milliseconds. */

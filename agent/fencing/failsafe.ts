@@ -2,7 +2,7 @@
  * Confirms a primary without coordinators. While every other node is its replica, no other node is a primary, and a
  * leader must keep one of them detached for longer than `FAILSAFE_MS` before it promotes any node.
  */
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { RedisDriver } from "../../redis/driver.js";
 import type { ServerStatus } from "../../redis/status.js";
 

@@ -1,7 +1,7 @@
 import { backoffMs } from "../../common/async/backoff.js";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { FAILSAFE_MS, LEASE_MS } from "../../common/model/lease.js";
 import type { FencingState, FencingReport } from "../../common/model/lease.js";
 import { RIGHTS_HINT, replyErrorOf } from "../../redis/driver.js";

@@ -1,11 +1,11 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { ScheduledNode } from "../../checks/schedule.js";
-import type { Clock } from "../../common/clock.js";
-import type { Logger } from "../../common/logger.js";
+import type { Clock } from "../../common/async/clock.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { RENEW_EVERY_MS } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey } from "../../common/model/node.js";
-import type { Random } from "../../common/random.js";
+import type { Random } from "../../common/async/random.js";
 import { encodeReport } from "../../common/wire/lease.js";
 import { fromDuration, fromNodeRef } from "../../common/wire/values.js";
 import type { Lease, LeaseRequestSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";

@@ -1,5 +1,5 @@
 /** The Redis on the agent's own host: how to observe it, fence it, and tell why it does not respond. */
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { Activity, Liveness } from "../../common/model/lease.js";
 import { RedisDriver, causeOf, isForbidden, replyErrorOf } from "../../redis/driver.js";
 import type { DriverOptions } from "../../redis/driver.js";

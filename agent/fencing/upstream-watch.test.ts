@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nextTurn } from "../../common/next-turn.js";
+import { nextTurn } from "../../common/async/next-turn.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { aStatus } from "../../test/support/failover-views.js";
 import type { FencingMemory } from "./memory.js";

@@ -1,12 +1,12 @@
 import { rename } from "node:fs/promises";
 import { jitteredBackoffMs } from "../../common/async/backoff.js";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { TlsConfig } from "../../common/config/model.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
-import { peekJoinToken } from "../../common/join-token.js";
-import { silentLogger } from "../../common/logger.js";
-import type { Random } from "../../common/random.js";
+import { peekJoinToken } from "../../common/auth/join-token.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import type { Random } from "../../common/async/random.js";
 import type { Certificate } from "../../common/tls/certificate.js";
 import { identityUri } from "../../common/tls/identity.js";
 import { STRANGERS_BYTES_MAX, pinnedAuthority } from "../../common/tls/pinned-authority.js";

@@ -1,8 +1,8 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
-import type { Logger } from "../../common/logger.js";
-import type { Random } from "../../common/random.js";
+import type { Logger } from "../../common/logging/logger.js";
+import type { Random } from "../../common/async/random.js";
 import { isOwnMade } from "../../common/tls/certificate.js";
 import type { Certificate } from "../../common/tls/certificate.js";
 import type { TlsSource } from "../../common/tls/source.js";

@@ -1,10 +1,10 @@
 import { watch } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { AgentConfig } from "../../common/config/model.js";
-import { isRunning } from "../../common/daemon/processes.js";
+import { isRunning } from "../../common/process/processes.js";
 import { messageOf } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { KEEPER_CHECK } from "../../common/model/assignment.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import type { ServerNote } from "./server-notes.js";

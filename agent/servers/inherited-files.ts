@@ -1,7 +1,7 @@
 /** Two open files that a server's command inherits. They show later, through /proc, how a process was started. */
 import { closeSync, constants, lstatSync, openSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { fileOf } from "../../common/daemon/processes.js";
+import { fileOf } from "../../common/process/processes.js";
 
 /** Shell scripts and Node.js reuse or close the low numbers. */
 const MARKER_FD = 41;

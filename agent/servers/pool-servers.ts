@@ -1,12 +1,12 @@
 import { resolve } from "node:path";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { AgentConfig } from "../../common/config/model.js";
-import { isRunning, leaderIn } from "../../common/daemon/processes.js";
+import { isRunning, leaderIn } from "../../common/process/processes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import type { PoolOrder, PoolOrders, PoolWord } from "../../common/model/pool.js";
-import { underEither } from "../../common/under-either.js";
+import { underEither } from "../../common/async/any-signal.js";
 import { addressTowards } from "../../common/net/address-towards.js";
 import { KeptServer } from "./kept-server.js";
 import { ServerNotes } from "./server-notes.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { identify } from "../../common/daemon/processes.js";
+import { identify } from "../../common/process/processes.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { claimName } from "./run-server.js";
 import { ServerNotes } from "./server-notes.js";

@@ -1,11 +1,11 @@
 /** The TCP side of a supervised server: whether it accepts connections, and draining them before a stop. */
 import { connect } from "node:net";
 import { portUse } from "../../appliers/file/connections.js";
-import type { Clock } from "../../common/clock.js";
-import { formatDuration } from "../../common/duration.js";
-import type { Logger } from "../../common/logger.js";
+import type { Clock } from "../../common/async/clock.js";
+import { formatDuration } from "../../common/text/duration.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { parseAddress } from "../../common/model/address.js";
-import { underEither } from "../../common/under-either.js";
+import { underEither } from "../../common/async/any-signal.js";
 
 /** A timeout, with the flag or configuration key that changes it. */
 export type Timeout = { readonly ms: number; readonly setting: string };

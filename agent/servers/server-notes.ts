@@ -1,10 +1,10 @@
 import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { readdir, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { readNote, writeNoteNow } from "../../common/daemon/notes.js";
+import { readNote, writeNoteNow } from "../../common/process/notes.js";
 import { claimPidFile } from "../../common/daemon/pid-file.js";
 import type { PidFile } from "../../common/daemon/pid-file.js";
-import type { ProcessId } from "../../common/daemon/processes.js";
+import type { ProcessId } from "../../common/process/processes.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { PoolOrder } from "../../common/model/pool.js";
 

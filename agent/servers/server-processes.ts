@@ -5,15 +5,15 @@
  */
 import { findHolders } from "../../checks/schedule/proc-pid.js";
 import { readListeners } from "../../checks/schedule/proc-net.js";
-import { signalGroups } from "../../common/daemon/process-group.js";
+import { signalGroups } from "../../common/process/process-group.js";
 import {
   ancestorsOf,
   hasVariable,
   isRunning,
   listProcesses,
   readProcess,
-} from "../../common/daemon/processes.js";
-import type { ProcessId, ProcessInfo } from "../../common/daemon/processes.js";
+} from "../../common/process/processes.js";
+import type { ProcessId, ProcessInfo } from "../../common/process/processes.js";
 import { holdsMarker } from "./inherited-files.js";
 
 /** Set in the server's environment. It identifies the descendants that start a session of their own. */

@@ -3,10 +3,10 @@
  * to the whole group would reach the server twice through a wrapper that forwards it, and would stop workers and log pipes
  * that the server needs.
  */
-import { signalProcesses, stopGroups, waitForExit } from "../../common/daemon/process-group.js";
-import type { ExitWait } from "../../common/daemon/process-group.js";
-import { ancestorsOf, isRunning, programOf } from "../../common/daemon/processes.js";
-import type { ProcessId, ProcessInfo } from "../../common/daemon/processes.js";
+import { signalProcesses, stopGroups, waitForExit } from "../../common/process/process-group.js";
+import type { ExitWait } from "../../common/process/process-group.js";
+import { ancestorsOf, isRunning, programOf } from "../../common/process/processes.js";
+import type { ProcessId, ProcessInfo } from "../../common/process/processes.js";
 import { isInForeground } from "./inherited-files.js";
 import type { ServerProcesses } from "./server-processes.js";
 

@@ -1,5 +1,5 @@
-import { systemClock } from "../../common/clock.js";
-import { withDeadline } from "../../common/deadline.js";
+import { systemClock } from "../../common/async/clock.js";
+import { withDeadline } from "../../common/async/deadline.js";
 import { messageOf } from "../../common/errors.js";
 
 /** What an Envoy runs, as its own page says. */

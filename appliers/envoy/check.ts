@@ -2,7 +2,7 @@ import { readFile, unlink, writeFile } from "node:fs/promises";
 
 import type { JsonObject } from "../../common/config/model.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
-import { runCommand } from "../../common/run-command.js";
+import { runCommand } from "../../common/process/run-command.js";
 import type { Validation } from "../file/driver.js";
 import { timedOut } from "../file/user-command.js";
 

@@ -1,7 +1,7 @@
 import { readdir, unlink } from "node:fs/promises";
 import { join } from "node:path";
 
-import { withDeadline } from "../../common/deadline.js";
+import { withDeadline } from "../../common/async/deadline.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
 import { formatAddress } from "../../common/model/address.js";
 import { generationOf, markerOf } from "../../common/model/generation.js";

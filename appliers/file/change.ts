@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { stat } from "node:fs/promises";
 
 import type { ProxyTargetConfig } from "../../common/config/model.js";
-import { counted } from "../../common/plural.js";
-import { underEither } from "../../common/under-either.js";
+import { counted } from "../../common/text/plural.js";
+import { underEither } from "../../common/async/any-signal.js";
 import { probeNewBinds } from "./bind-probe.js";
 import { NEW_FILE_MODE, adoptedOf, done, nothing, remember } from "./change-parts.js";
 import type { Change, ChangeTools, Result } from "./change-parts.js";

@@ -1,6 +1,6 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { ProxyKind } from "../../common/config/model.js";
-import type { ProcessId } from "../../common/daemon/processes.js";
+import type { ProcessId } from "../../common/process/processes.js";
 import type { LeavingServers, ProxyTraffic } from "../../common/model/delivery.js";
 
 /*

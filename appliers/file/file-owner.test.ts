@@ -3,7 +3,7 @@ import { stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { fileOwner, isManagedElsewhere } from "./file-owner.js";
 

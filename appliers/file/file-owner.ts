@@ -3,8 +3,8 @@ import { link, readFile, rename, stat, unlink, utimes, writeFile } from "node:fs
 import { basename, dirname, join } from "node:path";
 import * as z from "zod";
 
-import type { Clock } from "../../common/clock.js";
-import { identify, isRunning } from "../../common/daemon/processes.js";
+import type { Clock } from "../../common/async/clock.js";
+import { identify, isRunning } from "../../common/process/processes.js";
 import { hasCode } from "./replace-file.js";
 
 /** Who writes a file: a process for good, and where it keeps what it knows of the file. */

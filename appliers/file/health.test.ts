@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { readPortUse } from "./connections.js";
-import { systemClock } from "../../common/clock.js";
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { systemClock } from "../../common/async/clock.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { proxyTarget } from "../../test/support/haproxy-views.js";
 import type { ProxyDriver } from "./driver.js";

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
-import { raceDeadline } from "../../common/deadline.js";
+import { raceDeadline } from "../../common/async/deadline.js";
 import type { ProxyHealth, ProxyTraffic } from "../../common/model/delivery.js";
 import type { ApplierOptions } from "../applier.js";
 import { portUse } from "./connections.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { generationOf, markerOf } from "../../common/model/generation.js";
 import { bundleFixture } from "../../test/support/delivery-fixtures.js";
 import { proxyTarget } from "../../test/support/haproxy-views.js";

@@ -1,6 +1,6 @@
 import { PROXY_RULES } from "../../common/config/proxy-kinds.js";
 import { markerOf } from "../../common/model/generation.js";
-import { underEither } from "../../common/under-either.js";
+import { underEither } from "../../common/async/any-signal.js";
 import { NEW_FILE_MODE, adoptedOf, done, nothing, processesOf, remember } from "./change-parts.js";
 import type { Change, ChangeTools, Result } from "./change-parts.js";
 import { checksumOf } from "./desired.js";

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 
 /*
  * The seed's marker blocks: in the user's own file, only the lines between `#<servers>` (or

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
-import type { Clock } from "../../common/clock.js";
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { systemClock } from "../../common/async/clock.js";
+import type { Clock } from "../../common/async/clock.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { bundleFixture, outcomeOf } from "../../test/support/delivery-fixtures.js";
 import type { Bundle } from "../applier.js";
 import { newestWins } from "./newest-wins.js";

@@ -1,5 +1,5 @@
-import type { Clock } from "../../common/clock.js";
-import { underEither } from "../../common/under-either.js";
+import type { Clock } from "../../common/async/clock.js";
+import { underEither } from "../../common/async/any-signal.js";
 import type { ApplyOutcome, Bundle, Fencing } from "../applier.js";
 
 export type NewestWinsOptions = {

@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 
-import { identify } from "../../common/daemon/processes.js";
-import type { ProcessId } from "../../common/daemon/processes.js";
+import { identify } from "../../common/process/processes.js";
+import type { ProcessId } from "../../common/process/processes.js";
 
 /*
  * Proxies as the process table shows them: what proves a reload where a proxy cannot be asked. Linux; elsewhere, or

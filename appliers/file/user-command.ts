@@ -1,8 +1,8 @@
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { ProxyTargetConfig } from "../../common/config/model.js";
-import { formatDuration } from "../../common/duration.js";
-import { runCommand } from "../../common/run-command.js";
-import type { CommandOutcome } from "../../common/run-command.js";
+import { formatDuration } from "../../common/text/duration.js";
+import { runCommand } from "../../common/process/run-command.js";
+import type { CommandOutcome } from "../../common/process/run-command.js";
 
 const OUTPUT_BYTES = 4_096;
 

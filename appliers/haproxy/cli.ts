@@ -1,6 +1,6 @@
 import { connect } from "node:net";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import { ClusterduckError } from "../../common/errors.js";
 

@@ -1,5 +1,5 @@
 import type { ProxyTargetConfig } from "../../common/config/model.js";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { LeavingServers } from "../../common/model/delivery.js";
 import { rarely } from "../file/health.js";
 import { ask } from "./cli.js";

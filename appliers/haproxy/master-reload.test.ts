@@ -6,7 +6,7 @@ import { createServer } from "node:net";
 import { once } from "node:events";
 import { join } from "node:path";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
 import type { ReloadOutcome } from "../file/driver.js";
 import { parseProcesses, reloadByMaster } from "./master-reload.js";

@@ -1,6 +1,6 @@
-import type { Clock } from "../../common/clock.js";
-import { withDeadline } from "../../common/deadline.js";
-import { formatDuration } from "../../common/duration.js";
+import type { Clock } from "../../common/async/clock.js";
+import { withDeadline } from "../../common/async/deadline.js";
+import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { ReloadContext, ReloadOutcome } from "../file/driver.js";
 import { ask } from "./cli.js";

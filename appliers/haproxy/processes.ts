@@ -3,8 +3,8 @@
  * it, with the start in Unix seconds.
  */
 import type { ReloadConfig } from "../../common/config/model.js";
-import { identify, isRunning } from "../../common/daemon/processes.js";
-import type { ProcessId } from "../../common/daemon/processes.js";
+import { identify, isRunning } from "../../common/process/processes.js";
+import type { ProcessId } from "../../common/process/processes.js";
 import type { ProxyProcesses } from "../file/driver.js";
 import { TICKS_PER_SEC, childrenOf, pidIn, readOrEmpty, readStat } from "../file/process-table.js";
 import type { ProcessStat } from "../file/process-table.js";

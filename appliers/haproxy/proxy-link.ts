@@ -1,6 +1,6 @@
 /* Updates the servers of the running HAProxy through its runtime API, and verifies the result. */
 import type { ProxyTargetConfig, ReloadConfig } from "../../common/config/model.js";
-import { identify } from "../../common/daemon/processes.js";
+import { identify } from "../../common/process/processes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { OwnedServer, ProxyLink, Sight } from "../file/driver.js";
 import { pidIn, readOrEmpty } from "../file/process-table.js";

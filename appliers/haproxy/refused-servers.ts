@@ -1,4 +1,4 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 
 /*
  * HAProxy refuses its whole configuration for one server with an attribute that it does not take, such as the file of an

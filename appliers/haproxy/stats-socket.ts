@@ -1,4 +1,4 @@
-import { haproxyWord } from "../../common/haproxy-word.js";
+import { haproxyWord } from "../../common/text/haproxy-quote.js";
 import { GENERATION_VARIABLE } from "../../common/model/generation.js";
 
 /**

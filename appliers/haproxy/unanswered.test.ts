@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { unansweredWatch } from "./unanswered.js";
 
 test("a server in use that HAProxy's own check has found down for long is named", async () => {

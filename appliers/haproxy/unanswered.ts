@@ -1,5 +1,5 @@
 import type { RuntimeChannel } from "./cli.js";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { rarely } from "../file/health.js";
 import { readStats } from "./stats.js";
 

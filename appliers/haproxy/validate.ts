@@ -2,7 +2,7 @@ import { Stats } from "node:fs";
 import { readFile, realpath, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 
-import { runCommand } from "../../common/run-command.js";
+import { runCommand } from "../../common/process/run-command.js";
 import type { Validation } from "../file/driver.js";
 import { hasCode } from "../file/replace-file.js";
 import { timedOut, validateTimeoutOf } from "../file/user-command.js";

@@ -1,7 +1,7 @@
 import { readFile, realpath } from "node:fs/promises";
 
 import type { ProxyTargetConfig } from "../../common/config/model.js";
-import { runCommand } from "../../common/run-command.js";
+import { runCommand } from "../../common/process/run-command.js";
 import type { Validation } from "../file/driver.js";
 import { timedOut, validateTimeoutOf } from "../file/user-command.js";
 import { isWhole } from "./host-lines.js";

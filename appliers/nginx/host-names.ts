@@ -2,8 +2,8 @@ import { lookup } from "node:dns/promises";
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 
-import { systemClock } from "../../common/clock.js";
-import { raceDeadline } from "../../common/deadline.js";
+import { systemClock } from "../../common/async/clock.js";
+import { raceDeadline } from "../../common/async/deadline.js";
 import { hasCode } from "../file/replace-file.js";
 
 /*

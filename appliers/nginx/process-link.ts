@@ -1,9 +1,9 @@
 import { readFile, readlink, realpath, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 
-import { identify } from "../../common/daemon/processes.js";
+import { identify } from "../../common/process/processes.js";
 import { ClusterduckError } from "../../common/errors.js";
-import { runCommand } from "../../common/run-command.js";
+import { runCommand } from "../../common/process/run-command.js";
 import type { ApplierOptions } from "../applier.js";
 import type { ProxyLink, Sight } from "../file/driver.js";
 import { childrenOf, commandOf, hasStopped, pidIn, startedMs } from "../file/process-table.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { generationOf } from "../../common/model/generation.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { createTemplateApplier } from "./applier.js";

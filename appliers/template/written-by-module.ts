@@ -1,7 +1,7 @@
 import { isObject } from "../../common/config/arrange.js";
 import type { JsonValue, ModuleConfig } from "../../common/config/model.js";
 import { callModule } from "../../common/extension/run-module.js";
-import { inheritedEnvironment } from "../../common/inherited-environment.js";
+import { inheritedEnvironment } from "../../common/system/inherited-environment.js";
 import type { RenderedFile } from "../../common/model/delivery.js";
 import { textOf } from "../../common/model/file-texts.js";
 import { generationOf } from "../../common/model/generation.js";

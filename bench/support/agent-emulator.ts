@@ -7,13 +7,13 @@ import { connect as connectTls, createSecureContext } from "node:tls";
 
 import { CoordinatorStream, STREAM_LIMITS } from "../../agent/stream.js";
 import type { Connect, StreamHandlers } from "../../agent/stream.js";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
-import { silentLogger } from "../../common/logger.js";
+import { silentLogger } from "../../common/logging/logger.js";
 import type { Address } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { Services } from "../../common/model/services.js";
-import { systemRandom } from "../../common/random.js";
+import { systemRandom } from "../../common/async/random.js";
 import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
 import { KEY_EXCHANGES } from "../../common/tls/material.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";

@@ -6,13 +6,13 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { runAgent } from "../../agent/main.js";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { ServiceClient } from "../../common/grpc/service.js";
-import { silentLogger } from "../../common/logger.js";
-import { systemRandom } from "../../common/random.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import { systemRandom } from "../../common/async/random.js";
 import { MAX_AUDIT, MAX_FORMER_CONFIGS } from "../../coordinator/state/bounds.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { AggregatedDiscoveryService } from "../../proto/gen/envoy/service/discovery/v3/ads_pb.js";

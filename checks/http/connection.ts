@@ -1,4 +1,4 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { Dialled } from "./dial.js";
 import type { BodyLimits, Exchange } from "./exchange.js";
 

@@ -1,10 +1,10 @@
 import { httpOptions } from "../../common/config/checks/http.js";
 import type { HttpOptions } from "../../common/config/checks/http.js";
-import { systemClock } from "../../common/clock.js";
-import type { Clock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Facts, Observation } from "../../common/model/observation.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import type { Check, CheckContext } from "../check.js";
 import { CertificateCheck } from "../certificate.js";
 import { parseOptions } from "../parse-options.js";

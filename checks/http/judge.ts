@@ -1,11 +1,11 @@
 import type { HttpOptions } from "../../common/config/checks/http.js";
 import { messageOf } from "../../common/errors.js";
-import { compileJsonMatcher, jsonMismatch } from "../../common/json-match.js";
-import type { JsonMatcher } from "../../common/json-match.js";
+import { compileJsonMatcher, jsonMismatch } from "../../common/text/json-match.js";
+import type { JsonMatcher } from "../../common/text/json-match.js";
 import type { Facts, Observation, Reason } from "../../common/model/observation.js";
-import { Pattern, SEARCHED_CHARACTERS } from "../../common/pattern.js";
-import { counted } from "../../common/plural.js";
-import { formatDuration } from "../../common/duration.js";
+import { Pattern, SEARCHED_CHARACTERS } from "../../common/text/pattern.js";
+import { counted } from "../../common/text/plural.js";
+import { formatDuration } from "../../common/text/duration.js";
 import { textOfBody } from "./body-text.js";
 import type { Exchange } from "./exchange.js";
 

@@ -1,4 +1,4 @@
-import { systemClock, type Clock } from "../../common/clock.js";
+import { systemClock, type Clock } from "../../common/async/clock.js";
 import {
   basicOptions,
   type BasicExpectation,
@@ -14,7 +14,7 @@ import { findingOfError, isRedirect, isWrongQuestion, type Finding } from "./rep
 import { ReplyError } from "../../redis/resp/reply-reader.js";
 import { RedisSession } from "./session.js";
 import type { Facts } from "../../common/model/observation.js";
-import { Pattern } from "../../common/pattern.js";
+import { Pattern } from "../../common/text/pattern.js";
 import { guardWrites, isWriteCommand } from "./write-pause.js";
 
 type Step = {

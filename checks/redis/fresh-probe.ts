@@ -1,4 +1,4 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { Reason } from "../../common/model/observation.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
 import { findingOfError, type Finding } from "./replies.js";

@@ -1,4 +1,4 @@
-import { systemClock, type Clock } from "../../common/clock.js";
+import { systemClock, type Clock } from "../../common/async/clock.js";
 import { infoOptions, type InfoOptions } from "../../common/config/checks/info.js";
 import type { Check, CheckContext } from "../check.js";
 import { parseOptions } from "../parse-options.js";

@@ -1,7 +1,7 @@
 import type { InfoOptions } from "../../common/config/checks/info.js";
-import { formatDuration } from "../../common/duration.js";
+import { formatDuration } from "../../common/text/duration.js";
 import type { Facts } from "../../common/model/observation.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import { keysOf, numberOf, type InfoFields } from "../../redis/info-text.js";
 import { standby, type Finding } from "./replies.js";
 import type { RedisRole } from "../../redis/role.js";

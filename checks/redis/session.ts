@@ -1,4 +1,4 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { Observation } from "../../common/model/observation.js";
 import { CertificateCheck } from "../certificate.js";
 import type { CheckContext } from "../check.js";

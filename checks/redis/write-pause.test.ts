@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { RedisSession } from "./session.js";
 import { guardWrites } from "./write-pause.js";
 

@@ -1,5 +1,5 @@
-import type { Clock } from "../../common/clock.js";
-import { raceDeadline } from "../../common/deadline.js";
+import type { Clock } from "../../common/async/clock.js";
+import { raceDeadline } from "../../common/async/deadline.js";
 import type { Finding } from "./replies.js";
 import type { RedisSession } from "./session.js";
 

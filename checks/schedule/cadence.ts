@@ -1,4 +1,4 @@
-import type { Random } from "../../common/random.js";
+import type { Random } from "../../common/async/random.js";
 
 /** Half the width of the jitter, as a share of the interval. */
 const JITTER = 0.1;

@@ -1,6 +1,6 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { CheckConfig } from "../../common/config/model.js";
-import { Deadline, stalledMs, type DeadlineTimers } from "../../common/deadline.js";
+import { Deadline, stalledMs, type DeadlineTimers } from "../../common/async/deadline.js";
 import type { Observation } from "../../common/model/observation.js";
 import type { Check } from "../check.js";
 import { brokenCheck, markSlow, Run, timedOut, type RunOwner } from "./run.js";

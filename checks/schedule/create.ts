@@ -1,11 +1,11 @@
-import { systemClock, type Clock } from "../../common/clock.js";
+import { systemClock, type Clock } from "../../common/async/clock.js";
 import type { CheckConfig, ExecCommandConfig } from "../../common/config/model.js";
-import { afterPendingInput } from "../../common/deadline.js";
+import { afterPendingInput } from "../../common/async/deadline.js";
 import { parseAddress } from "../../common/model/address.js";
 import type { Address } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
-import type { Random } from "../../common/random.js";
+import type { Random } from "../../common/async/random.js";
 import type { Check, CheckContext } from "../check.js";
 import type { Schedule, ScheduledNode, ScheduleStats, SelfDoubt } from "../schedule.js";
 import { spreadMs } from "./cadence.js";

@@ -1,4 +1,4 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { Observation } from "../../common/model/observation.js";
 import type { Check } from "../check.js";
 import { brokenCheck, markSlow, Run, timedOut } from "./run.js";

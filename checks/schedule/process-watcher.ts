@@ -1,6 +1,6 @@
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
-import { systemClock, type Clock } from "../../common/clock.js";
+import { systemClock, type Clock } from "../../common/async/clock.js";
 import { parseAddress, type Address } from "../../common/model/address.js";
 import { isLocalHost, readLocalHosts } from "./local-hosts.js";
 import { isMatch, matchOf, readListeners, type Listener, type ListenerMatch } from "./proc-net.js";

@@ -1,5 +1,5 @@
 import type { Check } from "../check.js";
-import type { Deadline } from "../../common/deadline.js";
+import type { Deadline } from "../../common/async/deadline.js";
 import { messageOf } from "../../common/errors.js";
 import type { Observation } from "../../common/model/observation.js";
 import type { WheelEntry } from "./wheel.js";

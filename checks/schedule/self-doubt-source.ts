@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { systemClock, type Clock } from "../../common/clock.js";
+import { systemClock, type Clock } from "../../common/async/clock.js";
 import { openCanary } from "./canary.js";
 import type { DoubtSigns } from "./self-doubt.js";
 

@@ -2,7 +2,7 @@ import { TokenBucket } from "../../common/async/rate-limit.js";
 import type { CheckConfig, ClusterType } from "../../common/config/model.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
-import type { Random } from "../../common/random.js";
+import type { Random } from "../../common/async/random.js";
 import { firstLookMs, nextCadence, retime, startCadence, type Cadence } from "./cadence.js";
 import { CheckReporter, type ReporterHost, type ReporterOwner } from "./check-reporter.js";
 import { CheckRunner, type CheckFactory, type RunListener, type RunnerHost } from "./check-runner.js";

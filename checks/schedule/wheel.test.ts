@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { TimingWheel, wheelEntry } from "./wheel.js";
 import { fc, runs } from "../../test/support/properties.js";
 

@@ -1,4 +1,4 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 
 /** Width of a slot, milliseconds: how much a start may be put off so that one wake-up serves many. */
 const SLOT_MS = 8;

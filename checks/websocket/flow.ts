@@ -1,8 +1,8 @@
 import type { WebsocketOptions } from "../../common/config/checks/websocket.js";
 import { messageOf } from "../../common/errors.js";
-import { compileJsonMatcher, jsonMismatch } from "../../common/json-match.js";
+import { compileJsonMatcher, jsonMismatch } from "../../common/text/json-match.js";
 import type { Reason } from "../../common/model/observation.js";
-import { Pattern } from "../../common/pattern.js";
+import { Pattern } from "../../common/text/pattern.js";
 
 /** A conversation, prepared once per check. */
 export type Flow = {

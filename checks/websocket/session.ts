@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import { WebSocket } from "ws";
 import type { RawData } from "ws";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { dial } from "../http/dial.js";
 import type { DialOptions } from "../http/dial.js";
 import { ProtocolError } from "../http/http-errors.js";

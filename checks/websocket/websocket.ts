@@ -1,5 +1,5 @@
-import { systemClock } from "../../common/clock.js";
-import type { Clock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { websocketOptions } from "../../common/config/checks/websocket.js";
 import type { WebsocketOptions } from "../../common/config/checks/websocket.js";
 import { messageOf } from "../../common/errors.js";

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import type { TlsConfig } from "../../common/config/model.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
@@ -47,7 +47,7 @@ export async function openConnection(flags: ConnectionFlags, env: CliIo["env"]):
   if (config === null) return { servers, tls: null, ...shown };
   const [{ readTlsOnce }, { silentLogger }] = await Promise.all([
     import("../../common/tls/source.js"),
-    import("../../common/logger.js"),
+    import("../../common/logging/logger.js"),
   ]);
   const tls = await readTlsOnce({ config, expected: {}, clock: systemClock, logger: silentLogger });
   return { servers, tls, ...shown };

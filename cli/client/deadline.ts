@@ -1,5 +1,5 @@
-import { systemClock } from "../../common/clock.js";
-import { Deadline } from "../../common/deadline.js";
+import { systemClock } from "../../common/async/clock.js";
+import { Deadline } from "../../common/async/deadline.js";
 import type { CallOptions } from "../../common/grpc/service.js";
 
 export type TimeLeft = {

@@ -1,4 +1,4 @@
-import { formatDuration } from "../../common/duration.js";
+import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { TransportError } from "../../common/grpc/transport-error.js";
 import type { TransportReason } from "../../common/grpc/transport-error.js";

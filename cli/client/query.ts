@@ -1,5 +1,5 @@
-import { systemClock } from "../../common/clock.js";
-import { raceDeadline } from "../../common/deadline.js";
+import { systemClock } from "../../common/async/clock.js";
+import { raceDeadline } from "../../common/async/deadline.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { CallOptions } from "../../common/grpc/service.js";
 import { isUnsent } from "../../common/grpc/unsent.js";

@@ -7,7 +7,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
 import { bindService } from "../../common/grpc/service.js";
 import type { ServiceHandlers } from "../../common/grpc/service.js";
-import { silentLogger } from "../../common/logger.js";
+import { silentLogger } from "../../common/logging/logger.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { startFakeServer } from "../../test/support/fake-server.js";
 import { createTierClient } from "./tier-client.js";

@@ -1,7 +1,7 @@
 import type { CallOptions, ServiceClient } from "../../common/grpc/service.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { CHANGES_WITHOUT_REQUEST_ID } from "../../common/grpc/control-methods.js";
-import { majorityOf } from "../../common/majority.js";
+import { majorityOf } from "../../common/model/majority.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type {
   GetStatusResponse,

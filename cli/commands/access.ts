@@ -1,8 +1,8 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { Command } from "commander";
 
-import { describeGrant } from "../../common/access.js";
-import type { Role } from "../../common/access.js";
+import { describeGrant } from "../../common/auth/roles.js";
+import type { Role } from "../../common/auth/roles.js";
 import type { AccessToken } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { AccessTokenSchema, AuditEntrySchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { clusterOption, roleOption } from "../input/grant-options.js";

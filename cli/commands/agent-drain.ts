@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 
-import { formatDuration } from "../../common/duration.js";
+import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import {
   DrainAgentResponseSchema,
   UndrainAgentResponseSchema,

@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../../common/errors.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import type { ApplyConfigResponse, BalancerChange } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { ApplyConfigResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { formatChange } from "../output/format-change.js";

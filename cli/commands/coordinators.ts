@@ -2,10 +2,10 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Command } from "commander";
 
 import { ClusterduckError } from "../../common/errors.js";
-import { formatLogLine } from "../../common/log-line.js";
+import { formatLogLine } from "../../common/logging/log-line.js";
 import type { Plain } from "../../common/wire/plain.js";
-import { majorityOf } from "../../common/majority.js";
-import { counted } from "../../common/plural.js";
+import { majorityOf } from "../../common/model/majority.js";
+import { counted } from "../../common/text/plural.js";
 import { CoordinatorSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Coordinator } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { joinCommand, makeToken, validOption } from "./join-tokens.js";

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { timestampDate, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 
-import { formatAge, parseDuration } from "../../common/duration.js";
+import { formatAge, parseDuration } from "../../common/text/duration.js";
 import { EVENT_TYPES } from "../../common/events/catalogue.js";
 import { subjectOf } from "../../common/events/cloud-event.js";
 import { isAfter, placeText, readPlace } from "../../common/events/place.js";

@@ -1,6 +1,6 @@
-import { causeWords } from "../../common/cause-words.js";
-import { countNodes, describeCounts } from "../../common/node-counts.js";
-import { routedWords } from "../../common/role-word.js";
+import { causeWords } from "../../common/display/cause-text.js";
+import { countNodes, describeCounts } from "../../common/display/node-counts.js";
+import { routedWords } from "../../common/display/role-text.js";
 import { ExplainClusterResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainClusterResponse, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";

@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 
-import { causeWords, reasonWords } from "../../common/cause-words.js";
-import { formatAge } from "../../common/duration.js";
-import { transitionPrefix } from "../../common/transition-text.js";
+import { causeWords, reasonWords } from "../../common/display/cause-text.js";
+import { formatAge } from "../../common/text/duration.js";
+import { transitionPrefix } from "../../common/display/transition-text.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { STANDBY_REPLICA, routedWords } from "../../common/role-word.js";
+import { STANDBY_REPLICA, routedWords } from "../../common/display/role-text.js";
 import { ExplainResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainResponse, Failover, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Ballot, BallotEvidence, Cut } from "../../proto/gen/clusterduck/v1/model_pb.js";

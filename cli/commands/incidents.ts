@@ -2,7 +2,7 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Command } from "commander";
 
 import { ClusterduckError } from "../../common/errors.js";
-import { timeWords } from "../../common/time-words.js";
+import { timeWords } from "../../common/text/time-format.js";
 import { IncidentSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Incident } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { byId } from "../input/by-id.js";

@@ -2,7 +2,7 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import type { Option } from "commander";
 
-import { shellWord } from "../../common/shell-word.js";
+import { shellWord } from "../../common/text/shell-quote.js";
 import { durationOption } from "../input/options.js";
 import type { Session } from "../client/session.js";
 

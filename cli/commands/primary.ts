@@ -3,7 +3,7 @@ import type { Command } from "commander";
 
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import { FailoverSchema, ResyncNodeResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { NODE_HELP, resolveNode } from "../input/node-argument.js";
 import { printOne } from "../output/print.js";

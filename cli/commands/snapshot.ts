@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import type { Command } from "commander";
 
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import { irregularFile } from "../../common/irregular-file.js";
+import { irregularFile } from "../../common/system/irregular-file.js";
 import { printData } from "../output/print.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";

@@ -1,8 +1,8 @@
 import { Option } from "commander";
 import type { Command } from "commander";
 
-import { formatAge } from "../../common/duration.js";
-import { counted } from "../../common/plural.js";
+import { formatAge } from "../../common/text/duration.js";
+import { counted } from "../../common/text/plural.js";
 import { toPlain } from "../../common/wire/plain.js";
 import { GetStatusResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { GetStatusResponse, Problem } from "../../proto/gen/clusterduck/v1/control_pb.js";

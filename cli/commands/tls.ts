@@ -8,7 +8,7 @@ import type { TlsRole } from "../../common/tls/identity.js";
 import { describeFound, printCertificates } from "../tls/certificate-listing.js";
 import { initCertificates, issueOne, renewCertificates } from "../tls/certificates.js";
 import type { FolderOptions, InitOptions, IssueOptions, RenewOptions } from "../tls/certificates.js";
-import type { Grant } from "../../common/access.js";
+import type { Grant } from "../../common/auth/roles.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { clusterOption, roleOption } from "../input/grant-options.js";
 import type { GrantOptions } from "../input/grant-options.js";

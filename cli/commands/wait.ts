@@ -3,7 +3,7 @@ import { Option } from "commander";
 import type { Command } from "commander";
 
 import { ClusterduckError } from "../../common/errors.js";
-import { formatDuration } from "../../common/duration.js";
+import { formatDuration } from "../../common/text/duration.js";
 import { EXIT } from "../../common/exit-code.js";
 import { rotationLabel, stateWord } from "../output/listings.js";
 import { resolveScope } from "../input/node-argument.js";

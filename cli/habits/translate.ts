@@ -1,7 +1,7 @@
 /** Translates a command line that duckctl has rejected. A valid command never gets here, so none changes its meaning. */
 import type { Command } from "commander";
 
-import { shellQuote } from "../../common/shell-word.js";
+import { shellQuote } from "../../common/text/shell-quote.js";
 import { fill, match } from "./match.js";
 import { ADVICE, ALIASES, FLAGS, NOUNS } from "./table.js";
 

@@ -1,6 +1,6 @@
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import type { Session } from "../client/session.js";
 
 /**

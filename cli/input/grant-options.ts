@@ -1,7 +1,7 @@
 import { Option } from "commander";
 
-import { ROLES } from "../../common/access.js";
-import type { Role } from "../../common/access.js";
+import { ROLES } from "../../common/auth/roles.js";
+import type { Role } from "../../common/auth/roles.js";
 
 export type GrantOptions = { readonly role: Role; readonly cluster?: readonly string[] };
 

@@ -1,7 +1,7 @@
 import { InvalidArgumentError, Option } from "commander";
 import type { Command } from "commander";
 
-import { bareNumberAdvice, parseDuration } from "../../common/duration.js";
+import { bareNumberAdvice, parseDuration } from "../../common/text/duration.js";
 import { messageOf } from "../../common/errors.js";
 import { isTlsName } from "../../common/tls/identity.js";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { runDuckctl } from "../../test/support/duckctl.js";
-import { clean } from "../../common/clean-text.js";
+import { clean } from "../../common/text/sanitize.js";
 import { oneLine } from "./clean.js";
 import { paint } from "./paint.js";
 

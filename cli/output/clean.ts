@@ -1,4 +1,4 @@
-import { clean } from "../../common/clean-text.js";
+import { clean } from "../../common/text/sanitize.js";
 import type { CliIo } from "../io.js";
 
 /** Errors and questions have no colours of ours: any that they hold came with foreign text. */

@@ -1,7 +1,7 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 
-import { formatOutage } from "../../common/duration.js";
-import { formatBackup, formatLoss } from "../../common/failover-text.js";
+import { formatOutage } from "../../common/text/duration.js";
+import { formatBackup, formatLoss } from "../../common/display/failover-text.js";
 import { ADOPTED, AUTOMATIC, FIRST_CHOICE } from "../../common/model/failover.js";
 import type { Failover } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { stateLabel } from "./paint.js";

@@ -1,7 +1,7 @@
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 
-import { causeWords } from "../../common/cause-words.js";
-import { roleWord } from "../../common/role-word.js";
+import { causeWords } from "../../common/display/cause-text.js";
+import { roleWord } from "../../common/display/role-text.js";
 import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
 import { age, formatValue, stateWord } from "./listings.js";

@@ -1,6 +1,6 @@
 import { stringify } from "yaml";
 
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import { commaList } from "../../common/text/name-list.js";
 import type { ConfigChange } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";

@@ -1,7 +1,7 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 
-import { formatAge } from "../../common/duration.js";
-import { timeWords } from "../../common/time-words.js";
+import { formatAge } from "../../common/text/duration.js";
+import { timeWords } from "../../common/text/time-format.js";
 import type { GetStatusResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
 

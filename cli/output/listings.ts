@@ -1,10 +1,10 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 
-import { causeWords } from "../../common/cause-words.js";
-import { formatAge, formatDuration, formatOutage } from "../../common/duration.js";
+import { causeWords } from "../../common/display/cause-text.js";
+import { formatAge, formatDuration, formatOutage } from "../../common/text/duration.js";
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
-import { roleWord } from "../../common/role-word.js";
+import { roleWord } from "../../common/display/role-text.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
 import { remaining } from "../../common/tls/words.js";
 import { enumWord } from "../../common/wire/enums.js";

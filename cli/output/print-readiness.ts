@@ -1,4 +1,4 @@
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import { CheckFailoverResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CheckFailoverResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";

@@ -1,5 +1,5 @@
 import { stripVTControlCharacters } from "node:util";
-import { clean } from "../../common/clean-text.js";
+import { clean } from "../../common/text/sanitize.js";
 import { oneLine } from "./clean.js";
 
 const GAP = "  ";

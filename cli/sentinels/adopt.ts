@@ -2,8 +2,8 @@
 import { rm } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { systemClock } from "../../common/clock.js";
-import { withDeadline } from "../../common/deadline.js";
+import { systemClock } from "../../common/async/clock.js";
+import { withDeadline } from "../../common/async/deadline.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { printReadiness } from "../output/print-readiness.js";
 import type { Session } from "../client/session.js";

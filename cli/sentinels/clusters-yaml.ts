@@ -4,7 +4,7 @@ import { isMap } from "yaml";
 import type { TlsOption } from "../../common/config/checks/parts.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { editableYaml, parseYaml, toData } from "../../common/config/yaml-document.js";
-import { formatDuration } from "../../common/duration.js";
+import { formatDuration } from "../../common/text/duration.js";
 import type { Logins } from "./logins.js";
 
 /** A cluster that Sentinels monitor. */

@@ -1,8 +1,8 @@
 import { Redis } from "ioredis";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import type { TlsOption } from "../../common/config/checks/parts.js";
-import { raceDeadline } from "../../common/deadline.js";
+import { raceDeadline } from "../../common/async/deadline.js";
 import { loadTls } from "../../common/tls/client-options.js";
 import { parseAddress, formatAddress } from "../../common/model/address.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";

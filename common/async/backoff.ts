@@ -1,5 +1,5 @@
 /** Exponential backoff. Pure: the caller counts the failures, supplies the randomness and waits. */
-import type { Random } from "../random.js";
+import type { Random } from "./random.js";
 
 /** The delay is `firstMs` after the first failure. Each further one multiplies it by `factor` (default 2), up to `maxMs`. */
 export type Backoff = { readonly firstMs: number; readonly maxMs: number; readonly factor?: number };

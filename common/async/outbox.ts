@@ -1,4 +1,4 @@
-import { Wakeup } from "../wakeup.js";
+import { Wakeup } from "./wakeup.js";
 
 /** Builds the next message of a lane. Null: the lane has nothing to send. */
 type Lane<Message> = () => Message | null;

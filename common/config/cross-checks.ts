@@ -1,5 +1,5 @@
 import { canonicalAddress } from "../model/address.js";
-import { formatDuration } from "../duration.js";
+import { formatDuration } from "../text/duration.js";
 import { isObject } from "./arrange.js";
 import { CLUSTER_TYPES } from "./cluster-types.js";
 import type { ClusterCapabilities } from "./cluster-types.js";

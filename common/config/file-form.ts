@@ -2,7 +2,7 @@
  * Converts the model back to the keys and units of the YAML file, for plans and diffs. This is the inverse of the schema:
  * file-form.test.ts loads the result again, for every key that the schema has.
  */
-import { formatDuration } from "../duration.js";
+import { formatDuration } from "../text/duration.js";
 import { formatAddress } from "../model/address.js";
 import { CLUSTER_TYPES } from "./cluster-types.js";
 import { CONFIG_DEFAULTS } from "./defaults.js";

@@ -1,6 +1,6 @@
 import { statSync } from "node:fs";
 
-import type { Clock } from "../clock.js";
+import type { Clock } from "../async/clock.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { ConfigError } from "./problem.js";
 

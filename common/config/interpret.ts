@@ -1,4 +1,4 @@
-import { bareNumberAdvice } from "../duration.js";
+import { bareNumberAdvice } from "../text/duration.js";
 import { isObject } from "./arrange.js";
 import type { JsonValue } from "./model.js";
 import type { PathSegment } from "./problem.js";

@@ -1,7 +1,7 @@
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { ClusterduckError } from "../errors.js";
-import { nextTurn } from "../next-turn.js";
+import { nextTurn } from "../async/next-turn.js";
 import { forkHelper } from "../process/child.js";
 import { parseConfigText } from "./load.js";
 import type { FileConfig } from "./model.js";

@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../errors.js";
-import { counted } from "../plural.js";
+import { counted } from "../text/plural.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import type { FileConfig, JsonValue } from "./model.js";
 

@@ -1,5 +1,5 @@
 import type { z } from "zod";
-import { counted } from "../plural.js";
+import { counted } from "../text/plural.js";
 import type { JsonValue } from "./model.js";
 import type { PathSegment } from "./problem.js";
 import { isHiddenValue } from "./redact.js";

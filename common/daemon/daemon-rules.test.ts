@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Supervisor } from "../process/supervisor.js";
-import { VirtualClock } from "../virtual-clock.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { parseMessage, readRole } from "./messages.js";
 import { supervisorOf } from "./supervisor.js";
 import { WATCHDOG_RESTARTS } from "./watchdog.js";

@@ -1,14 +1,14 @@
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
-import { systemClock } from "../clock.js";
-import { formatDuration } from "../duration.js";
+import { systemClock } from "../async/clock.js";
+import { formatDuration } from "../text/duration.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { logFilePath, openLogs } from "./log-files.js";
 import type { OpenLogs } from "./log-files.js";
 import { parseMessage, ROLE_VARIABLE } from "./messages.js";
 import type { Role } from "./messages.js";
 import { readPidFile } from "./pid-file.js";
-import { isRunning } from "./processes.js";
+import { isRunning } from "../process/processes.js";
 
 /** How much of its error output a daemon that does not start gets quoted with. */
 const ERROR_BYTES = 4_096;

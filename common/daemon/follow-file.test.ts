@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { systemClock } from "../clock.js";
+import { systemClock } from "../async/clock.js";
 import { followFile } from "./follow-file.js";
 
 function place(context: TestContext): string {

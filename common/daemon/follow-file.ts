@@ -1,6 +1,6 @@
 import { open, stat } from "node:fs/promises";
 import type { FileHandle } from "node:fs/promises";
-import type { Clock } from "../clock.js";
+import type { Clock } from "../async/clock.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 
 const LOOK_EVERY_MS = 200;

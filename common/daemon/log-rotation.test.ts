@@ -3,8 +3,8 @@ import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, wri
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { systemClock } from "../clock.js";
-import { silentLogger } from "../logger.js";
+import { systemClock } from "../async/clock.js";
+import { silentLogger } from "../logging/logger.js";
 import { keepLogsSmall, rotate } from "./log-rotation.js";
 
 test("a log that is too large begins anew, and whoever writes it goes on there", (t) => {

@@ -8,9 +8,9 @@ import {
   readSync,
   writeSync,
 } from "node:fs";
-import type { Clock } from "../clock.js";
+import type { Clock } from "../async/clock.js";
 import { messageOf } from "../errors.js";
-import type { Logger } from "../logger.js";
+import type { Logger } from "../logging/logger.js";
 
 /** A log that has grown to this many bytes begins anew. There may be two of each: it stands beside the raft log. */
 const LOG_BYTES_MAX = 64 * 1024 * 1024;

@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { claimPidFile, readPidFile } from "./pid-file.js";
-import { identify, isRunning } from "./processes.js";
+import { identify, isRunning } from "../process/processes.js";
 import { stopDaemon } from "./stop.js";
 
 function place(context: TestContext): { readonly directory: string; readonly path: string } {

@@ -1,9 +1,9 @@
 import { linkSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { ClusterduckError, messageOf } from "../errors.js";
-import { irregularFile } from "../irregular-file.js";
-import { identify, isRunning } from "./processes.js";
-import type { ProcessId } from "./processes.js";
+import { irregularFile } from "../system/irregular-file.js";
+import { identify, isRunning } from "../process/processes.js";
+import type { ProcessId } from "../process/processes.js";
 
 /** Another starter holds the lock for a moment: how often we look again, and after how long, milliseconds. */
 const ATTEMPTS = 100;

@@ -2,14 +2,14 @@ import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import type { Clock } from "../clock.js";
-import { systemClock } from "../clock.js";
-import { withDeadline } from "../deadline.js";
-import { formatDuration } from "../duration.js";
+import type { Clock } from "../async/clock.js";
+import { systemClock } from "../async/clock.js";
+import { withDeadline } from "../async/deadline.js";
+import { formatDuration } from "../text/duration.js";
 import type { ErrorCode } from "../errors.js";
 import { ClusterduckError, messageOf } from "../errors.js";
-import { identify, isRunning } from "./processes.js";
-import type { ProcessId } from "./processes.js";
+import { identify, isRunning } from "../process/processes.js";
+import type { ProcessId } from "../process/processes.js";
 
 /*
  * SIGHUP carries no word in either direction. Whoever wants one leaves a question in the daemon's own directory

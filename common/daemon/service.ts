@@ -1,12 +1,12 @@
-import type { Clock } from "../clock.js";
-import { systemClock } from "../clock.js";
+import type { Clock } from "../async/clock.js";
+import { systemClock } from "../async/clock.js";
 import { ClusterduckError } from "../errors.js";
-import type { Logger } from "../logger.js";
+import type { Logger } from "../logging/logger.js";
 import { parseMessage, readRole, ROLE_VARIABLE } from "./messages.js";
 import type { DaemonMessage } from "./messages.js";
 import { claimPidFile } from "./pid-file.js";
 import type { PidFile } from "./pid-file.js";
-import { warnIfInit } from "./processes.js";
+import { warnIfInit } from "../process/processes.js";
 import { answerReload } from "./reload.js";
 import type { ReloadWish } from "./reload.js";
 import { handleSignals } from "./signals.js";

@@ -1,11 +1,11 @@
 import { statSync } from "node:fs";
-import { systemClock as clock } from "../clock.js";
-import { formatDuration } from "../duration.js";
+import { systemClock as clock } from "../async/clock.js";
+import { formatDuration } from "../text/duration.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { readPidFile, removeStalePidFile } from "./pid-file.js";
-import { waitForExit } from "./process-group.js";
-import { identify, isRunning, userOf } from "./processes.js";
-import type { ProcessId } from "./processes.js";
+import { waitForExit } from "../process/process-group.js";
+import { identify, isRunning, userOf } from "../process/processes.js";
+import type { ProcessId } from "../process/processes.js";
 
 const POLL_MS = 50;
 

@@ -3,9 +3,9 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { silentLogger } from "../logger.js";
-import type { Logger } from "../logger.js";
-import { VirtualClock } from "../virtual-clock.js";
+import { silentLogger } from "../logging/logger.js";
+import type { Logger } from "../logging/logger.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { createServiceManager } from "./systemd.js";
 
 const UNIT = { NOTIFY_SOCKET: "/run/systemd/notify" };

@@ -1,8 +1,8 @@
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
-import { systemClock } from "../clock.js";
+import { systemClock } from "../async/clock.js";
 import { messageOf } from "../errors.js";
-import { createLogger } from "../logger.js";
+import { createLogger } from "../logging/logger.js";
 import { exitOf } from "../process/child.js";
 import { Supervisor } from "../process/supervisor.js";
 import type { RestartPolicy } from "../process/supervisor.js";

@@ -1,4 +1,4 @@
-import type { Clock } from "../clock.js";
+import type { Clock } from "../async/clock.js";
 import { Supervisor } from "../process/supervisor.js";
 import type { Answer, Call, FromModule } from "./messages.js";
 import { runModule, whyEnded } from "./run-module.js";

@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
-import { childExecArgv } from "../child-exec-argv.js";
-import { runCommand } from "../run-command.js";
-import type { CommandOutcome, CommandRequest } from "../run-command.js";
+import { childExecArgv } from "../process/child-exec-argv.js";
+import { runCommand } from "../process/run-command.js";
+import type { CommandOutcome, CommandRequest } from "../process/run-command.js";
 import type { Answer, Call, FromModule, ToModule } from "./messages.js";
 
 /** The bundle's name for it stands in scripts/build.mjs. */

@@ -1,6 +1,6 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import type { DescMessage } from "@bufbuild/protobuf";
-import { nextTurn } from "../next-turn.js";
+import { nextTurn } from "../async/next-turn.js";
 
 /** Of a list, encoded in one turn: some milliseconds. */
 const SLICE_LENGTH = 500;

@@ -1,6 +1,6 @@
 import type { Metadata } from "@grpc/grpc-js";
-import { EVERYTHING, LOOKING } from "../access.js";
-import type { Caller } from "../access.js";
+import { EVERYTHING, LOOKING } from "../auth/roles.js";
+import type { Caller } from "../auth/roles.js";
 import { describeIdentity } from "../tls/identity.js";
 import type { TlsIdentity } from "../tls/identity.js";
 

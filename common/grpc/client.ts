@@ -7,7 +7,7 @@ import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import type { DescMessage, DescMethod, DescService, Message } from "@bufbuild/protobuf";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import { systemClock } from "../clock.js";
+import { systemClock } from "../async/clock.js";
 import { ClusterduckError } from "../errors.js";
 import type { Address } from "../model/address.js";
 import type { TlsSource } from "../tls/source.js";

@@ -2,7 +2,7 @@ import { connect } from "node:http2";
 import type { ClientHttp2Session } from "node:http2";
 import { connect as connectPlain } from "node:net";
 import type { Socket } from "node:net";
-import { systemClock } from "../clock.js";
+import { systemClock } from "../async/clock.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { formatAddress, parseAddress } from "../model/address.js";
 import type { Address } from "../model/address.js";

@@ -1,7 +1,7 @@
 import { ResponderBuilder, ServerInterceptingCall, ServerListenerBuilder } from "@grpc/grpc-js";
 import type { Metadata, ServerInterceptingCallInterface, ServerInterceptor } from "@grpc/grpc-js";
 import { ClusterduckError } from "../errors.js";
-import type { Logger } from "../logger.js";
+import type { Logger } from "../logging/logger.js";
 import { describeIdentity } from "../tls/identity.js";
 import type { TlsView } from "../tls/source.js";
 import { authorise } from "./authorise.js";

@@ -15,7 +15,7 @@ import { freePort } from "../../test/support/free-port.js";
 import { useVirtualTime } from "../../test/support/stall.js";
 import { until } from "../../test/support/until.js";
 import { ClusterduckError } from "../errors.js";
-import { silentLogger } from "../logger.js";
+import { silentLogger } from "../logging/logger.js";
 import { createGrpcClient } from "./client.js";
 import { createGrpcServer } from "./server.js";
 import type { CallContext, ServiceHandlers } from "./service.js";

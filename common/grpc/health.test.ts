@@ -4,7 +4,7 @@ import { Client, credentials } from "@grpc/grpc-js";
 
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { Health } from "../../proto/gen/grpc/health/v1/health_pb.js";
-import { silentLogger } from "../logger.js";
+import { silentLogger } from "../logging/logger.js";
 import { createGrpcClient } from "./client.js";
 import { createGrpcServer } from "./server.js";
 import { bindService } from "./service.js";

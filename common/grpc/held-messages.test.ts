@@ -8,7 +8,7 @@ import { gzipSync } from "node:zlib";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import type { ServerDuplexStream, sendUnaryData } from "@grpc/grpc-js";
 import { grpcFrame } from "../../test/fuzz/raw-grpc-client.js";
-import { silentLogger } from "../logger.js";
+import { silentLogger } from "../logging/logger.js";
 import { gate } from "./gate.js";
 import { HeldMessages } from "./held-messages.js";
 

@@ -1,5 +1,5 @@
-import { shortened } from "../shortened.js";
-import type { Logger } from "../logger.js";
+import { shortened } from "../text/truncate.js";
+import type { Logger } from "../logging/logger.js";
 
 /** Whoever is refused comes back for ever: the same refusal is told once in this time, milliseconds. */
 const TOLD_EVERY_MS = 60_000;

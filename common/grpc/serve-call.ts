@@ -13,10 +13,10 @@ import type {
 } from "@grpc/grpc-js";
 import type { DescMethod, DescService, Message } from "@bufbuild/protobuf";
 import { ClusterduckError, messageOf } from "../errors.js";
-import type { Logger } from "../logger.js";
+import type { Logger } from "../logging/logger.js";
 import { isOwnMade } from "../tls/certificate.js";
-import { LOOKING, describeCaller } from "../access.js";
-import type { Caller } from "../access.js";
+import { LOOKING, describeCaller } from "../auth/roles.js";
+import type { Caller } from "../auth/roles.js";
 import { encodeAnswer, encodeInTurns } from "./answers.js";
 import { USER_KEY, callerWithout, tokenOf } from "./caller.js";
 import type { ReadToken, Way } from "./caller.js";

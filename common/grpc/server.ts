@@ -3,10 +3,10 @@ import { Server, ServerCredentials, logVerbosity, setLogVerbosity } from "@grpc/
 import type { UntypedHandleCall } from "@grpc/grpc-js";
 import type { ListenConfig } from "../config/model.js";
 import { ClusterduckError, messageOf } from "../errors.js";
-import type { Logger } from "../logger.js";
+import type { Logger } from "../logging/logger.js";
 import { assertMayListen } from "../tls/demand.js";
 import type { TlsSource } from "../tls/source.js";
-import type { Caller } from "../access.js";
+import type { Caller } from "../auth/roles.js";
 import { socketPathsFor } from "../net/local-socket.js";
 import type { ReadToken, Way } from "./caller.js";
 import { gate } from "./gate.js";

@@ -1,4 +1,4 @@
-import type { Caller } from "../access.js";
+import type { Caller } from "../auth/roles.js";
 import type { Certificate } from "../tls/certificate.js";
 import type { TlsIdentity, TlsRole } from "../tls/identity.js";
 import type { DescMethod, DescService, MessageInitShape, MessageShape } from "@bufbuild/protobuf";

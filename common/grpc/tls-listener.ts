@@ -7,7 +7,7 @@ import { ServerCredentials } from "@grpc/grpc-js";
 import type { Server } from "@grpc/grpc-js";
 import type { ListenConfig } from "../config/model.js";
 import { ClusterduckError, messageOf } from "../errors.js";
-import type { Logger } from "../logger.js";
+import type { Logger } from "../logging/logger.js";
 import { limitConnections } from "../net/connection-limit.js";
 import { describeCertificate, shownCertificate } from "../tls/certificate.js";
 import type { Certificate } from "../tls/certificate.js";

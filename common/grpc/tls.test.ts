@@ -16,7 +16,7 @@ import { DAY_MS, createTlsTier } from "../../test/support/tls.js";
 import type { TestTlsTier } from "../../test/support/tls.js";
 import type { TlsConfig } from "../config/model.js";
 import { ClusterduckError } from "../errors.js";
-import { createLogger, silentLogger } from "../logger.js";
+import { createLogger, silentLogger } from "../logging/logger.js";
 import type { TlsRole } from "../tls/identity.js";
 import { createGrpcClient } from "./client.js";
 import { createGrpcServer } from "./server.js";

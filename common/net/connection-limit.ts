@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import type { Server, Socket } from "node:net";
-import { counted } from "../plural.js";
+import { counted } from "../text/plural.js";
 
 /** Where the system does not tell. */
 const OPEN_FILES_MAX = 4_096;

@@ -1,6 +1,6 @@
 import { fork } from "node:child_process";
 import type { ChildProcess, ForkOptions } from "node:child_process";
-import { childExecArgv } from "../child-exec-argv.js";
+import { childExecArgv } from "./child-exec-argv.js";
 
 export type ChildExit = {
   readonly code: number | null;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { VirtualClock } from "../virtual-clock.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { Supervisor } from "./supervisor.js";
 import type { RestartPolicy } from "./supervisor.js";
 

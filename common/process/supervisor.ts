@@ -1,6 +1,6 @@
 import { backoffMs } from "../async/backoff.js";
 import type { Backoff } from "../async/backoff.js";
-import type { Clock } from "../clock.js";
+import type { Clock } from "../async/clock.js";
 
 export type RestartPolicy = Backoff & {
   /** A crash after this much uptime counts as the first again. Only for `keepRunning`. Default: never. */

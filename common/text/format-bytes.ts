@@ -1,4 +1,4 @@
-import { counted } from "../plural.js";
+import { counted } from "./plural.js";
 
 /** In decimal units: `512 bytes`, `1.5 kB`, `2.0 GB`. */
 export function formatBytes(bytes: number): string {

@@ -1,6 +1,6 @@
 /** The first words of a TLS connection, which are not encrypted. Source: RFC 8446, sections 4.1.2 and 5.1; RFC 7301. */
 import type { Socket } from "node:net";
-import { systemClock } from "../clock.js";
+import { systemClock } from "../async/clock.js";
 
 /** Offered by ALPN beside `h2`, and never chosen: this connection is for an agent's stream and nothing else. */
 export const STREAM_PROTOCOL = "clusterduck-stream";

@@ -1,5 +1,5 @@
-import { ROLES } from "../access.js";
-import type { Grant } from "../access.js";
+import { ROLES } from "../auth/roles.js";
+import type { Grant } from "../auth/roles.js";
 
 /**
  * What the holder of a certificate may do: vote in the tier, report as an agent, ask and tell as an operator, or

@@ -14,7 +14,7 @@ import {
   X509CertificateGenerator,
 } from "@peculiar/x509";
 import type { Extension, JsonGeneralName, JsonName } from "@peculiar/x509";
-import { formatDuration, formatRoughDuration } from "../duration.js";
+import { formatDuration, formatRoughDuration } from "../text/duration.js";
 import { ClusterduckError } from "../errors.js";
 import { OWN_LIFETIME_MS } from "./due.js";
 import type { TlsIdentity, TlsRole } from "./identity.js";

@@ -1,6 +1,6 @@
 import { createHmac, scrypt, timingSafeEqual } from "node:crypto";
 import { ClusterduckError } from "../errors.js";
-import { counted } from "../plural.js";
+import { counted } from "../text/plural.js";
 import type { TlsIdentity } from "./identity.js";
 
 /*

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import type { Clock } from "../clock.js";
+import type { Clock } from "../async/clock.js";
 import type { TlsConfig } from "../config/model.js";
-import type { Logger } from "../logger.js";
+import type { Logger } from "../logging/logger.js";
 import { isOwnMade } from "./certificate.js";
 import { isDue } from "./due.js";
 import type { Expected, TlsMaterial } from "./material.js";

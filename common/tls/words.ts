@@ -1,4 +1,4 @@
-import { formatRoughDuration } from "../duration.js";
+import { formatRoughDuration } from "../text/duration.js";
 import type { Certificate } from "./certificate.js";
 import { describeCertificate, isOwnMade, validityAt } from "./certificate.js";
 import type { TlsRole } from "./identity.js";

@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../errors.js";
-import { shortened } from "../shortened.js";
+import { shortened } from "../text/truncate.js";
 import type { NodeRef } from "../model/node.js";
 
 /** Longer ones come from a broken or hostile peer. */

@@ -1,12 +1,12 @@
-import { describeCaller } from "../../common/access.js";
-import type { Caller } from "../../common/access.js";
+import { describeCaller } from "../../common/auth/roles.js";
+import type { Caller } from "../../common/auth/roles.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { bindService } from "../../common/grpc/service.js";
 import type { BoundService } from "../../common/grpc/service.js";
 import type { Vouched } from "../../common/grpc/tls-listener.js";
-import { commandFor, readJoinToken } from "../../common/join-token.js";
-import type { JoinToken } from "../../common/join-token.js";
+import { commandFor, readJoinToken } from "../../common/auth/join-token.js";
+import type { JoinToken } from "../../common/auth/join-token.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { isOwnMade, parseCertificates, validityAt } from "../../common/tls/certificate.js";
 import { identityUri, isTlsName } from "../../common/tls/identity.js";

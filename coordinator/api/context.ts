@@ -1,10 +1,10 @@
 import type { Asker } from "../state/requests.js";
-import type { LogTail } from "../../common/log-tail.js";
+import type { LogTail } from "../../common/logging/log-tail.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { ControlService, ProblemSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Schedule } from "../../checks/schedule.js";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { FileConfig } from "../../common/config/model.js";
 import type { ControlMethod } from "../../common/grpc/control-methods.js";
 import type { ServiceHandlers } from "../../common/grpc/service.js";

@@ -4,7 +4,7 @@
  */
 import type { MessageShape } from "@bufbuild/protobuf";
 
-import type { Role } from "../../common/access.js";
+import type { Role } from "../../common/auth/roles.js";
 import type { ControlChange, ControlMethod } from "../../common/grpc/control-methods.js";
 import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { AuditedCommand } from "../state/commands.js";

@@ -1,7 +1,7 @@
 /** What one coordinator believes of one check of one node: the rules of the decision model, in order. */
-import { causeWords } from "../../common/cause-words.js";
+import { causeWords } from "../../common/display/cause-text.js";
 import type { CheckConfig } from "../../common/config/model.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import { isAnswering, isCounted } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 

@@ -1,8 +1,8 @@
 /** Counts the coordinators' votes on one node against its cluster's quorum policy. */
-import { majorityOf } from "../../common/majority.js";
+import { majorityOf } from "../../common/model/majority.js";
 import type { PolicyConfig } from "../../common/config/model.js";
 import type { NodeState } from "../../common/model/node.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 
 export type Vote = {
   readonly verdict: NodeState;

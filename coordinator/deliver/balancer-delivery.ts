@@ -6,14 +6,14 @@ import type {
   Fencing,
   ProxyHealth,
 } from "../../appliers/applier.js";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { BalancerConfig } from "../../common/config/model.js";
 import { updateTimeoutOf } from "../../common/config/update-timeout.js";
 import { assertNever } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { shownText } from "../../common/model/file-texts.js";
-import type { Random } from "../../common/random.js";
-import { Trouble } from "../../common/trouble.js";
+import type { Random } from "../../common/async/random.js";
+import { Trouble } from "../../common/logging/failure-log-throttle.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../observe/fleet.js";

@@ -1,5 +1,5 @@
 import type { BalancerConfig } from "../../common/config/model.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import type { AgentSession } from "../observe/fleet.js";
 import type { AgentRecord } from "../state/model.js";
 

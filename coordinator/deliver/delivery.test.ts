@@ -4,13 +4,13 @@ import { test, type TestContext } from "node:test";
 
 import { agentIdentity, introduce } from "../../agent/identity.js";
 import type { Applier, ApplyOutcome, Bundle } from "../../appliers/applier.js";
-import { systemClock } from "../../common/clock.js";
-import type { Clock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
 import type { BalancerConfig } from "../../common/config/model.js";
-import { silentLogger } from "../../common/logger.js";
-import type { Logger } from "../../common/logger.js";
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { HelloSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { NO_ENVOYS, HEALTHY_PROXY, bundleFixture, outcomeOf } from "../../test/support/delivery-fixtures.js";
 import { fakeReplica, nodeRecord, type FakeReplica } from "../../test/support/fake-replica.js";

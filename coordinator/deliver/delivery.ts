@@ -1,8 +1,8 @@
 import type { ApplyOutcome } from "../../appliers/applier.js";
 import type { BalancerConfig } from "../../common/config/model.js";
 import { messageOf } from "../../common/errors.js";
-import { systemRandom } from "../../common/random.js";
-import type { Random } from "../../common/random.js";
+import { systemRandom } from "../../common/async/random.js";
+import type { Random } from "../../common/async/random.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../observe/fleet.js";
 import { BalancerDelivery } from "./balancer-delivery.js";

@@ -1,5 +1,5 @@
 import { messageOf } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import type { Replica } from "../log/replica/replica.js";
 import { allows } from "../state/features.js";
 import type { DeliveryRecord } from "../state/model.js";

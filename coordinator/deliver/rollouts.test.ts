@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { silentLogger } from "../../common/logger.js";
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { RolloutStep } from "../state/rollouts.js";
 import { Rollouts } from "./rollouts.js";
 import type { RolloutsOptions } from "./rollouts.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { ApplyOutcome } from "../../appliers/applier.js";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { bundleFixture as bundle, outcomeOf } from "../../test/support/delivery-fixtures.js";
 import type { LedgerLine } from "./ledger.js";
 import { Target } from "./target.js";

@@ -1,6 +1,6 @@
 import { jitteredBackoffMs } from "../../common/async/backoff.js";
-import type { Clock } from "../../common/clock.js";
-import type { Random } from "../../common/random.js";
+import type { Clock } from "../../common/async/clock.js";
+import type { Random } from "../../common/async/random.js";
 import type { ApplyOutcome, Bundle } from "../../appliers/applier.js";
 import { waitingState } from "./ledger.js";
 import type { LedgerLine } from "./ledger.js";

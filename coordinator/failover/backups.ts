@@ -1,9 +1,9 @@
 /** Saves the dataset of a diverged Redis server as an RDB file in the coordinator's data directory. */
 import { mkdir, open, readdir, rename, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { CheckConfig, FailoverPolicy } from "../../common/config/model.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { endpointAs } from "../../redis/endpoint.js";
 import { exportDataset } from "../../redis/export-dataset.js";

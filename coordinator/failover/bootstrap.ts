@@ -1,5 +1,5 @@
 /** Chooses the first primary of a cluster. Where several nodes hold data of their own, the operator has to choose. */
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import { isLive } from "./view.js";
 import type { LiveServer, Problem, ServerView } from "./view.js";
 

@@ -1,5 +1,5 @@
 /** Which replicas automatic failover may promote, and in which order. */
-import { formatDuration } from "../../common/duration.js";
+import { formatDuration } from "../../common/text/duration.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { UNCOUNTED, positionIn } from "./lineage.js";
 import { isLive } from "./view.js";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { parseConfigText } from "../../common/config/load.js";
-import { silentLogger } from "../../common/logger.js";
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { machineReplica } from "../../test/support/machine-replica.js";
 import type { Leadership } from "../log/replicated-log.js";
 import { FEATURE_LEVEL } from "../state/features.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { silentLogger } from "../../common/logger.js";
+import { silentLogger } from "../../common/logging/logger.js";
 import { NOW_MS, aServer, aView } from "../../test/support/failover-views.js";
 import { Executor } from "./executor.js";
 import type { ExecutorOptions } from "./executor.js";

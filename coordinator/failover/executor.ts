@@ -1,11 +1,11 @@
 /** Carries out one action of `plan()`. It makes no decisions: after every action the servers are observed again. */
 import { backoffMs, type Backoff } from "../../common/async/backoff.js";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, assertNever, messageOf } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { ADOPTED, FIRST_CHOICE } from "../../common/model/failover.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { FailoverEnd, FailoverRecord } from "../state/model.js";

@@ -1,7 +1,7 @@
 /** Writes one cluster's failover records: the intent before a promotion, the outcome, and the steps for operators. */
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { Command } from "../state/commands.js";
 import { assertAccepted } from "../state/context.js";

@@ -5,7 +5,7 @@ import { LEASE_MS } from "../../common/model/lease.js";
 import type { FencingState } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { FleetListener } from "../observe/fleet.js";
 import type { Replica } from "../log/replica/replica.js";
 import { FEATURE_LEVEL } from "../state/features.js";

@@ -5,12 +5,12 @@
  * A majority confirms each lease after it was requested, and the lease counts from the request. All leases of an earlier
  * leader have therefore expired once a new one has led for `LEASE_MS`. Source: Gray and Cheriton, "Leases", 1989.
  */
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { LEASE_MS } from "../../common/model/lease.js";
 import type { FencingReport, GuardedNode } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
-import { Wakeup } from "../../common/wakeup.js";
+import { Wakeup } from "../../common/async/wakeup.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../observe/fleet.js";

@@ -1,6 +1,6 @@
 /** Builds the `ClusterView` of one cluster from the committed state, the agents' reports and the leader's probes. */
 import { isDeepStrictEqual } from "node:util";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import { LEASE_MS } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";

@@ -1,6 +1,6 @@
 /** Which server becomes the primary when the committed one is lost, restarted or fenced. */
 import { AUTOMATIC } from "../../common/model/failover.js";
-import { timeWords } from "../../common/time-words.js";
+import { timeWords } from "../../common/text/time-format.js";
 import {
   canHoldLease,
   eligibleReplicas,

@@ -1,6 +1,6 @@
 /** What to do about an operator's request. The operator may choose a replica that automatic failover would not. */
-import { causeWords } from "../../common/cause-words.js";
-import { counted } from "../../common/plural.js";
+import { causeWords } from "../../common/display/cause-text.js";
+import { counted } from "../../common/text/plural.js";
 import { canHoldLease, rankCandidates, wasPromotedByUs } from "./candidates.js";
 import { compareData } from "./lineage.js";
 import { planPromotion } from "./plan-promotion.js";

@@ -1,6 +1,6 @@
 /** Whether the committed primary works, is only slow, or has to be replaced. */
-import { causeWords } from "../../common/cause-words.js";
-import { formatDuration } from "../../common/duration.js";
+import { causeWords } from "../../common/display/cause-text.js";
+import { formatDuration } from "../../common/text/duration.js";
 import { LEASE_MS } from "../../common/model/lease.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";

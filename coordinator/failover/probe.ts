@@ -1,5 +1,5 @@
-import type { Clock } from "../../common/clock.js";
-import { raceDeadline } from "../../common/deadline.js";
+import type { Clock } from "../../common/async/clock.js";
+import { raceDeadline } from "../../common/async/deadline.js";
 import { messageOf } from "../../common/errors.js";
 import { causeOf, replyErrorOf } from "../../redis/driver.js";
 import type { RedisDriver } from "../../redis/driver.js";

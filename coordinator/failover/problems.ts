@@ -1,5 +1,5 @@
 /** What `duckctl status` says when failover needs the operator. No hint here may lead to two primaries. */
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import { ineligibility, rankCandidates } from "./candidates.js";
 import { divergedBytes, positionIn } from "./lineage.js";
 import { isLive } from "./view.js";

@@ -1,6 +1,6 @@
 /** The control loop of one Redis cluster on the leader: observe, plan, execute. Events only wake it. */
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import { Wakeup } from "../../common/wakeup.js";
+import { Wakeup } from "../../common/async/wakeup.js";
 import { failoverUnderWay } from "../state/failovers.js";
 import type { FailoverRecord } from "../state/model.js";
 import { primaryRecord } from "../state/primary.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { RedisDriver } from "../../redis/driver.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";

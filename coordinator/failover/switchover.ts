@@ -1,6 +1,6 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import { isForbidden } from "../../redis/driver.js";
 import type { RedisDriver } from "../../redis/driver.js";
 

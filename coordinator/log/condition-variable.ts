@@ -1,4 +1,4 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 
 type Waiter = { readonly isTrue: () => boolean; readonly resolve: (isTrue: boolean) => void };
 

@@ -1,4 +1,4 @@
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import type { Leadership } from "./replicated-log.js";
 
 type Listener = (leadership: Leadership) => void;

@@ -1,4 +1,4 @@
-import { formatDuration } from "../../common/duration.js";
+import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 
 /** What whoever asks something of the log can be told. `action` begins with a capital: "Cannot commit the change". */

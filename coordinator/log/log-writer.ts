@@ -1,7 +1,7 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { ClusterduckError } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
-import { underEither } from "../../common/under-either.js";
+import type { Logger } from "../../common/logging/logger.js";
+import { underEither } from "../../common/async/any-signal.js";
 import type { RaftWrite } from "./raft/ready.js";
 import type { MemberTrouble } from "./replicated-log.js";
 import type { SnapshotArrivals } from "./snapshots.js";

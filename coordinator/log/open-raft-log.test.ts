@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
-import { silentLogger } from "../../common/logger.js";
-import { seededRandom } from "../../common/random.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import { seededRandom } from "../../common/async/random.js";
 import { SimulatedDisk } from "../../test/support/simulated-disk.js";
 import { until } from "../../test/support/until.js";
 import { openSingleMemberLog } from "./open-raft-log.js";

@@ -1,7 +1,7 @@
-import type { Clock } from "../../common/clock.js";
-import type { Logger } from "../../common/logger.js";
-import { systemRandom } from "../../common/random.js";
-import type { Random } from "../../common/random.js";
+import type { Clock } from "../../common/async/clock.js";
+import type { Logger } from "../../common/logging/logger.js";
+import { systemRandom } from "../../common/async/random.js";
+import type { Random } from "../../common/async/random.js";
 import { DiskWatch } from "./log-writer.js";
 import { LogOverRaft } from "./raft-log.js";
 import type { RaftLog } from "./raft-log.js";

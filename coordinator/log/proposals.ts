@@ -1,4 +1,4 @@
-import { formatDuration } from "../../common/duration.js";
+import { formatDuration } from "../../common/text/duration.js";
 import type { ClusterduckError } from "../../common/errors.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
 import type { RaftCore } from "./raft/core.js";

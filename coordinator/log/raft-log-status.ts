@@ -1,4 +1,4 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { RaftCore } from "./raft/core.js";
 import type { Position } from "./raft/entry.js";
 import type { ProgressState } from "./raft/progress.js";

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemClock } from "../../common/clock.js";
-import type { Clock } from "../../common/clock.js";
-import { createLogger, silentLogger } from "../../common/logger.js";
-import type { Logger } from "../../common/logger.js";
-import { seededRandom } from "../../common/random.js";
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { systemClock } from "../../common/async/clock.js";
+import type { Clock } from "../../common/async/clock.js";
+import { createLogger, silentLogger } from "../../common/logging/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
+import { seededRandom } from "../../common/async/random.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { SimulatedProcess } from "../../test/simulation/failover/process.js";
 import { MemoryNetwork } from "../../test/support/memory-network.js";
 import { SimulatedDisk } from "../../test/support/simulated-disk.js";

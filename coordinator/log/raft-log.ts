@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { CommittedEntries } from "./committed-entries.js";
 import { LeadershipListeners } from "./leadership-listeners.js";
 import { failed, stopping } from "./log-errors.js";

@@ -1,7 +1,7 @@
-import type { Clock } from "../../common/clock.js";
-import { RunningTime } from "../../common/deadline.js";
+import type { Clock } from "../../common/async/clock.js";
+import { RunningTime } from "../../common/async/deadline.js";
 import type { ClusterduckError } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { ConditionVariable } from "./condition-variable.js";
 import { keptUntilThereIsRoom, stopping } from "./log-errors.js";
 import { LogWriter } from "./log-writer.js";

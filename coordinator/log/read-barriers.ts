@@ -1,4 +1,4 @@
-import { formatDuration } from "../../common/duration.js";
+import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { overloaded } from "./log-errors.js";
 import type { RaftCore } from "./raft/core.js";

@@ -1,7 +1,7 @@
 import { backoffMs } from "../../common/async/backoff.js";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import type { RaftCore } from "./raft/core.js";
 import type { MessageOf, SnapshotMeta } from "./raft/message.js";
 import type { LogPosition } from "./replicated-log.js";

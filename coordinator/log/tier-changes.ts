@@ -1,4 +1,4 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { RaftCore } from "./raft/core.js";
 import type { MembershipChange, MembershipRefusal } from "./raft/membership.js";

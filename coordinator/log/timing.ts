@@ -1,5 +1,5 @@
-import type { Clock } from "../../common/clock.js";
-import { formatDuration } from "../../common/duration.js";
+import type { Clock } from "../../common/async/clock.js";
+import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { RAFT_DEFAULTS } from "./raft/config.js";
 import type { RaftConfig } from "./raft/config.js";

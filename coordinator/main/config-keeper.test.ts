@@ -3,9 +3,9 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
-import { silentLogger } from "../../common/logger.js";
+import { silentLogger } from "../../common/logging/logger.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { withoutFields } from "../../test/support/cluster-config.js";
 import { machineReplica } from "../../test/support/machine-replica.js";

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { readFile } from "node:fs/promises";
 import writeFileAtomic from "write-file-atomic";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { isExtensionKey } from "../../common/config/arrange.js";
 import { refuseConflicts } from "../../common/config/balancer-conflicts.js";
 import { FileTroubleKeeper } from "../../common/config/file-trouble.js";
@@ -11,7 +11,7 @@ import { withoutPassphrase } from "../../common/config/without-passphrase.js";
 import { parseYaml } from "../../common/config/yaml-document.js";
 import { anchorKeysOf } from "../../common/config/yaml-nodes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { admitModules } from "../api/methods/admit-modules.js";
 import { hasHash, hashOf } from "./file-config.js";
 import type { ConfigFile, ConfigSource } from "./file-config.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { fakeReplica, nodeRecord } from "../../test/support/fake-replica.js";
 import { firstStates } from "./coordinator.js";
 

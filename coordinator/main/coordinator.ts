@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { refuseConflicts } from "../../common/config/balancer-conflicts.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { COMMIT, VERSION } from "../../common/version.js";
 import { NodeCertificateWatch } from "../decide/certificate-watch.js";

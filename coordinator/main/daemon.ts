@@ -3,7 +3,7 @@ import { Option } from "commander";
 import { refuseConflicts, sharedAddressNotes } from "../../common/config/balancer-conflicts.js";
 import type { DaemonProgram, RunRequest } from "../../common/daemon/command-line.js";
 import { addGenTlsCommand } from "../../common/daemon/gen-tls.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import { addMaintenanceCommands } from "../offline/maintenance-commands.js";
 import { addStatusCommand } from "../offline/status-command.js";
 import { addTierCommands } from "../offline/tier-commands.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { leaderClock, leaderTime, steadyClock } from "./leader-clock.js";
 
 const DAY_MS = 86_400_000;

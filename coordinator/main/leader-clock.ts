@@ -1,5 +1,5 @@
 import { uptime } from "node:os";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 
 /** Between two looks at whether the host has slept. Milliseconds of its being awake. */
 const LOOK_EVERY_MS = 1_000;

@@ -1,6 +1,6 @@
-import type { Clock } from "../../common/clock.js";
-import type { Logger } from "../../common/logger.js";
-import type { Random } from "../../common/random.js";
+import type { Clock } from "../../common/async/clock.js";
+import type { Logger } from "../../common/logging/logger.js";
+import type { Random } from "../../common/async/random.js";
 import type { ConfigFile, ConfigSource } from "./file-config.js";
 
 /** What a coordinator is started with. */

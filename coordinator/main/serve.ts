@@ -22,7 +22,7 @@ import { controlService } from "../api/control-service.js";
 import { operationsOf } from "../sentinel/operations.js";
 import { tierOf } from "../sentinel/tier.js";
 import type { Closers } from "./closers.js";
-import { identify } from "../../common/daemon/processes.js";
+import { identify } from "../../common/process/processes.js";
 import { committedLedger } from "../deliver/ledger.js";
 import type { BalancerLine } from "../deliver/ledger.js";
 import { withProxiesElsewhere } from "../deliver/local-proxies.js";

@@ -1,13 +1,13 @@
 import { resolve } from "node:path";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { parseConfigAside } from "../../common/config/parse-aside.js";
 import { readConfigText } from "../../common/config/read-file.js";
 import type { ReloadWish } from "../../common/daemon/reload.js";
 import { enterService } from "../../common/daemon/service.js";
 import { ClusterduckError } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
-import { systemRandom } from "../../common/random.js";
+import type { Logger } from "../../common/logging/logger.js";
+import { systemRandom } from "../../common/async/random.js";
 import type { RunningCoordinator } from "./coordinator.js";
 import type { CoordinatorOptions } from "./options.js";
 import type { ConfigFile, ConfigSource } from "./file-config.js";

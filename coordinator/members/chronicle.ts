@@ -1,7 +1,7 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
-import { timeWords } from "../../common/time-words.js";
+import type { Logger } from "../../common/logging/logger.js";
+import { timeWords } from "../../common/text/time-format.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { Command } from "../state/commands.js";

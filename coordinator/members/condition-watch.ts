@@ -1,6 +1,6 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { describeCertificate } from "../../common/tls/certificate.js";
 import type { Certificate } from "../../common/tls/certificate.js";
 import { isDue } from "../../common/tls/due.js";

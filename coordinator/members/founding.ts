@@ -4,7 +4,7 @@
  * can therefore not both be founded. Pure.
  */
 import { createHash } from "node:crypto";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 
 export type Founder = {
   readonly id: string;

@@ -8,7 +8,7 @@ import { FEATURE_LEVEL } from "../state/features.js";
 import type { Founder } from "./founding.js";
 import { encodeMember } from "./identity.js";
 import type { LivingMember } from "./identity.js";
-import { authorityOf, peekJoinToken } from "../../common/join-token.js";
+import { authorityOf, peekJoinToken } from "../../common/auth/join-token.js";
 import { MemberClients } from "./member-clients.js";
 import { writeTierFile } from "./tier-file.js";
 import type { TierFile } from "./tier-file.js";

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { RAFT_DEFAULTS } from "../log/raft/config.js";
 import { raiseFeatureLevel } from "../log/replica/replica-over-log.js";
 import type { Replica } from "../log/replica/replica.js";

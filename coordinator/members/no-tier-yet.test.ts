@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { TestContext } from "node:test";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { GrpcClient } from "../../common/grpc/client.js";
 import { isUnsent } from "../../common/grpc/unsent.js";
-import { silentLogger } from "../../common/logger.js";
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { RaftService } from "../../proto/gen/clusterduck/v1/raft_pb.js";
 import { freePort } from "../../test/support/free-port.js";
 import { createTlsTier } from "../../test/support/tls.js";

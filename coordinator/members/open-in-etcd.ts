@@ -1,7 +1,7 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { CoordinatorConfig, EtcdConfig } from "../../common/config/model.js";
 import { ClusterduckError } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { networkIdentity } from "../../common/net/host-identity.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { realDisk } from "../log/storage/disk.js";

@@ -1,10 +1,10 @@
 import { join } from "node:path";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { CoordinatorConfig } from "../../common/config/model.js";
 import { ClusterduckError } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { localAddresses } from "../../common/net/host-identity.js";
-import type { Random } from "../../common/random.js";
+import type { Random } from "../../common/async/random.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { advertisedAddress } from "./addresses.js";
 import { openRaftLog, openSingleMemberLog } from "../log/open-raft-log.js";

@@ -1,7 +1,7 @@
 /** Who of the tier answers, and what that means, in words. Pure: times are arguments. */
-import { majorityOf } from "../../common/majority.js";
-import { counted } from "../../common/plural.js";
-import { timeWords } from "../../common/time-words.js";
+import { majorityOf } from "../../common/model/majority.js";
+import { counted } from "../../common/text/plural.js";
+import { timeWords } from "../../common/text/time-format.js";
 import type { Leadership, MemberTrouble, MemberProblem, MemberStatus } from "../log/replicated-log.js";
 
 /** What a coordinator reports about itself. It is running, whether its log responds or not. */

@@ -1,13 +1,13 @@
 import { randomBytes } from "node:crypto";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { SecretConfig } from "../../common/config/model.js";
-import { formatDuration } from "../../common/duration.js";
+import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { RefusalLog } from "../../common/grpc/refusals.js";
 import type { CallContext, CallOptions } from "../../common/grpc/service.js";
-import type { Logger } from "../../common/logger.js";
-import { readSecretFile } from "../../common/secret-file.js";
+import type { Logger } from "../../common/logging/logger.js";
+import { readSecretFile } from "../../common/system/secret-file.js";
 import {
   Challenges,
   isProof,

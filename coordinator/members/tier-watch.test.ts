@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { silentLogger } from "../../common/logger.js";
-import type { Logger } from "../../common/logger.js";
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { MemberTrouble, MemberStatus } from "../log/replicated-log.js";
 import { TierWatch } from "./tier-watch.js";
 

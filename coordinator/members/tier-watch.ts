@@ -1,7 +1,7 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
-import { majorityOf } from "../../common/majority.js";
+import type { Logger } from "../../common/logging/logger.js";
+import { majorityOf } from "../../common/model/majority.js";
 import type { CommitWatch } from "../log/replica/commit-watch.js";
 import type { FreeSpaceWatch } from "../log/free-space-watch.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClusterduckError } from "../../common/errors.js";
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { connectFailure, connectionLoss, serverError } from "../../test/support/call-errors.js";
 import type { Leadership } from "../log/replicated-log.js";
 import type { TierCalls } from "./member-clients.js";

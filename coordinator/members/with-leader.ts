@@ -1,4 +1,4 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { TransportError } from "../../common/grpc/transport-error.js";
 import { isUnsent } from "../../common/grpc/unsent.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LOOKING } from "../../common/access.js";
+import { LOOKING } from "../../common/auth/roles.js";
 import { shownPlace } from "./agent-place.js";
 
 const OWN = { host: "c1", addresses: ["10.0.0.1", "172.17.0.1"], networkIdentity: "net-c1" };

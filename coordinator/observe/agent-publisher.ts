@@ -1,8 +1,8 @@
 import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { RefusalLog } from "../../common/grpc/refusals.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import type { PoolOrder } from "../../common/model/pool.js";
 import { encodePoolOrders } from "../../common/wire/pool.js";
 import { toUint64 } from "../../common/wire/values.js";

@@ -1,7 +1,7 @@
 /** The inbound half of an agent's stream: decodes its messages and passes them to the fleet's listeners. */
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { nodeKey } from "../../common/model/node.js";
 import { decodeOutcome } from "../../common/wire/bundle.js";
 import { decodeLeaseRequest } from "../../common/wire/lease.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { seededRandom } from "../../common/random.js";
+import { seededRandom } from "../../common/async/random.js";
 import { aRecord } from "../../test/support/decision-fixtures.js";
 import { HandState, TCP_CHECK } from "../../test/support/fleet-harness.js";
 import type { AgentRecord, MemberRecord } from "../state/model.js";

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { ScheduledNode } from "../../checks/schedule.js";
-import { Grouped } from "../../common/grouped.js";
+import { Grouped } from "../state/grouped.js";
 import { formatAddress, parseAddress } from "../../common/model/address.js";
 import type { Guard } from "../../common/model/assignment.js";
 import { nodeKey } from "../../common/model/node.js";

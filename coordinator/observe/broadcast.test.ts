@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { Broadcast } from "./broadcast.js";
 
 function audience(size: number) {

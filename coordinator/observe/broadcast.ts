@@ -1,4 +1,4 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 
 /** Told without a break, which takes some milliseconds. */
 const AT_ONCE = 200;

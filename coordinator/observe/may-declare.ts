@@ -1,7 +1,7 @@
 import { assertNever } from "../../common/errors.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { matchesName } from "../../common/name-pattern.js";
+import { matchesName } from "../state/name-pattern.js";
 import type { StateView } from "../state/model.js";
 import { clusterConfig, clusterNodes, listed } from "../state/state.js";
 

@@ -1,4 +1,4 @@
-import { Grouped } from "../../common/grouped.js";
+import { Grouped } from "../state/grouped.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 

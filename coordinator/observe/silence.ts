@@ -1,6 +1,6 @@
-import type { Clock } from "../../common/clock.js";
-import { stalledMs } from "../../common/deadline.js";
-import { counted } from "../../common/plural.js";
+import type { Clock } from "../../common/async/clock.js";
+import { stalledMs } from "../../common/async/deadline.js";
+import { counted } from "../../common/text/plural.js";
 import type { FleetAgent } from "./agent.js";
 import type { FleetTuning } from "./fleet.js";
 

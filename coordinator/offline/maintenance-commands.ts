@@ -1,12 +1,12 @@
 import { InvalidArgumentError } from "commander";
 import type { Command } from "commander";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { readFileConfig } from "../../common/config/load.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
 import { configOf } from "../../common/daemon/command-line.js";
 import { EXIT } from "../../common/exit-code.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
 import { bringIntoEtcd } from "./bring-into-etcd.js";
 import { confirm } from "./confirm.js";

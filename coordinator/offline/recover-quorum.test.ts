@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemClock } from "../../common/clock.js";
-import { silentLogger } from "../../common/logger.js";
+import { systemClock } from "../../common/async/clock.js";
+import { silentLogger } from "../../common/logging/logger.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { encodeMembership, foundingEntry } from "../log/raft/membership.js";
 import { realDisk } from "../log/storage/disk.js";

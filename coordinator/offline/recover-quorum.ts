@@ -1,12 +1,12 @@
 import { resolve } from "node:path";
-import { systemClock } from "../../common/clock.js";
-import type { Clock } from "../../common/clock.js";
-import { withDeadline } from "../../common/deadline.js";
+import { systemClock } from "../../common/async/clock.js";
+import type { Clock } from "../../common/async/clock.js";
+import { withDeadline } from "../../common/async/deadline.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
-import type { Logger } from "../../common/logger.js";
-import { majorityOf } from "../../common/majority.js";
-import { counted } from "../../common/plural.js";
+import type { Logger } from "../../common/logging/logger.js";
+import { majorityOf } from "../../common/model/majority.js";
+import { counted } from "../../common/text/plural.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { RaftService } from "../../proto/gen/clusterduck/v1/raft_pb.js";
 import { isLogUpToDate } from "../log/raft/entry.js";

@@ -1,10 +1,10 @@
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { readFileConfig } from "../../common/config/load.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
 import { EXIT } from "../../common/exit-code.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
-import { silentLogger } from "../../common/logger.js";
-import { counted } from "../../common/plural.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import { counted } from "../../common/text/plural.js";
 import { readTlsOnce } from "../../common/tls/source.js";
 import { toPlain } from "../../common/wire/plain.js";
 import { ControlService, GetStatusResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { InvalidArgumentError, Option } from "commander";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { readFileConfig } from "../../common/config/load.js";
 import type { CoordinatorConfig } from "../../common/config/model.js";
 import { configOf } from "../../common/daemon/command-line.js";
@@ -9,7 +9,7 @@ import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-li
 import { readToken } from "../../common/daemon/join-token-options.js";
 import type { TokenFlags } from "../../common/daemon/join-token-options.js";
 import { ClusterduckError } from "../../common/errors.js";
-import { createLogger } from "../../common/logger.js";
+import { createLogger } from "../../common/logging/logger.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import { readTlsOnce } from "../../common/tls/source.js";
 import type { TlsSource } from "../../common/tls/source.js";

@@ -1,6 +1,6 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";
 import { buildChecklist } from "./checklist.js";
 import type { Checklist, ChecklistSources } from "./checklist.js";

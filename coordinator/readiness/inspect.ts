@@ -1,9 +1,9 @@
 /** Collects what the readiness checks need to know from the Redis servers of a cluster. Changes nothing. */
 import { lookup } from "node:dns/promises";
 
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { CheckConfig } from "../../common/config/model.js";
-import { raceDeadline } from "../../common/deadline.js";
+import { raceDeadline } from "../../common/async/deadline.js";
 import { messageOf } from "../../common/errors.js";
 import { endpointAs } from "../../redis/endpoint.js";
 import { parseInfo } from "../../redis/info-text.js";

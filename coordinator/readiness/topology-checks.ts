@@ -1,6 +1,6 @@
 /** The readiness checks that follow from replication and from the agents. Pure. */
 import type { ClusterConfig, FailoverPolicy } from "../../common/config/model.js";
-import { formatDuration } from "../../common/duration.js";
+import { formatDuration } from "../../common/text/duration.js";
 import type { Assessment } from "../failover/assessment.js";
 import type { AgentRecord } from "../state/model.js";
 import type { Inspection } from "./inspect.js";

@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 
-import type { Caller } from "../../common/access.js";
+import type { Caller } from "../../common/auth/roles.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { BoundService, ServiceHandlers } from "../../common/grpc/service.js";
 import { parseAddress } from "../../common/model/address.js";

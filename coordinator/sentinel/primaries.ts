@@ -1,5 +1,5 @@
-import type { Clock } from "../../common/clock.js";
-import { majorityOf } from "../../common/majority.js";
+import type { Clock } from "../../common/async/clock.js";
+import { majorityOf } from "../../common/model/majority.js";
 import { encodePrimaries } from "../../sentinel/wire.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../log/replica/replica.js";

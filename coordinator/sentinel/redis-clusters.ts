@@ -1,4 +1,4 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import { nodeKey } from "../../common/model/node.js";
 import { KnownClusters } from "../../sentinel/known-clusters.js";

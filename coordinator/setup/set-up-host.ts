@@ -1,21 +1,21 @@
 /** `duck-coordinator init` and `join`: check the host, write the files (all or none), start the services. */
 import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { parseConfigText } from "../../common/config/load.js";
 import type { DaemonCommands } from "../../common/daemon/command-line.js";
 import { TOKEN_VARIABLE, readToken } from "../../common/daemon/join-token-options.js";
 import type { TokenFlags } from "../../common/daemon/join-token-options.js";
 import { supervisorOf } from "../../common/daemon/supervisor.js";
-import { formatDuration } from "../../common/duration.js";
+import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import { peekJoinToken } from "../../common/join-token.js";
+import { peekJoinToken } from "../../common/auth/join-token.js";
 import { addressTowards } from "../../common/net/address-towards.js";
 import { localAddresses } from "../../common/net/host-identity.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
-import { counted } from "../../common/plural.js";
-import { shellWord } from "../../common/shell-word.js";
+import { counted } from "../../common/text/plural.js";
+import { shellWord } from "../../common/text/shell-quote.js";
 import { createAuthority } from "../../common/tls/issue.js";
 import { assertCoordinatorId } from "../members/identity.js";
 import { newTierFile, writeTierFile } from "../members/tier-file.js";

@@ -1,6 +1,6 @@
 import { nodeKey } from "../../common/model/node.js";
 import type { ClusterConfig, NodeConfig, ReplicatedConfig } from "../../common/config/model.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { differenceOf, keepFormer, wordsOf } from "./config-history.js";

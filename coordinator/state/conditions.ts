@@ -1,8 +1,8 @@
-import { certificateText } from "../../common/certificate-text.js";
-import { formatSpan } from "../../common/duration.js";
+import { certificateText } from "../../common/display/certificate-text.js";
+import { formatSpan } from "../../common/text/duration.js";
 import { expiryDay } from "../../common/model/node-certificate.js";
 import type { CertificateReport } from "../../common/model/node-certificate.js";
-import { timeWords } from "../../common/time-words.js";
+import { timeWords } from "../../common/text/time-format.js";
 import { ACCEPTED } from "./context.js";
 import type { Context } from "./context.js";
 import type { CommandResult, ConditionRecord, NodeCertificateCondition } from "./model.js";

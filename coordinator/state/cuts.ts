@@ -1,7 +1,7 @@
-import { causeWords } from "../../common/cause-words.js";
+import { causeWords } from "../../common/display/cause-text.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Transition } from "../../common/model/cut.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import { keepLast, MAX_CUTS, MAX_CUTS_PER_NODE } from "./bounds.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";

@@ -1,5 +1,5 @@
 /** The events and trigger runs that report a change of the primary. */
-import { failoverText } from "../../common/failover-text.js";
+import { failoverText } from "../../common/display/failover-text.js";
 import { nodeKey } from "../../common/model/node.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
 import type { Context } from "./context.js";

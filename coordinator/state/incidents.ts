@@ -5,7 +5,7 @@
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { IncidentTimes, TriggerConfig } from "../../common/config/model.js";
 import type { Casualty, IncidentNews, IncidentPhase } from "../../common/model/incident.js";
-import { toldWords } from "../../common/incident-words.js";
+import { toldWords } from "../../common/display/incident-text.js";
 import { MAX_INCIDENTS, MAX_INCIDENT_NEWS } from "./bounds.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";

@@ -1,4 +1,4 @@
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import { makeRoom } from "./bounds.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";

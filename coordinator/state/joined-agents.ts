@@ -1,5 +1,5 @@
-import { matchesName } from "../../common/name-pattern.js";
-import { counted } from "../../common/plural.js";
+import { matchesName } from "./name-pattern.js";
+import { counted } from "../../common/text/plural.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import type { AgentCertificate, CommandResult, JoinTokenRecord, StateView } from "./model.js";

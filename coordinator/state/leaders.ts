@@ -1,4 +1,4 @@
-import { timeWords } from "../../common/time-words.js";
+import { timeWords } from "../../common/text/time-format.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import type { CommandResult, StateView } from "./model.js";

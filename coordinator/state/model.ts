@@ -1,4 +1,4 @@
-import type { Grant } from "../../common/access.js";
+import type { Grant } from "../../common/auth/roles.js";
 import type { BalancerConfig, ReplicatedConfig } from "../../common/config/model.js";
 import type { EventType } from "../../common/events/catalogue.js";
 import type { Transition } from "../../common/model/cut.js";

@@ -1,4 +1,4 @@
-import { Grouped } from "../../common/grouped.js";
+import { Grouped } from "./grouped.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { NodeRecord } from "./model.js";
 

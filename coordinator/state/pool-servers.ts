@@ -1,5 +1,5 @@
 import type { ClusterConfig } from "../../common/config/model.js";
-import { matchesName } from "../../common/name-pattern.js";
+import { matchesName } from "./name-pattern.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import type { CommandResult, NodeRecord, PoolServerRecord, StateView } from "./model.js";

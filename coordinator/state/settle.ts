@@ -1,4 +1,4 @@
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import type { ClusterChange, Context } from "./context.js";
 import { followIncidents } from "./incidents.js";
 import { allows } from "./features.js";

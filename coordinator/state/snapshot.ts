@@ -1,5 +1,5 @@
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import { allows, assertKnown } from "./features.js";
 import { asStored, migrateConfig, migrateRecord } from "./migrate.js";
 import type { FeatureLevel, LeaderRecord, RunRecord, TriggerEventData } from "./model.js";

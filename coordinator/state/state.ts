@@ -1,7 +1,7 @@
 import type { ClusterConfig } from "../../common/config/model.js";
 import type { NodeKey, NodeState } from "../../common/model/node.js";
-import { countNodes } from "../../common/node-counts.js";
-import type { NodeCounts } from "../../common/node-counts.js";
+import { countNodes } from "../../common/display/node-counts.js";
+import type { NodeCounts } from "../../common/display/node-counts.js";
 import { commaList } from "../../common/text/name-list.js";
 import type {
   AccessTokenRecord,

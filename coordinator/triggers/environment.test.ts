@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import type { ActionConfig, ShellAction, TriggerConfig } from "../../common/config/model.js";
 import type { IncidentNews } from "../../common/model/incident.js";
 import type { RunRecord } from "../state/model.js";

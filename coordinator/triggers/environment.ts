@@ -1,9 +1,9 @@
 import type { ActionConfig, TriggerConfig } from "../../common/config/model.js";
 import { MAX_VARIABLE_BYTES } from "../../common/config/schema/values.js";
 import type { TriggerEvent } from "../../common/extension/api.js";
-import { failoverText } from "../../common/failover-text.js";
-import { toldWords } from "../../common/incident-words.js";
-import { variablesOf } from "../../common/inherited-environment.js";
+import { failoverText } from "../../common/display/failover-text.js";
+import { toldWords } from "../../common/display/incident-text.js";
+import { variablesOf } from "../../common/system/inherited-environment.js";
 import { ALWAYS_PASSED } from "../../triggers/actions/action.js";
 import type { RunRecord } from "../state/model.js";
 

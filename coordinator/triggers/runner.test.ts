@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
-import type { Clock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { ActionConfig, TriggerConfig } from "../../common/config/model.js";
 import { ClusterduckError } from "../../common/errors.js";
-import { silentLogger } from "../../common/logger.js";
+import { silentLogger } from "../../common/logging/logger.js";
 import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.js";
 import { machineReplica } from "../../test/support/machine-replica.js";
 import { answer, startReceiver } from "../../test/support/receiver.js";

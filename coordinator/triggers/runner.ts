@@ -1,9 +1,9 @@
 import { setMaxListeners } from "node:events";
 import type { TriggerConfig } from "../../common/config/model.js";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { ErrorCode } from "../../common/errors.js";
-import type { Logger } from "../../common/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import type { Replica } from "../log/replica/replica.js";
 import type { RunRecord } from "../state/model.js";
 import { openRuns } from "../state/run-records.js";

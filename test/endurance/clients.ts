@@ -4,8 +4,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { Control, TierClient } from "../../cli/client/tier-client.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { isUnsent } from "../../common/grpc/unsent.js";
-import { seededRandom } from "../../common/random.js";
-import type { Random } from "../../common/random.js";
+import { seededRandom } from "../../common/async/random.js";
+import type { Random } from "../../common/async/random.js";
 import type { Action, Operation } from "../support/linearizability/history.js";
 import type { NamespaceTier } from "./namespace-tier.js";
 

@@ -1,6 +1,6 @@
 /** Injects network and host faults into the coordinator tier, chosen by a seed (a nemesis, as in Jepsen). */
 import { setTimeout as delay } from "node:timers/promises";
-import type { Random } from "../../common/random.js";
+import type { Random } from "../../common/async/random.js";
 import { FAIR } from "../support/netns.js";
 import type { Weather } from "../support/netns.js";
 import type { NamespaceMember, NamespaceTier } from "./namespace-tier.js";

@@ -11,7 +11,7 @@ import { parse } from "yaml";
 import type { TlsConfig } from "../../common/config/model.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { ServiceClient } from "../../common/grpc/service.js";
-import { writeJoinToken } from "../../common/join-token.js";
+import { writeJoinToken } from "../../common/auth/join-token.js";
 import { createOwnCertificate, issueCertificate, createAuthority } from "../../common/tls/issue.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";

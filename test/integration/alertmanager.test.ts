@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
-import type { Clock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { AlertmanagerAction, ClusterConfig, TriggerConfig } from "../../common/config/model.js";
-import { silentLogger } from "../../common/logger.js";
+import { silentLogger } from "../../common/logging/logger.js";
 import { FEATURE_LEVEL, SINCE } from "../../coordinator/state/features.js";
 import { AlertResender } from "../../coordinator/triggers/alert-resender.js";
 import { dueAlerts } from "../../coordinator/triggers/due-alerts.js";

@@ -6,7 +6,7 @@ import { test, type TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Check } from "../../checks/check.js";
 import { createExecCheck } from "../../checks/exec.js";
-import { afterPendingInput } from "../../common/deadline.js";
+import { afterPendingInput } from "../../common/async/deadline.js";
 import type { Observation } from "../../common/model/observation.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { checkContext, runOnce, summary } from "../support/check-context.js";

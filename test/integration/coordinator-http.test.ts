@@ -5,10 +5,10 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
-import { silentLogger } from "../../common/logger.js";
+import { systemClock } from "../../common/async/clock.js";
+import { silentLogger } from "../../common/logging/logger.js";
 import { createMetrics } from "../../coordinator/api/http/metrics.js";
-import { LOOKING } from "../../common/access.js";
+import { LOOKING } from "../../common/auth/roles.js";
 import type { Access } from "../../coordinator/api/access/access.js";
 import type { ControlContext } from "../../coordinator/api/context.js";
 import { startHttpServer } from "../../coordinator/api/http/server.js";

@@ -18,7 +18,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { createGrpcClient } from "../../common/grpc/client.js";
-import { peekJoinToken, writeJoinToken } from "../../common/join-token.js";
+import { peekJoinToken, writeJoinToken } from "../../common/auth/join-token.js";
 import { encodeMember } from "../../coordinator/members/identity.js";
 import { newcomer } from "../../coordinator/members/join-tier.js";
 import { newTierFile, readTierFile, writeTierFile } from "../../coordinator/members/tier-file.js";

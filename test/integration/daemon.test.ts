@@ -9,7 +9,7 @@ import type { TestContext } from "node:test";
 import { ROLE_VARIABLE } from "../../common/daemon/messages.js";
 import type { Role } from "../../common/daemon/messages.js";
 import { claimPidFile, readPidFile } from "../../common/daemon/pid-file.js";
-import { identify } from "../../common/daemon/processes.js";
+import { identify } from "../../common/process/processes.js";
 import { askReload } from "../../common/daemon/reload.js";
 import { assertRuns, signal, stopDaemon } from "../../common/daemon/stop.js";
 import { testProgram } from "../support/test-program.js";

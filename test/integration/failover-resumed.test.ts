@@ -4,9 +4,9 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
-import { createLogger } from "../../common/logger.js";
+import { createLogger } from "../../common/logging/logger.js";
 import { AUTOMATIC } from "../../common/model/failover.js";
 import { FailoverManager } from "../../coordinator/failover/failover-manager.js";
 import type { FailoverOptions } from "../../coordinator/failover/failover-manager.js";

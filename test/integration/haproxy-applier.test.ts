@@ -10,7 +10,7 @@ import { test } from "node:test";
 import type { Bundle } from "../../appliers/applier.js";
 import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
 import { ask } from "../../appliers/haproxy/cli.js";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import type { NodeSlice } from "../../coordinator/render/balancer-view.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { longTest } from "../support/effort.js";

@@ -4,7 +4,7 @@ import { readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { RefusedServers } from "../../appliers/haproxy/refused-servers.js";
 import { validateConfiguration } from "../../appliers/haproxy/validate.js";
 import { temporaryFolder } from "../support/at-end.js";

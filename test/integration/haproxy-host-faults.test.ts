@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 
 import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { nodeSlice, proxyTarget } from "../support/haproxy-views.js";
 import { answers, serving } from "../support/haproxy-serving.js";

@@ -7,7 +7,7 @@ import { test, type TestContext } from "node:test";
 
 import type { Applier, ApplyOutcome } from "../../appliers/applier.js";
 import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import type { ProxyTargetConfig, ReloadConfig } from "../../common/config/model.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePort } from "../support/free-port.js";

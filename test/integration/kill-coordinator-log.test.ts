@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
-import { seededRandom } from "../../common/random.js";
+import { seededRandom } from "../../common/async/random.js";
 import { verifyLog } from "../../coordinator/log/storage/verify.js";
 import { temporaryFolder } from "../support/at-end.js";
 import { effort } from "../support/effort.js";

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "no
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { identify } from "../../common/daemon/processes.js";
+import { identify } from "../../common/process/processes.js";
 import { readRunNote } from "../../triggers/run-notes.js";
 import type { RunNote } from "../../triggers/run-notes.js";
 import { longTest } from "../support/effort.js";

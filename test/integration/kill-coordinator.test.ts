@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { NodeAttributes } from "../../common/model/node.js";
-import { seededRandom } from "../../common/random.js";
+import { seededRandom } from "../../common/async/random.js";
 import { verifyLog } from "../../coordinator/log/storage/verify.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { effort } from "../support/effort.js";

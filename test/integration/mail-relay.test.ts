@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
 import { formatAddress } from "../../common/model/address.js";
 import type { ActionOutcome } from "../../triggers/actions/action.js";

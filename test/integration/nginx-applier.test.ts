@@ -10,7 +10,7 @@ import { test, type TestContext } from "node:test";
 
 import type { Applier, Bundle } from "../../appliers/applier.js";
 import { createNginxApplier } from "../../appliers/nginx/applier.js";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import type { BalancerConfig, ProxyTargetConfig } from "../../common/config/model.js";
 import type { NodeSlice } from "../../coordinator/render/balancer-view.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";

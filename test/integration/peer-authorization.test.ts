@@ -10,7 +10,7 @@ import { messageOf } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import { VERSION } from "../../common/version.js";
-import { Wakeup } from "../../common/wakeup.js";
+import { Wakeup } from "../../common/async/wakeup.js";
 import { encodeReport } from "../../common/wire/observation.js";
 import type { Position } from "../../coordinator/log/raft/entry.js";
 import type { Append } from "../../coordinator/log/raft/message.js";

@@ -14,7 +14,7 @@ import type { TestContext } from "node:test";
 
 import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
 import { createNginxApplier } from "../../appliers/nginx/applier.js";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { NodeState } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { startCoordinatorProgram } from "../support/coordinator-program.js";

@@ -16,7 +16,7 @@ import { Redis } from "ioredis";
 
 import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
 import { createCheck } from "../../checks/registry.js";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { parseAddress } from "../../common/model/address.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { makeCheck, runOnce, summary } from "../support/check-context.js";

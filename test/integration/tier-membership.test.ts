@@ -4,8 +4,8 @@ import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
-import { silentLogger } from "../../common/logger.js";
+import { systemClock } from "../../common/async/clock.js";
+import { silentLogger } from "../../common/logging/logger.js";
 import { joinDurably } from "../../coordinator/members/join-tier.js";
 import { newTierFile } from "../../coordinator/members/tier-file.js";
 import { TierPassphrase } from "../../coordinator/members/tier-passphrase.js";

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
 import { bindService } from "../../common/grpc/service.js";
-import { silentLogger } from "../../common/logger.js";
+import { silentLogger } from "../../common/logging/logger.js";
 import { openTlsSource } from "../../common/tls/source.js";
 import { MemberClients } from "../../coordinator/members/member-clients.js";
 import { TierService } from "../../proto/gen/clusterduck/v1/tier_pb.js";

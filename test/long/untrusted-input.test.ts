@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 
-import { identify } from "../../common/daemon/processes.js";
+import { identify } from "../../common/process/processes.js";
 import type { TriggerEvent } from "../../common/extension/api.js";
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";

@@ -1,13 +1,13 @@
 /** Crash consistency of a single-member log, on a simulated disk that loses power at random moments. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Clock } from "../../common/clock.js";
-import { systemClock } from "../../common/clock.js";
-import { Deadline } from "../../common/deadline.js";
+import type { Clock } from "../../common/async/clock.js";
+import { systemClock } from "../../common/async/clock.js";
+import { Deadline } from "../../common/async/deadline.js";
 import { ClusterduckError } from "../../common/errors.js";
-import { silentLogger } from "../../common/logger.js";
-import { seededRandom } from "../../common/random.js";
-import type { Random } from "../../common/random.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import { seededRandom } from "../../common/async/random.js";
+import type { Random } from "../../common/async/random.js";
 import type { LogEntry, ReplicatedLog } from "../../coordinator/log/replicated-log.js";
 import { openSingleMemberLog } from "../../coordinator/log/open-raft-log.js";
 import type { Disk } from "../../coordinator/log/storage/disk.js";

@@ -1,9 +1,9 @@
 /** Helpers for tests of a single health check. */
 import type { TestContext } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import type { CheckType, JsonObject } from "../../common/config/model.js";
-import { withDeadline } from "../../common/deadline.js";
+import { withDeadline } from "../../common/async/deadline.js";
 import { formatAddress } from "../../common/model/address.js";
 import type { Address } from "../../common/model/address.js";
 import type { Observation } from "../../common/model/observation.js";

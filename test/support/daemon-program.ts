@@ -9,7 +9,7 @@ import { LaunchFailed, launchDaemon } from "../../common/daemon/daemonize.js";
 import { readRole } from "../../common/daemon/messages.js";
 import { enterService } from "../../common/daemon/service.js";
 import { runWatchdog } from "../../common/daemon/watchdog.js";
-import { createLogger } from "../../common/logger.js";
+import { createLogger } from "../../common/logging/logger.js";
 
 const PROGRAM = "duck-test";
 const [command, ...rest] = process.argv.slice(2);

@@ -7,11 +7,11 @@ import { RECURSION_AVAILABLE, RECURSION_DESIRED, decode, encode, streamEncode } 
 import type { Answer, OptAnswer, Packet, RecordType } from "dns-packet";
 import { KnownServices } from "../../agent/discovery/known-services.js";
 import { serveDiscovery } from "../../agent/discovery/serve.js";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import type { ListenConfig } from "../../common/config/model.js";
-import { silentLogger } from "../../common/logger.js";
+import { silentLogger } from "../../common/logging/logger.js";
 import type { ServiceNode, Services } from "../../common/model/services.js";
-import { seededRandom } from "../../common/random.js";
+import { seededRandom } from "../../common/async/random.js";
 import { atEnd } from "./at-end.js";
 import { freeDnsPort } from "./free-port.js";
 

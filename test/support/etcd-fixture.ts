@@ -2,9 +2,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import type { EtcdConfig } from "../../common/config/model.js";
-import { silentLogger } from "../../common/logger.js";
+import { silentLogger } from "../../common/logging/logger.js";
 import { EtcdClient } from "../../coordinator/log/etcd/client.js";
 import { openEtcdLog } from "../../coordinator/log/etcd/open-etcd-log.js";
 import type { EtcdLogOptions } from "../../coordinator/log/etcd/open-etcd-log.js";

@@ -1,5 +1,5 @@
 import type { Check, CheckContext } from "../../checks/check.js";
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { Observation, Reason } from "../../common/model/observation.js";

@@ -7,7 +7,7 @@ import type { Applier, Bundle } from "../../appliers/applier.js";
 import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
 import { ask } from "../../appliers/haproxy/cli.js";
 import { parseProcesses } from "../../appliers/haproxy/master-reload.js";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import type { BalancerConfig, ProxyTargetConfig } from "../../common/config/model.js";
 import type { NodeSlice } from "../../coordinator/render/balancer-view.js";
 import { renderHaproxy } from "../../coordinator/render/haproxy/render.js";

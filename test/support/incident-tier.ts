@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { ClusterConfig } from "../../common/config/model.js";
-import { toldWords } from "../../common/incident-words.js";
+import { toldWords } from "../../common/display/incident-text.js";
 import type { NodeState, Overlay } from "../../common/model/node.js";
 import { nodeChores } from "../../coordinator/decide/housekeeping.js";
 import { encodeCommand } from "../../coordinator/state/codec.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
 import type { NodeAttributes } from "../../common/model/node.js";
-import type { Random } from "../../common/random.js";
+import type { Random } from "../../common/async/random.js";
 import { until } from "./until.js";
 
 /** A change of one node; no two that are under way at once concern the same node. */

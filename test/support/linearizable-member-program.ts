@@ -1,10 +1,10 @@
 /** A member of a tier in a process of its own, with a store of registers and lists. Lines of JSON in and out. */
 import { createInterface } from "node:readline";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
-import { silentLogger } from "../../common/logger.js";
-import { systemRandom } from "../../common/random.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import { systemRandom } from "../../common/async/random.js";
 import { openRaftLog } from "../../coordinator/log/open-raft-log.js";
 import { openEtcdLog } from "../../coordinator/log/etcd/open-etcd-log.js";
 import type { LogEntry, ReplicatedLog } from "../../coordinator/log/replicated-log.js";

@@ -1,4 +1,4 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { AppliedEntry, Replica } from "../../coordinator/log/replica/replica.js";
 import { encodeCommand } from "../../coordinator/state/codec.js";
 import { StateMachine } from "../../coordinator/state/machine.js";

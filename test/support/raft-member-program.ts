@@ -4,11 +4,11 @@
  */
 import { Server, ServerCredentials, status } from "@grpc/grpc-js";
 import type { sendUnaryData, ServerUnaryCall } from "@grpc/grpc-js";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import { createLogger } from "../../common/logger.js";
-import { systemRandom } from "../../common/random.js";
+import { createLogger } from "../../common/logging/logger.js";
+import { systemRandom } from "../../common/async/random.js";
 import { openRaftLog } from "../../coordinator/log/open-raft-log.js";
 import { MAX_FRAME_BYTES } from "../../coordinator/log/transport/codec.js";
 import { createGrpcTransport } from "../../coordinator/log/transport/grpc-transport.js";

@@ -1,7 +1,7 @@
 /** A replica over a durable log in a process of its own, for tests that kill it. Lines of JSON in and out. */
 import { createInterface } from "node:readline";
-import { systemClock } from "../../common/clock.js";
-import { silentLogger } from "../../common/logger.js";
+import { systemClock } from "../../common/async/clock.js";
+import { silentLogger } from "../../common/logging/logger.js";
 import type { NodeAttributes } from "../../common/model/node.js";
 import { openSingleMemberLog } from "../../coordinator/log/open-raft-log.js";
 import { ensureInitialised, openReplica } from "../../coordinator/log/replica/replica-over-log.js";

@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../../common/errors.js";
-import type { Random } from "../../common/random.js";
+import type { Random } from "../../common/async/random.js";
 import type { Disk, DiskFile } from "../../coordinator/log/storage/disk.js";
 
 const SECTOR_BYTES = 512;

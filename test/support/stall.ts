@@ -1,6 +1,6 @@
 import type { TestContext } from "node:test";
-import { systemClock } from "../../common/clock.js";
-import { VirtualClock } from "../../common/virtual-clock.js";
+import { systemClock } from "../../common/async/clock.js";
+import { VirtualClock } from "./virtual-clock.js";
 
 /** Blocks the event loop without using a processor. */
 export function blockEventLoop(durationMs: number): void {

@@ -2,10 +2,10 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 
 import { runAgent } from "../../agent/main.js";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
-import { silentLogger } from "../../common/logger.js";
-import { systemRandom } from "../../common/random.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import { systemRandom } from "../../common/async/random.js";
 import { atEnd } from "./at-end.js";
 import type { TestTier } from "./test-tier.js";
 

@@ -1,10 +1,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
-import { createLogger } from "../../common/logger.js";
-import { systemRandom } from "../../common/random.js";
+import { createLogger } from "../../common/logging/logger.js";
+import { systemRandom } from "../../common/async/random.js";
 import { startCoordinator } from "../../coordinator/main/coordinator.js";
 import type { RunningCoordinator } from "../../coordinator/main/coordinator.js";
 import type { CoordinatorOptions } from "../../coordinator/main/options.js";

@@ -1,10 +1,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import type { TlsConfig } from "../../common/config/model.js";
-import { silentLogger } from "../../common/logger.js";
-import type { Logger } from "../../common/logger.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import type { TlsIdentity, TlsRole } from "../../common/tls/identity.js";
 import { createAuthority, issueCertificate } from "../../common/tls/issue.js";
 import type { KeyPair } from "../../common/tls/issue.js";

@@ -1,4 +1,4 @@
-import type { Clock } from "../../common/clock.js";
+import type { Clock } from "../../common/async/clock.js";
 import type { RecipientResult } from "../../common/model/recipient.js";
 
 /** How much of a run's output is kept in its record, bytes. */

@@ -1,5 +1,5 @@
 import type { AlertmanagerAction } from "../../common/config/model.js";
-import { shortened } from "../../common/shortened.js";
+import { shortened } from "../../common/text/truncate.js";
 import { postableAlert } from "../notices/alerts.js";
 import type { Alert } from "../notices/alerts.js";
 import type { ActionContext, ActionOutcome } from "./action.js";

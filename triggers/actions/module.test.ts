@@ -3,7 +3,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import type { ModuleAction } from "../../common/config/model.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { runModuleAction } from "./module.js";

@@ -1,7 +1,7 @@
 import type { JsonValue, ModuleAction } from "../../common/config/model.js";
 import { messageOf } from "../../common/errors.js";
 import { callModule } from "../../common/extension/run-module.js";
-import { lookUpUser } from "../../common/users.js";
+import { lookUpUser } from "../../common/system/users.js";
 import { NOTHING_DONE, OUTPUT_TAIL_BYTES } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
 

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import type { NotifyAction } from "../../common/config/model.js";
 import type { FailoverReport } from "../../common/model/failover.js";
 import type { IncidentNews, IncidentPhase } from "../../common/model/incident.js";

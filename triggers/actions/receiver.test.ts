@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
 import { describeWithoutSecrets, maskSecrets } from "../../common/config/secrets.js";
 import { temporaryFolder } from "../../test/support/at-end.js";

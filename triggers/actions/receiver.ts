@@ -1,7 +1,7 @@
 import { requestHeaders } from "../../common/config/checks/http-parts.js";
 import type { NotifyAction } from "../../common/config/model.js";
 import { ClusterduckError } from "../../common/errors.js";
-import { readSecretFile } from "../../common/secret-file.js";
+import { readSecretFile } from "../../common/system/secret-file.js";
 import { VERSION } from "../../common/version.js";
 import { refusalIn } from "../notices/refusals.js";
 import type { Message } from "./send.js";

@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import { createAuthority } from "../../test/support/certificates.js";
 import { answer, startReceiver } from "../../test/support/receiver.js";
 import { OUTPUT_TAIL_BYTES } from "./action.js";

@@ -3,9 +3,9 @@ import { EnvHttpProxyAgent, request } from "undici";
 import type { Dispatcher } from "undici";
 
 import type { TlsOption } from "../../common/config/checks/parts.js";
-import { formatDuration } from "../../common/duration.js";
+import { formatDuration } from "../../common/text/duration.js";
 import { messageOf } from "../../common/errors.js";
-import { OutputTail } from "../../common/output-tail.js";
+import { OutputTail } from "../../common/process/output-tail.js";
 import { loadTls } from "../../common/tls/client-options.js";
 import type { Refusal } from "../notices/refusals.js";
 import { NOTHING_DONE, OUTPUT_TAIL_BYTES } from "./action.js";

@@ -1,10 +1,10 @@
 import { stat } from "node:fs/promises";
 
 import type { ShellAction } from "../../common/config/model.js";
-import { formatDuration } from "../../common/duration.js";
-import { runCommand } from "../../common/run-command.js";
-import type { CommandOutcome } from "../../common/run-command.js";
-import { lookUpUser } from "../../common/users.js";
+import { formatDuration } from "../../common/text/duration.js";
+import { runCommand } from "../../common/process/run-command.js";
+import type { CommandOutcome } from "../../common/process/run-command.js";
+import { lookUpUser } from "../../common/system/users.js";
 import { messageOf } from "../../common/errors.js";
 import { OUTPUT_TAIL_BYTES } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";

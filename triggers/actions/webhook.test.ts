@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { systemClock } from "../../common/clock.js";
+import { systemClock } from "../../common/async/clock.js";
 import type { WebhookAction } from "../../common/config/model.js";
 import { answer, startReceiver } from "../../test/support/receiver.js";
 import type { Received } from "../../test/support/receiver.js";

@@ -2,7 +2,7 @@ import { createHmac } from "node:crypto";
 
 import type { WebhookAction } from "../../common/config/model.js";
 import { messageOf } from "../../common/errors.js";
-import { readSecretFile } from "../../common/secret-file.js";
+import { readSecretFile } from "../../common/system/secret-file.js";
 import { VERSION } from "../../common/version.js";
 import { NOTHING_DONE } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";

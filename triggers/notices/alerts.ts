@@ -1,6 +1,6 @@
 /** Notices as alerts of Alertmanager's API v2. Pure. */
-import { certificateText } from "../../common/certificate-text.js";
-import { callerWords, toldWords } from "../../common/incident-words.js";
+import { certificateText } from "../../common/display/certificate-text.js";
+import { callerWords, toldWords } from "../../common/display/incident-text.js";
 import type { IncidentNews } from "../../common/model/incident.js";
 import { expiryDay } from "../../common/model/node-certificate.js";
 import type { CertificateReport } from "../../common/model/node-certificate.js";

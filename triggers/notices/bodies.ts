@@ -1,6 +1,6 @@
 /** The JSON that chats, PagerDuty and plain URLs receive for a notice. Pure. */
 import type { IncidentPhase } from "../../common/model/incident.js";
-import { shortened } from "../../common/shortened.js";
+import { shortened } from "../../common/text/truncate.js";
 import { slackText, teamsElement } from "./chat-text.js";
 import { hintOf } from "./notice.js";
 import type { Notice } from "./notice.js";

@@ -1,6 +1,6 @@
 import type { MailSettings, NotifyAction } from "../../common/config/model.js";
 import { mailServerOf } from "../../common/config/schema/mail.js";
-import { formatDuration } from "../../common/duration.js";
+import { formatDuration } from "../../common/text/duration.js";
 import { formatAddress } from "../../common/model/address.js";
 import type { RecipientResult } from "../../common/model/recipient.js";
 import { NOTHING_DONE } from "../actions/action.js";

@@ -1,10 +1,10 @@
-import { certificateText } from "../../common/certificate-text.js";
-import { failoverText, failoverTitle } from "../../common/failover-text.js";
-import { named, spokenCause, toldWords } from "../../common/incident-words.js";
+import { certificateText } from "../../common/display/certificate-text.js";
+import { failoverText, failoverTitle } from "../../common/display/failover-text.js";
+import { named, spokenCause, toldWords } from "../../common/display/incident-text.js";
 import type { FailoverReport } from "../../common/model/failover.js";
 import type { IncidentNews } from "../../common/model/incident.js";
 import type { CertificateReport } from "../../common/model/node-certificate.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 
 /** What people are told of an event, whichever way it reaches them. */
 export type Notice = {

@@ -2,8 +2,8 @@ import { useComputed, useSignal } from "@preact/signals";
 import type { Signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 
-import { causeWords } from "../../common/cause-words.js";
-import { roleWord } from "../../common/role-word.js";
+import { causeWords } from "../../common/display/cause-text.js";
+import { roleWord } from "../../common/display/role-text.js";
 import type { Node } from "../live/model.js";
 import { nodes, nowMs, session } from "../live/store.js";
 import { AddNode } from "../parts/add-node.js";

@@ -1,4 +1,4 @@
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 import type { Coordinator } from "../live/model.js";
 import { nowMs, session, status, toldMs } from "../live/store.js";
 import { Command } from "../parts/command.js";

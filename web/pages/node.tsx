@@ -1,8 +1,8 @@
 import { useEffect, useState } from "preact/hooks";
 
-import { causeWords } from "../../common/cause-words.js";
-import { transitionPrefix } from "../../common/transition-text.js";
-import { STANDBY_REPLICA, roleWord, routedWords } from "../../common/role-word.js";
+import { causeWords } from "../../common/display/cause-text.js";
+import { transitionPrefix } from "../../common/display/transition-text.js";
+import { STANDBY_REPLICA, roleWord, routedWords } from "../../common/display/role-text.js";
 import { ask } from "../live/ask.js";
 import { keyOf } from "../live/model.js";
 import type { Event, Explanation, Node } from "../live/model.js";

@@ -1,5 +1,5 @@
 import type { Signal } from "@preact/signals";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 
 import { keyOf } from "../live/model.js";
 import type { Cluster, History, Node, Problem } from "../live/model.js";

@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
 import { APPLY_METHOD_TEXT } from "../../common/text/apply-method.js";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 
 import { ask } from "../live/ask.js";
 import type { Balancer, Run } from "../live/model.js";

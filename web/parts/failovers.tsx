@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
 
-import { formatBackup } from "../../common/failover-text.js";
+import { formatBackup } from "../../common/display/failover-text.js";
 import { ask } from "../live/ask.js";
 import type { Failover } from "../live/model.js";
 import { newestOnly } from "../live/newest.js";

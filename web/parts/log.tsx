@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
 
-import { logWords, roundedNumber } from "../../common/log-words.js";
+import { logWords, roundedNumber } from "../../common/logging/log-format.js";
 import { clockTime } from "../words/time.js";
 
 const LINES = 500;

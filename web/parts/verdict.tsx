@@ -1,4 +1,4 @@
-import { causeWords } from "../../common/cause-words.js";
+import { causeWords } from "../../common/display/cause-text.js";
 import type { Balancer, Event, Explanation } from "../live/model.js";
 import { nowMs } from "../live/store.js";
 import type { Kind } from "../wake/lane.js";

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { counted } from "../../common/plural.js";
+import { counted } from "../../common/text/plural.js";
 
 import { nowMs, screenMs } from "../live/store.js";
 import type { Span } from "./lane.js";

@@ -1,5 +1,5 @@
-import { countNodes } from "../../common/node-counts.js";
-import type { NodeCounts } from "../../common/node-counts.js";
+import { countNodes } from "../../common/display/node-counts.js";
+import type { NodeCounts } from "../../common/display/node-counts.js";
 import type { Node } from "../live/model.js";
 
 /** The same counts as in the status headline. */

@@ -1,4 +1,4 @@
-import { formatSpan } from "../../common/duration.js";
+import { formatSpan } from "../../common/text/duration.js";
 
 const MINUTE_MS = 60_000;
 

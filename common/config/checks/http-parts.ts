@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { compileJsonMatcher } from "../../json-match.js";
+import { compileJsonMatcher } from "../../text/json-match.js";
 import { messageOf } from "../../errors.js";
 import { byteSize } from "../schema/byte-size.js";
 import { absolutePath } from "./parts.js";

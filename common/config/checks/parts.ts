@@ -1,7 +1,7 @@
 import * as z from "zod";
-import { LONGEST_DURATION_MS, parseDuration } from "../../duration.js";
+import { LONGEST_DURATION_MS, parseDuration } from "../../text/duration.js";
 import { messageOf } from "../../errors.js";
-import { Pattern } from "../../pattern.js";
+import { Pattern } from "../../text/pattern.js";
 import { hints } from "../schema/hints.js";
 
 /*

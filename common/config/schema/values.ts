@@ -1,6 +1,6 @@
 import * as z from "zod";
-import { formatDuration, parseDuration } from "../../duration.js";
-import type { DurationLimits } from "../../duration.js";
+import { formatDuration, parseDuration } from "../../text/duration.js";
+import type { DurationLimits } from "../../text/duration.js";
 import { messageOf } from "../../errors.js";
 import { canonicalAddress, nodeAddress } from "../../model/address.js";
 import type { ListenConfig, PortRange } from "../model.js";

@@ -1,9 +1,9 @@
 import { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
-import { LOOKING } from "../../../common/access.js";
-import type { Caller } from "../../../common/access.js";
-import type { Clock } from "../../../common/clock.js";
+import { LOOKING } from "../../../common/auth/roles.js";
+import type { Caller } from "../../../common/auth/roles.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { authorise } from "../../../common/grpc/authorise.js";
 import { bearerToken, callerWithout } from "../../../common/grpc/caller.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EVERYTHING, LOOKING } from "../../../common/access.js";
-import { VirtualClock } from "../../../common/virtual-clock.js";
+import { EVERYTHING, LOOKING } from "../../../common/auth/roles.js";
+import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { Allowances } from "./allowances.js";
 
 const guestAt = (from: string) => ({ ...LOOKING, name: "guest", from });

@@ -1,8 +1,8 @@
-import type { Caller } from "../../../common/access.js";
+import type { Caller } from "../../../common/auth/roles.js";
 import { TokenBucket } from "../../../common/async/rate-limit.js";
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import { counted } from "../../../common/plural.js";
+import { counted } from "../../../common/text/plural.js";
 
 const MIB = 1024 * 1024;
 /** What one caller may ask for: as much as this at once, and so much more each second. */

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 
 /** Failed attempts within a minute, of one address and of all. Codes have 128 bits: this spares the trail and the log. */

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { silentLogger } from "../../../common/logger.js";
-import { VirtualClock } from "../../../common/virtual-clock.js";
+import { silentLogger } from "../../../common/logging/logger.js";
+import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { machineReplica } from "../../../test/support/machine-replica.js";
 import { FEATURE_LEVEL } from "../../state/features.js";
 import { AuditNotes } from "./audit-notes.js";

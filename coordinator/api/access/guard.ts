@@ -1,10 +1,10 @@
 import type { DescMethod, Message } from "@bufbuild/protobuf";
-import { describeCaller } from "../../../common/access.js";
-import type { Caller } from "../../../common/access.js";
+import { describeCaller } from "../../../common/auth/roles.js";
+import type { Caller } from "../../../common/auth/roles.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { withSocketAdvice } from "../../../common/grpc/plain-port.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
-import { shortened } from "../../../common/shortened.js";
+import { shortened } from "../../../common/text/truncate.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import type { AuditNotes } from "./audit-notes.js";
 import { hostOf } from "./allowances.js";

@@ -1,4 +1,4 @@
-import type { Grant } from "../../../common/access.js";
+import type { Grant } from "../../../common/auth/roles.js";
 import type { EventRecord, StateView } from "../../state/model.js";
 
 /** What whoever is let in for some clusters can list as well. */

@@ -1,7 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { ROLES } from "../../../common/access.js";
-import type { Grant } from "../../../common/access.js";
+import { ROLES } from "../../../common/auth/roles.js";
+import type { Grant } from "../../../common/auth/roles.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { isTlsName } from "../../../common/tls/identity.js";
 import type {

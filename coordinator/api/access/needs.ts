@@ -1,5 +1,5 @@
-import { describeGrant, includesRole } from "../../../common/access.js";
-import type { Grant } from "../../../common/access.js";
+import { describeGrant, includesRole } from "../../../common/auth/roles.js";
+import type { Grant } from "../../../common/auth/roles.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import { socketHint } from "../../../common/net/local-socket.js";

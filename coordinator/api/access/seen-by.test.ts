@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { Grant } from "../../../common/access.js";
-import { VirtualClock } from "../../../common/virtual-clock.js";
+import type { Grant } from "../../../common/auth/roles.js";
+import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { fakeReplica, nodeRecord } from "../../../test/support/fake-replica.js";
 import { haproxyConfig } from "../../../test/support/haproxy-views.js";
 import type { ControlContext } from "../context.js";

@@ -1,4 +1,4 @@
-import type { Grant } from "../../../common/access.js";
+import type { Grant } from "../../../common/auth/roles.js";
 import { NodeRecords } from "../../state/node-records.js";
 import type { ControlContext } from "../context.js";
 import { hearsOf } from "./hears-of.js";

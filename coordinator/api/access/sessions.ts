@@ -1,6 +1,6 @@
 import { createHash, createHmac, randomBytes, timingSafeEqual } from "node:crypto";
-import type { Caller, Grant } from "../../../common/access.js";
-import type { Clock } from "../../../common/clock.js";
+import type { Caller, Grant } from "../../../common/auth/roles.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { SESSION_MAX_MS, SESSION_PREFIX } from "../../state/access.js";
 import type { StateView } from "../../state/model.js";

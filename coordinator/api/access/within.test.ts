@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Grant } from "../../../common/access.js";
+import type { Grant } from "../../../common/auth/roles.js";
 import {
   ExplainResponseSchema,
   GetStatusResponseSchema,

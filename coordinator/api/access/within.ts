@@ -1,5 +1,5 @@
 import type { DescField, DescMessage } from "@bufbuild/protobuf";
-import type { Grant } from "../../../common/access.js";
+import type { Grant } from "../../../common/auth/roles.js";
 import {
   BalancerSchema,
   ClusterSummarySchema,

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-import { nextTurn } from "../../../common/next-turn.js";
+import { nextTurn } from "../../../common/async/next-turn.js";
 import { fc } from "../../../test/support/properties.js";
 import type { AppliedEntry, Replica } from "../../log/replica/replica.js";
 import { emptyState } from "../../state/state.js";

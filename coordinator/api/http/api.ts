@@ -3,9 +3,9 @@ import { create } from "@bufbuild/protobuf";
 import type { JsonObject, Message, MessageInitShape } from "@bufbuild/protobuf";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 
-import { describeCaller } from "../../../common/access.js";
-import { EVERYTHING } from "../../../common/access.js";
-import type { Caller, Grant } from "../../../common/access.js";
+import { describeCaller } from "../../../common/auth/roles.js";
+import { EVERYTHING } from "../../../common/auth/roles.js";
+import type { Caller, Grant } from "../../../common/auth/roles.js";
 import { CONFIG_LIMITS } from "../../../common/config/defaults.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { sliced } from "../../../common/grpc/answers.js";

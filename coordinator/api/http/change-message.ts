@@ -2,7 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import type { DescMessage, MessageInitShape } from "@bufbuild/protobuf";
 
 import { groupBy } from "../../../common/group-by.js";
-import type { Grant } from "../../../common/access.js";
+import type { Grant } from "../../../common/auth/roles.js";
 import { isTypeOf } from "../../../common/events/choose.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import { nodeKey } from "../../../common/model/node.js";

@@ -1,6 +1,6 @@
 import type { ServerResponse } from "node:http";
 
-import type { Caller } from "../../../common/access.js";
+import type { Caller } from "../../../common/auth/roles.js";
 import type { Allowances } from "../access/allowances.js";
 
 /** Counts an answer for whoever gets it: while it is under way, and its bytes. @throws ClusterduckError OVERLOADED */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { IncomingMessage } from "node:http";
 import { test } from "node:test";
 
-import type { Caller } from "../../../common/access.js";
+import type { Caller } from "../../../common/auth/roles.js";
 import { refusalOf } from "../access/needs.js";
 import { doorkeeper } from "./doorkeeper.js";
 

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from "node:http";
 
-import type { Caller } from "../../../common/access.js";
+import type { Caller } from "../../../common/auth/roles.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import type { Access } from "../access/access.js";
 import { METHOD_TABLE } from "../method-table.js";

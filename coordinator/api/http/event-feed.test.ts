@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { EVERYTHING } from "../../../common/access.js";
-import { VirtualClock } from "../../../common/virtual-clock.js";
+import { EVERYTHING } from "../../../common/auth/roles.js";
+import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import type { AppliedEntry } from "../../log/replica/replica.js";
 import type { EventRecord } from "../../state/model.js";
 import { emptyState } from "../../state/state.js";

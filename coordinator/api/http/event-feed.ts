@@ -1,7 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
-import type { Grant } from "../../../common/access.js";
-import type { Clock } from "../../../common/clock.js";
+import type { Grant } from "../../../common/auth/roles.js";
+import type { Clock } from "../../../common/async/clock.js";
 import type { EventPlace } from "../../../common/events/place.js";
 import { GetStatusResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { EventRecord } from "../../state/model.js";

@@ -1,7 +1,7 @@
 import type { ServerResponse } from "node:http";
 import type { FastifyReply, FastifyRequest } from "fastify";
 
-import type { Caller } from "../../../common/access.js";
+import type { Caller } from "../../../common/auth/roles.js";
 import type { Stays } from "../access/stays.js";
 
 /** Else it is JSON. */

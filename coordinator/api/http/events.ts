@@ -1,11 +1,11 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 
-import type { Caller, Grant } from "../../../common/access.js";
+import type { Caller, Grant } from "../../../common/auth/roles.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { readEventType } from "../../../common/events/choose.js";
 import { readPlace } from "../../../common/events/place.js";
 import type { EventPlace } from "../../../common/events/place.js";
-import { nextTurn } from "../../../common/next-turn.js";
+import { nextTurn } from "../../../common/async/next-turn.js";
 import type { EventRecord } from "../../state/model.js";
 import type { Stays } from "../access/stays.js";
 import type { ControlContext } from "../context.js";

@@ -3,7 +3,7 @@ import { Counter, Gauge } from "prom-client";
 import type { Registry } from "prom-client";
 
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
-import { failoverSummary } from "../../../common/failover-text.js";
+import { failoverSummary } from "../../../common/display/failover-text.js";
 import type { FailoverReport } from "../../../common/model/failover.js";
 import { failoverReport } from "../../state/failover-report.js";
 import type { StateView } from "../../state/model.js";

@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 
-import type { Caller } from "../../../common/access.js";
-import type { LogTail } from "../../../common/log-tail.js";
+import type { Caller } from "../../../common/auth/roles.js";
+import type { LogTail } from "../../../common/logging/log-tail.js";
 import type { Stays } from "../access/stays.js";
 import { openEventStream, wantsStream } from "./event-stream.js";
 import { assertKnown } from "./events.js";

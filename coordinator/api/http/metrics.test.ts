@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemClock } from "../../../common/clock.js";
+import { systemClock } from "../../../common/async/clock.js";
 import { clusterOf, nodeOf, triggerOf } from "../../../test/support/cluster-config.js";
 import { machineReplica } from "../../../test/support/machine-replica.js";
 import { until } from "../../../test/support/until.js";

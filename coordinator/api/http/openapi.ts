@@ -2,7 +2,7 @@ import { ScalarType } from "@bufbuild/protobuf";
 import type { DescField, DescMessage, JsonObject } from "@bufbuild/protobuf";
 import { StructSchema, TimestampSchema } from "@bufbuild/protobuf/wkt";
 
-import { ROLES } from "../../../common/access.js";
+import { ROLES } from "../../../common/auth/roles.js";
 import { attributesJsonSchema } from "../../../common/config/json-schema.js";
 import { EVENT_TYPES } from "../../../common/events/catalogue.js";
 import { enumWord } from "../../../common/wire/enums.js";

@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { createSecureContext } from "node:tls";
 import type { SecureContext } from "node:tls";
 
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import type { TlsConfig } from "../../../common/config/model.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { readCertificate } from "../../../common/tls/certificate.js";

@@ -6,7 +6,7 @@ import type { TLSSocket } from "node:tls";
 import { fastify } from "fastify";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 
-import { EVERYTHING, describeGrant } from "../../../common/access.js";
+import { EVERYTHING, describeGrant } from "../../../common/auth/roles.js";
 import type { ListenConfig, TlsConfig } from "../../../common/config/model.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { authorise } from "../../../common/grpc/authorise.js";

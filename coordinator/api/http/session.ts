@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import type { FastifyInstance } from "fastify";
 
-import type { Caller } from "../../../common/access.js";
+import type { Caller } from "../../../common/auth/roles.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Access } from "../access/access.js";
 import { assertKnown } from "./events.js";

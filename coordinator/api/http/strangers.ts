@@ -2,7 +2,7 @@ import type { IncomingMessage } from "node:http";
 import type { FastifyInstance } from "fastify";
 
 import { messageOf } from "../../../common/errors.js";
-import { shortened } from "../../../common/shortened.js";
+import { shortened } from "../../../common/text/truncate.js";
 import type { Access } from "../access/access.js";
 import { complaintOfForeign } from "./foreign.js";
 import { refusalOf, refuse } from "./refusal.js";

@@ -2,7 +2,7 @@ import type { JsonObject, JsonValue, ReplicatedConfig } from "../../../common/co
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Part } from "../../../common/extension/messages.js";
 import { callModule } from "../../../common/extension/run-module.js";
-import { inheritedEnvironment } from "../../../common/inherited-environment.js";
+import { inheritedEnvironment } from "../../../common/system/inherited-environment.js";
 import type { ControlContext } from "../context.js";
 import { knownToAll } from "../rpc/feature-gate.js";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import type { CallContext } from "../../../common/grpc/service.js";
-import { nextTurn } from "../../../common/next-turn.js";
+import { nextTurn } from "../../../common/async/next-turn.js";
 import { CompareConfigsRequestSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { configHistoryMethods } from "./config-history-methods.js";
 import type { ControlContext } from "../context.js";

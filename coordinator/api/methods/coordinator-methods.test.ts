@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { VirtualClock } from "../../../common/virtual-clock.js";
+import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { fakeReplica } from "../../../test/support/fake-replica.js";
 import type { CallContext } from "../../../common/grpc/service.js";
 import type { JoinTokenRecord } from "../../state/model.js";

@@ -1,4 +1,4 @@
-import { timeWords } from "../../../common/time-words.js";
+import { timeWords } from "../../../common/text/time-format.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { clusterNodes } from "../../state/state.js";
 import { nodesInOrder, requireCluster } from "../rpc/lookup.js";

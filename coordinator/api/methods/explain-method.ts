@@ -1,5 +1,5 @@
-import { formatDuration } from "../../../common/duration.js";
-import { counted } from "../../../common/plural.js";
+import { formatDuration } from "../../../common/text/duration.js";
+import { counted } from "../../../common/text/plural.js";
 import { ballotToWire } from "../../../common/wire/ballot.js";
 import { MAX_CUTS_PER_NODE } from "../../state/bounds.js";
 import { previousPrimary } from "../../state/failover-report.js";

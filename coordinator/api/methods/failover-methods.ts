@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../../../common/errors.js";
-import { Wakeup } from "../../../common/wakeup.js";
+import { Wakeup } from "../../../common/async/wakeup.js";
 import type { Replica } from "../../log/replica/replica.js";
 import type { FailoverRecord } from "../../state/model.js";
 import type { ControlContext, ControlHandlers } from "../context.js";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { CallContext } from "../../../common/grpc/service.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Overlay } from "../../../common/model/node.js";
-import { VirtualClock } from "../../../common/virtual-clock.js";
+import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { fakeReplica, nodeRecord } from "../../../test/support/fake-replica.js";
 import type { FakeReplica } from "../../../test/support/fake-replica.js";
 import type { ControlContext } from "../context.js";

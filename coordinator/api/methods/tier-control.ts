@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from "node:crypto";
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { TlsSource } from "../../../common/tls/source.js";
 import { agentAddresses, withTls } from "../agent-joins.js";
@@ -9,7 +9,7 @@ import type { ReplicatedLog } from "../../log/replicated-log.js";
 import type { Replica } from "../../log/replica/replica.js";
 import { assertAccepted } from "../../state/context.js";
 import { listed } from "../../state/state.js";
-import { authorityOf, isJoinToken, peekJoinToken, writeJoinToken } from "../../../common/join-token.js";
+import { authorityOf, isJoinToken, peekJoinToken, writeJoinToken } from "../../../common/auth/join-token.js";
 import { removeMember } from "../../members/remove-member.js";
 import type { TierWatch } from "../../members/tier-watch.js";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfigText } from "../../../common/config/load.js";
-import { VirtualClock } from "../../../common/virtual-clock.js";
+import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { machineReplica } from "../../../test/support/machine-replica.js";
 import { FEATURE_LEVEL } from "../../state/features.js";
 import { actionsKnownToAll, knownToAll } from "./feature-gate.js";

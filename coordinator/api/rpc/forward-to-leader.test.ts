@@ -7,8 +7,8 @@ import type { TlsIdentity } from "../../../common/tls/identity.js";
 import { AddNodeRequestSchema, ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { ForwardCallRequestSchema } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { MemberStatus, ReplicatedLog } from "../../log/replicated-log.js";
-import { EVERYTHING } from "../../../common/access.js";
-import type { Grant } from "../../../common/access.js";
+import { EVERYTHING } from "../../../common/auth/roles.js";
+import type { Grant } from "../../../common/auth/roles.js";
 import { answerForwarded } from "./forward-to-leader.js";
 
 const member = (name: string): TlsIdentity => ({ role: "member", name, cluster: "prod" });

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Replica } from "../../log/replica/replica.js";
 import { ELECTION_PATIENCE_MS } from "../../members/with-leader.js";

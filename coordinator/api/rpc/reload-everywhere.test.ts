@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, toBinary } from "@bufbuild/protobuf";
-import { EVERYTHING } from "../../../common/access.js";
+import { EVERYTHING } from "../../../common/auth/roles.js";
 import { bindService } from "../../../common/grpc/service.js";
 import type { CallContext, ServiceHandlers } from "../../../common/grpc/service.js";
 import { ControlService, ReloadBalancerRequestSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";

@@ -1,6 +1,6 @@
 import type { Message } from "@bufbuild/protobuf";
-import { systemClock } from "../../../common/clock.js";
-import { withDeadline } from "../../../common/deadline.js";
+import { systemClock } from "../../../common/async/clock.js";
+import { withDeadline } from "../../../common/async/deadline.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import { ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";

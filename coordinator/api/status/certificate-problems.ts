@@ -1,4 +1,4 @@
-import { formatRoughDuration } from "../../../common/duration.js";
+import { formatRoughDuration } from "../../../common/text/duration.js";
 import { describeCertificate, validityAt } from "../../../common/tls/certificate.js";
 import { isDue } from "../../../common/tls/due.js";
 import { RENEW } from "../../../common/tls/words.js";

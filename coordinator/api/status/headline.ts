@@ -2,12 +2,12 @@
  * How things stand in a sentence that can be read out on the phone, the same on the page, in `duckctl status` and for
  * pagers. The worst comes first, and the rest is left to the list of problems. Pure.
  */
-import { formatSpan } from "../../../common/duration.js";
-import { describeCounts } from "../../../common/node-counts.js";
-import type { NodeCounts } from "../../../common/node-counts.js";
-import { counted } from "../../../common/plural.js";
+import { formatSpan } from "../../../common/text/duration.js";
+import { describeCounts } from "../../../common/display/node-counts.js";
+import type { NodeCounts } from "../../../common/display/node-counts.js";
+import { counted } from "../../../common/text/plural.js";
 import { andList } from "../../../common/text/name-list.js";
-import { timeWords } from "../../../common/time-words.js";
+import { timeWords } from "../../../common/text/time-format.js";
 
 export type Situation = {
   /** Unix milliseconds. */

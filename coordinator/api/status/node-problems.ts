@@ -1,10 +1,10 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { groupBy } from "../../../common/group-by.js";
-import { causeWords } from "../../../common/cause-words.js";
+import { causeWords } from "../../../common/display/cause-text.js";
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../../common/config/model.js";
-import { counted } from "../../../common/plural.js";
+import { counted } from "../../../common/text/plural.js";
 import { commaList } from "../../../common/text/name-list.js";
 import type { NodeRecord } from "../../state/model.js";
 import { isHeld } from "../../state/rotation.js";

@@ -1,7 +1,7 @@
 /** What people are told of the servers that agents start because clusters need more nodes. */
 import type { ClusterConfig } from "../../../common/config/model.js";
-import { counted } from "../../../common/plural.js";
-import { timeWords } from "../../../common/time-words.js";
+import { counted } from "../../../common/text/plural.js";
+import { timeWords } from "../../../common/text/time-format.js";
 import { allows } from "../../state/features.js";
 import type { PoolServerRecord } from "../../state/model.js";
 import { ableAgents, failedServersOf, poolServersOf, standingOf } from "../../state/pool-servers.js";

@@ -1,10 +1,10 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { balancerConflicts } from "../../../common/config/balancer-conflicts.js";
-import { wholeSecond } from "../../../common/time-words.js";
-import { majorityOf } from "../../../common/majority.js";
+import { wholeSecond } from "../../../common/text/time-format.js";
+import { majorityOf } from "../../../common/model/majority.js";
 import { ABSTAIN_LEVEL } from "../../../common/model/assignment.js";
-import { counted } from "../../../common/plural.js";
+import { counted } from "../../../common/text/plural.js";
 import { byObstacle } from "../../observe/declarations.js";
 import { adviceOn } from "../../observe/may-declare.js";
 import { quorumOf } from "../../members/tier-health.js";

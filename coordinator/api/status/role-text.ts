@@ -1,5 +1,5 @@
 /** What a Redis server is beyond "primary" or "replica", for somebody who has just been woken. */
-import { formatSpan } from "../../../common/duration.js";
+import { formatSpan } from "../../../common/text/duration.js";
 import { formatAddress, parseAddress } from "../../../common/model/address.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { Facts } from "../../../common/model/observation.js";

@@ -1,5 +1,5 @@
 import { assertNever } from "../../../common/errors.js";
-import { timeWords } from "../../../common/time-words.js";
+import { timeWords } from "../../../common/text/time-format.js";
 import { returnAtMs } from "../../state/damping.js";
 import type { NodeRecord } from "../../state/model.js";
 import { clusterConfig } from "../../state/state.js";

@@ -3,7 +3,7 @@ import type { EventType } from "../../../common/events/catalogue.js";
 import type { LedgerLine } from "../../deliver/ledger.js";
 import type { NodeRecord } from "../../state/model.js";
 import { heldStateOf, isJudged, clusterNodes, nodeCounts } from "../../state/state.js";
-import { wholeSecond } from "../../../common/time-words.js";
+import { wholeSecond } from "../../../common/text/time-format.js";
 import { consequenceOfLag, trafficWords } from "./consequences.js";
 import { isMajorityAway } from "../../members/tier-health.js";
 import type { MemberHealth } from "../../members/tier-health.js";

@@ -1,7 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
-import { wholeSecond } from "../../../common/time-words.js";
+import { wholeSecond } from "../../../common/text/time-format.js";
 import { formatAddress } from "../../../common/model/address.js";
 import type { BalancerSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { proxyHealthToWire } from "../../../common/wire/proxy-health.js";

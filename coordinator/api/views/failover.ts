@@ -1,7 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
-import { failoverSummary, failoverText } from "../../../common/failover-text.js";
+import { failoverSummary, failoverText } from "../../../common/display/failover-text.js";
 import { FIRST_CHOICE } from "../../../common/model/failover.js";
 import type { FailoverSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { failoverReport } from "../../state/failover-report.js";

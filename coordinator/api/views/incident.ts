@@ -1,7 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Grant } from "../../../common/access.js";
-import { callerWords, toldWords } from "../../../common/incident-words.js";
+import type { Grant } from "../../../common/auth/roles.js";
+import { callerWords, toldWords } from "../../../common/display/incident-text.js";
 import type { IncidentSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { affectedClusters } from "../../state/incidents.js";
 import type { IncidentRecord, StateView } from "../../state/model.js";

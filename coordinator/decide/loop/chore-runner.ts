@@ -1,7 +1,7 @@
 /** Proposes the leader's housekeeping commands for agents, pools and nodes, and retries those that fail. */
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { messageOf } from "../../../common/errors.js";
-import type { Logger } from "../../../common/logger.js";
+import type { Logger } from "../../../common/logging/logger.js";
 import type { Replica } from "../../log/replica/replica.js";
 import { restMs } from "../../observe/fleet.js";
 import type { Fleet } from "../../observe/fleet.js";

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ScheduledNode } from "../../../common/model/assignment.js";
-import { createLogger } from "../../../common/logger.js";
+import { createLogger } from "../../../common/logging/logger.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { Observation } from "../../../common/model/observation.js";
-import { VirtualClock } from "../../../common/virtual-clock.js";
+import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { PASSED, TIMED_OUT, aCluster, aNode, aReport } from "../../../test/support/decision-fixtures.js";
 import type { AgentSession, Fleet, FleetListener } from "../../observe/fleet.js";
 import { startDecisionLoop } from "./decision-loop.js";

@@ -3,9 +3,9 @@
  * same timer drives the check dispatcher and the leader's chores.
  */
 import type { Schedule } from "../../../checks/schedule.js";
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { messageOf } from "../../../common/errors.js";
-import type { Logger } from "../../../common/logger.js";
+import type { Logger } from "../../../common/logging/logger.js";
 import type { Ballot, BallotEvidence, Transition } from "../../../common/model/cut.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { Facts, ObservationReport } from "../../../common/model/observation.js";

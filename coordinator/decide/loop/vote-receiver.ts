@@ -1,10 +1,10 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { FileTrouble } from "../../../common/config/file-trouble.js";
 import { decodeFileTrouble } from "../../../common/wire/file-trouble.js";
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { CallContext } from "../../../common/grpc/service.js";
-import type { Logger } from "../../../common/logger.js";
+import type { Logger } from "../../../common/logging/logger.js";
 import { fromUint64, invalid } from "../../../common/wire/values.js";
 import type {
   LocalProxy,

@@ -5,10 +5,10 @@
 import { backoffMs } from "../../../common/async/backoff.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { ClusterConfig } from "../../../common/config/model.js";
-import { formatDuration } from "../../../common/duration.js";
+import { formatDuration } from "../../../common/text/duration.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { PoolWord } from "../../../common/model/pool.js";
-import { counted } from "../../../common/plural.js";
+import { counted } from "../../../common/text/plural.js";
 import { allows } from "../../state/features.js";
 import type { Command } from "../../state/commands.js";
 import type { NodeRecord, PoolServerRecord, StateView } from "../../state/model.js";

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { bindService } from "../../../common/grpc/service.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";

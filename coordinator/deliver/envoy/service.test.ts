@@ -6,7 +6,7 @@ import type { TestContext } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
-import { EVERYTHING } from "../../../common/access.js";
+import { EVERYTHING } from "../../../common/auth/roles.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
 import type { BoundService, ServiceHandlers } from "../../../common/grpc/service.js";
 import { TYPES, TYPE_PREFIX } from "../../../common/model/envoy-resources.js";
@@ -14,8 +14,8 @@ import { DeltaDiscoveryRequestSchema } from "../../../proto/gen/envoy/service/di
 import type { AggregatedDiscoveryService } from "../../../proto/gen/envoy/service/discovery/v3/ads_pb.js";
 import { LoadStatsRequestSchema } from "../../../proto/gen/envoy/service/load_stats/v3/lrs_pb.js";
 import type { LoadReportingService } from "../../../proto/gen/envoy/service/load_stats/v3/lrs_pb.js";
-import { silentLogger } from "../../../common/logger.js";
-import { VirtualClock } from "../../../common/virtual-clock.js";
+import { silentLogger } from "../../../common/logging/logger.js";
+import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { bundleFixture } from "../../../test/support/delivery-fixtures.js";
 import { fakeReplica } from "../../../test/support/fake-replica.js";
 import { until } from "../../../test/support/until.js";

@@ -1,12 +1,12 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
-import type { Clock } from "../../../common/clock.js";
-import { raceDeadline } from "../../../common/deadline.js";
+import type { Clock } from "../../../common/async/clock.js";
+import { raceDeadline } from "../../../common/async/deadline.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { RefusalLog } from "../../../common/grpc/refusals.js";
 import { bindService } from "../../../common/grpc/service.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
-import type { Logger } from "../../../common/logger.js";
+import type { Logger } from "../../../common/logging/logger.js";
 import type { Bundle } from "../../../common/model/delivery.js";
 import { markerOf } from "../../../common/model/generation.js";
 import { fromText } from "../../../common/wire/values.js";

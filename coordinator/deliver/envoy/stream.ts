@@ -1,6 +1,6 @@
-import { Wakeup } from "../../../common/wakeup.js";
+import { Wakeup } from "../../../common/async/wakeup.js";
 import type { ClusterduckError } from "../../../common/errors.js";
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { waitingState } from "../ledger.js";
 import type { LedgerLine } from "../ledger.js";
 import type { Snapshot } from "./snapshot.js";

@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import type { JsonObject } from "../../../common/config/model.js";
 import { KINDS } from "../../../common/model/envoy-resources.js";
 import type { Kind } from "../../../common/model/envoy-resources.js";
-import { counted } from "../../../common/plural.js";
+import { counted } from "../../../common/text/plural.js";
 import { invalid } from "../../../common/wire/values.js";
 import type { Resource, Snapshot } from "./snapshot.js";
 

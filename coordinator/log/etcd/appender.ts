@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { ClusterduckError } from "../../../common/errors.js";
 import { formatBytes } from "../../../common/text/format-bytes.js";
-import { Wakeup } from "../../../common/wakeup.js";
+import { Wakeup } from "../../../common/async/wakeup.js";
 import type { StoredEntry } from "../../../proto/gen/clusterduck/v1/store_pb.js";
 import { noLeader, outcomeUnknown, overloaded } from "../log-errors.js";
 import type { LogPosition } from "../replicated-log.js";

@@ -1,5 +1,5 @@
-import type { Clock } from "../../../common/clock.js";
-import type { Logger } from "../../../common/logger.js";
+import type { Clock } from "../../../common/async/clock.js";
+import type { Logger } from "../../../common/logging/logger.js";
 import type { EtcdClient } from "./client.js";
 import type { Keys } from "./keys.js";
 import type { TierRecord } from "./tier-record.js";

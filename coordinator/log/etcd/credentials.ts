@@ -1,6 +1,6 @@
-import { systemClock } from "../../../common/clock.js";
+import { systemClock } from "../../../common/async/clock.js";
 import type { EtcdConfig } from "../../../common/config/model.js";
-import { readSecretFile } from "../../../common/secret-file.js";
+import { readSecretFile } from "../../../common/system/secret-file.js";
 import { CALL_MS } from "./connection.js";
 import type { EtcdApi } from "./connection.js";
 import { classify, isEtcdError } from "./errors.js";

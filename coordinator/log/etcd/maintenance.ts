@@ -1,7 +1,7 @@
 /** Keeps etcd's database below its quota, at which etcd rejects all writes, and warns when that may fail. */
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { messageOf } from "../../../common/errors.js";
-import type { Logger } from "../../../common/logger.js";
+import type { Logger } from "../../../common/logging/logger.js";
 import { formatBytes } from "../../../common/text/format-bytes.js";
 import type { MemberProblem } from "../replicated-log.js";
 import type { EtcdClient } from "./client.js";

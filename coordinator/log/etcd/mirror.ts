@@ -1,4 +1,4 @@
-import { withDeadline } from "../../../common/deadline.js";
+import { withDeadline } from "../../../common/async/deadline.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { StoredEntry } from "../../../proto/gen/clusterduck/v1/store_pb.js";
 import { CommittedEntries } from "../committed-entries.js";

@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import type { EtcdConfig } from "../../../common/config/model.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { ErrorCode } from "../../../common/errors.js";
-import type { Logger } from "../../../common/logger.js";
+import type { Logger } from "../../../common/logging/logger.js";
 import type { ReplicatedLog } from "../replicated-log.js";
 import { EtcdClient } from "./client.js";
 import { describeFailure } from "./errors.js";

@@ -3,7 +3,7 @@
  * stalled, and after it has revoked the write permission. Without this check, an idle coordinator would look healthy
  * until it has to commit.
  */
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import type { EtcdClient } from "./client.js";
 import { isRefusal } from "./errors.js";
 import { isAbsent, isThere, put } from "./operations.js";

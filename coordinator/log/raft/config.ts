@@ -1,4 +1,4 @@
-import type { Random } from "../../../common/random.js";
+import type { Random } from "../../../common/async/random.js";
 import type { RaftEntry, HardState } from "./entry.js";
 import type { SnapshotMeta } from "./message.js";
 

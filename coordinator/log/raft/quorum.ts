@@ -1,4 +1,4 @@
-import { majorityOf } from "../../../common/majority.js";
+import { majorityOf } from "../../../common/model/majority.js";
 
 /** The quorum size for a number of voters. Any two quorums of one membership overlap. */
 export const quorumOf = majorityOf;

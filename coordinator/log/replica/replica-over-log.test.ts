@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import { systemClock } from "../../../common/clock.js";
-import type { Clock } from "../../../common/clock.js";
+import { systemClock } from "../../../common/async/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import { silentLogger } from "../../../common/logger.js";
-import { seededRandom } from "../../../common/random.js";
+import { silentLogger } from "../../../common/logging/logger.js";
+import { seededRandom } from "../../../common/async/random.js";
 import { clusterOf } from "../../../test/support/cluster-config.js";
 import { fc, runs } from "../../../test/support/properties.js";
 import { SimulatedDisk } from "../../../test/support/simulated-disk.js";

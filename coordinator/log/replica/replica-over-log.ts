@@ -1,9 +1,9 @@
 import { gunzipSync, gzipSync } from "node:zlib";
 import { ulid } from "ulid";
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
-import type { Logger } from "../../../common/logger.js";
-import { nextTurn } from "../../../common/next-turn.js";
+import type { Logger } from "../../../common/logging/logger.js";
+import { nextTurn } from "../../../common/async/next-turn.js";
 import { encodeCommand } from "../../state/codec.js";
 import type { CommandResult } from "../../state/model.js";
 import { allows, commonLevel } from "../../state/features.js";

@@ -1,7 +1,7 @@
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
-import type { Logger } from "../../../common/logger.js";
-import { nextTurn } from "../../../common/next-turn.js";
+import type { Logger } from "../../../common/logging/logger.js";
+import { nextTurn } from "../../../common/async/next-turn.js";
 import { capture } from "../../state/machine.js";
 import type { StateMachine } from "../../state/machine.js";
 import type { ReplicatedLog } from "../replicated-log.js";

@@ -1,11 +1,11 @@
 /** Flips one bit in a stopped member's files. Storage must refuse to open, unless the bit holds no live data. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemClock } from "../../../common/clock.js";
+import { systemClock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import { silentLogger } from "../../../common/logger.js";
-import { seededRandom } from "../../../common/random.js";
-import type { Random } from "../../../common/random.js";
+import { silentLogger } from "../../../common/logging/logger.js";
+import { seededRandom } from "../../../common/async/random.js";
+import type { Random } from "../../../common/async/random.js";
 import { whole } from "../../../test/support/snapshots.js";
 import type { RaftEntry } from "../raft/entry.js";
 import { SimulatedDisk } from "../../../test/support/simulated-disk.js";

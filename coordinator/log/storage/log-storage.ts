@@ -1,7 +1,7 @@
 import assert from "node:assert";
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import type { Logger } from "../../../common/logger.js";
+import type { Logger } from "../../../common/logging/logger.js";
 import type { RaftEntry, HardState } from "../raft/entry.js";
 import type { Membership } from "../raft/membership.js";
 import type { SnapshotMeta } from "../raft/message.js";

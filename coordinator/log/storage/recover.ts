@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { ClusterduckError } from "../../../common/errors.js";
-import type { Logger } from "../../../common/logger.js";
+import type { Logger } from "../../../common/logging/logger.js";
 import { NO_HARD_STATE } from "../raft/entry.js";
 import type { RaftEntry, HardState } from "../raft/entry.js";
 import { NO_MEMBERS } from "../raft/membership.js";

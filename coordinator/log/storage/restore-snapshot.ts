@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { findMember } from "../raft/membership.js";
 import type { Membership } from "../raft/membership.js";

@@ -1,7 +1,7 @@
 import { join } from "node:path";
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
-import type { Logger } from "../../../common/logger.js";
+import type { Logger } from "../../../common/logging/logger.js";
 import { formatBytes } from "../../../common/text/format-bytes.js";
 import type { HardState } from "../raft/entry.js";
 import { isDiskFull } from "./disk.js";

@@ -1,11 +1,11 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { RefusalLog } from "../../../common/grpc/refusals.js";
 import { bindService } from "../../../common/grpc/service.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import type { Logger } from "../../../common/logger.js";
-import type { Random } from "../../../common/random.js";
+import type { Logger } from "../../../common/logging/logger.js";
+import type { Random } from "../../../common/async/random.js";
 import type { TlsSource } from "../../../common/tls/source.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { ExchangeRequest, ExchangeResponseSchema } from "../../../proto/gen/clusterduck/v1/raft_pb.js";

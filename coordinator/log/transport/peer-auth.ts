@@ -1,8 +1,8 @@
 /** Checks that a peer is who it claims to be, belongs to this coordinator tier, and is still a member. */
 import { timingSafeEqual } from "node:crypto";
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import type { Logger } from "../../../common/logger.js";
+import type { Logger } from "../../../common/logging/logger.js";
 import type { TlsIdentity } from "../../../common/tls/identity.js";
 
 /** This member's view of the membership. A peer that it does not know yet must present a membership proof. */

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { TestContext } from "node:test";
-import { systemClock } from "../../../common/clock.js";
+import { systemClock } from "../../../common/async/clock.js";
 import { createGrpcServer } from "../../../common/grpc/server.js";
-import { silentLogger } from "../../../common/logger.js";
-import { systemRandom } from "../../../common/random.js";
+import { silentLogger } from "../../../common/logging/logger.js";
+import { systemRandom } from "../../../common/async/random.js";
 import { contentOf } from "../../../test/support/snapshots.js";
 import { createTlsTier } from "../../../test/support/tls.js";
 import type { TestTlsTier } from "../../../test/support/tls.js";

@@ -1,12 +1,12 @@
 import { jitteredBackoffMs } from "../../../common/async/backoff.js";
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { createGrpcClient } from "../../../common/grpc/client.js";
 import type { GrpcClient } from "../../../common/grpc/client.js";
-import type { Logger } from "../../../common/logger.js";
-import type { Random } from "../../../common/random.js";
+import type { Logger } from "../../../common/logging/logger.js";
+import type { Random } from "../../../common/async/random.js";
 import type { TlsSource } from "../../../common/tls/source.js";
-import { underEither } from "../../../common/under-either.js";
+import { underEither } from "../../../common/async/any-signal.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { RaftMessage } from "../raft/message.js";
 import { verifySender } from "./peer-auth.js";

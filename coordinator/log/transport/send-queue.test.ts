@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemClock } from "../../../common/clock.js";
+import { systemClock } from "../../../common/async/clock.js";
 import { createGrpcServer } from "../../../common/grpc/server.js";
 import { bindService } from "../../../common/grpc/service.js";
-import { silentLogger } from "../../../common/logger.js";
-import { systemRandom } from "../../../common/random.js";
+import { silentLogger } from "../../../common/logging/logger.js";
+import { systemRandom } from "../../../common/async/random.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import { until } from "../../../test/support/until.js";
 import type { RaftMessage } from "../raft/message.js";

@@ -1,4 +1,4 @@
-import { Wakeup } from "../../../common/wakeup.js";
+import { Wakeup } from "../../../common/async/wakeup.js";
 import { entryBytes } from "../raft/entry.js";
 import type { RaftMessage } from "../raft/message.js";
 import { FRAME_BYTES, MAX_FRAME_BYTES } from "./codec.js";

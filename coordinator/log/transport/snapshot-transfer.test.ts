@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { CallContext, ServiceClient } from "../../../common/grpc/service.js";
-import { nextTurn } from "../../../common/next-turn.js";
-import { VirtualClock } from "../../../common/virtual-clock.js";
+import { nextTurn } from "../../../common/async/next-turn.js";
+import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import {
   InstallSnapshotRequestSchema,
   InstallSnapshotResponseSchema,

@@ -3,7 +3,7 @@ import { PassThrough } from "node:stream";
 import { isDeepStrictEqual } from "node:util";
 import { crc32 } from "node:zlib";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { CallContext, CallOptions, ServiceClient } from "../../../common/grpc/service.js";
 import { fromUint64, invalid, toUint64 } from "../../../common/wire/values.js";

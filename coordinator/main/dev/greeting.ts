@@ -2,7 +2,7 @@ import { basename } from "node:path";
 import { isSea } from "node:sea";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
-import { shellWord } from "../../../common/shell-word.js";
+import { shellWord } from "../../../common/text/shell-quote.js";
 import type { RedisReadiness } from "./demo-readiness.js";
 import { REDIS_CLUSTER } from "./example.js";
 import type { Example } from "./example.js";

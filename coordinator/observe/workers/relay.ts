@@ -4,7 +4,7 @@ import type { RawCall } from "../../../common/grpc/serve-call.js";
 import { createRelayServer } from "../../../common/grpc/server.js";
 import type { RelayServer } from "../../../common/grpc/server.js";
 import type { Vouched } from "../../../common/grpc/tls-listener.js";
-import { forwardingLogger } from "../../../common/logger.js";
+import { forwardingLogger } from "../../../common/logging/logger.js";
 import { readMaterial } from "../../../common/tls/material.js";
 import type { TlsMaterial } from "../../../common/tls/material.js";
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";

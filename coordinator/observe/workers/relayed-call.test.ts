@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 
 import type { CallContext } from "../../../common/grpc/service.js";
-import { silentLogger } from "../../../common/logger.js";
+import { silentLogger } from "../../../common/logging/logger.js";
 import { RelayedCall } from "./relayed-call.js";
 import type { ToWorker } from "./words.js";
 

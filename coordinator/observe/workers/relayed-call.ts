@@ -3,7 +3,7 @@ import { encodeAnswer } from "../../../common/grpc/answers.js";
 import { readRequest } from "../../../common/grpc/read-request.js";
 import { errorForCaller } from "../../../common/grpc/serve-call.js";
 import type { CallContext } from "../../../common/grpc/service.js";
-import type { Logger } from "../../../common/logger.js";
+import type { Logger } from "../../../common/logging/logger.js";
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ConnectRequest } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { Response } from "../agent-connection.js";

@@ -5,7 +5,7 @@ import type { AddressInfo, Socket } from "node:net";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { forwardingLogger } from "../../../common/logger.js";
+import { forwardingLogger } from "../../../common/logging/logger.js";
 import { readMaterial } from "../../../common/tls/material.js";
 import { atEnd } from "../../../test/support/at-end.js";
 import { createTlsTier } from "../../../test/support/tls.js";

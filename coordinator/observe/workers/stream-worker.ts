@@ -1,10 +1,10 @@
 import type { ChildProcess } from "node:child_process";
 import type { Socket } from "node:net";
-import { systemClock } from "../../../common/clock.js";
-import { RunningTime } from "../../../common/deadline.js";
+import { systemClock } from "../../../common/async/clock.js";
+import { RunningTime } from "../../../common/async/deadline.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Vouch, Vouched } from "../../../common/grpc/tls-listener.js";
-import type { Logger } from "../../../common/logger.js";
+import type { Logger } from "../../../common/logging/logger.js";
 import { exitOf, forkHelper } from "../../../common/process/child.js";
 import type { TlsView } from "../../../common/tls/source.js";
 import { RelayedCall } from "./relayed-call.js";

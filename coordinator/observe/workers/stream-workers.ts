@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { availableParallelism } from "node:os";
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import { messageOf } from "../../../common/errors.js";
 import type { StreamTaker } from "../../../common/grpc/tls-listener.js";
 import { Supervisor } from "../../../common/process/supervisor.js";

@@ -3,7 +3,7 @@ import type { TlsConfig } from "../../../common/config/model.js";
 import type { ErrorCode } from "../../../common/errors.js";
 import type { CallContext } from "../../../common/grpc/service.js";
 import type { Vouched } from "../../../common/grpc/tls-listener.js";
-import type { LogFields, LogLevel } from "../../../common/logger.js";
+import type { LogFields, LogLevel } from "../../../common/logging/logger.js";
 
 /** Of a stream, as it is on the wire. `isAwaited`: no other follows before it is `taken`. */
 type Message = readonly ["message", call: number, bytes: Uint8Array, isAwaited: boolean];

@@ -1,6 +1,6 @@
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
-import { haproxyWord } from "../../../common/haproxy-word.js";
+import { haproxyWord } from "../../../common/text/haproxy-quote.js";
 import { GENERATION_VARIABLE, markerOf } from "../../../common/model/generation.js";
 import type { ClusterSlice } from "../balancer-view.js";
 

@@ -2,7 +2,7 @@
 import { PROXY_RULES } from "../../../common/config/proxy-kinds.js";
 import { formatAddress, parseAddress } from "../../../common/model/address.js";
 import type { Address } from "../../../common/model/address.js";
-import { counted } from "../../../common/plural.js";
+import { counted } from "../../../common/text/plural.js";
 import { frontendOf, reachOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";
 import { nodeTlsOf } from "../node-tls.js";

@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import type { Logger } from "../../../common/logger.js";
+import type { Logger } from "../../../common/logging/logger.js";
 import type { CheckConfig } from "../../../common/config/model.js";
 import { encodeLease } from "../../../common/wire/lease.js";
 import { Fencers } from "../../../agent/fencing/fencers.js";

@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import type { Logger } from "../../../common/logger.js";
+import type { Logger } from "../../../common/logging/logger.js";
 import type { Transition } from "../../../common/model/cut.js";
 import type { NodeRef, NodeRole, NodeState } from "../../../common/model/node.js";
 import { decodeLeaseRequest } from "../../../common/wire/lease.js";

@@ -1,5 +1,5 @@
 /** The situations in which no failover design can protect data. The invariants skip only these. */
-import type { Clock } from "../../../common/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
 import type { SimulatedAgent } from "./agent.js";
 import { DETACHED } from "./redis.js";
 import type { SimulatedRedis } from "./redis.js";

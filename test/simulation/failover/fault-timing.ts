@@ -1,4 +1,4 @@
-import type { Random } from "../../../common/random.js";
+import type { Random } from "../../../common/async/random.js";
 import type { SimulatedRedis } from "./redis.js";
 import type { World } from "./world.js";
 

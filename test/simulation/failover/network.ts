@@ -1,5 +1,5 @@
-import type { Clock } from "../../../common/clock.js";
-import type { Random } from "../../../common/random.js";
+import type { Clock } from "../../../common/async/clock.js";
+import type { Random } from "../../../common/async/random.js";
 
 /** The TCP retransmission timeout. It doubles with every attempt. */
 const RETRANSMIT_MS = 200;

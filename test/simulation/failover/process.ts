@@ -1,5 +1,5 @@
-import type { Clock } from "../../../common/clock.js";
-import { Deadline } from "../../../common/deadline.js";
+import type { Clock } from "../../../common/async/clock.js";
+import { Deadline } from "../../../common/async/deadline.js";
 
 /**
  * One process on a host, and its clock. While it is frozen or busy, events queue up and then run in their order of

@@ -1,12 +1,12 @@
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { CheckConfig } from "../../../common/config/model.js";
-import { silentLogger } from "../../../common/logger.js";
-import type { LogFields, Logger } from "../../../common/logger.js";
-import { nextTurn } from "../../../common/next-turn.js";
-import { seededRandom } from "../../../common/random.js";
-import type { Random } from "../../../common/random.js";
+import { silentLogger } from "../../../common/logging/logger.js";
+import type { LogFields, Logger } from "../../../common/logging/logger.js";
+import { nextTurn } from "../../../common/async/next-turn.js";
+import { seededRandom } from "../../../common/async/random.js";
+import type { Random } from "../../../common/async/random.js";
 import { VERSION } from "../../../common/version.js";
-import { VirtualClock } from "../../../common/virtual-clock.js";
+import { VirtualClock } from "../../support/virtual-clock.js";
 import { encodeCommand } from "../../../coordinator/state/codec.js";
 import type { Command } from "../../../coordinator/state/commands.js";
 import { failoverUnderWay } from "../../../coordinator/state/failovers.js";

@@ -1,5 +1,5 @@
 /** An observer that checks services as the real schedule does: cadence with jitter, quick looks after a miss. */
-import type { Random } from "../../../common/random.js";
+import type { Random } from "../../../common/async/random.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../../common/model/observation.js";

@@ -1,4 +1,4 @@
-import type { Random } from "../../../common/random.js";
+import type { Random } from "../../../common/async/random.js";
 import type { Action, Operation, Value } from "../../support/linearizability/history.js";
 import type { Timeline } from "../health/timeline.js";
 import type { Command, Result } from "./machine.js";

@@ -1,6 +1,6 @@
 import { voterIds } from "../../../coordinator/log/raft/membership.js";
 import type { MembershipChange } from "../../../coordinator/log/raft/membership.js";
-import type { Random } from "../../../common/random.js";
+import type { Random } from "../../../common/async/random.js";
 import { encodeCommand } from "./machine.js";
 import type { Member } from "./member.js";
 import type { Tier } from "./tier.js";

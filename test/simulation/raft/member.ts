@@ -6,7 +6,7 @@ import type { RaftMessage, RequestId, SnapshotMeta } from "../../../coordinator/
 import { RaftCore } from "../../../coordinator/log/raft/core.js";
 import { isIdle } from "../../../coordinator/log/raft/ready.js";
 import type { ForwardResult, ReadOutcome, Ready, RaftWrite } from "../../../coordinator/log/raft/ready.js";
-import type { Random } from "../../../common/random.js";
+import type { Random } from "../../../common/async/random.js";
 import type { Value } from "../../support/linearizability/history.js";
 import type { Timeline } from "../health/timeline.js";
 import type { Attempt } from "./client.js";

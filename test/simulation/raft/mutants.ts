@@ -11,7 +11,7 @@ import type { Mode } from "./run.js";
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const CORE = "coordinator/log/raft";
 /** The core shares it with those who speak of majorities. */
-const MAJORITY = "common/majority.ts";
+const MAJORITY = "common/model/majority.ts";
 
 export type Mutant = {
   readonly name: string;

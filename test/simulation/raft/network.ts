@@ -1,5 +1,5 @@
 import type { RaftMessage } from "../../../coordinator/log/raft/message.js";
-import type { Random } from "../../../common/random.js";
+import type { Random } from "../../../common/async/random.js";
 import type { Timeline } from "../health/timeline.js";
 
 export type NetworkOptions = {

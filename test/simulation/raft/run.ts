@@ -1,5 +1,5 @@
-import type { Random } from "../../../common/random.js";
-import { seededRandom } from "../../../common/random.js";
+import type { Random } from "../../../common/async/random.js";
+import { seededRandom } from "../../../common/async/random.js";
 import { judge } from "../../support/linearizability/checker.js";
 import { formatHistory } from "../../support/linearizability/history.js";
 import { burst, FAULT_NAMES, pairs, pick, strikeUntil } from "./faults.js";

@@ -2,8 +2,8 @@ import { foundingEntry, voterIds } from "../../../coordinator/log/raft/membershi
 import type { Membership } from "../../../coordinator/log/raft/membership.js";
 import { RAFT_DEFAULTS } from "../../../coordinator/log/raft/config.js";
 import type { RaftConfig } from "../../../coordinator/log/raft/config.js";
-import { seededRandom } from "../../../common/random.js";
-import type { Random } from "../../../common/random.js";
+import { seededRandom } from "../../../common/async/random.js";
+import type { Random } from "../../../common/async/random.js";
 import type { Operation } from "../../support/linearizability/history.js";
 import { Timeline } from "../health/timeline.js";
 import { carry } from "./carry.js";

@@ -1,5 +1,5 @@
-import type { Clock } from "../../../common/clock.js";
-import { silentLogger } from "../../../common/logger.js";
+import type { Clock } from "../../../common/async/clock.js";
+import { silentLogger } from "../../../common/logging/logger.js";
 import { TriggerRuns } from "../../../agent/trigger-runs.js";
 import type { AgentSession, Fleet, FleetListener } from "../../../coordinator/observe/fleet.js";
 import type { RunEnd } from "../../../triggers/order.js";

@@ -1,5 +1,5 @@
-import type { Clock } from "../../../common/clock.js";
-import type { Random } from "../../../common/random.js";
+import type { Clock } from "../../../common/async/clock.js";
+import type { Random } from "../../../common/async/random.js";
 import type { RunKeeping } from "../../../coordinator/triggers/runner.js";
 import { NOTHING_DONE } from "../../../triggers/actions/action.js";
 import type { ActionOutcome } from "../../../triggers/actions/action.js";

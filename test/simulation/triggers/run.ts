@@ -1,8 +1,8 @@
 import type { ActionConfig, RunOn, TriggerConfig } from "../../../common/config/model.js";
-import { silentLogger } from "../../../common/logger.js";
-import { seededRandom } from "../../../common/random.js";
+import { silentLogger } from "../../../common/logging/logger.js";
+import { seededRandom } from "../../../common/async/random.js";
 import { VERSION } from "../../../common/version.js";
-import { VirtualClock } from "../../../common/virtual-clock.js";
+import { VirtualClock } from "../../support/virtual-clock.js";
 import { encodeCommand } from "../../../coordinator/state/codec.js";
 import type { Command } from "../../../coordinator/state/commands.js";
 import { FEATURE_LEVEL } from "../../../coordinator/state/features.js";

@@ -5,7 +5,7 @@ import { connect as connectHttp2 } from "node:http2";
 import { text } from "node:stream/consumers";
 import { WebSocket } from "ws";
 
-import { counted } from "../../../common/plural.js";
+import { counted } from "../../../common/text/plural.js";
 import { until } from "../until.js";
 import { exchange, open, outcomeOf, responseOf, send, sendRaw } from "./client.js";
 import type { Request } from "./client.js";

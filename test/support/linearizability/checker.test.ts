@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { seededRandom } from "../../../common/random.js";
+import { seededRandom } from "../../../common/async/random.js";
 import { judge } from "./checker.js";
 import { formatHistory, parseHistory } from "./history.js";
 import type { Action, Operation } from "./history.js";

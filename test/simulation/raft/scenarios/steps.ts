@@ -1,6 +1,6 @@
 /** What the scenarios have in common: a tier under the test's hand, and the storage on a disk that fails. */
-import { systemClock } from "../../../../common/clock.js";
-import { silentLogger } from "../../../../common/logger.js";
+import { systemClock } from "../../../../common/async/clock.js";
+import { silentLogger } from "../../../../common/logging/logger.js";
 import { LogStorage } from "../../../../coordinator/log/storage/log-storage.js";
 import type { RaftEntry, Position } from "../../../../coordinator/log/raft/entry.js";
 import type { RaftMessage, MessageBody } from "../../../../coordinator/log/raft/message.js";

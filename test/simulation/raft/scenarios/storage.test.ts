@@ -4,10 +4,10 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemClock } from "../../../../common/clock.js";
+import { systemClock } from "../../../../common/async/clock.js";
 import { ClusterduckError } from "../../../../common/errors.js";
-import { silentLogger } from "../../../../common/logger.js";
-import { seededRandom } from "../../../../common/random.js";
+import { silentLogger } from "../../../../common/logging/logger.js";
+import { seededRandom } from "../../../../common/async/random.js";
 import type { ReplicatedLog } from "../../../../coordinator/log/replicated-log.js";
 import { Snapshotter } from "../../../../coordinator/log/replica/replica-snapshots.js";
 import { StateMachine } from "../../../../coordinator/state/machine.js";

@@ -1,0 +1,73 @@
+/** The wording of a failover, shared by status, notifications, the web UI, events and metrics. */
+import { formatOutage } from "../text/duration.js";
+import type { FailoverKind, FailoverReport } from "../model/failover.js";
+import { counted } from "../text/plural.js";
+import { formatBytes } from "../text/format-bytes.js";
+import { timeWords } from "../text/time-format.js";
+
+/** The summary, followed by the reason, any known loss and the newest backup. */
+export function failoverText(report: FailoverReport, nowMs: number): string {
+  const { reason, note, lostBytes, backups } = report;
+  const backup = backups.at(-1);
+  const count = backups.length > 1 ? ` (newest of ${backups.length})` : "";
+  return [
+    failoverSummary(report, nowMs),
+    reason === "" ? "" : `Reason: ${reason}`,
+    note === "" || note === reason ? "" : `Note: ${note}`,
+    lostBytes === null ? "" : `Data loss: ${formatLoss(lostBytes)}`,
+    backup === undefined ? "" : `Backup${count}: ${formatBackup(backup)}`,
+  ]
+    .filter((sentence) => sentence !== "")
+    .map((sentence) => (sentence.endsWith(".") ? sentence : `${sentence}.`))
+    .join(" ");
+}
+
+/** `cache: failed over from A to B at 03:12:41 UTC; writes were unavailable for 2.4 s` */
+export function failoverSummary(report: FailoverReport, nowMs: number): string {
+  const { outcome, atMs, pauseMs } = report;
+  const time = `${outcome === "under way" ? "since" : "at"} ${timeWords(atMs, nowMs)}`;
+  const outage = pauseMs === null ? "" : `; writes were unavailable for ${formatOutage(pauseMs)}`;
+  return `${failoverTitle(report)} ${time}${outage}`;
+}
+
+const ATTEMPTS: Readonly<Record<FailoverKind, string>> = {
+  failover: "failover",
+  switchover: "switchover",
+  resumed: "resuming writes on",
+  adopted: "adoption of the primary",
+  initial: "setting up the initial primary",
+};
+
+/** `cache: failed over from A to B` */
+export function failoverTitle({ cluster, kind, outcome, from, to }: FailoverReport): string {
+  const route = from === null ? `to ${to}` : `from ${from} to ${to}`;
+  if (kind === "initial" && outcome === "under way")
+    return `${cluster}: setup of ${to} as the initial primary has been in progress`;
+  if (outcome !== "done") {
+    const attempt = `${ATTEMPTS[kind]} ${kind === "failover" || kind === "switchover" ? route : to}`;
+    return `${cluster}: ${attempt} ${outcome === "undone" ? "was aborted" : "has been in progress"}`;
+  }
+  const replacing = from === null || from === to ? "" : ` in place of ${from}`;
+  switch (kind) {
+    case "failover":
+      return `${cluster}: failed over ${route}`;
+    case "switchover":
+      return `${cluster}: switched over ${route}`;
+    case "resumed":
+      return `${cluster}: resumed writes on ${to}`;
+    case "adopted":
+      return `${cluster}: adopted the running primary ${to}${replacing}`;
+    case "initial":
+      return `${cluster}: chose ${to} as the initial primary`;
+  }
+}
+
+export function formatLoss(lostBytes: number): string {
+  return lostBytes === 0 ? "none" : `${formatBytes(lostBytes)} of writes never reached the new primary`;
+}
+
+export function formatBackup(backup: FailoverReport["backups"][number]): string {
+  const { addr, keys, bytes, path, coordinator } = backup;
+  const size = `${counted(keys, "key")}, ${formatBytes(bytes)}`;
+  return `the dataset of ${addr} (${size}) was saved to ${path} on coordinator ${coordinator}`;
+}

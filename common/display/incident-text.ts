@@ -1,0 +1,145 @@
+/** The wording of an incident, shared by notifications, events, trigger variables and `duckctl incidents`. */
+import { causeWords } from "./cause-text.js";
+import { formatSpan } from "../text/duration.js";
+import type { Casualty, IncidentNews, LostNode } from "../model/incident.js";
+import { describeCounts } from "./node-counts.js";
+import { counted } from "../text/plural.js";
+import { andList } from "../text/name-list.js";
+import { timeWords } from "../text/time-format.js";
+
+export type IncidentWords = {
+  /** For a list, a subject or a small screen. */
+  readonly title: string;
+  /** The affected nodes with their causes, how many are healthy, and when the incident began. */
+  readonly text: string;
+};
+
+/** A longer list ends with "and N more". */
+const NAMED_MAX = 4;
+
+/** @param nowMs Unix milliseconds. */
+export function toldWords(news: IncidentNews, nowMs: number): IncidentWords {
+  const { phase, sinceMs, untilMs, clusters, acknowledged, aside } = news;
+  const names = named(clusters.map(({ name }) => name));
+  // Only the incident has a start time: its nodes may have failed later.
+  const status = [
+    ...perCluster(clusters, (cluster) => clusterStatus(cluster, clusters.length > 1)),
+    `The incident began at ${timeWords(sinceMs, nowMs)}`,
+  ].join(". ");
+  switch (phase) {
+    case "opened":
+      return { title: `${names}: ${summaryOf(clusters)}`, text: `${status}.` };
+    case "worse":
+      return { title: `${names}: now ${summaryOf(clusters)}`, text: `Update: ${status}.` };
+    case "unacknowledged":
+      return {
+        title: `${names}: ${summaryOf(clusters)} (not acknowledged)`,
+        text: `Not acknowledged: ${status}.`,
+      };
+    case "acknowledged": {
+      const until =
+        acknowledged?.untilMs == null
+          ? ""
+          : `. Escalation is paused until ${timeWords(acknowledged.untilMs, nowMs)}`;
+      const caller = callerWords(acknowledged?.by ?? "");
+      return {
+        title: `${names}: acknowledged`,
+        text: `${caller} acknowledged the incident in ${names}${until}.`,
+      };
+    }
+    case "over": {
+      // Not "healthy again": removing or setting aside the failed nodes also resolves an incident.
+      const resolved = `resolved after ${formatSpan((untilMs ?? nowMs) - sinceMs)}`;
+      const worst = perCluster(clusters, clusterPeak, "were").join("; ");
+      const rest =
+        aside === undefined
+          ? ""
+          : ` ${counted(aside, "unhealthy node is", "unhealthy nodes are")} set aside.`;
+      return {
+        title: `${names}: ${resolved}`,
+        text: `The incident in ${names} was ${resolved}. At the worst point, ${worst}.${rest}`,
+      };
+    }
+  }
+}
+
+/** `http: timed out` of `http: timedOut`, and `http: refused` of `http: refused (connect ECONNREFUSED 10.0.0.1:80)`. */
+export function spokenCause(cause: string): string {
+  return causeWords(cause.replace(/ \((?:connect|read|write|getaddrinfo) E[A-Z_][^()]*\)$/, ""));
+}
+
+/** `alice` of `api:client "alice" at 10.0.0.7:50312` */
+export function callerWords(by: string): string {
+  return /"([^"]+)"/.exec(by)?.[1] ?? by.replace(/^api:/, "");
+}
+
+/** `a, b, c and 4 more` */
+export function named(names: readonly string[]): string {
+  return andList(names, NAMED_MAX);
+}
+
+/** `2 of 5 nodes down`, `1 of 3 nodes down, no primary` */
+function summaryOf(clusters: readonly Casualty[]): string {
+  const total = (what: "nodes" | "lost"): number => clusters.reduce((sum, each) => sum + each[what], 0);
+  const down = clusters.flatMap(({ examples }) => examples).filter(({ state }) => state === "down");
+  // Only the examples have a known state: the other nodes may be degraded.
+  const state = down.length === total("lost") ? "down" : "unhealthy";
+  return [
+    ...(total("lost") === 0 ? [] : [`${total("lost")} of ${counted(total("nodes"), "node")} ${state}`]),
+    ...(clusters.some(({ lacksPrimary }) => lacksPrimary) ? ["no primary"] : []),
+  ].join(", ");
+}
+
+function perCluster(
+  clusters: readonly Casualty[],
+  describe: (cluster: Casualty) => string,
+  verb: "are" | "were" = "are",
+): readonly string[] {
+  if (clusters.length <= NAMED_MAX) return clusters.map(describe);
+  const others = clusters.slice(NAMED_MAX - 1).map(({ name }) => name);
+  return [
+    ...clusters.slice(0, NAMED_MAX - 1).map(describe),
+    `${others.length} more clusters ${verb} affected (${named(others)})`,
+  ];
+}
+
+function clusterStatus(cluster: Casualty, isOneOfSeveral: boolean): string {
+  const { name, nodes, lost, healthy, lacksPrimary } = cluster;
+  if (lost === 0) return `${name} has no healthy primary`;
+  const failed = failedNodes(cluster, ["is", "are"]);
+  if (lost === nodes) return `${failed}. No healthy nodes remain`;
+  // Records of older coordinators do not count the healthy nodes.
+  const left =
+    healthy === undefined
+      ? `${nodes - lost} of ${nodes} nodes ${nodes - lost === 1 ? "remains" : "remain"}`
+      : describeCounts({ nodes, healthy, setAside: 0 }, isOneOfSeveral ? name : undefined);
+  return `${failed}. ${left}${lacksPrimary ? ". There is no healthy primary" : ""}`;
+}
+
+function clusterPeak(cluster: Casualty): string {
+  return cluster.lost === 0
+    ? `${cluster.name} had no healthy primary`
+    : failedNodes(cluster, ["was", "were"]);
+}
+
+/** `A and B in web are down (refused); C is degraded (slow); 7 more nodes are unhealthy` */
+function failedNodes({ name, lost, examples }: Casualty, [is, are]: readonly [string, string]): string {
+  const addrsByCondition = new Map<string, readonly string[]>();
+  for (const node of examples) {
+    const condition = conditionOf(node);
+    addrsByCondition.set(condition, [...(addrsByCondition.get(condition) ?? []), node.addr]);
+  }
+  const clauses = [...addrsByCondition].map(
+    ([condition, addrs], at) =>
+      `${named(addrs)}${at === 0 ? ` in ${name}` : ""} ${addrs.length === 1 ? is : are} ${condition}`,
+  );
+  const more = lost - examples.length;
+  if (more > 0) clauses.push(`${counted(more, `more node ${is}`, `more nodes ${are}`)} unhealthy`);
+  return clauses.join("; ");
+}
+
+function conditionOf({ state, cause }: LostNode): string {
+  // The cause of a node that flap damping holds back describes its last successful check.
+  if (state !== "down" && state !== "degraded") return "out of rotation (flapping)";
+  return cause === "" ? state : `${state} (${spokenCause(cause)})`;
+}

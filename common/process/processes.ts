@@ -1,0 +1,157 @@
+import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { basename } from "node:path";
+import type { Logger } from "../logging/logger.js";
+
+/**
+ * A process for good: pids are used again, so its start time and the boot stand beside it. Where there
+ * is no /proc the start is "" and the pid has to do.
+ */
+export type ProcessId = {
+  readonly pid: number;
+  /** Clock ticks since boot, as in /proc/PID/stat. */
+  readonly start: string;
+  readonly boot: string;
+};
+
+/** A row of the process table. See proc_pid_stat(5). */
+export type ProcessInfo = ProcessId & {
+  readonly name: string;
+  readonly parent: number;
+  readonly group: number;
+  readonly session: number;
+  readonly isZombie: boolean;
+  readonly ignoresTerm: boolean;
+  readonly catchesTerm: boolean;
+};
+
+/** SIGTERM is signal 15. */
+const SIGTERM_BIT = 1 << 14;
+
+let boot = "";
+
+/** The process with this pid as it is now; null when there is none, or only a zombie of it. */
+export function identify(pid: number): ProcessId | null {
+  if (!Number.isSafeInteger(pid) || pid < 1 || !exists(pid)) return null;
+  const info = readProcess(pid);
+  if (info?.isZombie === true) return null;
+  return { pid, start: info?.start ?? "", boot: bootId() };
+}
+
+/** Null if there is no such process, or no /proc. */
+export function readProcess(pid: number): ProcessInfo | null {
+  const stat = readText(`/proc/${pid}/stat`);
+  if (stat === "") return null;
+  // The name is in parentheses and may contain any character, including parentheses.
+  const nameEnd = stat.lastIndexOf(")");
+  const fields = stat.slice(nameEnd + 2).split(" ");
+  const [state, parent, group, session] = fields;
+  return {
+    pid,
+    start: fields[19] ?? "",
+    boot: bootId(),
+    name: stat.slice(stat.indexOf("(") + 1, nameEnd),
+    parent: Number(parent),
+    group: Number(group),
+    session: Number(session),
+    isZombie: state === "Z" || state === "X",
+    ignoresTerm: (Number(fields[30]) & SIGTERM_BIT) !== 0,
+    catchesTerm: (Number(fields[31]) & SIGTERM_BIT) !== 0,
+  };
+}
+
+/** All processes except zombies. Empty without /proc. */
+export function listProcesses(): readonly ProcessInfo[] {
+  return readNames("/proc")
+    .flatMap((name) => (/^\d+$/.test(name) ? (readProcess(Number(name)) ?? []) : []))
+    .filter(({ isZombie }) => !isZombie);
+}
+
+/** The parent comes first. */
+export function ancestorsOf(pid: number): readonly ProcessInfo[] {
+  const parent = readProcess(readProcess(pid)?.parent ?? 0);
+  return parent === null ? [] : [parent, ...ancestorsOf(parent.pid)];
+}
+
+/** Whether the process was started with this environment variable. False if we may not read its environment. */
+export function hasVariable(pid: number, name: string, value: string): boolean {
+  return readText(`/proc/${pid}/environ`).split("\0").includes(`${name}=${value}`);
+}
+
+/** The file name of the executable; for a script, of its interpreter. */
+export function programOf(pid: number): string {
+  return basename(readLink(`/proc/${pid}/exe`));
+}
+
+/** The path of an open file. Empty if the descriptor is closed, or we may not read it. */
+export function fileOf(pid: number, fd: number): string {
+  return readLink(`/proc/${pid}/fd/${fd}`);
+}
+
+/** Orphans become children of PID 1, and Node.js can only reap the children that it started. */
+export function warnIfInit(logger: Logger): void {
+  if (process.pid !== 1) return;
+  logger.warn("daemon.no_init", {
+    reason: "This process is PID 1, so orphaned processes of its commands remain as zombies",
+    hint: "Start the container with --init, or use tini as its entry point",
+  });
+}
+
+function bootId(): string {
+  boot ||= readText("/proc/sys/kernel/random/boot_id").trim();
+  return boot;
+}
+
+/** Whether that very process still runs, and not another one with its pid. */
+export function isRunning(known: ProcessId): boolean {
+  const now = identify(known.pid);
+  return now !== null && now.start === known.start && now.boot === known.boot;
+}
+
+/** The process that works in a folder and leads a session; null when there is none, or no /proc. */
+export function leaderIn(folder: string): ProcessId | null {
+  const leader = listProcesses().find(
+    ({ pid, session }) => session === pid && readLink(`/proc/${pid}/cwd`) === folder,
+  );
+  return leader === undefined ? null : identify(leader.pid);
+}
+
+/** The number of the user that a process runs as; null when there is none, or no /proc. */
+export function userOf(pid: number): number | null {
+  const uid = /^Uid:\t(\d+)/m.exec(readText(`/proc/${pid}/status`))?.[1];
+  return uid === undefined ? null : Number(uid);
+}
+
+function exists(pid: number): boolean {
+  try {
+    process.kill(pid, 0);
+    return true;
+  } catch (thrown) {
+    // EPERM: it is there, and belongs to somebody else.
+    return thrown instanceof Error && "code" in thrown && thrown.code === "EPERM";
+  }
+}
+
+function readNames(folder: string): readonly string[] {
+  try {
+    return readdirSync(folder);
+  } catch {
+    return [];
+  }
+}
+
+function readLink(path: string): string {
+  try {
+    return readlinkSync(path);
+  } catch {
+    return "";
+  }
+}
+
+/** Files of /proc are made when read and never block; one that is gone is empty. */
+function readText(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return "";
+  }
+}

@@ -1,0 +1,155 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+
+import { until } from "../../test/support/until.js";
+import { identify } from "./processes.js";
+import { runCommand } from "./run-command.js";
+import type { CommandRequest } from "./run-command.js";
+
+const folder = mkdtempSync(join(tmpdir(), "clusterduck-run-"));
+after(() => rmSync(folder, { recursive: true, force: true }));
+
+function shell(command: string, more: Partial<CommandRequest> = {}): CommandRequest {
+  return {
+    file: "/bin/sh",
+    args: ["-c", command],
+    env: { PATH: process.env["PATH"] ?? "" },
+    timeoutMs: 10_000,
+    outputBytes: 1_000,
+    ...more,
+  };
+}
+
+test("runCommand() tells the exit code and both outputs", async () => {
+  const outcome = await runCommand(shell("echo out; echo err >&2; exit 3"));
+
+  assert.equal(outcome.kind === "exited" && outcome.code, 3);
+  assert.match(outcome.output, /out/);
+  assert.match(outcome.output, /err/);
+});
+
+test("runCommand() hands over the input and the environment", async () => {
+  const outcome = await runCommand(
+    shell('read line; echo "$line $WORD"', { input: "hello\n", env: { WORD: "duck" } }),
+  );
+
+  assert.equal(outcome.output, "hello duck\n");
+});
+
+test("runCommand() does not mind a command that ignores its input", async () => {
+  const outcome = await runCommand(shell("exec 0<&-; exit 0", { input: "x".repeat(1_000_000) }));
+
+  assert.equal(outcome.kind, "exited");
+});
+
+test("runCommand() keeps the end of an output of any length in bounded memory", async () => {
+  const outcome = await runCommand(shell("yes duck | head -c 3000000; echo last"));
+
+  assert.ok(outcome.output.length <= 1_010, `${outcome.output.length} characters`);
+  assert.match(outcome.output, /^\[\.\.\.\]\n/);
+  assert.match(outcome.output, /last\n$/);
+});
+
+test("runCommand() ends the whole process group when the time is over, even one that ignores SIGTERM", async () => {
+  const file = join(folder, "child");
+  const command = `trap '' TERM; sh -c 'trap "" TERM; echo $$ > ${file}; while :; do sleep 0.05; done' & while [ ! -s ${file} ]; do sleep 0.01; done; wait; wait`;
+
+  // Its time begins when this returns.
+  const onStarted = () =>
+    void spawnSync("sh", ["-c", `until [ -s ${file} ]; do sleep 0.01; done`], { timeout: 60_000 });
+
+  const outcome = await runCommand(shell(command, { timeoutMs: 400, killAfterMs: 100, onStarted }));
+
+  assert.equal(outcome.kind, "timedOut");
+  const child = Number(readFileSync(file, "utf8"));
+  await until(() => identify(child) === null, "the child has ended");
+});
+
+test("runCommand() lets the child of a wrapper script finish after SIGTERM", async () => {
+  const [ready, saved] = [join(folder, "ready"), join(folder, "saved")];
+  const child = `trap "sleep 0.5; touch ${saved}; exit" TERM; touch ${ready}; while :; do sleep 0.05; done`;
+  const abort = new AbortController();
+  const running = runCommand(shell(`sh -c '${child}'; true`, { signal: abort.signal, killAfterMs: 60_000 }));
+  await until(() => existsSync(ready), "the child handles SIGTERM");
+
+  abort.abort();
+
+  assert.equal((await running).kind, "aborted");
+  assert.ok(existsSync(saved));
+});
+
+test("a program that a command left running can write much output after the caller has exited", async () => {
+  const [go, done] = [join(folder, "go"), join(folder, "done")];
+  const write = "head -c 3000000 /dev/zero";
+  const program = `for i in $(seq 1200); do [ -e ${go} ] && break; sleep 0.05; done; ${write} && ${write} >&2 && touch ${done}`;
+  const caller = `const { runCommand } = await import(${JSON.stringify(new URL("./run-command.ts", import.meta.url).href)});
+    console.log((await runCommand(${JSON.stringify(shell(`nohup sh -c '${program}' &`))})).kind);`;
+
+  const { stdout } = spawnSync(process.execPath, ["--import", "tsx", "--input-type=module", "-e", caller]);
+  writeFileSync(go, "");
+
+  assert.equal(stdout.toString(), "exited\n");
+  await until(() => existsSync(done), "the program has written its output");
+});
+
+test("runCommand() does not pass on systemd's notification socket", async () => {
+  const env = { NOTIFY_SOCKET: "/absent", WATCHDOG_USEC: "1", WORD: "duck" };
+
+  const outcome = await runCommand(shell('echo "$NOTIFY_SOCKET$WATCHDOG_USEC$WORD"', { env }));
+
+  assert.equal(outcome.output, "duck\n");
+});
+
+test("runCommand() ends when its signal aborts", async () => {
+  const abort = new AbortController();
+  const running = runCommand(shell("sleep 30", { signal: abort.signal }));
+
+  abort.abort();
+
+  assert.equal((await running).kind, "aborted");
+});
+
+test("runCommand() does not wait for a daemon that the command left behind with its output open", async () => {
+  const startedAtMs = performance.now();
+
+  const outcome = await runCommand(shell("sleep 20 & echo $!"));
+
+  process.kill(Number(outcome.output.trim()), "SIGKILL");
+  assert.equal(outcome.kind, "exited");
+  assert.ok(performance.now() - startedAtMs < 10_000);
+});
+
+test(
+  "runCommand() that is told to end while only the output is awaited tells how the command had ended",
+  { skip: process.platform !== "linux" },
+  async () => {
+    const abort = new AbortController();
+    let pid = 0;
+    const running = runCommand(
+      shell("sleep 20 & echo $!; exit 3", { signal: abort.signal, onStarted: (started) => (pid = started) }),
+    );
+    // Gone from /proc: we have been told of its exit.
+    while (existsSync(`/proc/${pid}`)) await turn();
+
+    abort.abort();
+    const outcome = await running;
+
+    assert.equal(outcome.kind === "exited" && outcome.code, 3);
+    // What it left behind is left alone, as it is when nobody aborts.
+    assert.ok(process.kill(Number(outcome.output.trim()), "SIGKILL"));
+  },
+);
+
+test("runCommand() says why it could not start", async () => {
+  const missing = await runCommand(shell("", { file: join(folder, "missing") }));
+  const nowhere = await runCommand(shell("true", { cwd: join(folder, "nowhere") }));
+
+  assert.ok(missing.kind === "notStarted" && /missing ENOENT$/.test(missing.error));
+  assert.ok(nowhere.kind === "notStarted");
+  assert.equal(nowhere.error, `its working directory "${join(folder, "nowhere")}" does not exist`);
+});
