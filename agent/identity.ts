@@ -5,7 +5,7 @@ import { updateTimeoutOf } from "../common/config/update-timeout.js";
 import type { NodeRef } from "../common/model/node.js";
 import { networkIdentity } from "../common/net/host-identity.js";
 import type { AddressHistory } from "./address-history.js";
-import type { ProxyState } from "./applies.js";
+import type { ProxyState } from "./proxies/applies.js";
 
 /** Who this agent is for as long as its process lives. */
 export type AgentIdentity = {

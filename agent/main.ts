@@ -5,7 +5,7 @@ import { openTlsSource } from "../common/tls/source.js";
 import { stayKnown } from "./join/stay-known.js";
 import type { AgentParts, RunningAgent } from "./parts.js";
 import { runAgentOf } from "./run-agent.js";
-import { connectGrpc } from "./stream.js";
+import { connectGrpc } from "./stream/stream.js";
 
 /** A test may bring its own parts. */
 export type AgentOptions = Omit<AgentParts, "createSchedule" | "createApplier" | "connect" | "onStarted"> &

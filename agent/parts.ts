@@ -6,7 +6,7 @@ import type { AgentConfig } from "../common/config/model.js";
 import type { Logger } from "../common/logging/logger.js";
 import type { ObservationReport } from "../common/model/observation.js";
 import type { Random } from "../common/async/random.js";
-import type { Connect } from "./stream.js";
+import type { Connect } from "./stream/stream.js";
 
 /** The dependencies of an agent. `main.ts` supplies the real ones; a test can supply its own. */
 export type AgentParts = {

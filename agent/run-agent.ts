@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../common/errors.js";
-import { serveAgentCheck } from "./agent-check.js";
+import { serveAgentCheck } from "./proxies/agent-check.js";
 import { Agent } from "./agent.js";
 import { serveDiscovery } from "./discovery/serve.js";
 import type { AgentParts } from "./parts.js";

@@ -9,8 +9,8 @@ import type { KeptServices } from "./discovery/known-services.js";
 import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
 import type { CheckType, ClusterType } from "../common/config/model.js";
 import type { FencingMemory } from "./fencing/memory.js";
-import { NOTHING_TOLD } from "./told-primaries.js";
-import type { KeptPrimaries } from "./told-primaries.js";
+import { NOTHING_TOLD } from "./primaries-cache.js";
+import type { KeptPrimaries } from "./primaries-cache.js";
 
 /** What an agent must know after a restart, even when no coordinator is there. */
 export type AgentState = {

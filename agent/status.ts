@@ -9,9 +9,9 @@ import { systemClock } from "../common/async/clock.js";
 import { withDeadline } from "../common/async/deadline.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import { connectionTo } from "../common/net/dead-sockets.js";
-import type { ProxyState } from "./applies.js";
+import type { ProxyState } from "./proxies/applies.js";
 import type { ServerNote } from "./servers/server-notes.js";
-import type { StreamStatus } from "./stream.js";
+import type { StreamStatus } from "./stream/stream.js";
 
 /** What `duck-agent status` shows. */
 export type AgentStatus = {

@@ -5,8 +5,8 @@
  */
 import { connect as connectTls, createSecureContext } from "node:tls";
 
-import { CoordinatorStream, STREAM_LIMITS } from "../../agent/stream.js";
-import type { Connect, StreamHandlers } from "../../agent/stream.js";
+import { CoordinatorStream, STREAM_LIMITS } from "../../agent/stream/stream.js";
+import type { Connect, StreamHandlers } from "../../agent/stream/stream.js";
 import { systemClock } from "../../common/async/clock.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { silentLogger } from "../../common/logging/logger.js";

@@ -9,9 +9,9 @@ import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { create, toBinary } from "@bufbuild/protobuf";
 
-import { RECONNECT } from "../../agent/stream.js";
-import { BatchEncoder } from "../../agent/batch-encoder.js";
-import type { Request } from "../../agent/stream-session.js";
+import { RECONNECT } from "../../agent/stream/stream.js";
+import { BatchEncoder } from "../../agent/stream/batch-encoder.js";
+import type { Request } from "../../agent/stream/stream-session.js";
 import { jitteredBackoffMs } from "../../common/async/backoff.js";
 import { callerWithout } from "../../common/grpc/caller.js";
 import type { RawCall } from "../../common/grpc/serve-call.js";

@@ -12,7 +12,7 @@ import { AgentService, ConnectRequestSchema } from "../../proto/gen/clusterduck/
 import type { ConnectResponse, HelloSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { readStatus } from "../../agent/status.js";
-import type { Request } from "../../agent/stream-session.js";
+import type { Request } from "../../agent/stream/stream-session.js";
 import type { AgentProxyConfig } from "../../common/config/model.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { ApplyOutcome, Bundle } from "../../common/model/delivery.js";

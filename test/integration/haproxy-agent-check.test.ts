@@ -10,8 +10,8 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 
-import { serveAgentCheck } from "../../agent/agent-check.js";
-import type { OwnWord } from "../../agent/own-word.js";
+import { serveAgentCheck } from "../../agent/proxies/agent-check.js";
+import type { OwnWord } from "../../agent/proxies/local-verdict.js";
 import { ask } from "../../appliers/haproxy/cli.js";
 import { systemClock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
-import { BatchEncoder } from "../../agent/batch-encoder.js";
-import type { Batch } from "../../agent/observation-buffer.js";
+import { BatchEncoder } from "../../agent/stream/batch-encoder.js";
+import type { Batch } from "../../agent/stream/observation-buffer.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import { NUMBERS_MAX, ObservationReader } from "../../coordinator/observe/agent-connection.js";
 import { ObservationBatchSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";

@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 
-import { ObservationBuffer } from "../../agent/observation-buffer.js";
-import { StreamSession } from "../../agent/stream-session.js";
-import type { SessionOptions } from "../../agent/stream-session.js";
+import { ObservationBuffer } from "../../agent/stream/observation-buffer.js";
+import { StreamSession } from "../../agent/stream/stream-session.js";
+import type { SessionOptions } from "../../agent/stream/stream-session.js";
 import { askEnvoy } from "../../appliers/envoy/admin.js";
 import { ask } from "../../appliers/haproxy/cli.js";
 import { lookOnce } from "../../checks/schedule/look-once.js";

@@ -10,7 +10,7 @@ import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 
-import { connectGrpc } from "../../agent/stream.js";
+import { connectGrpc } from "../../agent/stream/stream.js";
 import { identify } from "../../common/process/processes.js";
 import { parseAddress } from "../../common/model/address.js";
 import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";

@@ -1,6 +1,6 @@
 import type { TestContext } from "node:test";
-import type { Connect } from "../../agent/stream.js";
-import { connectGrpc } from "../../agent/stream.js";
+import type { Connect } from "../../agent/stream/stream.js";
+import { connectGrpc } from "../../agent/stream/stream.js";
 import { runAgentOf } from "../../agent/run-agent.js";
 import type { RunningAgent } from "../../agent/parts.js";
 import type { ApplierFactory } from "../../appliers/applier.js";

@@ -1,14 +1,14 @@
-import type { Applier, ApplyOutcome, Bundle, Fencing } from "../appliers/applier.js";
-import type { ProxyKind } from "../common/config/model.js";
-import { PROXY_RULES } from "../common/config/proxy-kinds.js";
-import { isOlder } from "../appliers/file/newest-wins.js";
-import type { Clock } from "../common/async/clock.js";
-import { messageOf } from "../common/errors.js";
-import type { LogFields, Logger } from "../common/logging/logger.js";
-import { Trouble } from "../common/logging/failure-log-throttle.js";
-import { decodeBundle, decodeBundleHeader } from "../common/wire/bundle.js";
-import type { BundleHeader } from "../common/wire/bundle.js";
-import type { Apply } from "../proto/gen/clusterduck/v1/agent_pb.js";
+import type { Applier, ApplyOutcome, Bundle, Fencing } from "../../appliers/applier.js";
+import type { ProxyKind } from "../../common/config/model.js";
+import { PROXY_RULES } from "../../common/config/proxy-kinds.js";
+import { isOlder } from "../../appliers/file/newest-wins.js";
+import type { Clock } from "../../common/async/clock.js";
+import { messageOf } from "../../common/errors.js";
+import type { LogFields, Logger } from "../../common/logging/logger.js";
+import { Trouble } from "../../common/logging/failure-log-throttle.js";
+import { decodeBundle, decodeBundleHeader } from "../../common/wire/bundle.js";
+import type { BundleHeader } from "../../common/wire/bundle.js";
+import type { Apply } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 
 export type DeclaredProxy = { readonly kind: ProxyKind; readonly applier: Applier };
 

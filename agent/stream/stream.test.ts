@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ClusterduckError } from "../common/errors.js";
-import { silentLogger } from "../common/logging/logger.js";
-import { VirtualClock } from "../test/support/virtual-clock.js";
+import { ClusterduckError } from "../../common/errors.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { CoordinatorStream } from "./stream.js";
 import type { StreamHandlers } from "./stream.js";
 

@@ -4,9 +4,9 @@ import { connect } from "node:net";
 import type { Socket } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { atEnd } from "../test/support/at-end.js";
+import { atEnd } from "../../test/support/at-end.js";
 import { serveAgentCheck } from "./agent-check.js";
-import type { OwnWord } from "./own-word.js";
+import type { OwnWord } from "./local-verdict.js";
 
 const WORDS: Readonly<Record<string, OwnWord>> = {
   "web/10.0.0.1:80": { kind: "up" },

@@ -1,5 +1,5 @@
-import { nodeKey } from "../common/model/node.js";
-import type { Observation, ObservationReport } from "../common/model/observation.js";
+import { nodeKey } from "../../common/model/node.js";
+import type { Observation, ObservationReport } from "../../common/model/observation.js";
 
 /** Reports on their way to one coordinator, in the order they were made. */
 export type Batch = {

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
-import type { ApplierFactory } from "../appliers/applier.js";
-import type { Clock } from "../common/async/clock.js";
-import type { AgentConfig, AgentProxyConfig } from "../common/config/model.js";
-import type { ProxyHealth } from "../common/model/delivery.js";
+import type { ApplierFactory } from "../../appliers/applier.js";
+import type { Clock } from "../../common/async/clock.js";
+import type { AgentConfig, AgentProxyConfig } from "../../common/config/model.js";
+import type { ProxyHealth } from "../../common/model/delivery.js";
 import { Applies } from "./applies.js";
 import type { AppliesOptions, DeclaredProxy } from "./applies.js";
 

@@ -2,10 +2,10 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import type { Socket } from "node:net";
-import { systemClock } from "../common/async/clock.js";
-import type { ListenConfig } from "../common/config/model.js";
-import { ClusterduckError, messageOf } from "../common/errors.js";
-import type { OwnWord } from "./own-word.js";
+import { systemClock } from "../../common/async/clock.js";
+import type { ListenConfig } from "../../common/config/model.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import type { OwnWord } from "./local-verdict.js";
 
 /** Longer than any node's name; HAProxy sends it at once. */
 const QUESTION_BYTES_MAX = 512;

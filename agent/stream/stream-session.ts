@@ -1,26 +1,26 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { Outbox } from "../common/async/outbox.js";
-import { RunningTime } from "../common/async/deadline.js";
-import { encodeFileTrouble } from "../common/wire/file-trouble.js";
-import type { FileTrouble } from "../common/config/file-trouble.js";
+import { Outbox } from "../../common/async/outbox.js";
+import { RunningTime } from "../../common/async/deadline.js";
+import { encodeFileTrouble } from "../../common/wire/file-trouble.js";
+import type { FileTrouble } from "../../common/config/file-trouble.js";
 import type {
   ConnectRequestSchema,
   HelloSchema,
   LeaseRequestSchema,
-} from "../proto/gen/clusterduck/v1/agent_pb.js";
-import type { SelfDoubt } from "../checks/schedule.js";
-import type { Clock } from "../common/async/clock.js";
-import { formatDuration } from "../common/text/duration.js";
-import { ClusterduckError } from "../common/errors.js";
-import type { ApplyOutcome, ProxyHealth } from "../common/model/delivery.js";
-import type { ObservationReport } from "../common/model/observation.js";
-import type { PoolWord } from "../common/model/pool.js";
-import { encodeOutcome } from "../common/wire/bundle.js";
-import { encodePoolWords } from "../common/wire/pool.js";
-import { proxyHealthToWire } from "../common/wire/proxy-health.js";
-import { toUint32, toUint64 } from "../common/wire/values.js";
-import { encodeEnd } from "../triggers/order.js";
-import type { RunEnd } from "../triggers/order.js";
+} from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { SelfDoubt } from "../../checks/schedule.js";
+import type { Clock } from "../../common/async/clock.js";
+import { formatDuration } from "../../common/text/duration.js";
+import { ClusterduckError } from "../../common/errors.js";
+import type { ApplyOutcome, ProxyHealth } from "../../common/model/delivery.js";
+import type { ObservationReport } from "../../common/model/observation.js";
+import type { PoolWord } from "../../common/model/pool.js";
+import { encodeOutcome } from "../../common/wire/bundle.js";
+import { encodePoolWords } from "../../common/wire/pool.js";
+import { proxyHealthToWire } from "../../common/wire/proxy-health.js";
+import { toUint32, toUint64 } from "../../common/wire/values.js";
+import { encodeEnd } from "../../triggers/order.js";
+import type { RunEnd } from "../../triggers/order.js";
 import { BatchEncoder } from "./batch-encoder.js";
 import type { ObservationBuffer } from "./observation-buffer.js";
 

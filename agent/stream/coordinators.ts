@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import type { Welcome } from "../proto/gen/clusterduck/v1/agent_pb.js";
-import type { Logger } from "../common/logging/logger.js";
-import type { ObservationReport } from "../common/model/observation.js";
+import type { Welcome } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { Logger } from "../../common/logging/logger.js";
+import type { ObservationReport } from "../../common/model/observation.js";
 import type { CoordinatorStream } from "./stream.js";
 
 export type CoordinatorsOptions = {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Observation, ObservationReport } from "../common/model/observation.js";
-import { fakeCheckConfig, fakeNode } from "../test/support/fake-service.js";
-import { ownWord } from "./own-word.js";
-import type { OwnSight } from "./own-word.js";
+import type { Observation, ObservationReport } from "../../common/model/observation.js";
+import { fakeCheckConfig, fakeNode } from "../../test/support/fake-service.js";
+import { ownWord } from "./local-verdict.js";
+import type { OwnSight } from "./local-verdict.js";
 
 const NODE = fakeNode("10.0.0.1:80", {
   checks: [fakeCheckConfig({ id: "tcp" }), fakeCheckConfig({ id: "http" })],

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { AssignmentSchema } from "../proto/gen/clusterduck/v1/agent_pb.js";
+import { AssignmentSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { HeldAssignment } from "./assignments.js";
 import { NO_ASSIGNMENT, applyAssignment, mergeAssignments } from "./assignments.js";
 

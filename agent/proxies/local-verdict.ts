@@ -1,9 +1,9 @@
 /** What an agent says of a node by itself when a HAProxy asks it: the tier's decision counts, while there is one. */
-import type { CheckConfig } from "../common/config/model.js";
-import { ABSTAIN_LEVEL, freshnessMs } from "../common/model/assignment.js";
-import type { ScheduledNode, SelfDoubt } from "../common/model/assignment.js";
-import { isSilence } from "../common/model/observation.js";
-import type { ObservationReport } from "../common/model/observation.js";
+import type { CheckConfig } from "../../common/config/model.js";
+import { ABSTAIN_LEVEL, freshnessMs } from "../../common/model/assignment.js";
+import type { ScheduledNode, SelfDoubt } from "../../common/model/assignment.js";
+import { isSilence } from "../../common/model/observation.js";
+import type { ObservationReport } from "../../common/model/observation.js";
 
 /** `hold`: changes nothing. */
 export type OwnWord =

@@ -1,9 +1,9 @@
-import type { Assignment } from "../proto/gen/clusterduck/v1/agent_pb.js";
-import type { ScheduledNode } from "../checks/schedule.js";
-import type { NodeKey } from "../common/model/node.js";
-import { nodeKey } from "../common/model/node.js";
-import { decodeNode } from "../common/wire/assignment.js";
-import { fromNodeRef, fromUint64 } from "../common/wire/values.js";
+import type { Assignment } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { ScheduledNode } from "../../checks/schedule.js";
+import type { NodeKey } from "../../common/model/node.js";
+import { nodeKey } from "../../common/model/node.js";
+import { decodeNode } from "../../common/wire/assignment.js";
+import { fromNodeRef, fromUint64 } from "../../common/wire/values.js";
 
 /** What one coordinator wants checked. Revision 0: it has not said yet. */
 export type HeldAssignment = {

@@ -1,10 +1,10 @@
 import { create } from "@bufbuild/protobuf";
-import { ObservationBatchSchema } from "../proto/gen/clusterduck/v1/agent_pb.js";
-import type { ObservationBatch } from "../proto/gen/clusterduck/v1/agent_pb.js";
-import { nodeKey } from "../common/model/node.js";
-import type { Facts, Observation, ObservationReport } from "../common/model/observation.js";
-import { encodeReport } from "../common/wire/observation.js";
-import { toUint32, toUint64 } from "../common/wire/values.js";
+import { ObservationBatchSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { ObservationBatch } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import { nodeKey } from "../../common/model/node.js";
+import type { Facts, Observation, ObservationReport } from "../../common/model/observation.js";
+import { encodeReport } from "../../common/wire/observation.js";
+import { toUint32, toUint64 } from "../../common/wire/values.js";
 import type { Batch } from "./observation-buffer.js";
 
 /** Parallel lists, one entry for each repeat. */

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { systemClock } from "../common/async/clock.js";
 import type { Instance } from "../sentinel/known-clusters.js";
-import { NOTHING_TOLD, PrimariesTold } from "./told-primaries.js";
+import { NOTHING_TOLD, PrimariesTold } from "./primaries-cache.js";
 
 test("a coordinator that is behind never takes clients back to an old primary", () => {
   const told = new PrimariesTold(NOTHING_TOLD, systemClock);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Applier, ApplyOutcome, Bundle } from "../appliers/applier.js";
-import { createLogger } from "../common/logging/logger.js";
+import type { Applier, ApplyOutcome, Bundle } from "../../appliers/applier.js";
+import { createLogger } from "../../common/logging/logger.js";
 import { Applies } from "./applies.js";
 
 function bundle(index: number): Bundle {

@@ -1,37 +1,37 @@
-import { jitteredBackoffMs } from "../common/async/backoff.js";
-import { AgentService } from "../proto/gen/clusterduck/v1/agent_pb.js";
+import { jitteredBackoffMs } from "../../common/async/backoff.js";
+import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type {
   Apply,
   Assignment,
   ConnectResponse,
   Lease,
   Welcome,
-} from "../proto/gen/clusterduck/v1/agent_pb.js";
-import type { ScheduledNode } from "../checks/schedule.js";
-import type { Clock } from "../common/async/clock.js";
-import { ClusterduckError, messageOf } from "../common/errors.js";
-import { createGrpcClient } from "../common/grpc/client.js";
-import type { Logger } from "../common/logging/logger.js";
-import type { ApplyOutcome } from "../common/model/delivery.js";
-import type { ObservationReport } from "../common/model/observation.js";
-import type { PoolOrders } from "../common/model/pool.js";
-import type { Random } from "../common/async/random.js";
-import { STREAM_PROTOCOL } from "../common/tls/client-hello.js";
-import type { TlsSource } from "../common/tls/source.js";
-import { decodeNode } from "../common/wire/assignment.js";
-import { decodePoolOrders } from "../common/wire/pool.js";
-import { fromDuration, fromUint64, toUint64 } from "../common/wire/values.js";
-import { underEither } from "../common/async/any-signal.js";
-import { NO_SERVICES } from "../common/model/services.js";
-import type { Services } from "../common/model/services.js";
-import { decodeServices, digestOf } from "../common/wire/services.js";
-import { decodePrimaries } from "../sentinel/wire.js";
-import type { ToldPrimaries } from "../sentinel/wire.js";
-import { decodeOrder } from "../triggers/order.js";
-import type { RunOrder } from "../triggers/order.js";
+} from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { ScheduledNode } from "../../checks/schedule.js";
+import type { Clock } from "../../common/async/clock.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { createGrpcClient } from "../../common/grpc/client.js";
+import type { Logger } from "../../common/logging/logger.js";
+import type { ApplyOutcome } from "../../common/model/delivery.js";
+import type { ObservationReport } from "../../common/model/observation.js";
+import type { PoolOrders } from "../../common/model/pool.js";
+import type { Random } from "../../common/async/random.js";
+import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
+import type { TlsSource } from "../../common/tls/source.js";
+import { decodeNode } from "../../common/wire/assignment.js";
+import { decodePoolOrders } from "../../common/wire/pool.js";
+import { fromDuration, fromUint64, toUint64 } from "../../common/wire/values.js";
+import { underEither } from "../../common/async/any-signal.js";
+import { NO_SERVICES } from "../../common/model/services.js";
+import type { Services } from "../../common/model/services.js";
+import { decodeServices, digestOf } from "../../common/wire/services.js";
+import { decodePrimaries } from "../../sentinel/wire.js";
+import type { ToldPrimaries } from "../../sentinel/wire.js";
+import { decodeOrder } from "../../triggers/order.js";
+import type { RunOrder } from "../../triggers/order.js";
 import type { HeldAssignment } from "./assignments.js";
 import { NO_ASSIGNMENT, applyAssignment } from "./assignments.js";
-import type { Introduction } from "./identity.js";
+import type { Introduction } from "../identity.js";
 import { ObservationBuffer } from "./observation-buffer.js";
 import { StreamSession } from "./stream-session.js";
 import type { Request, SessionOptions } from "./stream-session.js";
