@@ -4,7 +4,7 @@ import { openTlsSource } from "../../common/tls/source.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { VERSION } from "../../common/version.js";
 import { CommitWatch } from "../log/replica/commit-watch.js";
-import { FreeSpaceWatch } from "../log/free-space-watch.js";
+import { FreeSpaceWatch } from "../log/embedded/free-space-watch.js";
 import { openReplica } from "../log/replica/replica-over-log.js";
 import type { OpenReplica } from "../log/replica/replica.js";
 import { readSkipped } from "../log/replica/skipped-entries.js";

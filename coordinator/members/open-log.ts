@@ -7,7 +7,7 @@ import { localAddresses } from "../../common/net/host-identity.js";
 import type { Random } from "../../common/async/random.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { advertisedAddress } from "./addresses.js";
-import { openRaftLog, openSingleMemberLog } from "../log/open-raft-log.js";
+import { openRaftLog, openSingleMemberLog } from "../log/embedded/open-raft-log.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { realDisk } from "../log/storage/disk.js";
 import { assertNoUnfinishedRestore } from "../log/storage/restore-snapshot.js";

@@ -6,7 +6,7 @@ import type { TestContext } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
-import { openSingleMemberLog } from "../log/open-raft-log.js";
+import { openSingleMemberLog } from "../log/embedded/open-raft-log.js";
 import { foundingEntry } from "../log/raft/membership.js";
 import { realDisk } from "../log/storage/disk.js";
 import { LogStorage } from "../log/storage/log-storage.js";

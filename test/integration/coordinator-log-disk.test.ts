@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import type { ReplicatedLog } from "../../coordinator/log/replicated-log.js";
-import { openSingleMemberLog } from "../../coordinator/log/open-raft-log.js";
+import { openSingleMemberLog } from "../../coordinator/log/embedded/open-raft-log.js";
 import { encodeSnapshot } from "../../coordinator/log/storage/snapshot-file.js";
 import { inspectSnapshot, restoreSnapshot } from "../../coordinator/log/storage/restore-snapshot.js";
 import { verifyLog } from "../../coordinator/log/storage/verify.js";

@@ -9,7 +9,7 @@ import { silentLogger } from "../../common/logging/logger.js";
 import { seededRandom } from "../../common/async/random.js";
 import type { Random } from "../../common/async/random.js";
 import type { LogEntry, ReplicatedLog } from "../../coordinator/log/replicated-log.js";
-import { openSingleMemberLog } from "../../coordinator/log/open-raft-log.js";
+import { openSingleMemberLog } from "../../coordinator/log/embedded/open-raft-log.js";
 import type { Disk } from "../../coordinator/log/storage/disk.js";
 import { effort } from "../support/effort.js";
 import { SimulatedDisk } from "../support/simulated-disk.js";

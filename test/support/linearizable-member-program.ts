@@ -5,7 +5,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { systemRandom } from "../../common/async/random.js";
-import { openRaftLog } from "../../coordinator/log/open-raft-log.js";
+import { openRaftLog } from "../../coordinator/log/embedded/open-raft-log.js";
 import { openEtcdLog } from "../../coordinator/log/etcd/open-etcd-log.js";
 import type { LogEntry, ReplicatedLog } from "../../coordinator/log/replicated-log.js";
 import { createGrpcTransport } from "../../coordinator/log/transport/grpc-transport.js";

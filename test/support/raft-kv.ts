@@ -1,6 +1,6 @@
 /** The small service of `raft-member-program.ts`, from both sides. */
 import { Client, credentials, Metadata } from "@grpc/grpc-js";
-import type { RaftLogStatus } from "../../coordinator/log/raft-log-status.js";
+import type { RaftLogStatus } from "../../coordinator/log/embedded/raft-log-status.js";
 
 export const KV_PATHS = {
   put: "/duck.test.Kv/Put",

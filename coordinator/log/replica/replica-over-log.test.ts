@@ -14,7 +14,7 @@ import { until } from "../../../test/support/until.js";
 import { encodeCommand } from "../../state/codec.js";
 import { StateMachine } from "../../state/machine.js";
 import type { ReplicatedLog } from "../replicated-log.js";
-import { openSingleMemberLog } from "../open-raft-log.js";
+import { openSingleMemberLog } from "../embedded/open-raft-log.js";
 import { ensureInitialised, openReplica, packPayload, unpackPayload } from "./replica-over-log.js";
 import type { OpenReplica } from "./replica.js";
 

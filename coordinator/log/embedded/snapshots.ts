@@ -1,13 +1,13 @@
-import { backoffMs } from "../../common/async/backoff.js";
-import type { Clock } from "../../common/async/clock.js";
-import { ClusterduckError } from "../../common/errors.js";
-import type { Logger } from "../../common/logging/logger.js";
-import type { RaftCore } from "./raft/core.js";
-import type { MessageOf, SnapshotMeta } from "./raft/message.js";
-import type { LogPosition } from "./replicated-log.js";
-import type { LogStorage, PendingSnapshot } from "./storage/log-storage.js";
-import { membersOf } from "./storage/snapshot-file.js";
-import type { PeerTransport } from "./transport/peer-transport.js";
+import { backoffMs } from "../../../common/async/backoff.js";
+import type { Clock } from "../../../common/async/clock.js";
+import { ClusterduckError } from "../../../common/errors.js";
+import type { Logger } from "../../../common/logging/logger.js";
+import type { RaftCore } from "../raft/core.js";
+import type { MessageOf, SnapshotMeta } from "../raft/message.js";
+import type { LogPosition } from "../replicated-log.js";
+import type { LogStorage, PendingSnapshot } from "../storage/log-storage.js";
+import { membersOf } from "../storage/snapshot-file.js";
+import type { PeerTransport } from "../transport/peer-transport.js";
 
 /** For an unreadable local snapshot: reading and verifying it is expensive, and only a newer snapshot will help. */
 const UNREADABLE_BACKOFF = { firstMs: 1_000, maxMs: 60_000 };

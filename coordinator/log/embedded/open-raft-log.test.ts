@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { systemClock } from "../../common/async/clock.js";
-import { ClusterduckError } from "../../common/errors.js";
-import { silentLogger } from "../../common/logging/logger.js";
-import { seededRandom } from "../../common/async/random.js";
-import { SimulatedDisk } from "../../test/support/simulated-disk.js";
-import { until } from "../../test/support/until.js";
+import { systemClock } from "../../../common/async/clock.js";
+import { ClusterduckError } from "../../../common/errors.js";
+import { silentLogger } from "../../../common/logging/logger.js";
+import { seededRandom } from "../../../common/async/random.js";
+import { SimulatedDisk } from "../../../test/support/simulated-disk.js";
+import { until } from "../../../test/support/until.js";
 import { openSingleMemberLog } from "./open-raft-log.js";
 import type { RaftLog } from "./raft-log.js";
-import type { LogEntry, ReplicatedLog } from "./replicated-log.js";
-import { encodeFrame } from "./storage/frame.js";
-import { encodeRecord } from "./storage/record.js";
+import type { LogEntry, ReplicatedLog } from "../replicated-log.js";
+import { encodeFrame } from "../storage/frame.js";
+import { encodeRecord } from "../storage/record.js";
 
 test("a single member leads at once, in a new term at every start, after an entry that names the members", async () => {
   const disk = newDisk();

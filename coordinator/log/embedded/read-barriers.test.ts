@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { RaftCore } from "./raft/core.js";
-import type { RequestId } from "./raft/message.js";
+import type { RaftCore } from "../raft/core.js";
+import type { RequestId } from "../raft/message.js";
 import { ReadBarriers } from "./read-barriers.js";
 
 const MANY = 100_000;

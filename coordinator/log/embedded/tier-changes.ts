@@ -1,10 +1,10 @@
-import type { Clock } from "../../common/async/clock.js";
-import { ClusterduckError } from "../../common/errors.js";
-import type { RaftCore } from "./raft/core.js";
-import type { MembershipChange, MembershipRefusal } from "./raft/membership.js";
-import type { TransferRefusal } from "./raft/ready.js";
-import { outcomeUnknown } from "./log-errors.js";
-import type { LogPosition } from "./replicated-log.js";
+import type { Clock } from "../../../common/async/clock.js";
+import { ClusterduckError } from "../../../common/errors.js";
+import type { RaftCore } from "../raft/core.js";
+import type { MembershipChange, MembershipRefusal } from "../raft/membership.js";
+import type { TransferRefusal } from "../raft/ready.js";
+import { outcomeUnknown } from "../log-errors.js";
+import type { LogPosition } from "../replicated-log.js";
 import type { RaftRunner } from "./raft-runner.js";
 
 /** Why the members cannot change for a moment: who wants it to waits until they can. */

@@ -1,12 +1,12 @@
-import { formatDuration } from "../../common/text/duration.js";
-import type { ClusterduckError } from "../../common/errors.js";
-import { formatBytes } from "../../common/text/format-bytes.js";
-import type { RaftCore } from "./raft/core.js";
-import { entryBytes } from "./raft/entry.js";
-import type { Position } from "./raft/entry.js";
-import type { ForwardResult } from "./raft/ready.js";
-import { noLeader, outcomeUnknown, overloaded } from "./log-errors.js";
-import type { LogPosition } from "./replicated-log.js";
+import { formatDuration } from "../../../common/text/duration.js";
+import type { ClusterduckError } from "../../../common/errors.js";
+import { formatBytes } from "../../../common/text/format-bytes.js";
+import type { RaftCore } from "../raft/core.js";
+import { entryBytes } from "../raft/entry.js";
+import type { Position } from "../raft/entry.js";
+import type { ForwardResult } from "../raft/ready.js";
+import { noLeader, outcomeUnknown, overloaded } from "../log-errors.js";
+import type { LogPosition } from "../replicated-log.js";
 
 const ACTION = "Cannot commit the change";
 /** Proposals that go into the core at once: as many as one write takes well. */

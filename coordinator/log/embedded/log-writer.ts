@@ -1,12 +1,12 @@
-import type { Clock } from "../../common/async/clock.js";
-import type { ClusterduckError } from "../../common/errors.js";
-import type { Logger } from "../../common/logging/logger.js";
-import { underEither } from "../../common/async/any-signal.js";
-import type { RaftWrite } from "./raft/ready.js";
-import type { MemberTrouble } from "./replicated-log.js";
+import type { Clock } from "../../../common/async/clock.js";
+import type { ClusterduckError } from "../../../common/errors.js";
+import type { Logger } from "../../../common/logging/logger.js";
+import { underEither } from "../../../common/async/any-signal.js";
+import type { RaftWrite } from "../raft/ready.js";
+import type { MemberTrouble } from "../replicated-log.js";
 import type { SnapshotArrivals } from "./snapshots.js";
-import { isDiskFull } from "./storage/disk.js";
-import type { LogStorage } from "./storage/log-storage.js";
+import { isDiskFull } from "../storage/disk.js";
+import type { LogStorage } from "../storage/log-storage.js";
 
 /** While the disk is full, the write that it refused is tried again this often. */
 const DISK_FULL_RETRY_MS = 500;

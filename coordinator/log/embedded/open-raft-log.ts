@@ -1,22 +1,22 @@
-import type { Clock } from "../../common/async/clock.js";
-import type { Logger } from "../../common/logging/logger.js";
-import { systemRandom } from "../../common/async/random.js";
-import type { Random } from "../../common/async/random.js";
+import type { Clock } from "../../../common/async/clock.js";
+import type { Logger } from "../../../common/logging/logger.js";
+import { systemRandom } from "../../../common/async/random.js";
+import type { Random } from "../../../common/async/random.js";
 import { DiskWatch } from "./log-writer.js";
 import { LogOverRaft } from "./raft-log.js";
 import type { RaftLog } from "./raft-log.js";
-import { RAFT_DEFAULTS } from "./raft/config.js";
-import type { RaftConfig, RestoredState } from "./raft/config.js";
-import { RaftCore } from "./raft/core.js";
-import { encodeMembership, foundingEntry, voterIds } from "./raft/membership.js";
-import type { Membership } from "./raft/membership.js";
-import { realDisk } from "./storage/disk.js";
-import type { Disk } from "./storage/disk.js";
-import { LogStorage } from "./storage/log-storage.js";
+import { RAFT_DEFAULTS } from "../raft/config.js";
+import type { RaftConfig, RestoredState } from "../raft/config.js";
+import { RaftCore } from "../raft/core.js";
+import { encodeMembership, foundingEntry, voterIds } from "../raft/membership.js";
+import type { Membership } from "../raft/membership.js";
+import { realDisk } from "../storage/disk.js";
+import type { Disk } from "../storage/disk.js";
+import { LogStorage } from "../storage/log-storage.js";
 import { RAFT_TIMING_DEFAULTS, ticksOf } from "./timing.js";
 import type { RaftTiming } from "./timing.js";
-import { noTransport } from "./transport/peer-transport.js";
-import type { PeerTransport } from "./transport/peer-transport.js";
+import { noTransport } from "../transport/peer-transport.js";
+import type { PeerTransport } from "../transport/peer-transport.js";
 
 type RaftLogOptions = Beginning & {
   /** Data directory, made if there is none. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { RaftCore } from "./raft/core.js";
+import type { RaftCore } from "../raft/core.js";
 import { Proposals } from "./proposals.js";
 
 const MANY = 200_000;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ClusterduckError } from "../../common/errors.js";
-import { VirtualClock } from "../../test/support/virtual-clock.js";
+import { ClusterduckError } from "../../../common/errors.js";
+import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { DiskWatch } from "./log-writer.js";
-import type { MemberTrouble } from "./replicated-log.js";
+import type { MemberTrouble } from "../replicated-log.js";
 
 const full = (free: number): ClusterduckError =>
   new ClusterduckError("DISK_FULL", `Cannot extend the log in "/data": ${free} bytes are free`, {

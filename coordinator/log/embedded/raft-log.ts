@@ -1,27 +1,27 @@
 import { randomUUID } from "node:crypto";
-import type { Clock } from "../../common/async/clock.js";
-import { ClusterduckError } from "../../common/errors.js";
-import type { Logger } from "../../common/logging/logger.js";
-import { CommittedEntries } from "./committed-entries.js";
-import { LeadershipListeners } from "./leadership-listeners.js";
-import { failed, stopping } from "./log-errors.js";
+import type { Clock } from "../../../common/async/clock.js";
+import { ClusterduckError } from "../../../common/errors.js";
+import type { Logger } from "../../../common/logging/logger.js";
+import { CommittedEntries } from "../committed-entries.js";
+import { LeadershipListeners } from "../leadership-listeners.js";
+import { failed, stopping } from "../log-errors.js";
 import type { DiskWatch } from "./log-writer.js";
 import { TierChanges } from "./tier-changes.js";
 import { Proposals } from "./proposals.js";
 import { Contact, raftLogStatus } from "./raft-log-status.js";
 import type { RaftLogStatus } from "./raft-log-status.js";
-import type { RaftCore } from "./raft/core.js";
-import { NO_PAYLOAD } from "./raft/entry.js";
-import { voterIds } from "./raft/membership.js";
-import type { MembershipChange } from "./raft/membership.js";
+import type { RaftCore } from "../raft/core.js";
+import { NO_PAYLOAD } from "../raft/entry.js";
+import { voterIds } from "../raft/membership.js";
+import type { MembershipChange } from "../raft/membership.js";
 import { ReadBarriers } from "./read-barriers.js";
-import { MAX_ENTRY_BYTES } from "./replicated-log.js";
-import type { Leadership, LogEntry, LogPosition, LogSnapshot, ReplicatedLog } from "./replicated-log.js";
+import { MAX_ENTRY_BYTES } from "../replicated-log.js";
+import type { Leadership, LogEntry, LogPosition, LogSnapshot, ReplicatedLog } from "../replicated-log.js";
 import { RaftRunner } from "./raft-runner.js";
 import { assertReplaceable, compactTo } from "./snapshots.js";
-import type { LogStorage } from "./storage/log-storage.js";
+import type { LogStorage } from "../storage/log-storage.js";
 import type { Ticks } from "./timing.js";
-import type { PeerTransport } from "./transport/peer-transport.js";
+import type { PeerTransport } from "../transport/peer-transport.js";
 
 /** What raft adds to the port. */
 export interface RaftLog extends ReplicatedLog {

@@ -1,12 +1,12 @@
-import type { Clock } from "../../common/async/clock.js";
-import type { RaftCore } from "./raft/core.js";
-import type { Position } from "./raft/entry.js";
-import type { ProgressState } from "./raft/progress.js";
-import type { RaftRole } from "./raft/ready.js";
-import type { PeerStatus as CorePeer, RaftStatus } from "./raft/status.js";
-import type { LogStatus, MemberTrouble, MemberProblem, MemberStatus } from "./replicated-log.js";
-import type { LogStorage } from "./storage/log-storage.js";
-import type { PeerLink } from "./transport/peer-transport.js";
+import type { Clock } from "../../../common/async/clock.js";
+import type { RaftCore } from "../raft/core.js";
+import type { Position } from "../raft/entry.js";
+import type { ProgressState } from "../raft/progress.js";
+import type { RaftRole } from "../raft/ready.js";
+import type { PeerStatus as CorePeer, RaftStatus } from "../raft/status.js";
+import type { LogStatus, MemberTrouble, MemberProblem, MemberStatus } from "../replicated-log.js";
+import type { LogStorage } from "../storage/log-storage.js";
+import type { PeerLink } from "../transport/peer-transport.js";
 
 /** How the leader replicates to a peer, and how this member reaches it. */
 type RaftMemberStatus = MemberStatus & {

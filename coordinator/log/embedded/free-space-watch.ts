@@ -1,11 +1,11 @@
 /** Warns that the file system of the data directory is nearly full, while the log can still be written. */
 import { statfs } from "node:fs/promises";
-import type { Clock } from "../../common/async/clock.js";
-import { counted } from "../../common/text/plural.js";
-import { formatBytes } from "../../common/text/format-bytes.js";
-import type { MemberTrouble } from "./replicated-log.js";
-import { RESERVE_BYTES } from "./storage/log-storage.js";
-import { SEGMENT_BYTES } from "./storage/segment.js";
+import type { Clock } from "../../../common/async/clock.js";
+import { counted } from "../../../common/text/plural.js";
+import { formatBytes } from "../../../common/text/format-bytes.js";
+import type { MemberTrouble } from "../replicated-log.js";
+import { RESERVE_BYTES } from "../storage/log-storage.js";
+import { SEGMENT_BYTES } from "../storage/segment.js";
 
 const CHECK_INTERVAL_MS = 2_000;
 /** With less, the log cannot create its next segment. */

@@ -1,22 +1,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemClock } from "../../common/async/clock.js";
-import type { Clock } from "../../common/async/clock.js";
-import { createLogger, silentLogger } from "../../common/logging/logger.js";
-import type { Logger } from "../../common/logging/logger.js";
-import { seededRandom } from "../../common/async/random.js";
-import { VirtualClock } from "../../test/support/virtual-clock.js";
-import { SimulatedProcess } from "../../test/simulation/failover/process.js";
-import { MemoryNetwork } from "../../test/support/memory-network.js";
-import { SimulatedDisk } from "../../test/support/simulated-disk.js";
-import { whole } from "../../test/support/snapshots.js";
-import { until } from "../../test/support/until.js";
+import { systemClock } from "../../../common/async/clock.js";
+import type { Clock } from "../../../common/async/clock.js";
+import { createLogger, silentLogger } from "../../../common/logging/logger.js";
+import type { Logger } from "../../../common/logging/logger.js";
+import { seededRandom } from "../../../common/async/random.js";
+import { VirtualClock } from "../../../test/support/virtual-clock.js";
+import { SimulatedProcess } from "../../../test/simulation/failover/process.js";
+import { MemoryNetwork } from "../../../test/support/memory-network.js";
+import { SimulatedDisk } from "../../../test/support/simulated-disk.js";
+import { whole } from "../../../test/support/snapshots.js";
+import { until } from "../../../test/support/until.js";
 import { openRaftLog } from "./open-raft-log.js";
 import type { RaftLog } from "./raft-log.js";
-import type { Membership } from "./raft/membership.js";
-import type { LogEntry } from "./replicated-log.js";
-import { noTransport } from "./transport/peer-transport.js";
-import type { PeerTransport, TransportHandler } from "./transport/peer-transport.js";
+import type { Membership } from "../raft/membership.js";
+import type { LogEntry } from "../replicated-log.js";
+import { noTransport } from "../transport/peer-transport.js";
+import type { PeerTransport, TransportHandler } from "../transport/peer-transport.js";
 
 test("three members elect a leader and commit what any of them is asked to", async (context) => {
   const tier = await openTier(context, 3);

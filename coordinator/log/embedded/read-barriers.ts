@@ -1,8 +1,8 @@
-import { formatDuration } from "../../common/text/duration.js";
-import { ClusterduckError } from "../../common/errors.js";
-import { overloaded } from "./log-errors.js";
-import type { RaftCore } from "./raft/core.js";
-import type { ReadOutcome } from "./raft/ready.js";
+import { formatDuration } from "../../../common/text/duration.js";
+import { ClusterduckError } from "../../../common/errors.js";
+import { overloaded } from "../log-errors.js";
+import type { RaftCore } from "../raft/core.js";
+import type { ReadOutcome } from "../raft/ready.js";
 
 type Barrier = {
   readonly askedAtMs: number;

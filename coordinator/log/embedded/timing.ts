@@ -1,8 +1,8 @@
-import type { Clock } from "../../common/async/clock.js";
-import { formatDuration } from "../../common/text/duration.js";
-import { ClusterduckError } from "../../common/errors.js";
-import { RAFT_DEFAULTS } from "./raft/config.js";
-import type { RaftConfig } from "./raft/config.js";
+import type { Clock } from "../../../common/async/clock.js";
+import { formatDuration } from "../../../common/text/duration.js";
+import { ClusterduckError } from "../../../common/errors.js";
+import { RAFT_DEFAULTS } from "../raft/config.js";
+import type { RaftConfig } from "../raft/config.js";
 
 /** How fast a tier notices that its leader is gone. All members should agree on it. */
 export type RaftTiming = {
