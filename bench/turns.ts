@@ -11,7 +11,7 @@ import type { NodeRef } from "../common/model/node.js";
 import { Decider } from "../coordinator/decide/decider.js";
 import { nodeChores } from "../coordinator/decide/housekeeping.js";
 import type { DeciderWorld, MemberVote } from "../coordinator/decide/world.js";
-import { packPayload, unpackPayload } from "../coordinator/log/replica/replica-over-log.js";
+import { packPayload, unpackPayload } from "../coordinator/replica/replica-over-log.js";
 import { Plan } from "../coordinator/observe/assignment.js";
 import { ObserverRing, chooseObservers } from "../coordinator/observe/observers.js";
 import type { ObserverCandidate } from "../coordinator/observe/observers.js";

@@ -29,7 +29,7 @@ const COORDINATOR_LAYERS = [
   "coordinator/log/raft",
   "coordinator/log",
   "coordinator/state",
-  "coordinator/log/replica",
+  "coordinator/replica",
   "coordinator/members",
   "coordinator/observe",
   "coordinator/decide",

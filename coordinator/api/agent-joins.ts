@@ -14,7 +14,7 @@ import type { TlsIdentity } from "../../common/tls/identity.js";
 import { OWN_LIFETIME_MS } from "../../common/tls/due.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import { assertAccepted } from "../state/context.js";
 import { refusalToCertify } from "../state/joined-agents.js";
 import type { CertifyAgent } from "../state/joined-agents.js";

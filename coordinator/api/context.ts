@@ -19,7 +19,7 @@ import type { Fleet } from "../observe/fleet.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { MemberHealth } from "../members/tier-health.js";
 import type { NoLeaderWords } from "../members/tier-watch.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { Readiness } from "../readiness/readiness.js";
 import type { JoinTokenRecord } from "../state/model.js";
 import type { AlertResender } from "../triggers/alert-resender.js";

@@ -14,7 +14,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import { shownText } from "../../common/model/file-texts.js";
 import type { Random } from "../../common/async/random.js";
 import { Trouble } from "../../common/logging/failure-log-throttle.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../observe/fleet.js";
 import { renderBalancer } from "../render/render.js";

@@ -1,6 +1,6 @@
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import { allows } from "../state/features.js";
 import type { DeliveryRecord } from "../state/model.js";
 import type { LedgerLine } from "./ledger.js";

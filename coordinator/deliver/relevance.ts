@@ -1,5 +1,5 @@
 import type { EventType } from "../../common/events/catalogue.js";
-import type { AppliedEntry } from "../log/replica/replica.js";
+import type { AppliedEntry } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
 
 const RENDERED: ReadonlySet<EventType> = new Set([

@@ -1,7 +1,7 @@
 import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { RolloutRecord } from "../state/model.js";
 import { RolloutWatch } from "./rollout-watch.js";

@@ -4,7 +4,7 @@ import type { ServiceNodes, Services } from "../../common/model/services.js";
 import { isSameNodes } from "../../common/wire/services.js";
 import { clustersTouched } from "../deliver/relevance.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { AppliedEntry, Replica } from "../log/replica/replica.js";
+import type { AppliedEntry, Replica } from "../replica/replica.js";
 import type { ServicesSource } from "../observe/services-told.js";
 import { clusterNodes } from "../state/state.js";
 import { serviceNodesOf } from "./service-nodes.js";

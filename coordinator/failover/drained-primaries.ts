@@ -2,7 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { waitingKeys } from "../state/host-drains.js";
 import type { StateView } from "../state/model.js";

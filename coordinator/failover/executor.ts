@@ -6,7 +6,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import { ADOPTED, FIRST_CHOICE } from "../../common/model/failover.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { counted } from "../../common/text/plural.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { FailoverEnd, FailoverRecord } from "../state/model.js";
 import type { Asker } from "../state/requests.js";

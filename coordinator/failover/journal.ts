@@ -2,7 +2,7 @@
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { Command } from "../state/commands.js";
 import { assertAccepted } from "../state/context.js";
 import { allows } from "../state/features.js";

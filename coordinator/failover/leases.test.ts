@@ -7,7 +7,7 @@ import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { FleetListener } from "../observe/fleet.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import { FEATURE_LEVEL } from "../state/features.js";
 import { Leases } from "./leases.js";
 

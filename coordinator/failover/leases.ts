@@ -11,7 +11,7 @@ import type { FencingReport, GuardedNode } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import { Wakeup } from "../../common/async/wakeup.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../observe/fleet.js";
 import { recordedGuard } from "../state/agents.js";

@@ -7,7 +7,7 @@ import { nodeKey } from "../../common/model/node.js";
 import { RedisDriver } from "../../redis/driver.js";
 import type { Connect } from "../../redis/driver.js";
 import type { ServerStatus } from "../../redis/status.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import { failoverUnderWay, isStranger } from "../state/failovers.js";
 import { allows } from "../state/features.js";
 import type { FailoverRecord, NodeRecord, ReplicationEvidence } from "../state/model.js";

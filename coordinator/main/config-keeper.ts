@@ -15,7 +15,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import { admitModules } from "../api/methods/admit-modules.js";
 import { hasHash, hashOf } from "./file-config.js";
 import type { ConfigFile, ConfigSource } from "./file-config.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import { actionsKnownToAll } from "../api/rpc/feature-gate.js";
 import { lossesOf } from "../state/apply-config.js";
 import { clusterNodes } from "../state/state.js";

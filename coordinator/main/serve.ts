@@ -26,7 +26,7 @@ import { identify } from "../../common/process/processes.js";
 import { committedLedger } from "../deliver/ledger.js";
 import type { BalancerLine } from "../deliver/ledger.js";
 import { withProxiesElsewhere } from "../deliver/local-proxies.js";
-import { exportSnapshot } from "../log/replica/replica-snapshots.js";
+import { exportSnapshot } from "../replica/replica-snapshots.js";
 import type { OpenedState } from "./open-state.js";
 import { createMetrics } from "../api/http/metrics.js";
 import type { Metrics } from "../api/http/metrics.js";

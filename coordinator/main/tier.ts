@@ -12,7 +12,7 @@ import { TierService } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { DecisionLoop } from "../decide/loop/decision-loop.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { MAX_FRAME_BYTES } from "../log/transport/codec.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import { answerJoin } from "../members/answer-join.js";
 import { answerForwarded } from "../api/rpc/forward-to-leader.js";
 import type { Founder, FoundingView } from "../members/founding.js";

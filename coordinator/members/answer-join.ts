@@ -7,7 +7,7 @@ import type { TlsSource } from "../../common/tls/source.js";
 import type { JoinRequest, JoinResponseSchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { addsItself } from "../log/etcd/members.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { Founder } from "./founding.js";
 import { assertSpeaksForItself, decodeMember, founderOf } from "./identity.js";
 import type { LivingMember } from "./identity.js";

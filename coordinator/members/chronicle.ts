@@ -3,7 +3,7 @@ import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { timeWords } from "../../common/text/time-format.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { Command } from "../state/commands.js";
 import { allows } from "../state/features.js";
 import { isOutage } from "../state/leaders.js";

@@ -6,7 +6,7 @@ import type { Certificate } from "../../common/tls/certificate.js";
 import { isDue } from "../../common/tls/due.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { Command } from "../state/commands.js";
 import { conditionKey, isTold } from "../state/conditions.js";
 import { allows } from "../state/features.js";

@@ -1,4 +1,4 @@
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { assertAccepted } from "../state/context.js";
 

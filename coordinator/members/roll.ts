@@ -1,5 +1,5 @@
 import { createHmac } from "node:crypto";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { MemberRoster } from "../log/transport/peer-auth.js";
 import type { TierFile } from "./tier-file.js";

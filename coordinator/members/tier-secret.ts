@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 
 /** What the tier signs with, which is made when it is first needed. Without a leader then: one that nobody else has. */
 export async function tierSecret(replica: Pick<Replica, "state" | "propose">, id: string): Promise<string> {

@@ -12,7 +12,7 @@ import { issueCommand } from "../../common/tls/words.js";
 import { underEither } from "../../common/async/any-signal.js";
 import { invalid } from "../../common/wire/values.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { FleetAgent } from "./agent.js";
 import { decodeHello } from "./agent-hello.js";
 import type { AgentHello } from "./agent-hello.js";

@@ -7,7 +7,7 @@ import type { PoolOrder } from "../../common/model/pool.js";
 import { encodePoolOrders } from "../../common/wire/pool.js";
 import { toUint64 } from "../../common/wire/values.js";
 import { PrimariesSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { AppliedEntry, Replica } from "../log/replica/replica.js";
+import type { AppliedEntry, Replica } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
 import { isWanted } from "../state/pool-servers.js";
 import { listed } from "../state/state.js";

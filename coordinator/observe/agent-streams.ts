@@ -14,7 +14,7 @@ import type { NodeRef } from "../../common/model/node.js";
 import { localAddresses } from "../../common/net/host-identity.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { RunOrder } from "../../triggers/order.js";
-import type { AppliedEntry, Replica } from "../log/replica/replica.js";
+import type { AppliedEntry, Replica } from "../replica/replica.js";
 import { AgentDoor, assertMayConnect } from "./admit-agent.js";
 import { AgentConnection } from "./agent-connection.js";
 import type { Response } from "./agent-connection.js";

@@ -9,7 +9,7 @@ import { isLoopbackHost } from "../../common/net/loopback.js";
 import { canonicalHost } from "./agent-place.js";
 import type { ShownPlace } from "./agent-place.js";
 import { mayKnow } from "./may-declare.js";
-import type { AppliedEntry } from "../log/replica/replica.js";
+import type { AppliedEntry } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";

@@ -7,7 +7,7 @@ import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { DeclaredNode } from "./agent-hello.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { EventRecord, StateView } from "../state/model.js";
 import { adviceOn, obstacleTo } from "./may-declare.js";
 import type { Declarer, Obstacle } from "./may-declare.js";

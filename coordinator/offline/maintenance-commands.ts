@@ -11,7 +11,7 @@ import { formatBytes } from "../../common/text/format-bytes.js";
 import { bringIntoEtcd } from "./bring-into-etcd.js";
 import { confirm } from "./confirm.js";
 import { readNewestMembers } from "../log/storage/read-directory.js";
-import { readCommandEntry, skipEntry } from "../log/replica/skipped-entries.js";
+import { readCommandEntry, skipEntry } from "../replica/skipped-entries.js";
 import { replaceMemberHint, RESTORE_HINT } from "../log/storage/recover.js";
 import { inspectSnapshot, restoreSnapshot } from "../log/storage/restore-snapshot.js";
 import { verifyLog } from "../log/storage/verify.js";

@@ -2,7 +2,7 @@
 import type { ClusterConfig } from "../../common/config/model.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { FailoverManager } from "../failover/failover-manager.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { Fleet } from "../observe/fleet.js";
 import { failoverPolicyOf } from "../state/primary.js";
 import type { Inspection } from "./inspect.js";

@@ -2,7 +2,7 @@ import { setMaxListeners } from "node:events";
 
 import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/model.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Command } from "../state/commands.js";
 import { definitionOf } from "../state/commands.js";

@@ -2,7 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { majorityOf } from "../../common/model/majority.js";
 import { encodePrimaries } from "../../sentinel/wire.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { OwnIdentity } from "../members/identity.js";
 import type { PrimariesSource } from "../observe/agent-publisher.js";
 import type { RedisClusters } from "./redis-clusters.js";

@@ -3,7 +3,7 @@ import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import { nodeKey } from "../../common/model/node.js";
 import { KnownClusters } from "../../sentinel/known-clusters.js";
 import type { DecisionLoop } from "../decide/loop/decision-loop.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import { clusterNodes } from "../state/state.js";
 import { serverReport } from "./server-reports.js";
 import type { ServerReport } from "./server-reports.js";

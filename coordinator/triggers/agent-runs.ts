@@ -5,7 +5,7 @@ import { NOTHING_DONE } from "../../triggers/actions/action.js";
 import type { ActionOutcome } from "../../triggers/actions/action.js";
 import { compareStarts } from "../../triggers/order.js";
 import type { RunEnd, RunStart } from "../../triggers/order.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { AgentSession, Fleet } from "../observe/fleet.js";
 import { mayKnow } from "../observe/may-declare.js";
 import type { RunRecord } from "../state/model.js";

@@ -1,7 +1,7 @@
 import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import { stableJson } from "../state/state.js";
 import { dueAlerts } from "./due-alerts.js";
 import type { DueAlert } from "./due-alerts.js";

@@ -1,7 +1,7 @@
 import { backoffMs } from "../../common/async/backoff.js";
 import type { ActionConfig, TriggerConfig } from "../../common/config/model.js";
 import type { ActionOutcome } from "../../triggers/actions/action.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { Command } from "../state/commands.js";
 import type { RunRecord } from "../state/model.js";
 

@@ -16,7 +16,7 @@ import { answer, startReceiver } from "../../test/support/receiver.js";
 import { until } from "../../test/support/until.js";
 import { RunKeeper } from "../../triggers/keeper.js";
 import { leaderClock } from "../main/leader-clock.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { RunRecord } from "../state/model.js";
 import { startTriggerRunner } from "./runner.js";
 import type { TriggerRunner, TriggerRunnerOptions } from "./runner.js";

@@ -4,7 +4,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { ErrorCode } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import type { Replica } from "../log/replica/replica.js";
+import type { Replica } from "../replica/replica.js";
 import type { RunRecord } from "../state/model.js";
 import { openRuns } from "../state/run-records.js";
 import { environmentOf, eventJson } from "./environment.js";

@@ -1,6 +1,6 @@
 import { firstRotation } from "../../coordinator/state/rotation.js";
 import type { BalancerConfig, ClusterConfig } from "../../common/config/model.js";
-import type { AppliedEntry, Replica } from "../../coordinator/log/replica/replica.js";
+import type { AppliedEntry, Replica } from "../../coordinator/replica/replica.js";
 import type { Command } from "../../coordinator/state/commands.js";
 import type { DeliveryRecord, NodeRecord, PanicRecord, StateView } from "../../coordinator/state/model.js";
 

@@ -19,7 +19,7 @@ import { FleetServer } from "../../coordinator/observe/agent-streams.js";
 import type { FleetOptions } from "../../coordinator/observe/agent-streams.js";
 import type { DeclaredNode } from "../../coordinator/observe/agent-hello.js";
 import type { FleetTuning } from "../../coordinator/observe/fleet.js";
-import type { AppliedEntry } from "../../coordinator/log/replica/replica.js";
+import type { AppliedEntry } from "../../coordinator/replica/replica.js";
 import type { NodeRecord, StateView } from "../../coordinator/state/model.js";
 import { atEnd, temporaryFolder } from "./at-end.js";
 import { until } from "./until.js";

@@ -1,5 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
-import type { AppliedEntry, Replica } from "../../coordinator/log/replica/replica.js";
+import type { AppliedEntry, Replica } from "../../coordinator/replica/replica.js";
 import { encodeCommand } from "../../coordinator/state/codec.js";
 import { StateMachine } from "../../coordinator/state/machine.js";
 

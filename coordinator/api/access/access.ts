@@ -13,7 +13,7 @@ import type { TlsIdentity } from "../../../common/tls/identity.js";
 import type { TlsSource } from "../../../common/tls/source.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import { ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import type { Replica } from "../../log/replica/replica.js";
+import type { Replica } from "../../replica/replica.js";
 import { hostOf } from "./allowances.js";
 import type { Allowances } from "./allowances.js";
 import { Attempts } from "./attempts.js";

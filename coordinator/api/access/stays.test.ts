@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Caller } from "../../../common/auth/roles.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
-import type { AppliedEntry, Replica } from "../../log/replica/replica.js";
+import type { AppliedEntry, Replica } from "../../replica/replica.js";
 import type { AccessTokenRecord } from "../../state/model.js";
 import { emptyState } from "../../state/state.js";
 import { Stays } from "./stays.js";

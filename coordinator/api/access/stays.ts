@@ -1,6 +1,6 @@
 import type { Caller } from "../../../common/auth/roles.js";
 import type { Clock } from "../../../common/async/clock.js";
-import type { Replica } from "../../log/replica/replica.js";
+import type { Replica } from "../../replica/replica.js";
 import type { StateView } from "../../state/model.js";
 import { endOf } from "./tokens.js";
 

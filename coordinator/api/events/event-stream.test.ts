@@ -6,7 +6,7 @@ import { runInNewContext } from "node:vm";
 
 import { nextTurn } from "../../../common/async/next-turn.js";
 import { fc } from "../../../test/support/properties.js";
-import type { AppliedEntry, Replica } from "../../log/replica/replica.js";
+import type { AppliedEntry, Replica } from "../../replica/replica.js";
 import { emptyState } from "../../state/state.js";
 import type { EventRecord } from "../../state/model.js";
 import { eventStream } from "./event-stream.js";

@@ -1,6 +1,6 @@
 import { isTypeOf } from "../../../common/events/choose.js";
 import type { EventPlace } from "../../../common/events/place.js";
-import type { Replica } from "../../log/replica/replica.js";
+import type { Replica } from "../../replica/replica.js";
 import type { EventRecord } from "../../state/model.js";
 import { assertKept, countUpTo } from "./event-cursor.js";
 

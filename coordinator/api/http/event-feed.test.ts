@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { EVERYTHING } from "../../../common/auth/roles.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
-import type { AppliedEntry } from "../../log/replica/replica.js";
+import type { AppliedEntry } from "../../replica/replica.js";
 import type { EventRecord } from "../../state/model.js";
 import { emptyState } from "../../state/state.js";
 import type { ControlContext } from "../context.js";

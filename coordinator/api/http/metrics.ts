@@ -3,7 +3,7 @@ import { Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from "prom
 import type { ClusterConfig } from "../../../common/config/model.js";
 import { isHeld } from "../../state/rotation.js";
 import { isActive } from "../../state/state.js";
-import type { AppliedEntry } from "../../log/replica/replica.js";
+import type { AppliedEntry } from "../../replica/replica.js";
 import { quorumOf } from "../../members/tier-health.js";
 import type { ControlContext } from "../context.js";
 import { addFailoverMetrics } from "./failover-metrics.js";

@@ -1,6 +1,6 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import { Wakeup } from "../../../common/async/wakeup.js";
-import type { Replica } from "../../log/replica/replica.js";
+import type { Replica } from "../../replica/replica.js";
 import type { FailoverRecord } from "../../state/model.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { knownToAll } from "../rpc/feature-gate.js";

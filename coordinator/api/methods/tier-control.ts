@@ -6,7 +6,7 @@ import { agentAddresses, withTls } from "../agent-joins.js";
 import type { MadeToken, TierControl } from "../context.js";
 import { addsItself } from "../../log/etcd/members.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";
-import type { Replica } from "../../log/replica/replica.js";
+import type { Replica } from "../../replica/replica.js";
 import { assertAccepted } from "../../state/context.js";
 import { listed } from "../../state/state.js";
 import { authorityOf, isJoinToken, peekJoinToken, writeJoinToken } from "../../../common/auth/join-token.js";

@@ -1,6 +1,6 @@
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import type { Replica } from "../../log/replica/replica.js";
+import type { Replica } from "../../replica/replica.js";
 import { ELECTION_PATIENCE_MS } from "../../members/with-leader.js";
 
 const LOOK_AGAIN_MS = 100;

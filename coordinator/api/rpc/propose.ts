@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../../../common/errors.js";
-import type { Replica } from "../../log/replica/replica.js";
+import type { Replica } from "../../replica/replica.js";
 import type { Command } from "../../state/commands.js";
 import { assertAccepted } from "../../state/context.js";
 import type { RequestRecord } from "../../state/model.js";

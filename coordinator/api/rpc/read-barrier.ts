@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../../../common/errors.js";
-import type { Replica } from "../../log/replica/replica.js";
+import type { Replica } from "../../replica/replica.js";
 
 /** Waits until everything acknowledged before is applied here, unless the caller takes what there is. */
 export async function upToDate(

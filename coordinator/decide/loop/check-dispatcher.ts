@@ -2,7 +2,7 @@
 import type { Schedule } from "../../../checks/schedule.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
-import type { Replica } from "../../log/replica/replica.js";
+import type { Replica } from "../../replica/replica.js";
 import { restMs } from "../../observe/fleet.js";
 import type { Fleet } from "../../observe/fleet.js";
 import { chooseObservers } from "../../observe/observers.js";

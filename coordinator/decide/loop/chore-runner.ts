@@ -2,7 +2,7 @@
 import type { Clock } from "../../../common/async/clock.js";
 import { messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
-import type { Replica } from "../../log/replica/replica.js";
+import type { Replica } from "../../replica/replica.js";
 import { restMs } from "../../observe/fleet.js";
 import type { Fleet } from "../../observe/fleet.js";
 import { agentChores, nodeChores } from "../housekeeping.js";

@@ -9,7 +9,7 @@ import { PASSED, TIMED_OUT, aCluster, aNode, aReport } from "../../../test/suppo
 import type { AgentSession, Fleet, FleetListener } from "../../observe/fleet.js";
 import { startDecisionLoop } from "./decision-loop.js";
 import type { DecisionLoop } from "./decision-loop.js";
-import type { AppliedEntry, Replica } from "../../log/replica/replica.js";
+import type { AppliedEntry, Replica } from "../../replica/replica.js";
 import { encodeCommand } from "../../state/codec.js";
 import type { Command } from "../../state/commands.js";
 import { StateMachine } from "../../state/machine.js";

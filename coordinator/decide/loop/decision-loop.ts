@@ -21,7 +21,7 @@ import type { Verdict } from "../verdict.js";
 import { ownObserver } from "../world.js";
 import type { MemberVote, Now } from "../world.js";
 import type { Leadership, ReplicatedLog } from "../../log/replicated-log.js";
-import type { Replica } from "../../log/replica/replica.js";
+import type { Replica } from "../../replica/replica.js";
 import { definitionOf } from "../../state/commands.js";
 import { AgentAbsences } from "./agent-absences.js";
 import { CheckDispatcher } from "./check-dispatcher.js";

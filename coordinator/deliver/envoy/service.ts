@@ -19,7 +19,7 @@ import type {
   Node,
 } from "../../../proto/gen/envoy/service/discovery/v3/ads_pb.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";
-import type { Replica } from "../../log/replica/replica.js";
+import type { Replica } from "../../replica/replica.js";
 import { KINDS, TYPES, TYPE_PREFIX } from "../../../common/model/envoy-resources.js";
 import type { Kind } from "../../../common/model/envoy-resources.js";
 import { FORGOTTEN_MS, NOT_CONNECTED } from "../../state/deliveries.js";

@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../../../common/errors.js";
-import type { AppliedEntry, Replica } from "../../../coordinator/log/replica/replica.js";
+import type { AppliedEntry, Replica } from "../../../coordinator/replica/replica.js";
 import type { Leadership } from "../../../coordinator/log/replicated-log.js";
 import { encodeCommand } from "../../../coordinator/state/codec.js";
 import type { Command } from "../../../coordinator/state/commands.js";

@@ -9,7 +9,7 @@ import { ClusterduckError } from "../../../../common/errors.js";
 import { silentLogger } from "../../../../common/logging/logger.js";
 import { seededRandom } from "../../../../common/async/random.js";
 import type { ReplicatedLog } from "../../../../coordinator/log/replicated-log.js";
-import { Snapshotter } from "../../../../coordinator/log/replica/replica-snapshots.js";
+import { Snapshotter } from "../../../../coordinator/replica/replica-snapshots.js";
 import { StateMachine } from "../../../../coordinator/state/machine.js";
 import { SimulatedDisk } from "../../../support/simulated-disk.js";
 import { whole } from "../../../support/snapshots.js";

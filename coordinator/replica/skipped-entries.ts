@@ -5,10 +5,10 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import writeFileAtomic from "write-file-atomic";
-import { ClusterduckError, messageOf } from "../../../common/errors.js";
-import { realDisk } from "../storage/disk.js";
-import { readDirectory } from "../storage/read-directory.js";
-import type { LogEntry, LogPosition } from "../replicated-log.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { realDisk } from "../log/storage/disk.js";
+import { readDirectory } from "../log/storage/read-directory.js";
+import type { LogEntry, LogPosition } from "../log/replicated-log.js";
 
 const FILE = "skipped-entries.json";
 

@@ -2,11 +2,11 @@
  * Notices that this coordinator cannot commit, whatever the store and the cause. The log reports the faults that it
  * recognizes; this catches the others, which would otherwise stop all decisions while the status looks healthy.
  */
-import type { Clock } from "../../../common/async/clock.js";
-import { ClusterduckError, messageOf } from "../../../common/errors.js";
-import { timeWords } from "../../../common/text/time-format.js";
-import { encodeCommand } from "../../state/codec.js";
-import type { LogPosition, MemberTrouble, ReplicatedLog } from "../replicated-log.js";
+import type { Clock } from "../../common/async/clock.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { timeWords } from "../../common/text/time-format.js";
+import { encodeCommand } from "../state/codec.js";
+import type { LogPosition, MemberTrouble, ReplicatedLog } from "../log/replicated-log.js";
 
 /** A commit normally takes milliseconds, and a leader election less than this. */
 const STALLED_AFTER_MS = 3_000;

@@ -1,6 +1,6 @@
-import type { Command } from "../../state/commands.js";
-import type { CommandResult, EventRecord, StateView } from "../../state/model.js";
-import type { LogPosition } from "../replicated-log.js";
+import type { Command } from "../state/commands.js";
+import type { CommandResult, EventRecord, StateView } from "../state/model.js";
+import type { LogPosition } from "../log/replicated-log.js";
 
 export type AppliedEntry = {
   readonly position: LogPosition;

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { systemClock } from "../../../common/async/clock.js";
-import { ClusterduckError } from "../../../common/errors.js";
-import { temporaryFolder } from "../../../test/support/at-end.js";
-import { encodeCommand } from "../../state/codec.js";
-import type { Command } from "../../state/commands.js";
-import { StateMachine } from "../../state/machine.js";
-import { realDisk } from "../storage/disk.js";
-import { readSnapshotFile } from "../storage/snapshot-file.js";
+import { systemClock } from "../../common/async/clock.js";
+import { ClusterduckError } from "../../common/errors.js";
+import { temporaryFolder } from "../../test/support/at-end.js";
+import { encodeCommand } from "../state/codec.js";
+import type { Command } from "../state/commands.js";
+import { StateMachine } from "../state/machine.js";
+import { realDisk } from "../log/storage/disk.js";
+import { readSnapshotFile } from "../log/storage/snapshot-file.js";
 import { exportSnapshot } from "./replica-snapshots.js";
 
 test("a snapshot that leaves the tier is of one moment, holds all but the join secret, and needs no room on the disk", async (t) => {

@@ -1,12 +1,12 @@
-import type { Clock } from "../../../common/async/clock.js";
-import { ClusterduckError, messageOf } from "../../../common/errors.js";
-import type { Logger } from "../../../common/logging/logger.js";
-import { nextTurn } from "../../../common/async/next-turn.js";
-import { capture } from "../../state/machine.js";
-import type { StateMachine } from "../../state/machine.js";
-import type { ReplicatedLog } from "../replicated-log.js";
-import { isDiskFull } from "../storage/disk.js";
-import { encodeSnapshot } from "../storage/snapshot-file.js";
+import type { Clock } from "../../common/async/clock.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import type { Logger } from "../../common/logging/logger.js";
+import { nextTurn } from "../../common/async/next-turn.js";
+import { capture } from "../state/machine.js";
+import type { StateMachine } from "../state/machine.js";
+import type { ReplicatedLog } from "../log/replicated-log.js";
+import { isDiskFull } from "../log/storage/disk.js";
+import { encodeSnapshot } from "../log/storage/snapshot-file.js";
 import type { OpenReplica } from "./replica.js";
 
 /** Large entries (cuts with many ballots, configurations) call for a snapshot before there are many. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ClusterduckError } from "../../../common/errors.js";
-import { VirtualClock } from "../../../test/support/virtual-clock.js";
+import { ClusterduckError } from "../../common/errors.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { CommitWatch } from "./commit-watch.js";
 
 const PAYLOAD = new Uint8Array([1]);
