@@ -17,7 +17,7 @@ export const PROGRAMS = {
   "duck-coordinator": "coordinator/program.ts",
   // Internal helper programs, which operators do not start.
   "duck-trigger-keeper": "triggers/keeper-program.ts",
-  "duck-stream-worker": "coordinator/observe/workers/worker-program.ts",
+  "duck-stream-worker": "coordinator/fleet/workers/worker-program.ts",
   "duck-config-parser": "common/config/parse-program.ts",
   "duck-module": "common/extension/module-program.ts",
 };

@@ -31,7 +31,7 @@ const COORDINATOR_LAYERS = [
   "coordinator/state",
   "coordinator/replica",
   "coordinator/members",
-  "coordinator/observe",
+  "coordinator/fleet",
   "coordinator/decide",
   "coordinator/decide/loop",
   "coordinator/render",

@@ -16,7 +16,7 @@ import type { Random } from "../../common/async/random.js";
 import { Trouble } from "../../common/logging/failure-log-throttle.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { Fleet } from "../observe/fleet.js";
+import type { Fleet } from "../fleet/fleet.js";
 import { renderBalancer } from "../render/render.js";
 import type { RolloutRecord } from "../state/model.js";
 import { holdOf, isHolding } from "../state/rollouts.js";

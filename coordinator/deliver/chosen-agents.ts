@@ -1,6 +1,6 @@
 import type { BalancerConfig } from "../../common/config/model.js";
 import { counted } from "../../common/text/plural.js";
-import type { AgentSession } from "../observe/fleet.js";
+import type { AgentSession } from "../fleet/fleet.js";
 import type { AgentRecord } from "../state/model.js";
 
 type Candidate = Pick<AgentRecord, "id" | "labels" | "proxies">;

@@ -15,8 +15,8 @@ import { HelloSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { NO_ENVOYS, HEALTHY_PROXY, bundleFixture, outcomeOf } from "../../test/support/delivery-fixtures.js";
 import { fakeReplica, nodeRecord, type FakeReplica } from "../../test/support/fake-replica.js";
 import { haproxyConfig, proxyTarget } from "../../test/support/haproxy-views.js";
-import { decodeHello } from "../observe/agent-hello.js";
-import type { AgentSession, FleetListener } from "../observe/fleet.js";
+import { decodeHello } from "../fleet/agent-hello.js";
+import type { AgentSession, FleetListener } from "../fleet/fleet.js";
 import type { NodeRecord } from "../state/model.js";
 import { startDelivery, type Delivery, type DeliveryOptions } from "./delivery.js";
 

@@ -4,7 +4,7 @@ import { messageOf } from "../../common/errors.js";
 import { systemRandom } from "../../common/async/random.js";
 import type { Random } from "../../common/async/random.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { Fleet } from "../observe/fleet.js";
+import type { Fleet } from "../fleet/fleet.js";
 import { BalancerDelivery } from "./balancer-delivery.js";
 import type { BalancerParts } from "./balancer-delivery.js";
 import { hasFirstRound } from "./first-round.js";

@@ -2,7 +2,7 @@ import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/model.js";
 import type { ServiceNode, ServiceNodes } from "../../common/model/services.js";
 import { UNJUDGED_GRACE_MS } from "../deliver/first-round.js";
-import { homeOf } from "../observe/assignment.js";
+import { homeOf } from "../fleet/assignment.js";
 import { byRole } from "../render/by-role.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { isJudged } from "../state/state.js";

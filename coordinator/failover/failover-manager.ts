@@ -4,7 +4,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { RedisDriver } from "../../redis/driver.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { Fleet } from "../observe/fleet.js";
+import type { Fleet } from "../fleet/fleet.js";
 import type { Command } from "../state/commands.js";
 import type { FailoverRecord } from "../state/model.js";
 import { currentPrimary, primaryRecord } from "../state/primary.js";

@@ -6,7 +6,7 @@ import type { FencingState } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
-import type { FleetListener } from "../observe/fleet.js";
+import type { FleetListener } from "../fleet/fleet.js";
 import type { Replica } from "../replica/replica.js";
 import { FEATURE_LEVEL } from "../state/features.js";
 import { Leases } from "./leases.js";

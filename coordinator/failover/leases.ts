@@ -13,7 +13,7 @@ import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import { Wakeup } from "../../common/async/wakeup.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { Fleet } from "../observe/fleet.js";
+import type { Fleet } from "../fleet/fleet.js";
 import { recordedGuard } from "../state/agents.js";
 import { failoverUnderWay } from "../state/failovers.js";
 import { allows } from "../state/features.js";

@@ -32,7 +32,7 @@ import { createMetrics } from "../api/http/metrics.js";
 import type { Metrics } from "../api/http/metrics.js";
 import { startHttpServer } from "../api/http/server.js";
 import type { CoordinatorOptions } from "./options.js";
-import { StreamWorkers, workersFor } from "../observe/workers/stream-workers.js";
+import { StreamWorkers, workersFor } from "../fleet/workers/stream-workers.js";
 import { allows } from "../state/features.js";
 import { headlineOf } from "../api/status/headline.js";
 import { problemsOf } from "../api/status/problems.js";

@@ -3,7 +3,7 @@ import type { ClusterConfig } from "../../common/config/model.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { FailoverManager } from "../failover/failover-manager.js";
 import type { Replica } from "../replica/replica.js";
-import type { Fleet } from "../observe/fleet.js";
+import type { Fleet } from "../fleet/fleet.js";
 import { failoverPolicyOf } from "../state/primary.js";
 import type { Inspection } from "./inspect.js";
 import type { ReadinessItem } from "./item.js";

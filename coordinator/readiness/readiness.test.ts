@@ -6,7 +6,7 @@ import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { clusterOf, nodeOf } from "../../test/support/cluster-config.js";
 import { machineReplica } from "../../test/support/machine-replica.js";
 import type { Assessment } from "../failover/assessment.js";
-import type { AgentSession } from "../observe/fleet.js";
+import type { AgentSession } from "../fleet/fleet.js";
 import type { Inspection } from "./inspect.js";
 import { Readiness } from "./readiness.js";
 

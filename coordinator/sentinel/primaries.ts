@@ -4,7 +4,7 @@ import { encodePrimaries } from "../../sentinel/wire.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../replica/replica.js";
 import type { OwnIdentity } from "../members/identity.js";
-import type { PrimariesSource } from "../observe/agent-publisher.js";
+import type { PrimariesSource } from "../fleet/agent-publisher.js";
 import type { RedisClusters } from "./redis-clusters.js";
 import { sentinelsOf } from "./tier.js";
 

@@ -9,7 +9,7 @@ import { machineReplica } from "../../test/support/machine-replica.js";
 import { until } from "../../test/support/until.js";
 import { NOTHING_DONE } from "../../triggers/actions/action.js";
 import type { RunOrder } from "../../triggers/order.js";
-import type { AgentSession, FleetListener } from "../observe/fleet.js";
+import type { AgentSession, FleetListener } from "../fleet/fleet.js";
 import { FEATURE_LEVEL } from "../state/features.js";
 import { AgentRuns } from "./agent-runs.js";
 

@@ -5,7 +5,7 @@ import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { BatchEncoder } from "../../agent/stream/batch-encoder.js";
 import type { Batch } from "../../agent/stream/observation-buffer.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
-import { NUMBERS_MAX, ObservationReader } from "../../coordinator/observe/agent-connection.js";
+import { NUMBERS_MAX, ObservationReader } from "../../coordinator/fleet/agent-connection.js";
 import { ObservationBatchSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ObservationBatch } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { fc } from "../support/properties.js";

@@ -1,8 +1,8 @@
 /** Finds nodes that are still registered at an address that their agent's host has lost. */
 import { parseAddress } from "../../../common/model/address.js";
 import { nodeKey } from "../../../common/model/node.js";
-import { canonicalHost } from "../../observe/agent-place.js";
-import type { AgentSession } from "../../observe/fleet.js";
+import { canonicalHost } from "../../fleet/agent-place.js";
+import type { AgentSession } from "../../fleet/fleet.js";
 import type { NodeRecord } from "../../state/model.js";
 import { listed } from "../../state/state.js";
 import type { ControlContext, Problem } from "../context.js";

@@ -3,7 +3,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import type { NodeRef } from "../../../common/model/node.js";
 import type { AgentSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import type { AgentSession } from "../../observe/fleet.js";
+import type { AgentSession } from "../../fleet/fleet.js";
 import type { AgentRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
 import { nodesAtFormerAddresses } from "../status/moved-hosts.js";

@@ -1,4 +1,4 @@
-import { arrivalMs } from "../../observe/fleet.js";
+import { arrivalMs } from "../../fleet/fleet.js";
 import type { StateView } from "../../state/model.js";
 
 /** Since when agents are disconnected from this coordinator. Times are monotonic milliseconds. */

@@ -6,7 +6,7 @@ import type { NodeRef } from "../../../common/model/node.js";
 import type { Observation } from "../../../common/model/observation.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { PASSED, TIMED_OUT, aCluster, aNode, aReport } from "../../../test/support/decision-fixtures.js";
-import type { AgentSession, Fleet, FleetListener } from "../../observe/fleet.js";
+import type { AgentSession, Fleet, FleetListener } from "../../fleet/fleet.js";
 import { startDecisionLoop } from "./decision-loop.js";
 import type { DecisionLoop } from "./decision-loop.js";
 import type { AppliedEntry, Replica } from "../../replica/replica.js";

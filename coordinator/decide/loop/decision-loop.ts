@@ -9,7 +9,7 @@ import type { Logger } from "../../../common/logging/logger.js";
 import type { Ballot, BallotEvidence, Transition } from "../../../common/model/cut.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { Facts, ObservationReport } from "../../../common/model/observation.js";
-import type { Fleet } from "../../observe/fleet.js";
+import type { Fleet } from "../../fleet/fleet.js";
 import { Decider } from "../decider.js";
 import type { NodeJudgement } from "../decider.js";
 import type { Evidence } from "../evidence.js";

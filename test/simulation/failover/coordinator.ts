@@ -4,7 +4,7 @@ import type { Transition } from "../../../common/model/cut.js";
 import type { NodeRef, NodeRole, NodeState } from "../../../common/model/node.js";
 import { decodeLeaseRequest } from "../../../common/wire/lease.js";
 import { FailoverManager } from "../../../coordinator/failover/failover-manager.js";
-import type { AgentSession, FleetListener } from "../../../coordinator/observe/fleet.js";
+import type { AgentSession, FleetListener } from "../../../coordinator/fleet/fleet.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
 import { LeaseRequestSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { SimulatedAgent } from "./agent.js";

@@ -1,7 +1,7 @@
 import type { Clock } from "../../../common/async/clock.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import { TriggerRuns } from "../../../agent/trigger-runs.js";
-import type { AgentSession, Fleet, FleetListener } from "../../../coordinator/observe/fleet.js";
+import type { AgentSession, Fleet, FleetListener } from "../../../coordinator/fleet/fleet.js";
 import type { RunEnd } from "../../../triggers/order.js";
 import { Pipe } from "../failover/network.js";
 import type { FailoverNetwork } from "../failover/network.js";
