@@ -44,7 +44,7 @@ export async function runAgent(options: AgentOptions): Promise<void> {
       onStarted: (agent) => {
         tls?.onChange(() => agent.reconnect());
         if (tls !== null)
-          void stayKnown({ ...{ tls, clock, random, logger, signal }, coordinators: agent.coordinators });
+          void stayKnown({ tls, clock, random, logger, signal, coordinators: agent.coordinators });
         options.onStarted?.({ ...agent, reloadTls: async () => tls?.reload() ?? false });
       },
     });

@@ -9,7 +9,9 @@ test("a coordinator that is behind never takes clients back to an old primary", 
   const told = new PrimariesTold(NOTHING_TOLD, systemClock);
   const tell = (term: number, index: number, port: number): boolean =>
     told.take({
-      ...{ position: { term, index }, sentinels: [], quorum: 2 },
+      position: { term, index },
+      sentinels: [],
+      quorum: 2,
       clusters: [
         {
           name: "cache",

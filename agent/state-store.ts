@@ -119,8 +119,14 @@ const servicesSchema = z.object({
       index: z.int(),
       nodes: z.array(
         z.object({
-          ...{ addr: z.string(), ip: z.string(), weight: z.number(), networkIdentity: z.string() },
-          ...{ isBackup: z.boolean(), isActive: z.boolean(), isPrimary: z.boolean(), isReplica: z.boolean() },
+          addr: z.string(),
+          ip: z.string(),
+          weight: z.number(),
+          networkIdentity: z.string(),
+          isBackup: z.boolean(),
+          isActive: z.boolean(),
+          isPrimary: z.boolean(),
+          isReplica: z.boolean(),
         }),
       ),
     }),
@@ -186,7 +192,8 @@ export class StateStore {
   /** @throws ClusterduckError DISK_FAILED */
   saveServices({ position, services, indexes }: KeptServices): Promise<void> {
     const clusters = [...services].map(([name, nodes]) => ({
-      ...{ name, index: indexes.get(name) ?? 0 },
+      name,
+      index: indexes.get(name) ?? 0,
       nodes: [...nodes.values()],
     }));
     return this.#write(SERVICES_FILE, { version: FORMAT, position, clusters });

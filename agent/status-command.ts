@@ -76,7 +76,10 @@ function proxies(status: AgentStatus): string {
 
 function servers(status: AgentStatus): string {
   const rows = status.servers.map(({ name, cluster, addr, phase, isRegistered }) => [
-    ...[name, cluster, addr, phase],
+    name,
+    cluster,
+    addr,
+    phase,
     isRegistered ? "yes" : "no",
   ]);
   return table(["SERVER", "CLUSTER", "ADDR", "PHASE", "REGISTERED"], rows);

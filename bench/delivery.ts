@@ -31,7 +31,9 @@ import { percentile, readOptions, textTable } from "./support/figures.js";
 type Kind = keyof typeof SERVED_PROXIES;
 
 const { nodes, rounds, proxies } = readOptions(process.argv.slice(2), {
-  ...{ nodes: 1_000, rounds: 50, proxies: 1 },
+  nodes: 1_000,
+  rounds: 50,
+  proxies: 1,
 }).numbers;
 const isFleet = proxies > 1;
 

@@ -31,8 +31,16 @@ import { familyOf, loadAverage, usageOf, usageOfAll } from "./support/process-us
 import { simulateAgents } from "./support/simulated-agents.js";
 
 const { numbers, isJson } = readOptions(process.argv.slice(2), {
-  ...{ agents: 2_000, heartbeat: 1, nodes: 1, every: 10, members: 3, workers: 1 },
-  ...{ steps: 2, seconds: 10, kills: 9, simulated: 0 },
+  agents: 2_000,
+  heartbeat: 1,
+  nodes: 1,
+  every: 10,
+  members: 3,
+  workers: 1,
+  steps: 2,
+  seconds: 10,
+  kills: 9,
+  simulated: 0,
 });
 const EMULATOR_PATH = fileURLToPath(new URL("support/agent-emulator.ts", import.meta.url));
 const SIMULATED = fileURLToPath(new URL("support/simulated-agents.ts", import.meta.url));
@@ -146,7 +154,11 @@ async function measureRealAgent(tier: CoordinatorTier) {
   for (const server of servers) cleanups.push(() => server.stop());
   const [dns, http] = [await freeDnsPort(), await freePort()].map((port) => `127.0.0.1:${port}`);
   const agent = {
-    ...{ id: "real", state_dir: "agent", dns, http, tls: await tls.issue("agent", "real") },
+    id: "real",
+    state_dir: "agent",
+    dns,
+    http,
+    tls: await tls.issue("agent", "real"),
     coordinators: tier.members.map(({ grpc }) => grpc),
     nodes: servers.map(({ addr }) => ({ cluster: "web", addr })),
   };

@@ -20,7 +20,10 @@ import { startBenchTier } from "./support/tier.js";
 import type { BenchTier } from "./support/tier.js";
 
 const { numbers, isJson } = readOptions(process.argv.slice(2), {
-  ...{ readers: 1_000, changes: 100, seconds: 10, kills: 5 },
+  readers: 1_000,
+  changes: 100,
+  seconds: 10,
+  kills: 5,
 });
 const NODES = 50;
 const READERS = fileURLToPath(new URL("./support/page-readers.mjs", import.meta.url));
@@ -76,7 +79,8 @@ async function measure(
   const others = await startProgram({
     command: process.execPath,
     args: [READERS, httpAddress, token, String(readers - 1)],
-    ...{ readyWhen: null, hasIpc: true },
+    readyWhen: null,
+    hasIpc: true,
   });
   await once(others.child, "message");
   const end = new AbortController();
@@ -101,14 +105,13 @@ async function measure(
   await others.stop();
   reader.destroy();
   return {
-    ...{
-      readers,
-      changesPerSecond: changes / seconds,
-      cpu,
-      delayP50Ms: median(delays),
-      delayP99Ms: percentile(delays, 0.99),
-    },
-    ...{ detectionMs: median(detections), lost },
+    readers,
+    changesPerSecond: changes / seconds,
+    cpu,
+    delayP50Ms: median(delays),
+    delayP99Ms: percentile(delays, 0.99),
+    detectionMs: median(detections),
+    lost,
   };
 }
 

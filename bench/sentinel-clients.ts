@@ -142,10 +142,13 @@ async function runTrial(
 function startWriter(name: string, [program = "", ...args]: readonly string[], ports: readonly number[]) {
   const env = {
     ...process.env,
-    ...{ SENTINELS: ports.map((port) => `127.0.0.1:${port}`).join(","), MASTER: "cache", PREFIX: `${name}:` },
+    SENTINELS: ports.map((port) => `127.0.0.1:${port}`).join(","),
+    MASTER: "cache",
+    PREFIX: `${name}:`,
   };
   const child = spawn(program.includes("/") ? join(FOLDER, program) : program, args, {
-    ...{ cwd: FOLDER, env },
+    cwd: FOLDER,
+    env,
     stdio: ["ignore", "pipe", "ignore"],
   });
   const acknowledged: { readonly number: number; readonly atMs: number }[] = [];

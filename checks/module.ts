@@ -29,7 +29,8 @@ export function createModuleCheck(context: CheckContext, clock: Clock = systemCl
   hosts.set(path, known);
   known.users += 1;
   const subject: JsonObject = {
-    ...{ cluster: node.cluster, addr: formatAddress(address) },
+    cluster: node.cluster,
+    addr: formatAddress(address),
     name: address.kind === "tcp" ? address.host : "",
     ...(reach.kind === "tcp"
       ? { host: reach.host, port: reach.port }

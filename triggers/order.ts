@@ -86,7 +86,9 @@ export function encodeEnd({ start, outcome }: RunEnd): MessageInitShape<typeof R
   const { isSuccess, exitCode, signal, outputTail, error, position } = outcome;
   return {
     start: encodeStart(start),
-    ...{ isSuccess, outputTail, error },
+    isSuccess,
+    outputTail,
+    error,
     ...(exitCode === null ? {} : { exitCode }),
     ...(position === undefined ? {} : { position }),
     signal: signal ?? "",

@@ -43,8 +43,14 @@ function told(web: readonly string[], db: readonly string[]): Services {
       addrs.map((addr) => [
         addr,
         {
-          ...{ addr, ip: "", weight: 1, networkIdentity: "" },
-          ...{ isBackup: false, isActive: true, isPrimary: false, isReplica: false },
+          addr,
+          ip: "",
+          weight: 1,
+          networkIdentity: "",
+          isBackup: false,
+          isActive: true,
+          isPrimary: false,
+          isReplica: false,
         },
       ]),
     );

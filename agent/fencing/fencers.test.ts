@@ -44,7 +44,10 @@ function fencersOf(memories: ReadonlyMap<string, FencingMemory> = new Map(), ran
   const assign = (...addrs: readonly string[]): void =>
     fencers.assign(
       addrs.map((addr) => ({
-        ...{ node: { cluster: "cache", addr }, epoch: 1, clusterType: "redis" as const, checks: [] },
+        node: { cluster: "cache", addr },
+        epoch: 1,
+        clusterType: "redis" as const,
+        checks: [],
         guard: { others: [] },
       })),
     );

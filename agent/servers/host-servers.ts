@@ -44,7 +44,10 @@ export class HostServers {
 
   nodes(): AgentConfig["nodes"] {
     return this.#serving.map(({ cluster, addr, order }) => ({
-      ...{ cluster, addr, attributes: {}, isDisabled: false },
+      cluster,
+      addr,
+      attributes: {},
+      isDisabled: false,
       isSpare: order?.isSpare === true,
     }));
   }

@@ -36,7 +36,9 @@ test("a server whose agent was killed before it had noted it is found by the nex
   notes.write({ ...place, keeper, server: null, phase: "starting", order });
 
   const pool = new PoolServers({
-    ...{ stateDir, clock, logger: silentLogger },
+    stateDir,
+    clock,
+    logger: silentLogger,
     config: () => ({ commands: {}, coordinators: ["127.0.0.1:1"] }) as unknown as AgentConfig,
     isRegistered: () => false,
     onWord: () => undefined,
@@ -115,7 +117,9 @@ async function startOne(t: TestContext, wish: Partial<AgentCommandConfig>) {
   const serve = { cwd: null, env: {}, user: null, ports: { first: port, last: port }, ...wish };
   const poolOf = (id: string): PoolServers => {
     const made = new PoolServers({
-      ...{ stateDir, clock, logger: silentLogger },
+      stateDir,
+      clock,
+      logger: silentLogger,
       config: () => ({ id, commands: { serve }, coordinators: ["127.0.0.1:1"] }) as unknown as AgentConfig,
       isRegistered: () => false,
       onWord: () => undefined,

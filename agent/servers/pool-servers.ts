@@ -153,7 +153,11 @@ export class PoolServers {
       );
     this.#notes.makeFolder();
     return KeptServer.open({
-      ...{ name, cluster: order.cluster, notes: this.#notes, clock, logger },
+      name,
+      cluster: order.cluster,
+      notes: this.#notes,
+      clock,
+      logger,
       pooled: { order, agentId: id },
       mayStart: () => !kept.order.isReplaced,
       command: command ?? { command: [order.command], cwd: null, env: {}, user: null },

@@ -94,7 +94,11 @@ export async function runServer(words: readonly string[], request: RunServerRequ
   };
   try {
     const server = await KeptServer.open({
-      ...{ name, cluster, notes, logger, clock: systemClock },
+      name,
+      cluster,
+      notes,
+      logger,
+      clock: systemClock,
       output: "inherit",
       timeouts: () => timeouts,
       host: options.host ?? (await addressTowards(config.agent.coordinators[0] ?? "")),

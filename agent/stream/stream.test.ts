@@ -23,7 +23,9 @@ test("a coordinator that was away for long and then says no once is asked again 
       throw new ClusterduckError("PERMISSION_DENIED", "not over this port");
     },
     handlers: {
-      ...{ hello: () => ({}), services: () => null, onAssignment: () => undefined },
+      hello: () => ({}),
+      services: () => null,
+      onAssignment: () => undefined,
     } as unknown as StreamHandlers,
     clock,
     // The longest waits that there can be.

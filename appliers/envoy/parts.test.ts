@@ -40,7 +40,8 @@ function renderWith(place: "in" | "out", changes: Parameters<typeof envoyConfig>
   const rendering = renderEnvoy(
     viewOf(
       envoyConfig({
-        ...{ deliver: "local", frontends: { web: { bind: [":443 ssl crt /etc/site.pem"], options: [] } } },
+        deliver: "local",
+        frontends: { web: { bind: [":443 ssl crt /etc/site.pem"], options: [] } },
         ...changes,
       }),
       [clusterSlice([nodeSlice("10.0.0.1:80", { place }), nodeSlice("10.0.0.2:80")])],

@@ -27,8 +27,18 @@ test("a module writes files that belong together, and those before stay when it 
     stateDir: folder,
     clock: systemClock,
     target: {
-      ...{ path: files.servers, files, module, program: "", check: "", health: "", extraFiles: [] },
-      ...{ reload: { kind: "none" }, quietMs: 0, quietMaxMs: 0, reloadEveryMs: 0, statsSocket: null },
+      path: files.servers,
+      files,
+      module,
+      program: "",
+      check: "",
+      health: "",
+      extraFiles: [],
+      reload: { kind: "none" },
+      quietMs: 0,
+      quietMaxMs: 0,
+      reloadEveryMs: 0,
+      statsSocket: null,
     },
   });
   const order = (index: number, active: readonly string[]) => {

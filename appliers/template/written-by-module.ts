@@ -38,8 +38,13 @@ export function writtenByModule(
       if (typeof written === "string") {
         const { appliedGeneration, observedGeneration } = await observe();
         return {
-          ...{ balancer, wantedGeneration: bundle.generation, method: "refused" },
-          ...{ appliedGeneration, observedGeneration, warnings: [], fencing: bundle.fencing },
+          balancer,
+          wantedGeneration: bundle.generation,
+          method: "refused",
+          appliedGeneration,
+          observedGeneration,
+          warnings: [],
+          fencing: bundle.fencing,
           error: `Module ${JSON.stringify(module.path)} produced no files: ${written}`,
           durationMs: clock.monotonicMs() - startedMs,
         };

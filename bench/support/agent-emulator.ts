@@ -125,11 +125,19 @@ function handlersOf({ id, nodes }: FleetAgent): StreamHandlers {
       proxies: new Map(),
       poolWords: null,
     }),
-    ...{ latest: () => [], services: () => services, leaseRequest: () => null },
-    ...{ onWelcome: ignore, onMembers: ignore, onPrimaries: ignore, onPoolOrders: ignore },
+    latest: () => [],
+    services: () => services,
+    leaseRequest: () => null,
+    onWelcome: ignore,
+    onMembers: ignore,
+    onPrimaries: ignore,
+    onPoolOrders: ignore,
     onServices: (update) => void (services = update.services),
-    ...{ onAssignment: ignore, onProbe: ignore, onBundle: ignore },
-    ...{ onLease: ignore, onRun: ignore },
+    onAssignment: ignore,
+    onProbe: ignore,
+    onBundle: ignore,
+    onLease: ignore,
+    onRun: ignore,
   };
 }
 

@@ -26,10 +26,22 @@ export type ConnectionCounts = readonly number[];
 
 export function fleetHelloOf({ id, nodes }: Pick<FleetAgent, "id" | "nodes">): Introduction {
   return {
-    ...{ agentId: id, bootId: id, host: id, zone: "", labels: {}, version: VERSION, networkIdentity: id },
+    agentId: id,
+    bootId: id,
+    host: id,
+    zone: "",
+    labels: {},
+    version: VERSION,
+    networkIdentity: id,
     nodes: nodes.map((node) => ({ node, attributes: {} })),
-    ...{ proxies: [], addresses: [], execChecks: [], clusterId: "", commands: [], serverCommands: [] },
-    ...{ answersSentinel: false, answersDiscovery: true },
+    proxies: [],
+    addresses: [],
+    execChecks: [],
+    clusterId: "",
+    commands: [],
+    serverCommands: [],
+    answersSentinel: false,
+    answersDiscovery: true,
     formerAddresses: [],
   };
 }

@@ -51,7 +51,10 @@ export function fleetYaml(services: readonly string[], port: number, round: numb
     },
     balancers: {
       edge: {
-        ...{ type: "haproxy", mode: "file", deliver: "agents", clusters: ["web", "containers"] },
+        type: "haproxy",
+        mode: "file",
+        deliver: "agents",
+        clusters: ["web", "containers"],
         frontends: { web: { bind: `127.0.0.1:${port}` } },
         algorithm: round % 2 === 0 ? "roundrobin" : "leastconn",
       },

@@ -411,7 +411,8 @@ test("a trigger runs on the leader, on coordinators, or on agents, which are tol
   assert.deepEqual(runOnOf(`run_on: coordinators, ${shell}`), { kind: "coordinators" });
   assert.deepEqual(runOnOf(`run_on: agents, ${command}`), { kind: "agents", labels: {}, ...commands });
   assert.deepEqual(runOnOf(`run_on: {agents: {role: web}}, ${command}`), {
-    ...{ kind: "agents", labels: { role: "web" } },
+    kind: "agents",
+    labels: { role: "web" },
     ...commands,
   });
   const refused = (text: string): string =>

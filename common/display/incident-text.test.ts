@@ -102,7 +102,9 @@ function tell(clusters: readonly Casualty[], wish: Partial<IncidentNews> = {}) {
 
 function casualty(name: string, nodes: number, lost: number): Casualty {
   const examples = Array.from({ length: Math.min(lost, 3) }, (_, at) => ({
-    ...{ addr: `10.0.0.${at + 1}:80`, state: "down" as const, cause: "refused" },
+    addr: `10.0.0.${at + 1}:80`,
+    state: "down" as const,
+    cause: "refused",
   }));
   return { name, nodes, lost, examples, lacksPrimary: false };
 }

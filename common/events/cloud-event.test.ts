@@ -5,8 +5,15 @@ import { cloudEvent } from "./cloud-event.js";
 import { readPlace } from "./place.js";
 
 const LOST = {
-  ...{ clusterId: "k1", index: 4711, ordinal: 2, type: "agent.lost", atMs: Date.UTC(2026, 2, 5, 3, 10) },
-  ...{ cluster: "", addr: "", message: 'Agent "a1" is lost', data: { agent: "a1", cause: "silent" } },
+  clusterId: "k1",
+  index: 4711,
+  ordinal: 2,
+  type: "agent.lost",
+  atMs: Date.UTC(2026, 2, 5, 3, 10),
+  cluster: "",
+  addr: "",
+  message: 'Agent "a1" is lost',
+  data: { agent: "a1", cause: "silent" },
 };
 
 test("cloudEvent() has everything that CloudEvents 1.0 asks for, and an id that says where it stands", () => {

@@ -83,7 +83,8 @@ test("after a goodbye the other end may be gone for ever, and its socket keeps n
   });
   let socket: Socket | null = null;
   const connection = new Connection(`127.0.0.1:${(between.address() as AddressInfo).port}`, {
-    ...{ connectMs: 10_000, keepaliveMs: 20 },
+    connectMs: 10_000,
+    keepaliveMs: 20,
     open: () => (socket = connect((between.address() as AddressInfo).port, "127.0.0.1")),
   });
   const session = await connection.session();

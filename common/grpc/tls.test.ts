@@ -336,7 +336,11 @@ test("strangers from one address do not keep those of another from being heard",
   const { server } = await start(t, await tier.issue("member", "c1"));
   const open = (localAddress: string) =>
     connectTls({
-      ...{ port: server.port, host: "127.0.0.1", localAddress, ca: tier.ca, servername: "localhost" },
+      port: server.port,
+      host: "127.0.0.1",
+      localAddress,
+      ca: tier.ca,
+      servername: "localhost",
       ALPNProtocols: ["h2"],
     }).on("error", () => undefined);
   const strangers = Array.from({ length: 16 }, () => open("127.0.0.1").resume());
@@ -347,8 +351,10 @@ test("strangers from one address do not keep those of another from being heard",
   const session = connectHttp2("https://localhost", { createConnection: () => open("127.0.0.2") });
   t.after(() => session.destroy());
   const request = session.request({
-    ...{ ":method": "POST", ":path": "/clusterduck.v1.ControlService/GetStatus" },
-    ...{ "content-type": "application/grpc", te: "trailers" },
+    ":method": "POST",
+    ":path": "/clusterduck.v1.ControlService/GetStatus",
+    "content-type": "application/grpc",
+    te: "trailers",
   });
   const [headers] = (await once(request, "response")) as [IncomingHttpHeaders];
 

@@ -72,8 +72,12 @@ test("toPlain() writes an event as a CloudEvent, also within another message", (
 
   assert.deepEqual(plain["events"], [
     {
-      ...{ specversion: "1.0", id: "7.1", source: "/clusterduck", type: "config" },
-      ...{ time: "2023-11-14T22:13:20.123Z", datacontenttype: "application/json" },
+      specversion: "1.0",
+      id: "7.1",
+      source: "/clusterduck",
+      type: "config",
+      time: "2023-11-14T22:13:20.123Z",
+      datacontenttype: "application/json",
       data: { revision: 7, message: "taken" },
     },
   ]);

@@ -26,7 +26,9 @@ export function encodeServices(position: Fencing, before: Services | null, after
     return isNews ? [{ cluster, nodes: news, removed }] : [];
   });
   return {
-    ...{ term: toUint64(position.term), index: toUint64(position.index), isFull: before === null },
+    term: toUint64(position.term),
+    index: toUint64(position.index),
+    isFull: before === null,
     changed,
     removed: [...known.keys()].filter((cluster) => !after.has(cluster)),
   };

@@ -50,7 +50,14 @@ export function agentChores(
       const { id, bootId, host, zone, labels, version, proxies, networkIdentity, commands = [] } = each;
       const guards = each.guards ?? state.agents.get(id)?.guards ?? [];
       const agent = {
-        ...{ id, bootId, host, zone, labels, version, proxies, networkIdentity },
+        id,
+        bootId,
+        host,
+        zone,
+        labels,
+        version,
+        proxies,
+        networkIdentity,
         ...(areGuardsKnown && guards.length > 0 ? { guards } : {}),
         ...(commands.length > 0 ? { commands } : {}),
       };

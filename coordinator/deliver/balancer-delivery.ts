@@ -118,7 +118,9 @@ export class BalancerDelivery {
     return this.#lines()
       .filter(({ target }) => target === LOCAL_TARGET || log.leadership().isLeader)
       .map(({ target, state, error, health }) => ({
-        ...{ state, error, proxy: rolloutName(target, coordinatorId) },
+        state,
+        error,
+        proxy: rolloutName(target, coordinatorId),
         problem: health?.problem ?? "",
       }));
   }
@@ -283,7 +285,8 @@ export class BalancerDelivery {
     const key = JSON.stringify([kind, target, mode]);
     if (this.#local?.key === key) return;
     this.#local = {
-      ...{ key, health: this.#local?.health ?? null },
+      key,
+      health: this.#local?.health ?? null,
       applier: this.#parts.createApplier({ kind, balancer, target, mode }),
     };
     this.#targets.get(LOCAL_TARGET)?.close();
@@ -331,8 +334,12 @@ export class BalancerDelivery {
     const { name: balancer } = this.#config;
     const { target, wantedGeneration, appliedGeneration, method, durationMs, state, error } = line;
     const fields = {
-      ...{ balancer, target, wanted: wantedGeneration, applied: appliedGeneration },
-      ...{ method, durationMs },
+      balancer,
+      target,
+      wanted: wantedGeneration,
+      applied: appliedGeneration,
+      method,
+      durationMs,
     };
     if (state === "converged") {
       logger.info("delivery.converged", { ...fields, ...trouble.recovered() });

@@ -75,7 +75,10 @@ class Deliverer implements Delivery {
     const mayRecord = (): boolean => log.leadership().isLeader;
     this.#recorder = new DeliveryRecorder({ replica, logger, mayRecord });
     this.#rollouts = new Rollouts({
-      ...{ replica, log, logger, clock },
+      replica,
+      log,
+      logger,
+      clock,
       lookAt: async (balancer) => this.#balancers.get(balancer)?.lookAtLocal(),
       standings: (balancer) => this.#balancers.get(balancer)?.standings() ?? [],
       refusalOf: (balancer) => this.#balancers.get(balancer)?.refusalOfSettings() ?? "",

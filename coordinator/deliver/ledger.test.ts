@@ -7,12 +7,25 @@ import { committedLedger, committedLine } from "./ledger.js";
 import type { LedgerLine } from "./ledger.js";
 
 const TAKEN: DeliveryRecord = {
-  ...{ balancer: "edge", target: "edge-1", wantedGeneration: "aa", appliedGeneration: "aa", error: "" },
+  balancer: "edge",
+  target: "edge-1",
+  wantedGeneration: "aa",
+  appliedGeneration: "aa",
+  error: "",
   atMs: 1_000,
 };
 const PROXY: LedgerLine = {
-  ...{ target: "edge-1", wantedGeneration: "aa", appliedGeneration: "aa", observedGeneration: "aa" },
-  ...{ state: "converged", error: "", warnings: [], lagMs: 0, method: "reload", durationMs: 1, health: null },
+  target: "edge-1",
+  wantedGeneration: "aa",
+  appliedGeneration: "aa",
+  observedGeneration: "aa",
+  state: "converged",
+  error: "",
+  warnings: [],
+  lagMs: 0,
+  method: "reload",
+  durationMs: 1,
+  health: null,
   ageMs: 3,
 };
 

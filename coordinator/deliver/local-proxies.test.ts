@@ -8,8 +8,17 @@ import type { BalancerLine, LedgerLine } from "./ledger.js";
 import { localProxiesToWire, withProxiesElsewhere } from "./local-proxies.js";
 
 const TAKEN: LedgerLine = {
-  ...{ target: "local", wantedGeneration: "g1", appliedGeneration: "g1", observedGeneration: "g1" },
-  ...{ state: "converged", error: "", warnings: [], ageMs: 3, lagMs: 0, method: "reload", durationMs: 1 },
+  target: "local",
+  wantedGeneration: "g1",
+  appliedGeneration: "g1",
+  observedGeneration: "g1",
+  state: "converged",
+  error: "",
+  warnings: [],
+  ageMs: 3,
+  lagMs: 0,
+  method: "reload",
+  durationMs: 1,
   health: { ...HEALTHY_PROXY, connections: 4 },
 };
 const C1 = { id: "c1", boot: "boot of c1" };
@@ -68,7 +77,12 @@ test("a proxy alone is called local, and those that agents write have their name
 
 function balancer(wantedGeneration: string, ...proxies: readonly LedgerLine[]): BalancerLine {
   return {
-    ...{ name: "edge", wantedGeneration, config: "", warnings: [], refusals: [], unclaimed: "" },
+    name: "edge",
+    wantedGeneration,
+    config: "",
+    warnings: [],
+    refusals: [],
+    unclaimed: "",
     proxies,
   };
 }

@@ -96,8 +96,16 @@ function lineOf(
   const health =
     told.health === undefined ? null : proxyHealthsFromWire([told.health], toldAtMs).get(told.balancer);
   return {
-    ...{ target, wantedGeneration, appliedGeneration, observedGeneration, error, warnings },
-    ...{ ageMs, lagMs, method, durationMs },
+    target,
+    wantedGeneration,
+    appliedGeneration,
+    observedGeneration,
+    error,
+    warnings,
+    ageMs,
+    lagMs,
+    method,
+    durationMs,
     state: isOld ? "pending" : (told.state as DeliveryState),
     health: health ?? null,
   };

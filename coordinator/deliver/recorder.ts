@@ -40,7 +40,11 @@ export class DeliveryRecorder {
     const isLate = line.state === "behind";
     if (isLate && !allows(this.#options.replica.state, "conditions")) return;
     const delivery = {
-      ...{ balancer, target, wantedGeneration, appliedGeneration, error },
+      balancer,
+      target,
+      wantedGeneration,
+      appliedGeneration,
+      error,
       ...(isLate ? { isLate: true as const } : {}),
     };
     this.#next.set(key, { delivery, isRepeated });

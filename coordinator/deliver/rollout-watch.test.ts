@@ -48,7 +48,9 @@ test("a proxy that collapses goes back alone; what was wrong before is not the c
   assert.equal(everywhere.next([ailing, standing("edge-2")], "", 0), null);
   const collapsed = standing("edge-2", { problem: "nobody listens on port 80 any more" });
   assert.deepEqual(everywhere.next([ailing, collapsed], "", 1_000), {
-    ...{ kind: "returned", proxy: "edge-2", reason: "nobody listens on port 80 any more" },
+    kind: "returned",
+    proxy: "edge-2",
+    reason: "nobody listens on port 80 any more",
   });
 });
 
@@ -66,14 +68,22 @@ test("settings have proven well when every proxy that is there has had them for 
 test("settings that cannot be rendered are taken back, so that the proxies follow the nodes again", () => {
   const reason = 'cluster "web" has no nodes';
   assert.deepEqual(watch({ phase: "everywhere" }).next([], reason, 0), {
-    ...{ kind: "returned", proxy: null, reason },
+    kind: "returned",
+    proxy: null,
+    reason,
   });
 });
 
 function watch(changes: Partial<RolloutRecord>, unwellBefore: readonly string[] = []): RolloutWatch {
   const rollout: RolloutRecord = {
-    ...{ balancer: "front", revision: 3, before: haproxyConfig(), phase: "everywhere" },
-    ...{ canary: "", reason: "", returned: {}, atMs: 0 },
+    balancer: "front",
+    revision: 3,
+    before: haproxyConfig(),
+    phase: "everywhere",
+    canary: "",
+    reason: "",
+    returned: {},
+    atMs: 0,
     ...changes,
   };
   return new RolloutWatch(rollout, CANARY_MS, new Set(unwellBefore));

@@ -19,7 +19,11 @@ test("discovery returns the nodes in rotation that have a weight, with the netwo
 
   assert.equal(isWaiting, false);
   const rows = [...nodes.values()].map(({ addr, ip, weight, isBackup, networkIdentity }) => [
-    ...[addr, ip, weight, isBackup, networkIdentity],
+    addr,
+    ip,
+    weight,
+    isBackup,
+    networkIdentity,
   ]);
   assert.deepEqual(rows, [
     ["a:80", "10.0.0.1", 5, true, ""],

@@ -21,12 +21,14 @@ test("a primary on a drained host is switched over as soon as possible, even if 
   await replica.propose({ type: "applyConfig", config, ...text }, "test");
   await replica.propose({ type: "agentFound", agent }, "test");
   const transitions = [...replica.state.nodes.values()].map(({ cluster, addr, epoch }) => ({
-    ...{ node: { cluster, addr }, epoch, from: "unknown" as const, to: "healthy" as const, cause: "" },
-    ...{
-      isConclusive: false,
-      ballots: [],
-      role: addr === "a:1" ? ("primary" as const) : ("replica" as const),
-    },
+    node: { cluster, addr },
+    epoch,
+    from: "unknown" as const,
+    to: "healthy" as const,
+    cause: "",
+    isConclusive: false,
+    ballots: [],
+    role: addr === "a:1" ? ("primary" as const) : ("replica" as const),
   }));
   await replica.propose({ type: "cut", transitions }, "test");
   let isInSync = false;
@@ -35,7 +37,9 @@ test("a primary on a drained host is switched over as soon as possible, even if 
     const leadership = { isLeader: false };
     const listeners: ((leadership: Leadership) => void)[] = [];
     const drainedPrimaries = new DrainedPrimaries({
-      ...{ replica, clock, logger: silentLogger },
+      replica,
+      clock,
+      logger: silentLogger,
       log: {
         leadership: () => leadership as Leadership,
         onLeadership: (listener) => {

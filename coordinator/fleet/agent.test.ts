@@ -6,8 +6,19 @@ import { FleetAgent } from "./agent.js";
 import type { AgentHello } from "./agent-hello.js";
 
 const HELLO: AgentHello = {
-  ...{ id: "a1", bootId: "0", host: "h", zone: "", labels: {}, version: "1", nodes: [], proxies: [] },
-  ...{ addresses: [], networkIdentity: "", assignmentRevision: 0, firstSequence: 1, clusterId: "" },
+  id: "a1",
+  bootId: "0",
+  host: "h",
+  zone: "",
+  labels: {},
+  version: "1",
+  nodes: [],
+  proxies: [],
+  addresses: [],
+  networkIdentity: "",
+  assignmentRevision: 0,
+  firstSequence: 1,
+  clusterId: "",
   answersSentinel: false,
   answersDiscovery: false,
   formerAddresses: [],

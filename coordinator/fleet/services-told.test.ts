@@ -18,7 +18,9 @@ test("an agent is told everything once, then what changes, and nothing that it k
   assert.equal(said(returning, ALL), null);
   for (const told of [fresh, returning])
     assert.deepEqual(said(told, new Map([["web", nodes("10.0.0.1:80")]])), {
-      ...{ isFull: false, changed: ["web"], removed: ["shop"] },
+      isFull: false,
+      changed: ["web"],
+      removed: ["shop"],
     });
 });
 

@@ -26,8 +26,15 @@ test("a first configuration that says where triggers run waits until the tier he
     await replica.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "test" }, "leader");
   };
   const keeper = new ConfigKeeper({
-    ...{ coordinatorId: "c1", directory: await temporaryFolder(t), source: null, isAlone: false },
-    ...{ extensions: {}, replica, clock: { ...systemClock, sleep }, logger: silentLogger, signal: t.signal },
+    coordinatorId: "c1",
+    directory: await temporaryFolder(t),
+    source: null,
+    isAlone: false,
+    extensions: {},
+    replica,
+    clock: { ...systemClock, sleep },
+    logger: silentLogger,
+    signal: t.signal,
   });
   t.after(() => keeper.close());
 

@@ -114,7 +114,11 @@ export async function serve(parts: ServeParts, closers: Closers): Promise<Served
   });
   const guarded = guard(offered, { allowances, notes, stays });
   const joins = agentJoins({
-    ...{ replica, tls, allowances, notes, clock },
+    replica,
+    tls,
+    allowances,
+    notes,
+    clock,
     ownAddress: () => identity.agentAddress,
   });
   const entrance = {
@@ -164,7 +168,9 @@ export async function serve(parts: ServeParts, closers: Closers): Promise<Served
   if (http !== null && config.http !== null) {
     const { address, publicName } = http;
     identity.httpAddress = pageAddress({
-      ...{ listen: config.http, port: Number(/(?<=:)\d+$/.exec(address)?.[0]), publicName },
+      listen: config.http,
+      port: Number(/(?<=:)\d+$/.exec(address)?.[0]),
+      publicName,
       agentAddress: identity.agentAddress,
     });
   }
@@ -208,7 +214,9 @@ async function answerSentinel(
   const { replica, log, watch } = opened;
   const { startSentinel } = await import("../../sentinel/server.js");
   const server = await startSentinel({
-    ...{ config, clusters: supervision.redisClusters.known, clock: options.clock },
+    config,
+    clusters: supervision.redisClusters.known,
+    clock: options.clock,
     tier: () => tierOf({ self: identity.self(), state: replica.state, log, watch }),
     operations: operationsOf({
       state: replica.state,
@@ -220,7 +228,9 @@ async function answerSentinel(
   closers.add(() => server.close());
   const { port } = server;
   return advertisedAddress({
-    ...{ listen: config.listen, port, hostAddresses: localAddresses() },
+    listen: config.listen,
+    port,
+    hostAddresses: localAddresses(),
     // By the name that others know this host by: a certificate may be for that alone.
     advertise: isLoopbackHost(config.listen.host)
       ? null
@@ -277,7 +287,12 @@ function controlContext(
       return { httpAddress: identity.httpAddress, isHttps: http !== null && !isLoopbackHost(http.host) };
     },
     tier: tierControl({
-      ...{ id, replica, log, watch, tls, clock },
+      id,
+      replica,
+      log,
+      watch,
+      tls,
+      clock,
       agentAddress: () => identity.agentAddress,
     }),
   };

@@ -97,7 +97,8 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
   closers.add(() => loop.close());
 
   const envoys = new EnvoyService({
-    ...{ replica, log },
+    replica,
+    log,
     clock: options.clock,
     logger: logger.child("envoy"),
   });
@@ -114,7 +115,9 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
   });
   closers.add(() => delivery.close());
   const failovers = new FailoverManager({
-    ...{ replica, log, fleet },
+    replica,
+    log,
+    fleet,
     clock: options.clock,
     logger: logger.child("failover"),
     checkNow: (nodes) => loop.look(nodes),
@@ -132,7 +135,11 @@ export function startSupervision(parts: SupervisionParts, closers: Closers): Sup
   closers.add(() => readiness.close());
   const triggers = startTriggers(parts, closers);
   const agentRuns = new AgentRuns({
-    ...{ replica, fleet, clock, headline: parts.headline, owner: ownerOf(parts.identity.self()) },
+    replica,
+    fleet,
+    clock,
+    headline: parts.headline,
+    owner: ownerOf(parts.identity.self()),
     isLeader: () => log.leadership().isLeader,
     logger: logger.child("triggers"),
   });

@@ -126,7 +126,8 @@ function missingOf({ isLeader, members, wallMs }: Sight): readonly ConditionReco
 function endingOf(sight: Sight): readonly ConditionRecord[] {
   const { id, isLeader, own, authorities, wallMs } = sight;
   const named = (certificate: Certificate, coordinator: string) => ({
-    ...{ certificate, coordinator },
+    certificate,
+    coordinator,
     whose: describeCertificate(certificate),
   });
   const agents = sight.agents.filter(
@@ -140,7 +141,9 @@ function endingOf(sight: Sight): readonly ConditionRecord[] {
   return [...(own === null ? [] : [named(own, id)]), ...(isLeader ? ofTier : [])]
     .filter(({ certificate }) => isDue(certificate, wallMs))
     .map(({ certificate, whose, ...owner }) => ({
-      ...{ kind: "ending", certificate: whose, endsAtMs: certificate.notAfterMs },
+      kind: "ending",
+      certificate: whose,
+      endsAtMs: certificate.notAfterMs,
       ...owner,
     }));
 }

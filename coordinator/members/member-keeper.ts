@@ -65,7 +65,10 @@ export class MemberKeeper {
     const told = {
       ...places,
       ...(sentinelAddress === undefined ? {} : { sentinelAddress }),
-      ...{ version, networkIdentity, diskId, featureLevel },
+      version,
+      networkIdentity,
+      diskId,
+      featureLevel,
     };
     const { replica } = this.#options;
     const known = replica.state.members.get(id);

@@ -45,7 +45,12 @@ export async function openInEtcd(options: OpenInEtcdOptions, known: TierFile | n
   try {
     const hasOldLog = await hasSegments(dataDir);
     const { log, clusterId, diskId } = await openEtcdLog({
-      ...{ etcd, memberId: id, address, clock, signal, onWaiting },
+      etcd,
+      memberId: id,
+      address,
+      clock,
+      signal,
+      onWaiting,
       diskId: known?.diskId ?? null,
       host: networkIdentity(),
       lifeMs: Math.max(LIFE_MIN_MS, 2 * raft.electionMs),

@@ -85,10 +85,16 @@ function follower() {
   let heardAtMs = clock.monotonicMs();
   const peers = () =>
     [0, clock.monotonicMs() - heardAtMs, 0].map((silentMs, at) => ({
-      ...{ id: `c${at + 1}`, role: "voter" as const, address: "", silentMs, matchIndex: null },
+      id: `c${at + 1}`,
+      role: "voter" as const,
+      address: "",
+      silentMs,
+      matchIndex: null,
     }));
   const watch = new TierWatch({
-    ...{ id: "c1", clock, logger: silentLogger },
+    id: "c1",
+    clock,
+    logger: silentLogger,
     log: {
       leadership: () => ({ leaderId: "c2", term: 3, isLeader: false }),
       onLeadership: () => () => undefined,
@@ -108,7 +114,10 @@ test("with a store that all share, others that are away keep nobody from leading
       leadership: () => ({ leaderId, term: 3, isLeader: leaderId === "c1" }),
       onLeadership: () => () => undefined,
       status: () => ({
-        ...{ commitIndex: 1, firstIndex: 1, bytes: 0, storeSilentMs: 20 },
+        commitIndex: 1,
+        firstIndex: 1,
+        bytes: 0,
+        storeSilentMs: 20,
         members: [
           { ...member, id: "c1", silentMs: 0 },
           { ...member, id: "c2", silentMs: null, awayMs: 600_000 },

@@ -48,7 +48,11 @@ test("whoever begins again is alone, of another incarnation, in a term that nobo
   const named = { directory, coordinatorId: "c1", clusterId: "k1" };
   const members = ["c1", "c2", "c3"].map((id) => ({ id, role: "voter" as const, address: `${id}:1` }));
   const storage = await LogStorage.open({
-    ...{ directory, memberId: "c1", clusterId: "k1", disk: realDisk, clock: systemClock },
+    directory,
+    memberId: "c1",
+    clusterId: "k1",
+    disk: realDisk,
+    clock: systemClock,
     logger: silentLogger,
   });
   await storage.append({

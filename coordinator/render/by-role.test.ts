@@ -22,7 +22,13 @@ function inUse(
   const place = index === undefined ? {} : { index };
   const end = { atMs: 0, isDone: true, note: "", pauseMs: null, ...place };
   const failover: FailoverRecord = {
-    ...{ id: "1", cluster: "cache", from: null, to: chosen ?? "", by: "", beganAtMs: 0, end },
+    id: "1",
+    cluster: "cache",
+    from: null,
+    to: chosen ?? "",
+    by: "",
+    beganAtMs: 0,
+    end,
   };
   const failovers = new Map(chosen === undefined ? [] : [["1", failover]]);
   const { clusters } = balancerView(

@@ -12,7 +12,9 @@ const DAY_MS = 86_400_000;
 
 const MISSING: ConditionRecord = { kind: "missing", coordinator: "c2", sinceMs: NOON_MS, cause: "" };
 const ENDING: ConditionRecord = {
-  ...{ kind: "ending", certificate: 'member "c2"', coordinator: "c2" },
+  kind: "ending",
+  certificate: 'member "c2"',
+  coordinator: "c2",
   endsAtMs: NOON_MS + 29 * DAY_MS,
 };
 
@@ -65,8 +67,13 @@ test("each certificate that ends soon is told once, also when the next one does"
 test("nothing is awaited of a coordinator that was removed", () => {
   const { machine, propose, note } = scene();
   const member = {
-    ...{ id: "c2", raftAddress: "10.0.0.2:9910", agentAddress: "", httpAddress: "" },
-    ...{ version: "1", networkIdentity: "", diskId: "d" },
+    id: "c2",
+    raftAddress: "10.0.0.2:9910",
+    agentAddress: "",
+    httpAddress: "",
+    version: "1",
+    networkIdentity: "",
+    diskId: "d",
   };
   propose(0, { type: "setMember", member });
   note(1, MISSING);

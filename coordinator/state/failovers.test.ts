@@ -47,16 +47,25 @@ test("a second primary gets no traffic while the chosen one leads, and a new one
   const isIn = (): readonly boolean[] =>
     [...machine.view.nodes.values()].map(({ rotation }) => rotation.place === "in");
   const transitions = [...machine.view.nodes.values()].map(({ cluster, addr, epoch }) => ({
-    ...{ node: { cluster, addr }, epoch, from: "unknown", to: "healthy", cause: "" },
-    ...{ role: "primary", isConclusive: false, ballots: [] },
+    node: { cluster, addr },
+    epoch,
+    from: "unknown",
+    to: "healthy",
+    cause: "",
+    role: "primary",
+    isConclusive: false,
+    ballots: [],
   })) as unknown as Extract<Command, { type: "cut" }>["transitions"];
   apply({ type: "cut", transitions });
   assert.deepEqual(isIn(), [false, false]);
 
   apply({ type: "beginFailover", cluster: "cache", from: null, to: "b:1" });
   apply({
-    ...{ type: "endFailover", id: String(machine.view.index) },
-    ...{ isDone: true, note: "", pauseMs: null },
+    type: "endFailover",
+    id: String(machine.view.index),
+    isDone: true,
+    note: "",
+    pauseMs: null,
   });
 
   assert.deepEqual(isIn(), [false, true]);
@@ -115,7 +124,8 @@ function ledBy(primary: string, ...replicas: readonly string[]) {
     ...(addr === primary
       ? ({ role: "primary" } as const)
       : ({ role: "replica", standby: "a replica" } as const)),
-    ...{ isConclusive: false, ballots: [] },
+    isConclusive: false,
+    ballots: [],
   }));
   apply({ type: "cut", transitions });
   return { machine, apply };

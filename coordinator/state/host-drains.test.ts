@@ -120,8 +120,13 @@ function tier() {
   apply({ type: "applyConfig", config, yaml, source: "api", fileHash: "", ifRevision: null });
   for (const id of ["a", "b"]) apply(agentOf(id));
   const transitions = [...machine.view.nodes.values()].map(({ cluster, addr, epoch }) => ({
-    ...{ node: { cluster, addr }, epoch, from: "unknown" as const, to: "healthy" as const, cause: "" },
-    ...{ isConclusive: false, ballots: [] },
+    node: { cluster, addr },
+    epoch,
+    from: "unknown" as const,
+    to: "healthy" as const,
+    cause: "",
+    isConclusive: false,
+    ballots: [],
     ...(cluster === "cache" ? { role: addr === "a:3" ? ("primary" as const) : ("replica" as const) } : {}),
   }));
   apply({ type: "cut", transitions });

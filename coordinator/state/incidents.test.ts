@@ -312,7 +312,9 @@ function trigger(id: string): TriggerConfig {
 
 function cluster(name: string, count: number, wish: Partial<ClusterConfig> = {}): ClusterConfig {
   return clusterOf({
-    ...{ name, nodes: addrs(count).map((addr) => nodeOf(addr)), triggers: [trigger("people")] },
+    name,
+    nodes: addrs(count).map((addr) => nodeOf(addr)),
+    triggers: [trigger("people")],
     ...wish,
   });
 }

@@ -110,8 +110,15 @@ function begin(context: Context, name: string, lookAt: LookAt): void {
   // Several may begin in one entry, but those have another audience.
   const id = state.incidents.has(String(index)) ? `${index}-${name}` : String(index);
   const incident: IncidentRecord = {
-    ...{ id, openedAtMs: atMs, clusters: [lookAt(name)], wellSinceMs: null, closedAtMs: null },
-    ...{ told: {}, worse: null, news: [], acknowledged: null },
+    id,
+    openedAtMs: atMs,
+    clusters: [lookAt(name)],
+    wellSinceMs: null,
+    closedAtMs: null,
+    told: {},
+    worse: null,
+    news: [],
+    acknowledged: null,
   };
   advance(context, incident, lookAt);
   const over = [...state.incidents.values()].filter(({ closedAtMs }) => closedAtMs !== null);
@@ -377,7 +384,9 @@ function casualtyOf(
     lost: lost.length,
     ...(allows(state, "healthyCounts") ? { healthy: nodeCounts(all).healthy } : {}),
     examples: lost.slice(0, EXAMPLES).map((node) => ({
-      ...{ addr: node.addr, state: heldStateOf(node), cause: node.cause.slice(0, MAX_CAUSE) },
+      addr: node.addr,
+      state: heldStateOf(node),
+      cause: node.cause.slice(0, MAX_CAUSE),
     })),
     lacksPrimary: nodes.some(({ role }) => role !== null) && !all.some(takesWrites),
   };

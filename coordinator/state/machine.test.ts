@@ -593,8 +593,12 @@ test("what proxies have taken is forgotten when the balancer becomes another kin
   const tier = new Tier();
   const configure = (balancers: ReplicatedConfig["balancers"]): void =>
     void tier.propose({
-      ...{ type: "applyConfig", source: "api", fileHash: "", ifRevision: null },
-      ...{ yaml: JSON.stringify(balancers), config: { clusters: {}, balancers } },
+      type: "applyConfig",
+      source: "api",
+      fileHash: "",
+      ifRevision: null,
+      yaml: JSON.stringify(balancers),
+      config: { clusters: {}, balancers },
     });
   configure(balancer("haproxy"));
   const taken = { wantedGeneration: "1", appliedGeneration: "1", error: "" };

@@ -140,14 +140,12 @@ class Fleet {
     const round = this.#round;
     const address = (at: number): string => `10.${1 + (at >> 16)}.${(at >> 8) & 255}.${at & 255}:80`;
     const agent = {
-      ...{
-        id: `agent-${round}`,
-        bootId: `boot-${round}`,
-        host: `host-${round}`,
-        zone: "a",
-        labels: {},
-        version: "1",
-      },
+      id: `agent-${round}`,
+      bootId: `boot-${round}`,
+      host: `host-${round}`,
+      zone: "a",
+      labels: {},
+      version: "1",
       proxies: ["edge"],
     };
     this.#do({ type: "agentFound", agent });

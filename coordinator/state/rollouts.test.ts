@@ -95,7 +95,9 @@ test("a step that was meant for other settings is refused", () => {
   const before = tier.rollout();
 
   const result = tier.propose({
-    ...{ type: "moveRollout", balancer: "front", revision },
+    type: "moveRollout",
+    balancer: "front",
+    revision,
     step: { kind: "returned", proxy: null, reason: "late" },
   });
 
@@ -129,14 +131,18 @@ class Tier {
         balancers: { front: balancer },
       },
       yaml: JSON.stringify(balancer),
-      ...{ source: "api", fileHash: "", ifRevision: null },
+      source: "api",
+      fileHash: "",
+      ifRevision: null,
     });
   }
 
   move(step: RolloutStep): void {
     const result = this.propose({
-      ...{ type: "moveRollout", balancer: "front" },
-      ...{ revision: this.rollout()?.revision ?? 0, step },
+      type: "moveRollout",
+      balancer: "front",
+      revision: this.rollout()?.revision ?? 0,
+      step,
     });
     assert.ok(result.isAccepted);
   }

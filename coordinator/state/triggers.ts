@@ -146,7 +146,13 @@ export function createIncidentRuns(
   const { cluster, triggers, news } = told;
   if (triggers.length === 0) return;
   const event: TriggerEventData = {
-    ...{ type: "incident", cluster, index, atMs, ...addrsOf(state, cluster), node: null, incident: news },
+    type: "incident",
+    cluster,
+    index,
+    atMs,
+    ...addrsOf(state, cluster),
+    node: null,
+    incident: news,
   };
   const newId = runIds(context);
   for (const each of triggers) {

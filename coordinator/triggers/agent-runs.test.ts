@@ -80,7 +80,10 @@ async function benchOf(t: TestContext, command = "note", clusters?: readonly str
   const replica = machineReplica(systemClock);
   const orders: RunOrder[] = [];
   const bench = {
-    ...{ replica, orders, isLeader: true, isConnected: true },
+    replica,
+    orders,
+    isLeader: true,
+    isConnected: true,
     listener: {} as FleetListener,
     add: async (addr: string): Promise<void> => {
       const node = { cluster: "web", addr };
@@ -101,7 +104,10 @@ async function benchOf(t: TestContext, command = "note", clusters?: readonly str
   );
   await replica.propose({ type: "agentFound", agent }, "test");
   const runs = new AgentRuns({
-    ...{ replica, clock: systemClock, logger: silentLogger, owner: "coordinator:c1#b1" },
+    replica,
+    clock: systemClock,
+    logger: silentLogger,
+    owner: "coordinator:c1#b1",
     isLeader: () => bench.isLeader,
     headline: () => "A node of db is down",
     fleet: {

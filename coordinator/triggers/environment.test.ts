@@ -94,7 +94,12 @@ test("an agent passes on all that a command on a coordinator is told", () => {
 
   const lost = { name: "web", nodes: 2, lost: 1, examples: [], lacksPrimary: false };
   const incident: IncidentNews = {
-    ...{ id: "7", phase: "opened", sinceMs: 1_000, untilMs: null, clusters: [lost], acknowledged: null },
+    id: "7",
+    phase: "opened",
+    sinceMs: 1_000,
+    untilMs: null,
+    clusters: [lost],
+    acknowledged: null,
   };
 
   const told = eventVariables({ ...RUN, event: { ...RUN.event, node, incident } }, "Calm.");

@@ -134,8 +134,11 @@ test("a coordinator that died between a run's start and its command leaves it to
   const late = await earlier.run(
     { ...record, attempts: 1 },
     {
-      ...{ actions: [{ action: shellOf(`${command} late`), env: {} }], key: "k", input: "" },
-      ...{ order, signal: new AbortController().signal },
+      actions: [{ action: shellOf(`${command} late`), env: {} }],
+      key: "k",
+      input: "",
+      order,
+      signal: new AbortController().signal,
     },
   );
   await earlier.close();

@@ -226,8 +226,13 @@ export class Clients {
   #recordInitialValue(register: Register): void {
     const key = keyOf(register);
     this.history.push({
-      ...{ client: "setup", key, op: "write", value: "" },
-      ...{ invoke_ns: -2, return_ns: -1, outcome: "ok" },
+      client: "setup",
+      key,
+      op: "write",
+      value: "",
+      invoke_ns: -2,
+      return_ns: -1,
+      outcome: "ok",
     });
   }
 }

@@ -66,7 +66,9 @@ export async function runUnderFaults(options: EnduranceOptions): Promise<Enduran
   const loadMs = durationMs + HEALS_WITHIN_MS;
   const clusters = clustersFor(loadMs);
   const tier = await startNamespaceTier({
-    ...{ size: SIZE, clusters, smallDiskOf },
+    size: SIZE,
+    clusters,
+    smallDiskOf,
     snapshotEntries: SNAPSHOT_ENTRIES,
   });
   let clients: Clients | null = null;

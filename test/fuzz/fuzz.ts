@@ -22,8 +22,17 @@ import { readResourceUsage } from "./resource-usage.js";
 import type { ResourceUsage } from "./resource-usage.js";
 
 const INTERFACES: readonly OpenInterface[] = [
-  ...[openAgents, openMembers, openEnvoys, openOperators],
-  ...[openHttp, openSentinel, openConfigurations, openRaw, openDiscovery, openJoins, openReceivers],
+  openAgents,
+  openMembers,
+  openEnvoys,
+  openOperators,
+  openHttp,
+  openSentinel,
+  openConfigurations,
+  openRaw,
+  openDiscovery,
+  openJoins,
+  openReceivers,
 ];
 
 export type FuzzOptions = {

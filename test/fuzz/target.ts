@@ -94,7 +94,15 @@ ${clusters}
     pids.set(`${id}'s worker`, Number(started["pid"]));
   }
   return {
-    ...{ tier, played, members, programs, pids, watchFolder, clusterId, token, well: well.addr },
+    tier,
+    played,
+    members,
+    programs,
+    pids,
+    watchFolder,
+    clusterId,
+    token,
+    well: well.addr,
     sentinelPort: sentinels[0] ?? 0,
     discovery: { dns, http, agentCheck },
     certificate: async (role, name) => {

@@ -61,7 +61,9 @@ coordinator: {id: c1, data_dir: data, listen: "${grpc}", http: off, stream_worke
   let program = await launch();
   const env = { DUCK_SERVER: grpc, DUCK_CACERT: admin.ca, DUCK_CERT: admin.cert, DUCK_KEY: admin.key };
   return {
-    ...{ tls, grpc, program: () => program },
+    tls,
+    grpc,
+    program: () => program,
     restartAt: async (shiftMs) => {
       await program.kill();
       program = await launch(startingAt(shiftMs));

@@ -191,8 +191,10 @@ test("Envoy presents a renewed certificate to clients and nodes after its file i
   const own = await authority.issue("member", "node");
   const node = createHttpsServer(
     {
-      ...{ cert: await readFile(own.cert), key: await readFile(own.key) },
-      ...{ requestCert: true, rejectUnauthorized: false },
+      cert: await readFile(own.cert),
+      key: await readFile(own.key),
+      requestCert: true,
+      rejectUnauthorized: false,
     },
     ({ socket }, response) => {
       // Force a new connection for each request, so that it shows Envoy's current certificate.

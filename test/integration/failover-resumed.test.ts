@@ -140,7 +140,9 @@ test("a replica needs no backup when the promoted node was fenced before the nex
 /** Simulates another coordinator becoming the leader. */
 function takeOver(t: TestContext, replica: FailoverOptions["replica"]): FailoverManager {
   const failovers = new FailoverManager({
-    ...{ replica, clock: systemClock, checkNow: () => undefined },
+    replica,
+    clock: systemClock,
+    checkNow: () => undefined,
     saveDataset: () => assert.fail("no dataset has diverged"),
     fleet: { lease: () => undefined, listen: () => () => undefined },
     logger: createLogger({ program: "test", write: () => undefined }),

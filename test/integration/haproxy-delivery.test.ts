@@ -57,8 +57,10 @@ for (const isReloaded of [false, true])
     await once(client, "data");
     if (isReloaded) {
       const outcome = await reloadByMaster(haproxy.masterSocket, {
-        ...{ clock: systemClock, signal: AbortSignal.timeout(10_000) },
-        ...{ worker: async () => null, settleMs: 0 },
+        clock: systemClock,
+        signal: AbortSignal.timeout(10_000),
+        worker: async () => null,
+        settleMs: 0,
       });
       assert.equal(outcome.kind, "reloaded");
     }

@@ -246,7 +246,8 @@ test("grpc-ecosystem/grpc-health-probe 2, hashicorp/consul 3959: a server withou
   });
   atEnd(t, () => server.forceShutdown());
   const check = makeCheck(t, createCheck, {
-    ...{ type: "grpc", options: {} },
+    type: "grpc",
+    options: {},
     address: parseAddress(`127.0.0.1:${port}`),
   });
 

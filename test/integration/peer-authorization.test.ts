@@ -70,7 +70,12 @@ test("an agent cannot mark nodes of other hosts down, whatever observations or a
   const mallory = await connectAgent(t, tier.of("c1").grpc, { addresses: [ELSEWHERE], host: "elsewhere" });
 
   mallory.report({
-    ...{ node, check: "tcp", consecutive: 9, refusals: 9, hasProcessExited: true, isDoubt: false },
+    node,
+    check: "tcp",
+    consecutive: 9,
+    refusals: 9,
+    hasProcessExited: true,
+    isDoubt: false,
     observation: { outcome: "failed", reason: "refused", detail: "so I say", latencyMs: 1 },
     takenAtMs: performance.now(),
   });
@@ -241,7 +246,9 @@ async function claimToLead(
     yield append({ index: 1_000_000, term }, 0, []);
     const previous = await last;
     const entries = payloads.map((payload, at) => ({
-      ...{ index: previous.index + 1 + at, term, payload },
+      index: previous.index + 1 + at,
+      term,
+      payload,
       kind: "command" as const,
     }));
     yield append(previous, previous.index + entries.length, entries);

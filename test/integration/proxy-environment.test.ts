@@ -195,7 +195,10 @@ test(
     const frontends = { web: { bind: [`127.0.0.1:${port}`], options: [] } };
     const config = haproxyConfig({ frontends, globalOptions: [`chroot ${jail}`] });
     const applier = createHaproxyApplier({
-      ...{ balancer: "front", mode: "file", stateDir: join(folder, "state"), clock: systemClock },
+      balancer: "front",
+      mode: "file",
+      stateDir: join(folder, "state"),
+      clock: systemClock,
       target: proxyTarget({ path, reload: { kind: "master", socket: masterSocket } }),
     });
     const sockets = [join(folder, "app.sock"), join(jail, "app.sock")];
@@ -254,7 +257,10 @@ backend web
     });
     atEnd(t, () => haproxy.stop());
     const applier = createHaproxyApplier({
-      ...{ balancer: "front", mode: "marker", stateDir: join(folder, "state"), clock: systemClock },
+      balancer: "front",
+      mode: "marker",
+      stateDir: join(folder, "state"),
+      clock: systemClock,
       target: proxyTarget({ path, reload: { kind: "master", socket: masterSocket } }),
     });
 
@@ -297,9 +303,15 @@ test("nginx's files are validated with the prefix that it was started with", asy
   const nginx = await startNginx({ file: "conf/nginx.conf", pidFile, prefix: folder });
   atEnd(t, () => nginx.stop());
   const applier = createNginxApplier({
-    ...{ balancer: "front", mode: "include", stateDir: join(folder, "state"), clock: systemClock },
+    balancer: "front",
+    mode: "include",
+    stateDir: join(folder, "state"),
+    clock: systemClock,
     target: proxyTarget({
-      ...{ program: "nginx", path, extraFiles: [main], statsSocket: null },
+      program: "nginx",
+      path,
+      extraFiles: [main],
+      statsSocket: null,
       reload: { kind: "pidFile", path: pidFile },
     }),
   });

@@ -64,7 +64,10 @@ test(
     const port = await freePort();
     const config = haproxyConfig({ frontends: { web: { bind: [`127.0.0.1:${port}`], options: [] } } });
     const applier = createHaproxyApplier({
-      ...{ balancer: "front", mode: "file", stateDir: join(folder, "state"), clock: systemClock },
+      balancer: "front",
+      mode: "file",
+      stateDir: join(folder, "state"),
+      clock: systemClock,
       target: proxyTarget({ path, reload: { kind: "master", socket: masterSocket } }),
     });
     const nodes = webs.map((web) => nodeSlice(web.addr));
@@ -99,7 +102,10 @@ longTest(
     const haproxy = await startHaproxy({ files: [parts], masterSocket });
     atEnd(t, () => haproxy.stop());
     const applier = createHaproxyApplier({
-      ...{ balancer: "front", mode: "marker", stateDir: join(folder, "state"), clock: systemClock },
+      balancer: "front",
+      mode: "marker",
+      stateDir: join(folder, "state"),
+      clock: systemClock,
       target: proxyTarget({ path, reload: { kind: "master", socket: masterSocket } }),
     });
     const nodes = webs.map((web) => nodeSlice(web.addr));

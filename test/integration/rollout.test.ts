@@ -23,7 +23,10 @@ test("settings that fail most requests are rolled back, node changes still apply
   const [first, second] = await startWebServers(t);
   const yaml = (options: string): string =>
     webYaml([first, second], {
-      ...{ type: "haproxy", mode: "file", path: "FOLDER/haproxy.cfg", reload: "{master: FOLDER/m.sock}" },
+      type: "haproxy",
+      mode: "file",
+      path: "FOLDER/haproxy.cfg",
+      reload: "{master: FOLDER/m.sock}",
       frontends: `{web: {bind: "127.0.0.1:${port}", options: [${options}]}}`,
     });
   const tier = await startTestTier({ yaml: yaml("") });

@@ -23,7 +23,8 @@ import { until } from "../support/until.js";
 test("a client in Sentinel mode keeps writing through a switchover, and loses no write", async (t) => {
   const { port, promote, next } = await startSentinelCluster(t);
   const client = new Redis({
-    ...{ sentinels: [{ host: "127.0.0.1", port }], name: "cache" },
+    sentinels: [{ host: "127.0.0.1", port }],
+    name: "cache",
     maxRetriesPerRequest: null,
     sentinelRetryStrategy: () => 100,
   });
@@ -118,7 +119,9 @@ test("a client with the password can query and trigger a switchover, and the pas
 
   writeFileSync(file, "first\nsecond\n");
   const client = new Redis({
-    ...{ sentinels: [{ host: "127.0.0.1", port }], name: "cache", sentinelPassword: "second" },
+    sentinels: [{ host: "127.0.0.1", port }],
+    name: "cache",
+    sentinelPassword: "second",
     maxRetriesPerRequest: null,
   });
   client.on("error", () => undefined);
@@ -143,7 +146,9 @@ test("with a certificate, the port accepts only TLS", async (t) => {
   const { port, old } = await startSentinelCluster(t, `tls: {cert: ${cert}, key: ${key}}`);
 
   const client = new Redis({
-    ...{ sentinels: [{ host: "127.0.0.1", port }], name: "cache", enableTLSForSentinelMode: true },
+    sentinels: [{ host: "127.0.0.1", port }],
+    name: "cache",
+    enableTLSForSentinelMode: true,
     sentinelTLS: { ca: readFileSync(ca) },
     maxRetriesPerRequest: null,
   });

@@ -513,7 +513,13 @@ function openConnection(t: TestContext, address: string, files: TlsConfig, sessi
   const [host, port] = address.split(":");
   const [ca, cert, key] = [files.ca, files.cert, files.key].map((file) => readFileSync(file));
   const socket = connect({
-    ...{ host, port: Number(port), ca, cert, key, ALPNProtocols: ["h2"], servername: "localhost" },
+    host,
+    port: Number(port),
+    ca,
+    cert,
+    key,
+    ALPNProtocols: ["h2"],
+    servername: "localhost",
     ...(session === undefined ? {} : { session }),
   });
   socket.on("error", () => undefined).resume();

@@ -280,7 +280,8 @@ clusters:
   await tier.eventually(["wait", "balancers", "--timeout", "1m"], ({ code }) => code === 0);
   const workers = readFileSync(`/proc/${haproxy.pid}/task/${haproxy.pid}/children`, "utf8");
   return {
-    ...{ tier, servers },
+    tier,
+    servers,
     haproxy: { ...haproxy, workers: workers.trim().split(" ").map(Number) },
     address: `http://${tier.coordinator.httpAddress ?? ""}`,
   };

@@ -9,7 +9,9 @@ const SEED = Number(process.env["SEED"] ?? 1);
 test("under fuzzed input, coordinators and agents stay alive, responsive, within their memory limits and correct", async (t) => {
   const durationMs = effort("SECONDS", { usual: 60, all: 60 }) * 1_000;
   const { findings, conversations } = await fuzz(t, {
-    ...{ seed: SEED, durationMs, only: [] },
+    seed: SEED,
+    durationMs,
+    only: [],
     // Allows for a slow machine. bench/fuzz.ts enforces the target of 100 ms.
     longestTurnMs: 400,
     onLook: (line) => t.diagnostic(line),

@@ -46,7 +46,10 @@ test("over IPv6 and TLS with a restricted user, a primary is chosen, replaced an
   };
   const servers = [await start(), await start(), await start()];
   const check = {
-    ...{ type: "info", every: "500ms", username: "ops", password: "secret" },
+    type: "info",
+    every: "500ms",
+    username: "ops",
+    password: "secret",
     tls: { ca_file: files.ca },
   };
   const tier = await startCoordinatorTier(t, {
@@ -55,7 +58,9 @@ test("over IPv6 and TLS with a restricted user, a primary is chosen, replaced an
   for (const [at, { addr }] of servers.entries()) {
     const file = join(tier.folder, `a${at}.yaml`);
     const agent = {
-      ...{ id: `a${at}`, state_dir: `a${at}`, coordinators: tier.members.map(({ grpc }) => grpc) },
+      id: `a${at}`,
+      state_dir: `a${at}`,
+      coordinators: tier.members.map(({ grpc }) => grpc),
       nodes: [{ cluster: "cache", addr }],
     };
     await writeFile(file, `agent: ${JSON.stringify(agent)}\n`);
@@ -64,8 +69,13 @@ test("over IPv6 and TLS with a restricted user, a primary is chosen, replaced an
   }
   const clients = servers.map(({ port }) => {
     const client = new Redis({
-      ...{ host: "::1", port, username: "app", password: "word", tls: { ca: authority.ca } },
-      ...{ maxRetriesPerRequest: 0, commandTimeout: 1_000 },
+      host: "::1",
+      port,
+      username: "app",
+      password: "word",
+      tls: { ca: authority.ca },
+      maxRetriesPerRequest: 0,
+      commandTimeout: 1_000,
     });
     client.on("error", () => undefined);
     atEnd(t, () => client.disconnect());

@@ -55,8 +55,11 @@ export function viewOf(balancer: BalancerConfig, clusters: readonly ClusterSlice
 
 /** Of those that all proxies have, the ones that look at something; by what they are called in golden files. */
 const ALGORITHMS = {
-  ...{ random: "random", source: "source", uri: "uri" },
-  ...{ header: "hdr(X-User)", parameter: "url_param user" },
+  random: "random",
+  source: "source",
+  uri: "uri",
+  header: "hdr(X-User)",
+  parameter: "url_param user",
 };
 
 /** A golden view for each algorithm. */

@@ -16,8 +16,16 @@ async function run(t: TestContext, text: string, wish: Partial<ModuleAction> = {
   await writeFile(path, text);
   return runModuleAction(
     {
-      ...{ type: "module", path, options: {}, cwd: null, env: {}, inheritEnv: false },
-      ...{ timeoutMs: PATIENCE_MS, user: null, retries: 0, ...wish },
+      type: "module",
+      path,
+      options: {},
+      cwd: null,
+      env: {},
+      inheritEnv: false,
+      timeoutMs: PATIENCE_MS,
+      user: null,
+      retries: 0,
+      ...wish,
     },
     {
       key: "run_1",
@@ -42,7 +50,10 @@ test("a module gets the event, its options as it reads them, and the action's en
   );
 
   assert.deepEqual(outcome, {
-    ...{ isSuccess: true, exitCode: 0, signal: null, error: "" },
+    isSuccess: true,
+    exitCode: 0,
+    signal: null,
+    error: "",
     outputTail: "web 10.0.0.1:80 OPS duck undefined\n",
   });
 });

@@ -21,7 +21,8 @@ export async function runModuleAction(action: ModuleAction, context: ActionConte
         ...(action.cwd === null ? {} : { cwd: action.cwd }),
       },
       {
-        ...{ part: "action", wish: "run" },
+        part: "action",
+        wish: "run",
         options: action.options,
         subject: JSON.parse(context.input) as JsonValue,
       },

@@ -188,7 +188,10 @@ test("every receiver gets the failover sentence, and no alert stays open", async
 function run(action: NotifyAction, phase: IncidentPhase, atMs = SINCE_MS + 300_000) {
   const example = { addr: "10.0.0.1:80", state: "down", cause: "<refused>" } as const;
   const incident: IncidentNews = {
-    ...{ id: "41", phase, sinceMs: SINCE_MS, untilMs: phase === "over" ? SINCE_MS + 252_000 : null },
+    id: "41",
+    phase,
+    sinceMs: SINCE_MS,
+    untilMs: phase === "over" ? SINCE_MS + 252_000 : null,
     clusters: [{ name: "web", nodes: 3, lost: 1, examples: [example], lacksPrimary: false }],
     acknowledged: phase === "acknowledged" ? { by: 'api:user "anna"', atMs: SINCE_MS, untilMs: null } : null,
   };

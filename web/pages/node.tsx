@@ -78,7 +78,9 @@ export function NodePage({ cluster, addr, cut: wantedCut }: NodeRoute) {
       <Wake
         lanes={[
           {
-            ...{ key: addr, isHead: true, note: kindNow(node) === "calm" ? "" : standingOf(node) },
+            key: addr,
+            isHead: true,
+            note: kindNow(node) === "calm" ? "" : standingOf(node),
             name: <code>{addr}</code>,
             spans: spansOf(node),
             cuts: decisionsOf(historyOf(node)).map(({ at, cutIndex }) => ({

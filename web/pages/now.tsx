@@ -89,7 +89,10 @@ function lanesOf({ name: cluster }: Cluster): readonly Lane[] {
   const shown = troubled.sort(byTrouble).slice(0, SHOWN);
   const counts = countsOf(members);
   const own = shown.map(({ value: node }): Lane => ({
-    ...{ key: keyOf(node), isHead: false, spans: spansOf(node), cuts: cutsOf(node) },
+    key: keyOf(node),
+    isHead: false,
+    spans: spansOf(node),
+    cuts: cutsOf(node),
     name: (
       <a href={pathTo(node)}>
         <code>{node.addr}</code>
@@ -100,7 +103,9 @@ function lanesOf({ name: cluster }: Cluster): readonly Lane[] {
   const rest = [...troubled.slice(SHOWN), ...calm].map(({ value }) => spansOf(value));
   return [
     {
-      ...{ key: cluster, isHead: true, cuts: allCuts(own) },
+      key: cluster,
+      isHead: true,
+      cuts: allCuts(own),
       name: (
         <a href={pathTo({ cluster })}>
           <b>{cluster}</b>
@@ -120,7 +125,10 @@ function lanesOf({ name: cluster }: Cluster): readonly Lane[] {
       ? []
       : [
           {
-            ...{ key: `${cluster} rest`, isHead: false, cuts: [], note: "" },
+            key: `${cluster} rest`,
+            isHead: false,
+            cuts: [],
+            note: "",
             name: `${rest.length} more`,
             spans: joinLanes(rest, judgeWorst),
           },

@@ -7,8 +7,12 @@ import { ageOf, noteOf, standingOf } from "./standing.js";
 const NOW_MS = Date.parse("2026-03-05T03:10:00");
 const before = (minutes: number): string => new Date(NOW_MS - minutes * 60_000).toISOString();
 const WELL = {
-  ...{ state: "healthy", overlay: "", since: before(1) },
-  ...{ rotationRule: "state", rotationSince: before(9), rotationUntil: null },
+  state: "healthy",
+  overlay: "",
+  since: before(1),
+  rotationRule: "state",
+  rotationSince: before(9),
+  rotationUntil: null,
 };
 
 test("a healthy node that is kept out is not called calm or healthy, and says until when", () => {

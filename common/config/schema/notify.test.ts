@@ -25,11 +25,19 @@ test("a trigger that only tells people is told of incidents, and may wait for no
   );
 
   assert.deepEqual(trigger, {
-    ...{ id: "incident", on: ["incident"], throttleMs: 0, env: {}, escalateAfterMs: 900_000 },
+    id: "incident",
+    on: ["incident"],
+    throttleMs: 0,
+    env: {},
+    escalateAfterMs: 900_000,
     actions: [
       {
-        ...{ type: "notify", via: "pagerduty", url: "https://events.pagerduty.com/v2/enqueue" },
-        ...{ routing_key_file: "/etc/key", timeoutMs: 10_000, retries: 20 },
+        type: "notify",
+        via: "pagerduty",
+        url: "https://events.pagerduty.com/v2/enqueue",
+        routing_key_file: "/etc/key",
+        timeoutMs: 10_000,
+        retries: 20,
       },
     ],
   });

@@ -7,7 +7,10 @@ export const sentinel = z.union([
   z.literal("off"),
   z.literal(false).transform(() => "off" as const),
   listen.transform((at) => ({
-    ...{ listen: at, username: undefined, password_file: undefined, tls: undefined },
+    listen: at,
+    username: undefined,
+    password_file: undefined,
+    tls: undefined,
   })),
   z.strictObject({
     listen: listen.describe("Listen address: a port, or host:port (usually 0.0.0.0:26379)"),

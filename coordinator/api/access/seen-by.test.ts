@@ -47,7 +47,8 @@ function scene(): ControlContext {
     nodeRecord("mail", "mail-1:25"),
   ]);
   return {
-    ...{ replica, clock: new VirtualClock() },
+    replica,
+    clock: new VirtualClock(),
     log: { leadership: () => ({ leaderId: "c1", term: 1, isLeader: true }) },
     tier: { members: () => [], knownAtMs: () => null },
     balancers: { balancers: () => configs.map(({ name }) => ({ name, proxies: [] })) },

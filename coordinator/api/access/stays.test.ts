@@ -66,7 +66,9 @@ function scene() {
   const stays = new Stays({ replica, clock });
   const there = new Set<string>();
   return {
-    ...{ stays, state, clock },
+    stays,
+    state,
+    clock,
     present: () => [...there],
     enter: (name: string, who: Caller) => {
       there.add(name);

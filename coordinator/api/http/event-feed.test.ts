@@ -105,7 +105,9 @@ function scene() {
   };
   const feed = new EventFeed({ context, status });
   return {
-    ...{ feed, clock, asked },
+    feed,
+    clock,
+    asked,
     apply: (index: number): void => {
       const events: EventRecord[] = [
         { index, term: 1, ordinal: 0, type: "config", atMs: 0, cluster: "", addr: "", message: "", data: {} },

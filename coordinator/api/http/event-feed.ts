@@ -129,7 +129,11 @@ export class EventFeed {
     }
     const key = JSON.stringify(wish);
     const channel = this.#channels.get(key) ?? {
-      ...{ wish, readers: new Map<Reader, Place>(), waiting: [], sent: 0, status: NO_STATUS },
+      wish,
+      readers: new Map<Reader, Place>(),
+      waiting: [],
+      sent: 0,
+      status: NO_STATUS,
     };
     this.#channels.set(key, channel);
     const text = Buffer.from(`retry: 1000\n\n${channel.status.text}${this.#beatText()}${past}`);

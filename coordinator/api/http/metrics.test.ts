@@ -64,8 +64,13 @@ test("what was counted for a trigger leaves with it, and does not come back with
   };
   await configure("first");
   const transitions = [...replica.state.nodes.values()].map(({ cluster, addr, epoch }) => ({
-    ...{ node: { cluster, addr }, epoch, cause: "", isConclusive: false, ballots: [] },
-    ...{ from: "unknown" as const, to: "healthy" as const },
+    node: { cluster, addr },
+    epoch,
+    cause: "",
+    isConclusive: false,
+    ballots: [],
+    from: "unknown" as const,
+    to: "healthy" as const,
   }));
   await replica.propose({ type: "cut", transitions }, "leader");
   const [run = "", last = ""] = replica.state.runs.keys();

@@ -84,8 +84,12 @@ export function openApiOf(version: string): JsonObject {
 }
 
 const REFUSAL: JsonObject = objectOf({
-  ...{ type: { type: "string" }, title: { type: "string" }, status: { type: "integer" } },
-  ...{ detail: { type: "string" }, code: { type: "string" }, hint: { type: "string" } },
+  type: { type: "string" },
+  title: { type: "string" },
+  status: { type: "integer" },
+  detail: { type: "string" },
+  code: { type: "string" },
+  hint: { type: "string" },
 });
 
 function operationOf(route: Route, schemas: Map<string, JsonObject>): JsonObject {
@@ -100,7 +104,9 @@ function operationOf(route: Route, schemas: Map<string, JsonObject>): JsonObject
   const parameters = parts
     .filter(({ isInPath }) => isInPath || isRead)
     .map(({ name, schema, isInPath }) => ({
-      ...{ name, in: isInPath ? "path" : "query", required: isInPath },
+      name,
+      in: isInPath ? "path" : "query",
+      required: isInPath,
       schema: isInPath ? (FORMS[name] ?? { type: "string", minLength: 1 }) : schema,
     }));
   const consistency = {
@@ -263,7 +269,9 @@ function logOperation(): JsonObject {
 const EVENT: JsonObject = {
   type: "object",
   properties: {
-    ...{ event: { type: "string" }, id: { type: "string" }, data: { type: "string" } },
+    event: { type: "string" },
+    id: { type: "string" },
+    data: { type: "string" },
     retry: { type: "integer" },
   },
 };
@@ -271,7 +279,8 @@ const EVENT: JsonObject = {
 /** Who somebody is at the page. */
 function sessionOperations(): JsonObject {
   const who = objectOf({
-    ...{ name: { type: "string" }, role: { type: "string", enum: [...ROLES] } },
+    name: { type: "string" },
+    role: { type: "string", enum: [...ROLES] },
     clusters: { anyOf: [{ type: "array", items: { type: "string" } }, { type: "null" }] },
   });
   const code = { ...objectOf({ code: { type: "string", minLength: 1 } }), additionalProperties: true };

@@ -185,8 +185,11 @@ function maySeeAll({ raw }: FastifyRequest, reply: FastifyReply, tls: TlsSource)
   if (socket.authorized) {
     const caller = certificate?.identity ?? null;
     const denied = authorise({
-      ...{ service: "metrics", callers: ["client"], isForSelf: true },
-      ...{ caller, own: tls.material.identity },
+      service: "metrics",
+      callers: ["client"],
+      isForSelf: true,
+      caller,
+      own: tls.material.identity,
     });
     const { grant = EVERYTHING } = caller ?? {};
     if (denied === null && grant.clusters === null) return true;

@@ -43,7 +43,9 @@ export function hostDrainMethods(context: ControlContext): ControlHandlers<"drai
           return { ...plan, losses: [], index: BigInt(await proposeFor(context, asker, command)) };
         },
         ({ index }) => ({
-          ...{ id: requireAgent(context, request.id).id, nodes: [], losses: [] },
+          id: requireAgent(context, request.id).id,
+          nodes: [],
+          losses: [],
           index: BigInt(index),
         }),
       );

@@ -128,6 +128,8 @@ function intent(word: string) {
   return {
     $typeName: "clusterduck.v1.SetNodeIntentRequest" as const,
     ...named(),
-    ...{ intent: word, reason: "", durationMs: 0 },
+    intent: word,
+    reason: "",
+    durationMs: 0,
   };
 }

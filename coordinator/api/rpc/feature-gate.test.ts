@@ -119,8 +119,14 @@ async function tier() {
   const replica = machineReplica(clock);
   const tell = async (featureLevel: number): Promise<void> => {
     const member = {
-      ...{ id: "c1", raftAddress: "", agentAddress: "", httpAddress: "", networkIdentity: "", diskId: "" },
-      ...{ version: "1.0.0", featureLevel },
+      id: "c1",
+      raftAddress: "",
+      agentAddress: "",
+      httpAddress: "",
+      networkIdentity: "",
+      diskId: "",
+      version: "1.0.0",
+      featureLevel,
     };
     await replica.propose({ type: "setMember", member }, "coordinator:c1");
     await replica.propose({ type: "raiseFeatureLevel", level: featureLevel, version: "1.0.0" }, "leader");

@@ -36,7 +36,9 @@ test("a member that does not lead reloads for nobody but its leader", async () =
 });
 
 const CALL: CallContext = {
-  ...{ signal: new AbortController().signal, caller: "127.0.0.1:9", identity: null },
+  signal: new AbortController().signal,
+  caller: "127.0.0.1:9",
+  identity: null,
   who: { ...EVERYTHING, name: "somebody", from: "127.0.0.1:9" },
 };
 

@@ -8,16 +8,14 @@ const NOW_MS = Date.parse("2026-03-05T03:10:00Z");
 const MINUTE_MS = 60_000;
 
 const WEB: ClusterStanding = {
-  ...{
-    name: "web",
-    nodes: 12,
-    judged: 12,
-    healthy: 12,
-    lost: 0,
-    lacksPrimary: false,
-    setAside: 0,
-    loss: null,
-  },
+  name: "web",
+  nodes: 12,
+  judged: 12,
+  healthy: 12,
+  lost: 0,
+  lacksPrimary: false,
+  setAside: 0,
+  loss: null,
 };
 const SESSIONS: ClusterStanding = {
   ...WEB,
@@ -27,7 +25,11 @@ const SESSIONS: ClusterStanding = {
   healthy: 3,
 };
 const CALM: Situation = {
-  ...{ nowMs: NOW_MS, leaderless: null, clusters: [WEB, SESSIONS], lateProxies: [], subjects: [] },
+  nowMs: NOW_MS,
+  leaderless: null,
+  clusters: [WEB, SESSIONS],
+  lateProxies: [],
+  subjects: [],
   changedAtMs: NOW_MS - 276 * MINUTE_MS,
   missing: [],
   isMajorityAway: false,

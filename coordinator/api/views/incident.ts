@@ -40,7 +40,9 @@ export function incidentView(
       ? { acknowledgedUntil: timestampFromMs(acknowledged.untilMs) }
       : {}),
     news: news.map(({ atMs, phase, triggers }) => ({
-      ...{ at: timestampFromMs(atMs), phase, triggers: [...triggers] },
+      at: timestampFromMs(atMs),
+      phase,
+      triggers: [...triggers],
     })),
   };
 }

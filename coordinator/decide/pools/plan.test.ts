@@ -35,7 +35,9 @@ class Tier {
       type: "applyConfig",
       config: { clusters: { cache }, balancers: {} },
       source: "api",
-      ...{ yaml: "", fileHash: "", ifRevision: null },
+      yaml: "",
+      fileHash: "",
+      ifRevision: null,
     });
     for (const id of ["a", "b", "c"]) this.connect(id);
   }
@@ -77,7 +79,11 @@ class Tier {
     for (let round = 0; round < 100; round++) {
       this.#follow();
       const sessions = [...this.agents].map(([id, { isConnected, words }]) => ({
-        ...{ id, isConnected, zone: "", serverCommands: ["redis"], poolServers: words },
+        id,
+        isConnected,
+        zone: "",
+        serverCommands: ["redis"],
+        poolServers: words,
       }));
       const awayMs = (id: string): number => this.atMs - (this.agents.get(id)?.lostMs ?? this.atMs);
       const [chore] = poolChores({ state: this.machine.view, agents: sessions, awayMs, nowMs: this.atMs });
@@ -328,7 +334,10 @@ test("to say that it has the command gets no agent into a cluster that its name 
   const { machine, atMs } = new Tier(1, 1, 0, ["b", "c"]);
   const agents = [{ id: "a" }, { id: "b", clusters: ["web"] }, { id: "c" }].map((agent) => ({
     ...agent,
-    ...{ zone: "", isConnected: true, isCertified: true, serverCommands: ["redis"] },
+    zone: "",
+    isConnected: true,
+    isCertified: true,
+    serverCommands: ["redis"],
   }));
 
   const [chore] = poolChores({ state: machine.view, agents, awayMs: () => 0, nowMs: atMs });

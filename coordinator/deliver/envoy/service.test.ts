@@ -64,7 +64,11 @@ test("what Envoys call themselves, and why they refuse something, is kept up to 
   const { envoys, record, replica } = leading(t);
   replica.setBalancers([{ name: "edge", clusters: [], deliver: "ads" } as unknown as BalancerConfig]);
   const text = JSON.stringify({
-    ...{ clusters: [{ name: "web" }], endpoints: [], listeners: [], routes: [], secrets: [] },
+    clusters: [{ name: "web" }],
+    endpoints: [],
+    listeners: [],
+    routes: [],
+    secrets: [],
   });
   envoys.want("edge", () => bundleFixture("g1", { kind: "envoy", files: [{ role: "config", text }] }));
   const { deliveries } = replica.state;
@@ -124,7 +128,9 @@ function leading(t: TestContext) {
   const clock = new VirtualClock({ wallStartMs: 0 });
   const replica = fakeReplica([], []);
   const envoys = new EnvoyService({
-    ...{ replica, clock, logger: silentLogger },
+    replica,
+    clock,
+    logger: silentLogger,
     log: {
       leadership: () => ({ leaderId: "c1", term: 1, isLeader: true }),
       onLeadership: () => () => undefined,

@@ -53,8 +53,16 @@ const KNOWN_MAX = 5_000;
 
 /** A proxy's line before anything is known of it. */
 const UNKNOWN: Omit<LedgerLine, "target" | "wantedGeneration"> = {
-  ...{ appliedGeneration: "", observedGeneration: "", state: "pending", error: "", warnings: [] },
-  ...{ ageMs: 0, lagMs: 0, method: "", durationMs: 0, health: null },
+  appliedGeneration: "",
+  observedGeneration: "",
+  state: "pending",
+  error: "",
+  warnings: [],
+  ageMs: 0,
+  lagMs: 0,
+  method: "",
+  durationMs: 0,
+  health: null,
 };
 
 /** What an Envoy of this name should have; null: nothing yet. */
@@ -242,12 +250,19 @@ export class EnvoyService {
     } catch (thrown) {
       // It asks again twice a second, for as long as it takes.
       this.#refusals.tell(`${id} ${cluster}`, "envoy.refused", {
-        ...{ balancer: cluster, proxy: id, from: context.caller, error: thrown },
+        balancer: cluster,
+        proxy: id,
+        from: context.caller,
+        error: thrown,
       });
       throw thrown;
     }
     const stream: EnvoyStream = new EnvoyStream({
-      ...{ balancer: cluster, proxy: id, isClient, form, clock },
+      balancer: cluster,
+      proxy: id,
+      isClient,
+      form,
+      clock,
       onSettled: (line) => this.#settled(stream, line, isNew()),
     });
     let isFirst = true;

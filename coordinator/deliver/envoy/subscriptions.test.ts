@@ -97,7 +97,12 @@ class Client {
     const isWild = kind === "clusters" || kind === "listeners";
     const all = isWild ? [] : [...this.has[kind].keys()];
     this.stream.request({
-      ...{ kind, nonce: this.#nonces.get(kind) ?? "", error: null, names: [], dropped: [], held: {} },
+      kind,
+      nonce: this.#nonces.get(kind) ?? "",
+      error: null,
+      names: [],
+      dropped: [],
+      held: {},
       ...request,
       ...(this.#form === "all" ? { names: all } : {}),
     });
@@ -205,7 +210,11 @@ for (const form of ["changes", "all"] as const) {
     client.drain();
 
     client.stream.request({
-      ...{ kind: "endpoints", nonce: "2", error: null, dropped: [], held: {} },
+      kind: "endpoints",
+      nonce: "2",
+      error: null,
+      dropped: [],
+      held: {},
       names: form === "all" ? ["a", "gone"] : ["gone"],
     });
 
@@ -295,7 +304,12 @@ for (const form of ["changes", "all"] as const) {
     assert.equal(second?.kind, "clusters");
 
     client.stream.request({
-      ...{ kind: "clusters", nonce: first.nonce, error: null, names: [], dropped: [], held: {} },
+      kind: "clusters",
+      nonce: first.nonce,
+      error: null,
+      names: [],
+      dropped: [],
+      held: {},
     });
 
     assert.notEqual(client.stream.next()?.kind, "clusters");
@@ -315,7 +329,11 @@ test("an Envoy that subscribes to names without end is refused, and none are kep
   const stream = new Subscriptions("changes");
   const ask = (from: number): void =>
     stream.request({
-      ...{ kind: "endpoints", nonce: "", error: null, dropped: [], held: {} },
+      kind: "endpoints",
+      nonce: "",
+      error: null,
+      dropped: [],
+      held: {},
       names: Array.from({ length: 10_000 }, (_, at) => `cluster-${from + at}`),
     });
 
@@ -331,7 +349,12 @@ test("an Envoy that acknowledges nothing is sent no more after a hundred answers
   const stream = new Subscriptions("changes");
   const ask = (nonce: string): void =>
     stream.request({
-      ...{ kind: "endpoints", nonce, error: null, names: ["a"], dropped: [], held: {} },
+      kind: "endpoints",
+      nonce,
+      error: null,
+      names: ["a"],
+      dropped: [],
+      held: {},
     });
   stream.want(snapshot({ a: {} }));
 

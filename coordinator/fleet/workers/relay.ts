@@ -94,7 +94,8 @@ export class Relay {
     onChange((next) => (tls.material = next));
     this.#server = createRelayServer({
       services: [{ desc: AgentService, handlers: {}, callers: ["agent"], forSelf: [] }],
-      ...{ tls, messageBytesMax },
+      tls,
+      messageBytesMax,
       logger: forwardingLogger((...line) => this.#batcher.add(["log", ...line])),
       vouchFor: ({ fingerprint }) => this.#vouched.has(fingerprint),
       inquire: (certificate) => this.#inquire(certificate),

@@ -21,9 +21,13 @@ test("a caller that hangs up on its way to a busy worker does not cut that off f
   let sayMuch = (): void => undefined;
   const material = await readMaterial(files, {});
   const worker = new StreamWorker({
-    ...{ serve: async function* () {}, vouchFor: () => false, messageBytesMax: 1_024 },
+    serve: async function* () {},
+    vouchFor: () => false,
+    messageBytesMax: 1_024,
     tls: {
-      ...{ material, wallMs: Date.now, config: { ...files, key: "x".repeat(4_000_000) } },
+      material,
+      wallMs: Date.now,
+      config: { ...files, key: "x".repeat(4_000_000) },
       onChange: (listener) => {
         sayMuch = () => listener(material);
         return () => undefined;

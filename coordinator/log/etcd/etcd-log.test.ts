@@ -237,7 +237,10 @@ longTest("a tier begins with a snapshot once nobody runs, in a later term", asyn
   const snapshot = { last: { index: 70, term: 3_000_000 }, data: [Buffer.from("state")] };
   const restore = () =>
     restoreIntoEtcd({
-      ...{ etcd: config, snapshot, clusterId: "tier", removed: ["c9"] },
+      etcd: config,
+      snapshot,
+      clusterId: "tier",
+      removed: ["c9"],
       members: new Map([["c2", { address: "c2:9910", diskId: "disk-c2" }]]),
       confirm: async () => undefined,
     });

@@ -81,7 +81,13 @@ export async function openEtcdLog(options: EtcdLogOptions): Promise<OpenedEtcdLo
     });
     const { diskId, addedAt } = await patiently(options, () => register(options, { client, keys, record }));
     const log = new LogInEtcd({
-      ...{ client, keys, record, memberId, addedAt, clock, logger },
+      client,
+      keys,
+      record,
+      memberId,
+      addedAt,
+      clock,
+      logger,
       presence: presenceOf(options, diskId),
       lifeMs: options.lifeMs,
       compacts: etcd.compacts ?? true,

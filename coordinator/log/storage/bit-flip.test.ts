@@ -123,8 +123,14 @@ async function populatedDisk(seed: number): Promise<SimulatedDisk> {
 
 function open(disk: SimulatedDisk): Promise<LogStorage> {
   return LogStorage.open({
-    ...{ directory: "/log", memberId: "c1", clusterId: "t", segmentBytes: SEGMENT_BYTES, reserveBytes: 0 },
-    ...{ disk: disk.attach(), clock: systemClock, logger: silentLogger },
+    directory: "/log",
+    memberId: "c1",
+    clusterId: "t",
+    segmentBytes: SEGMENT_BYTES,
+    reserveBytes: 0,
+    disk: disk.attach(),
+    clock: systemClock,
+    logger: silentLogger,
   });
 }
 

@@ -32,7 +32,8 @@ export const openJoins: OpenInterface = async ({ tier, members }) => {
       const corrupted = changedCertificate(cert, (bytes) => changeOneByte(bytes, chance));
       const vocabulary = {
         token: [token, mangledText(token, chance).toString()],
-        ...{ agentId: [name], certificate: [cert, corrupted, mangledText(cert, chance).toString()] },
+        agentId: [name],
+        certificate: [cert, corrupted, mangledText(cert, chance).toString()],
       };
       const keyPair = { key, cert: chance.pick([cert, corrupted, corrupted, `${cert}${corrupted}`]) };
       const tls = { rejectUnauthorized: false, ...(isLoadable(keyPair) ? keyPair : {}) };

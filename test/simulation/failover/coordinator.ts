@@ -62,7 +62,10 @@ export class SimulatedCoordinator {
     this.#isProposing = false;
     const listeners = this.#listeners;
     this.failovers = new FailoverManager({
-      ...{ replica, log, logger, clock: process },
+      replica,
+      log,
+      logger,
+      clock: process,
       checkNow: () => this.#checkServers(process),
       saveDataset: async ({ node }) => {
         const { bytes } = await this.#options.backUp(servers.get(node.addr) as SimulatedRedis, process);

@@ -103,7 +103,11 @@ export class World {
     this.agents = this.servers.map(
       (redis) =>
         new SimulatedAgent({
-          ...{ redis, servers: peers, cluster: CLUSTER, checks: CHECKS, network: this.network },
+          redis,
+          servers: peers,
+          cluster: CLUSTER,
+          checks: CHECKS,
+          network: this.network,
           others: ADDRS.filter((addr) => addr !== redis.addr),
           logger: this.#logger(`agent ${redis.host}`),
           ask: (agent) => {
@@ -116,7 +120,10 @@ export class World {
     this.coordinators = this.tier.members.map(
       (member) =>
         new SimulatedCoordinator({
-          ...{ member, network: this.network, agents: this.agents, servers: peers },
+          member,
+          network: this.network,
+          agents: this.agents,
+          servers: peers,
           logger: this.#logger(member.id),
           backUp: (redis, client) => this.backUp(redis, client),
         }),
@@ -335,7 +342,9 @@ export class World {
     const write = (event: string, fields?: LogFields): void => this.note(who, event, fields ?? null);
     const logger: Logger = {
       ...silentLogger,
-      ...{ info: write, warn: write, error: write },
+      info: write,
+      warn: write,
+      error: write,
       child: () => logger,
     };
     return logger;

@@ -131,7 +131,10 @@ export class SimulatedAgent {
     this.runs = null;
     const command = { command: ["true"], cwd: null, env: {}, user: null, timeoutMs: 60_000, ports: null };
     const runs = new TriggerRuns({
-      ...{ dir: "", env: {}, clock: process, logger: silentLogger },
+      dir: "",
+      env: {},
+      clock: process,
+      logger: silentLogger,
       commands: () => ({ [COMMAND]: command }),
       onEnded: (end) => this.#onEnded(this, end),
       keeping: this.#host.keeping(process),

@@ -29,8 +29,13 @@ const AGENTS = ["a1", "a2"];
 const WAITING_MAX = 8;
 const ACTION: ActionConfig = {
   type: "shell",
-  ...{ commands: ["true"], cwd: null, env: {}, inheritEnv: false, user: null },
-  ...{ timeoutMs: 60_000, retries: 0 },
+  commands: ["true"],
+  cwd: null,
+  env: {},
+  inheritEnv: false,
+  user: null,
+  timeoutMs: 60_000,
+  retries: 0,
 };
 
 /** Clusters whose triggers run on each of these hosts: by their ids. */
@@ -157,23 +162,29 @@ class World {
     let ledSinceMs = startedMs;
     const isLeader = (): boolean => log.leadership().isLeader;
     const runner = startTriggerRunner({
-      ...{ replica, isLeader, clock: process, logger: silentLogger, env: {}, dir: "" },
+      replica,
+      isLeader,
+      clock: process,
+      logger: silentLogger,
+      env: {},
+      dir: "",
       owner: `coordinator:${id}#${++this.#lives}`,
       placeOf: (each) =>
         placeOfRun(each, {
-          ...{ ownId: id, isLeader: isLeader(), presenceOf },
-          ...{ leadingMs: process.monotonicMs() - ledSinceMs, nowMs: process.monotonicMs() },
+          ownId: id,
+          isLeader: isLeader(),
+          presenceOf,
+          leadingMs: process.monotonicMs() - ledSinceMs,
+          nowMs: process.monotonicMs(),
         }),
       keeping: this.#hosts.get(member)?.keeping(process),
     });
     const agentRuns = new AgentRuns({
-      ...{
-        replica,
-        isLeader,
-        clock: process,
-        logger: silentLogger,
-        owner: `coordinator:${id}#${this.#lives}`,
-      },
+      replica,
+      isLeader,
+      clock: process,
+      logger: silentLogger,
+      owner: `coordinator:${id}#${this.#lives}`,
       fleet: this.#fleet.of(process),
     });
     log.onLeadership(() => {

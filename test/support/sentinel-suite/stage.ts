@@ -126,7 +126,9 @@ async function cast(
       const known = clients.get(port);
       if (known !== undefined) return known;
       const made = new Redis(port, "127.0.0.1", {
-        ...{ maxRetriesPerRequest: null, commandTimeout: 2_000, retryStrategy: () => 50 },
+        maxRetriesPerRequest: null,
+        commandTimeout: 2_000,
+        retryStrategy: () => 50,
         ...(password === undefined ? {} : { password }),
       });
       made.on("error", () => undefined);
