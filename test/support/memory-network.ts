@@ -13,7 +13,7 @@ export class MemoryNetwork {
   join(id: string): PeerTransport {
     return {
       start: (handler) => this.#handlers.set(id, handler),
-      follow: () => undefined,
+      setPeers: () => undefined,
       send: (messages) => {
         for (const message of messages) this.#carry(message);
       },

@@ -223,7 +223,7 @@ export class LogOverRaft implements RaftLog {
     this.#isStopping = true;
     this.#proposals.rejectQueued(stopping("Cannot commit the change"));
     if (this.#failure === null) await this.#leave();
-    transport.follow([]);
+    transport.setPeers([]);
     await this.#runner.stop();
     this.#proposals.rejectQueued(stopping("Cannot commit the change"));
     this.#proposals.rejectHanded(stopping("Cannot confirm whether the change was committed"));

@@ -247,7 +247,7 @@ export class RaftRunner implements TransportHandler {
     const { membership } = core;
     if (membership === this.#followed) return;
     this.#followed = membership;
-    transport.follow(membership.filter(({ id }) => id !== memberId));
+    transport.setPeers(membership.filter(({ id }) => id !== memberId));
   }
 
   #send(messages: readonly RaftMessage[]): void {

@@ -84,7 +84,7 @@ export class LogStorage {
       const recovered = await recover({ ...options, segmentBytes: options.segmentBytes ?? SEGMENT_BYTES });
       const storage = new LogStorage(options, lock, recovered);
       // The process crashed between saving a snapshot and writing its `base` record.
-      if (recovered.needsBaseMark) {
+      if (recovered.needsBaseRecord) {
         await storage.#enqueueAppend(() => storage.#write([{ kind: "base", position: recovered.base }]));
       }
       return storage;

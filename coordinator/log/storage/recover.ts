@@ -33,7 +33,7 @@ export type RecoveredLog = {
   readonly membership: Membership;
   readonly entries: readonly RaftEntry[];
   /** The log does not contain the latest snapshot's last entry, so the caller must write a `base` record. */
-  readonly needsBaseMark: boolean;
+  readonly needsBaseRecord: boolean;
   /** Whether a standalone-only version wrote this log, so that no entry or snapshot records the membership. */
   readonly isStandaloneLog: boolean;
 };
@@ -68,7 +68,7 @@ export async function recover(options: RecoverOptions): Promise<RecoveredLog> {
   if (damage !== null) throw corruptionError(damage, content, options);
   if (content.segments.length === 0) return createEmptyLog(options, content);
   checkIdentity(options, content);
-  const { base, membership, entries, needsBaseMark: needsBaseRecord } = await mergeSnapshot(options, content);
+  const { base, membership, entries, needsBaseRecord } = await mergeSnapshot(options, content);
   return {
     segment: await openLastSegment(options, content),
     segments: content.segments.map((segment) => segment.name),
@@ -76,7 +76,7 @@ export async function recover(options: RecoverOptions): Promise<RecoveredLog> {
     base,
     membership: membership ?? NO_MEMBERS,
     entries,
-    needsBaseMark: needsBaseRecord,
+    needsBaseRecord,
     isStandaloneLog:
       content.segments.every(({ header }) => header?.version === 1) &&
       membership === null &&
@@ -113,7 +113,7 @@ async function createEmptyLog(options: RecoverOptions, content: DirectoryContent
     base,
     membership: NO_MEMBERS,
     entries: [],
-    needsBaseMark: false,
+    needsBaseRecord: false,
     isStandaloneLog: false,
   };
 }
@@ -142,13 +142,13 @@ async function mergeSnapshot(
   options: RecoverOptions,
   content: DirectoryContent,
 ): Promise<
-  Pick<RecoveredLog, "base" | "entries" | "needsBaseMark"> & { readonly membership: Membership | null }
+  Pick<RecoveredLog, "base" | "entries" | "needsBaseRecord"> & { readonly membership: Membership | null }
 > {
   const { directory, disk } = options;
   const { base, entries } = content.replay;
   const newest = content.snapshots.at(-1);
   if (newest === undefined) {
-    if (base.index === 0) return { base, membership: null, entries, needsBaseMark: false };
+    if (base.index === 0) return { base, membership: null, entries, needsBaseRecord: false };
     const [first] = content.segments;
     const file = join(directory, first?.name.file ?? "");
     throw corruptionError(
@@ -173,8 +173,8 @@ async function mergeSnapshot(
   const position = last.index - base.index;
   const keepsLog =
     position === 0 ? base.term === 0 || base.term === last.term : entries[position - 1]?.term === last.term;
-  if (keepsLog) return { base: last, membership, entries: entries.slice(position), needsBaseMark: false };
-  return { base: last, membership, entries: [], needsBaseMark: true };
+  if (keepsLog) return { base: last, membership, entries: entries.slice(position), needsBaseRecord: false };
+  return { base: last, membership, entries: [], needsBaseRecord: true };
 }
 
 /** The hint for a damaged latest snapshot. An older snapshot and the log after it are often intact. */

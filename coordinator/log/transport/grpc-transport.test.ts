@@ -112,7 +112,7 @@ test("an empty incarnation equals the tier's ID, and an empty tier ID is not com
 test("both ends report a closed stream once, and a failed connection attempt is not a disconnect", async (context) => {
   const one = await startMember(context, "c1");
   const two = await startMember(context, "c2");
-  one.transport.follow([
+  one.transport.setPeers([
     { id: "c2", address: two.server.address },
     { id: "c3", address: "127.0.0.1:1" },
   ]);
@@ -190,7 +190,7 @@ test("an address that belongs to another member is reported", async (context) =>
   const one = await startMember(context, "c1");
   const two = await startMember(context, "c2");
 
-  one.transport.follow([{ id: "c3", address: two.server.address }]);
+  one.transport.setPeers([{ id: "c3", address: two.server.address }]);
 
   await until(() => one.transport.links()[0]?.problem != null, "it is refused");
   assert.match(
@@ -271,7 +271,7 @@ test("a snapshot to a stopped peer is reported as not installed", async (context
   await two.server.close(0);
 
   const sending = one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10)));
-  one.transport.follow([]);
+  one.transport.setPeers([]);
   await one.transport.close();
 
   assert.equal(await sending, false);
@@ -358,7 +358,7 @@ async function startMember(
     await server.close(0);
   });
   const follow = (peers: readonly TestMember[]): void =>
-    transport.follow(peers.map((peer) => ({ id: peer.id, address: peer.server.address })));
+    transport.setPeers(peers.map((peer) => ({ id: peer.id, address: peer.server.address })));
   return { transport, server, id, messages, unreachable, disconnected, snapshots, follow };
 }
 

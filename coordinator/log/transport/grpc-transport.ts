@@ -117,7 +117,7 @@ class Transport implements GrpcTransport {
     this.#handler = handler;
   }
 
-  follow(peers: readonly Peer[]): void {
+  setPeers(peers: readonly Peer[]): void {
     if (this.#isClosed) return;
     const wanted = new Map(peers.map((peer) => [peer.id, peer]));
     for (const [id, connection] of this.#connections) {

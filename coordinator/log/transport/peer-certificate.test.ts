@@ -23,7 +23,7 @@ test("members whose certificates match their IDs can exchange messages", async (
   const one = await startMember(t, { id: "c1", certificate: "c1" });
   const two = await startMember(t, { id: "c2", certificate: "c2" });
 
-  one.transport.follow([{ id: "c2", address: two.address }]);
+  one.transport.setPeers([{ id: "c2", address: two.address }]);
   one.transport.send([vote("c1", "c2")]);
 
   await until(() => two.messages.length === 1, "the message is there");
@@ -34,7 +34,7 @@ test("no messages are exchanged with a server that presents another member's cer
   // c3's certificate is valid for c2's host too, as a multi-host certificate is, but identifies only c3.
   const impostor = await startMember(t, { id: "c2", certificate: "c3" });
 
-  one.transport.follow([{ id: "c2", address: impostor.address }]);
+  one.transport.setPeers([{ id: "c2", address: impostor.address }]);
   one.transport.send([vote("c1", "c2")]);
   await until(() => one.transport.links()[0]?.problem != null, "it is refused");
 
@@ -49,7 +49,7 @@ test("an invalid address makes that peer unreachable without affecting the other
   const one = await startMember(t, { id: "c1", certificate: "c1" });
   const two = await startMember(t, { id: "c2", certificate: "c2" });
 
-  one.transport.follow([
+  one.transport.setPeers([
     { id: "c2", address: two.address },
     { id: "c3", address: "no address" },
   ]);
@@ -64,7 +64,7 @@ test("an invalid address makes that peer unreachable without affecting the other
 test("a snapshot is not sent to a server that presents another member's certificate", async (t) => {
   const one = await startMember(t, { id: "c1", certificate: "c1" });
   const impostor = await startMember(t, { id: "c2", certificate: "c3" });
-  one.transport.follow([{ id: "c2", address: impostor.address }]);
+  one.transport.setPeers([{ id: "c2", address: impostor.address }]);
 
   const isInstalled = await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10)));
 

@@ -46,7 +46,7 @@ export interface PeerTransport {
   /** Nothing is received before this call. */
   start(handler: TransportHandler): void;
   /** Sets the peers to keep connections to. */
-  follow(peers: readonly Peer[]): void;
+  setPeers(peers: readonly Peer[]): void;
   send(messages: readonly RaftMessage[]): void;
   /** Resolves with whether the peer confirmed the whole snapshot. Never rejects. */
   sendSnapshot(message: MessageOf<"installSnapshot">, content: SnapshotContent): Promise<boolean>;
@@ -58,7 +58,7 @@ export interface PeerTransport {
 /** For a tier that never has more than one member. */
 export const noTransport: PeerTransport = {
   start: () => undefined,
-  follow: () => undefined,
+  setPeers: () => undefined,
   send: () => undefined,
   sendSnapshot: () => Promise.resolve(false),
   links: () => [],

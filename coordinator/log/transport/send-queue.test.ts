@@ -96,7 +96,7 @@ test("a slow peer receives heartbeats while megabytes of entries are queued for 
     await transport.close();
     await server.close(0);
   });
-  transport.follow([{ id: "c2", address: server.address }]);
+  transport.setPeers([{ id: "c2", address: server.address }]);
   await until(() => transport.links()[0]?.isConnected === true, "they are connected");
   const count = (7 * FRAME_BYTES) / MIB;
 

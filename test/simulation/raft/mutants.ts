@@ -36,7 +36,7 @@ export function mutate({ from, to }: Mutant): MutatedSource | null {
 export const MUTANTS: readonly Mutant[] = [
   {
     name: "nodedb-161: a vote's reply leaves before the vote is saved",
-    from: `self.promise(from, { kind: "voteReply", isGranted: true });`,
+    from: `self.sendWhenDurable(from, { kind: "voteReply", isGranted: true });`,
     to: `self.send(from, { kind: "voteReply", isGranted: true });`,
     mode: "safety",
   },
@@ -102,7 +102,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "etcd-14370: an acknowledgement leaves before its entries are saved",
-    from: `self.promise(leader, { kind: "appendReply", isAccepted: true, match });`,
+    from: `self.sendWhenDurable(leader, { kind: "appendReply", isAccepted: true, match });`,
     to: `self.send(leader, { kind: "appendReply", isAccepted: true, match });`,
     mode: "safety",
   },
@@ -161,7 +161,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "etcd-12359: a member whose removal is not committed does not campaign",
-    from: `isVoter || voterIds(log.markAt(log.commit).membership).includes(id);`,
+    from: `isVoter || voterIds(log.snapshotMetaAt(log.commit).membership).includes(id);`,
     to: `isVoter;`,
     mode: "scenarios",
   },
