@@ -1,68 +1,23 @@
 import type { ClusterConfig } from "../../common/config/model.js";
-import type { NodeKey, NodeState } from "../../common/model/node.js";
+import type { NodeState } from "../../common/model/node.js";
 import { countNodes } from "../../common/display/node-counts.js";
 import type { NodeCounts } from "../../common/display/node-counts.js";
 import { commaList } from "../../common/text/name-list.js";
-import type {
-  AccessTokenRecord,
-  AgentCertificate,
-  AgentRecord,
-  AuditRecord,
-  ConditionRecord,
-  ConfigRecord,
-  CutRecord,
-  DeliveryRecord,
-  EventRecord,
-  FailoverRecord,
-  FeatureLevel,
-  FormerConfig,
-  IncidentRecord,
-  JoinTokenRecord,
-  LeaderRecord,
-  MemberRecord,
-  NodeRecord,
-  PanicRecord,
-  PoolServerRecord,
-  RequestRecord,
-  RolloutRecord,
-  StateView,
-} from "./model.js";
+import type { NodeRecord, StateView } from "./model.js";
 import { NodeRecords } from "./node-records.js";
 import { RunRecords } from "./run-records.js";
 
-/** What `StateView` shows, for those who apply commands. Records are replaced, never changed. */
+/** The writable form of `StateView`, for applying commands. Records are replaced, never changed. */
 export type State = {
-  clusterId: string;
-  index: number;
-  term: number;
-  atMs: number;
-  config: ConfigRecord;
-  formerConfigs: FormerConfig[];
-  nodes: Map<NodeKey, NodeRecord>;
-  agents: Map<string, AgentRecord>;
-  panics: Map<string, PanicRecord>;
-  events: EventRecord[];
-  eventsLostTo: number;
-  cuts: CutRecord[];
-  runs: RunRecords;
-  deliveries: Map<string, DeliveryRecord>;
-  rollouts: Map<string, RolloutRecord>;
-  failovers: Map<string, FailoverRecord>;
-  incidents: Map<string, IncidentRecord>;
-  poolServers: Map<string, PoolServerRecord>;
-  members: Map<string, MemberRecord>;
-  joinSecret: string;
-  joinTokens: Map<string, JoinTokenRecord>;
-  joinedAgents: Map<string, readonly AgentCertificate[]>;
-  accessTokens: Map<string, AccessTokenRecord>;
-  revokedSessions: Map<string, { readonly untilMs: number }>;
-  audit: AuditRecord[];
-  refusals: AuditRecord[];
-  requests: Map<string, RequestRecord>;
-  featureLevel: FeatureLevel;
-  leader: LeaderRecord | null;
-  conditions: Map<string, ConditionRecord>;
+  -readonly [Key in keyof StateView]: Key extends "runs" ? RunRecords : Writable<StateView[Key]>;
 };
+
+type Writable<Field> =
+  Field extends ReadonlyMap<infer Key, infer Value>
+    ? Map<Key, Value>
+    : Field extends readonly (infer Item)[]
+      ? Item[]
+      : Field;
 
 export function emptyState(): State {
   return {
