@@ -1,6 +1,6 @@
 /** What automatic failover would do if the primary failed now, for the readiness checklist. Pure. */
 import { eligibleReplicas, ineligibility } from "./candidates.js";
-import { isGuarded } from "./plan-promotion.js";
+import { isFenceable } from "./plan-promotion.js";
 import { isLive, serverAt } from "./view.js";
 import type { ClusterView } from "./view.js";
 
@@ -38,7 +38,7 @@ export function assess(observed: ClusterView, primaryAddr: string | undefined): 
       addr: server.addr,
       isEligible: whyNot(server) === null,
       ineligibleBecause: whyNot(server) ?? "",
-      fencing: server.agent === null ? "noAgent" : isGuarded(server) ? "agent" : "agentUnable",
+      fencing: server.agent === null ? "noAgent" : isFenceable(server) ? "agent" : "agentUnable",
       isProcessVisible: server.agent?.liveness?.isProcessVisible ?? false,
     })),
   };

@@ -1,11 +1,11 @@
 /** Chooses the first primary of a cluster. Where several nodes hold data of their own, the operator has to choose. */
 import { counted } from "../../common/text/plural.js";
 import { isLive } from "./view.js";
-import type { LiveServer, Problem, ServerView } from "./view.js";
+import type { LiveServer, FailoverProblem, ServerView } from "./view.js";
 
 export type FirstPrimary =
   | { readonly kind: "chosen"; readonly addr: string; readonly reason: string }
-  | { readonly kind: "undecided"; readonly problem: Problem };
+  | { readonly kind: "undecided"; readonly problem: FailoverProblem };
 
 const ALREADY_PRIMARY = "already the primary when discovered";
 

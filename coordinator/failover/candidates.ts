@@ -1,7 +1,7 @@
 /** Which replicas automatic failover may promote, and in which order. */
 import { formatDuration } from "../../common/text/duration.js";
 import type { ServerStatus } from "../../redis/status.js";
-import { UNCOUNTED, positionIn } from "./lineage.js";
+import { NO_BACKLOG_ID, positionIn } from "./lineage.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
 
@@ -65,7 +65,7 @@ function isProvenByLink(view: ClusterView, addr: string, status: ServerStatus): 
   const hasSynced =
     id === undefined ||
     id === status.replicationId ||
-    (id === UNCOUNTED && releasedId !== status.replicationId);
+    (id === NO_BACKLOG_ID && releasedId !== status.replicationId);
   const sinceLossMs = view.nowMs - (view.primary?.respondedMs ?? view.nowMs);
   return (
     status.role !== "primary" &&

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { FailoverPolicy } from "../../common/config/model.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ReplicaEvidence, ReplicationEpoch, ReplicationEvidence } from "../state/model.js";
-import { divergedBytes, historyOf } from "./lineage.js";
+import { divergedBytes, epochsOf } from "./lineage.js";
 import type { ServerView } from "./view.js";
 
 type Sample = { readonly atMs: number; readonly offset: number };
@@ -46,7 +46,7 @@ export class EvidenceTracker {
     const before = this.#evidence;
     const isSameProcess = before?.runId === primary.runId;
     if (!isSameProcess) this.#samples = [];
-    const history = historyOf(primary, before?.history ?? [], isSameProcess);
+    const history = epochsOf(primary, before?.history ?? [], isSameProcess);
     const entries = replicas.flatMap(({ addr, status }) => {
       const known = isSameProcess ? before.replicas[addr] : undefined;
       const isTainted = status !== null && mayHoldOwnWrites(status, known, history);
@@ -158,11 +158,11 @@ export function evidenceAfterPromotion(
     candidate.role === "fenced" &&
     !recorded.some(({ id }) => id === candidate.replicationId) &&
     recorded.some(({ id }) => id === candidate.previous?.id);
-  const earlier = wasPromoted ? historyOf(candidate, recorded, isSameProcess) : recorded;
+  const earlier = wasPromoted ? epochsOf(candidate, recorded, isSameProcess) : recorded;
   return {
     runId: primary.runId,
     term,
-    history: historyOf(primary, earlier, isSameProcess),
+    history: epochsOf(primary, earlier, isSameProcess),
     keys: primary.keys,
     replicas: isSameProcess ? before.replicas : {},
   };

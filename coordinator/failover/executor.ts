@@ -15,14 +15,14 @@ import type { SaveDataset } from "./backups.js";
 import { evidenceAfterPromotion } from "./evidence.js";
 import type { Journal } from "./journal.js";
 import type { Leases } from "./leases.js";
-import { datasetId, divergedBytes, isReleased, overwriteId } from "./lineage.js";
+import { datasetId, divergedBytes, mayOverwrite, overwriteId } from "./lineage.js";
 import { COMMAND_TIMEOUT_MS } from "./observer.js";
 import type { ClusterObserver } from "./observer.js";
 import { hasRestarted } from "./primary-health.js";
 import { divergedDataset } from "./problems.js";
 import { switchOver } from "./switchover.js";
 import { serverAt } from "./view.js";
-import type { Action, Choice, ClusterView, LiveServer, Problem } from "./view.js";
+import type { FailoverAction, PrimaryChoice, ClusterView, LiveServer, FailoverProblem } from "./view.js";
 
 export type ExecutorOptions = {
   readonly replica: Replica;
@@ -40,7 +40,7 @@ export type ExecutorOptions = {
   readonly signal: AbortSignal;
 };
 
-export type Executable = Exclude<Action, { kind: "wait" | "probeAgain" | "refuse" }>;
+export type Executable = Exclude<FailoverAction, { kind: "wait" | "probeAgain" | "refuse" }>;
 
 const BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
 /** A backup reads the whole dataset, so a failed one is repeated less often. */
@@ -102,7 +102,7 @@ export class Executor {
 
   async #expireLeases(
     view: ClusterView,
-    { next, revoke, detach }: Extract<Action, { kind: "expireLeases" }>,
+    { next, revoke, detach }: Extract<FailoverAction, { kind: "expireLeases" }>,
   ): Promise<void> {
     const { leases, observer, journal } = this.#options;
     if (view.withheldSinceMs === null)
@@ -117,7 +117,7 @@ export class Executor {
   async #begin(
     view: ClusterView,
     from: string | null,
-    { addr, by, reason }: Choice,
+    { addr, by, reason }: PrimaryChoice,
     requester: Asker | null,
   ): Promise<FailoverRecord> {
     const { leases, journal } = this.#options;
@@ -155,7 +155,12 @@ export class Executor {
     await this.#complete(view, record, from === null ? outageMs(view, record, clock.monotonicMs()) : null);
   }
 
-  async #switchOver(view: ClusterView, from: string, choice: Choice, requester: Asker | null): Promise<void> {
+  async #switchOver(
+    view: ClusterView,
+    from: string,
+    choice: PrimaryChoice,
+    requester: Asker | null,
+  ): Promise<void> {
     const { leases, observer, journal, clock, replica, log } = this.#options;
     const { addr: to } = choice;
     const record = await this.#begin(view, from, choice, requester);
@@ -205,7 +210,7 @@ export class Executor {
         ? undefined
         : evidenceAfterPromotion({ candidate: before, primary: status }, view.evidence, replica.state.term),
     );
-    leases.settle(view.name);
+    leases.endTransfer(view.name);
     checkNow(view.servers.map(({ node }) => node));
     if (from !== null && serverAt(view, from)?.status != null) {
       const old = observer.driverOf(from);
@@ -234,7 +239,7 @@ export class Executor {
       ...(isUntouched ? { isUntouched } : {}),
     });
     await journal.flush();
-    leases.settle(view.name);
+    leases.endTransfer(view.name);
   }
 
   /** @param confirmedBy The operator who agreed to discard the dataset. */
@@ -308,7 +313,7 @@ export class Executor {
       bytes === null
     )
       return;
-    if (bytes <= (record.lostBytes ?? -1) || isReleased(view, server) || !status.hasBacklog) return;
+    if (bytes <= (record.lostBytes ?? -1) || mayOverwrite(view, server) || !status.hasBacklog) return;
     journal.attachTo(record.id);
     journal.step(
       `${addr} is back, with ${bytes === 0 ? "no writes" : `${counted(bytes, "byte")} of writes`} that ${record.to} lacks`,
@@ -333,7 +338,7 @@ export class Executor {
     }
   }
 
-  #backOff({ addr, attempts }: LiveServer, problem: Problem, backoff: Backoff): void {
+  #backOff({ addr, attempts }: LiveServer, problem: FailoverProblem, backoff: Backoff): void {
     const { observer, clock } = this.#options;
     const retryAtMs = clock.monotonicMs() + backoffMs(backoff, attempts.failures + 1);
     observer.noteAttempt(addr, { failures: attempts.failures + 1, retryAtMs, problem });

@@ -20,7 +20,7 @@ import { planRequest } from "./plan-request.js";
 import { Reconciler, refusal } from "./reconciler.js";
 import type { ReconcilerOptions } from "./reconciler.js";
 import { serverAt } from "./view.js";
-import type { Action, ClusterView, Problem, Request } from "./view.js";
+import type { FailoverAction, ClusterView, FailoverProblem, OperatorRequest } from "./view.js";
 
 export type FailoverOptions = Omit<ReconcilerOptions, "cluster" | "leases" | "log"> & {
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
@@ -128,7 +128,7 @@ export class FailoverManager {
   }
 
   /** Why a cluster needs the operator. Known only to the leader. */
-  problemsOf(cluster: string): readonly Problem[] {
+  problemsOf(cluster: string): readonly FailoverProblem[] {
     return this.#reconcilers.get(cluster)?.problems ?? [];
   }
 
@@ -159,8 +159,8 @@ export class FailoverManager {
 
   async #dryRun(
     cluster: string,
-    request: Request,
-  ): Promise<{ readonly view: ClusterView; readonly action: Action }> {
+    request: OperatorRequest,
+  ): Promise<{ readonly view: ClusterView; readonly action: FailoverAction }> {
     for (;;) {
       const view = await this.#managedReconciler(cluster).inspect();
       const action = planRequest(view, request);

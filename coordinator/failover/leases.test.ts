@@ -44,7 +44,7 @@ function leasesOf(
     responds: async () => false,
     onChange: () => undefined,
   });
-  const hear = (agentId: string, ...guarded: readonly NodeRef[]): void => {
+  const sendReport = (agentId: string, ...guarded: readonly NodeRef[]): void => {
     const all = guarded.map((node) => ({
       node,
       state: "leading" as const,
@@ -53,52 +53,52 @@ function leasesOf(
     }));
     for (const { onLeaseRequest } of listeners) onLeaseRequest?.(agentId, 1, all);
   };
-  const lose = (id: string, hasGoneSilent: boolean): void => {
+  const loseAgent = (id: string, hasGoneSilent: boolean): void => {
     for (const { onLost } of listeners) onLost?.({ id, hasGoneSilent } as never, "");
   };
-  const isGuarded = (node: NodeRef): boolean => (leases.agentOf(node)?.state ?? "unable") !== "unable";
+  const isFenceable = (node: NodeRef): boolean => (leases.agentOf(node)?.state ?? "unable") !== "unable";
   const requestLease = async (node: NodeRef, fencing: FencingState): Promise<boolean> => {
     const report = { node, state: fencing, isResumable: false, liveness: null };
     for (const { onLeaseRequest } of listeners) onLeaseRequest?.(node.addr, 1, [report]);
     await nextTurn();
     return granted.splice(0).includes(node);
   };
-  return { leases, hear, lose, isGuarded, requestLease };
+  return { leases, sendReport, loseAgent, isFenceable, requestLease };
 }
 
-test("a server stays guarded while its agent is partitioned, but not after the agent has exited", () => {
+test("a server counts as fenceable while its agent is partitioned, but not after the agent has exited", () => {
   const [one, two] = [nodeAt("a:1"), nodeAt("b:1")];
-  const { isGuarded, hear, lose } = leasesOf([one, two]);
-  hear("a", one);
-  hear("b", two);
+  const { isFenceable, sendReport, loseAgent } = leasesOf([one, two]);
+  sendReport("a", one);
+  sendReport("b", two);
 
-  lose("a", true);
-  lose("b", false);
+  loseAgent("a", true);
+  loseAgent("b", false);
 
-  assert.deepEqual([isGuarded(one), isGuarded(two)], [true, false]);
+  assert.deepEqual([isFenceable(one), isFenceable(two)], [true, false]);
 });
 
 test("an agent that was partitioned before this coordinator started is known from the committed state", () => {
   const [one, two] = [nodeAt("a:1"), nodeAt("b:1")];
-  const { isGuarded, hear, lose } = leasesOf([one, two], { a: one, b: two });
-  hear("b", two);
+  const { isFenceable, sendReport, loseAgent } = leasesOf([one, two], { a: one, b: two });
+  sendReport("b", two);
 
-  lose("b", false);
+  loseAgent("b", false);
 
-  assert.deepEqual([isGuarded(one), isGuarded(two)], [true, false]);
+  assert.deepEqual([isFenceable(one), isFenceable(two)], [true, false]);
 });
 
-test("servers that were removed are forgotten after some time", () => {
+test("reports of removed servers are eventually deleted", () => {
   const nodes = Array.from({ length: 200 }, (_, at) => nodeAt(`10.0.0.${at}:1`));
-  const { isGuarded, hear } = leasesOf(nodes);
+  const { isFenceable, sendReport } = leasesOf(nodes);
   const removed = nodeAt("gone:1");
-  hear("a", removed);
-  assert.ok(isGuarded(removed));
+  sendReport("a", removed);
+  assert.ok(isFenceable(removed));
 
-  for (const node of nodes) hear("b", node);
+  for (const node of nodes) sendReport("b", node);
 
-  assert.ok(!isGuarded(removed));
-  assert.ok(nodes.every((node) => isGuarded(node)));
+  assert.ok(!isFenceable(removed));
+  assert.ok(nodes.every((node) => isFenceable(node)));
 });
 
 test("a coordinator that is the leader from its start waits out the leases of its previous process", () => {
@@ -122,7 +122,7 @@ test("the target of a promotion gets its lease in advance, but not before the pr
   assert.equal(await requestLease(old, "leading"), false);
   leases.transfer("cache", null, next.addr);
   assert.equal(await requestLease(next, "fenced"), true);
-  // It became a primary without the leader.
+  // The target became a primary without the leader promoting it.
   assert.equal(await requestLease(next, "leading"), false);
   leases.transfer("cache", null, old.addr);
   assert.equal(await requestLease(next, "ready"), false);

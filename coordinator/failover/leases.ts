@@ -1,9 +1,8 @@
 /**
- * Grants the right to accept writes to one Redis per cluster. An agent that cannot renew its lease fences its server
- * within a known time, and only then may another node be promoted.
- *
- * A majority confirms each lease after it was requested, and the lease counts from the request. All leases of an earlier
- * leader have therefore expired once a new one has led for `LEASE_MS`. Source: Gray and Cheriton, "Leases", 1989.
+ * Grants one Redis server per cluster the lease to accept writes, to prevent split brain. An agent that cannot renew
+ * the lease fences its server within a known time. Only then may another node be promoted.
+ * A quorum confirms each lease after it was requested, and the lease counts from the request. So an earlier leader's
+ * leases have all expired `LEASE_MS` after an election. Source: Gray and Cheriton, "Leases", 1989.
  */
 import type { Clock } from "../../common/async/clock.js";
 import { LEASE_MS } from "../../common/model/lease.js";
@@ -28,26 +27,26 @@ export type LeaseOptions = {
   readonly clock: Clock;
   /** Whether a node responds to this coordinator. */
   readonly responds: (node: NodeRef) => Promise<boolean>;
-  /** An agent has reported something that may change the plan for a cluster. */
+  /** Called when an agent reports something that may change the plan for a cluster. */
   readonly onChange: (cluster: string) => void;
 };
 
 /** A connected agent acknowledges within milliseconds. */
-const RECEIPT_MS = 1_000;
+const ACK_TIMEOUT_MS = 1_000;
 /** Coordinators below feature level 15 grant leases of this length. */
 const OLDER_LEASE_MS = 1_500;
-/** Removed nodes are forgotten once this many reports are stored. */
-const SWEEP_FROM = 100;
+/** Reports of removed nodes are deleted once this many reports are stored. */
+const SWEEP_THRESHOLD = 100;
 
 type Report = FencingReport & {
   readonly agentId: string;
-  readonly heardMs: number;
+  readonly reportedMs: number;
   /** When the server last responded to its agent, and when it last did so as a writable primary. */
   readonly respondedMs: number | null;
   readonly writableMs: number | null;
 };
 
-/** While the primary changes, the committed record does not say who holds the lease. */
+/** Overrides the committed record as to who holds the lease, while the primary changes. */
 type Transfer = {
   readonly holder: string | null;
   readonly next: string;
@@ -61,7 +60,7 @@ export class Leases {
   readonly #options: LeaseOptions;
   /** Followers collect reports too, so that a new leader knows how long an agent has been silent. */
   readonly #reports = new Map<NodeKey, Report>();
-  #sweepFrom = SWEEP_FROM;
+  #sweepThreshold = SWEEP_THRESHOLD;
   readonly #grantedUntilMs = new Map<NodeKey, number>();
   readonly #transfers = new Map<string, Transfer>();
   readonly #waiters = new Set<Wakeup>();
@@ -88,7 +87,7 @@ export class Leases {
     ];
   }
 
-  /** Null: no agent fences the node. An agent that is partitioned still does; one that exited or hangs is `unable`. */
+  /** Null if no agent fences the node. A partitioned agent still does; an exited or hung one is `unable`. */
   agentOf(node: NodeRef): (AgentView & Pick<Report, "respondedMs" | "writableMs">) | null {
     const report = this.#reportOf(node);
     if (report === undefined) return null;
@@ -106,13 +105,13 @@ export class Leases {
     };
   }
 
-  /** Null: leases are granted. */
+  /** Since when no lease is granted in the cluster. Null if leases are granted. */
   withheldSinceMs(cluster: string): number | null {
     const transfer = this.#transfers.get(cluster);
     return transfer?.holder === null ? transfer.sinceMs : null;
   }
 
-  /** Until `settle`, only `holder` is granted a lease as a primary, and `next` is not refused one. */
+  /** Until `endTransfer`, only `holder` is granted a lease as a primary, and `next` is not refused one. */
   transfer(cluster: string, holder: string | null, next: string): void {
     const sinceMs = this.withheldSinceMs(cluster) ?? this.#options.clock.monotonicMs();
     const before = this.#transfers.get(cluster);
@@ -126,12 +125,12 @@ export class Leases {
     });
   }
 
-  /** The committed record applies again. */
-  settle(cluster: string): void {
+  /** From now on, the committed record decides who gets the lease. */
+  endTransfer(cluster: string): void {
     this.#transfers.delete(cluster);
   }
 
-  /** Tells the node's agent to fence it now. Only during a transfer. */
+  /** Orders the node's agent to fence it immediately. Has no effect outside a transfer. */
   revoke(node: NodeRef): void {
     const agentId = this.#reportOf(node)?.agentId;
     const revoked = this.#transfers.get(node.cluster)?.revoked;
@@ -149,14 +148,14 @@ export class Leases {
     if (report === undefined || report.state === "unable") return;
     fleet.lease(report.agentId, { askedAtMs: 0, granted: [node], refused: [] });
     const sentMs = clock.monotonicMs();
-    const isAcknowledged = ({ heardMs, state } = report): boolean =>
-      heardMs >= sentMs && state !== "following";
-    const [news, timeout] = [new Wakeup(), new AbortController()];
-    const cancel = clock.deadline(RECEIPT_MS, () => timeout.abort());
-    this.#waiters.add(news);
+    const isAcknowledged = ({ reportedMs, state } = report): boolean =>
+      reportedMs >= sentMs && state !== "following";
+    const [wakeup, timeout] = [new Wakeup(), new AbortController()];
+    const cancel = clock.deadline(ACK_TIMEOUT_MS, () => timeout.abort());
+    this.#waiters.add(wakeup);
     while (!isAcknowledged(this.#reports.get(nodeKey(node))) && !timeout.signal.aborted)
-      await news.wait(timeout.signal);
-    this.#waiters.delete(news);
+      await wakeup.wait(timeout.signal);
+    this.#waiters.delete(wakeup);
     cancel();
   }
 
@@ -167,7 +166,7 @@ export class Leases {
   async #onRequest(agentId: string, askedAtMs: number, nodes: readonly GuardedNode[]): Promise<void> {
     const { log, replica, clock, fleet } = this.#options;
     for (const node of nodes) this.#store(agentId, node);
-    if (this.#reports.size >= this.#sweepFrom) this.#sweep();
+    if (this.#reports.size >= this.#sweepThreshold) this.#sweep();
     for (const waiter of this.#waiters) waiter.wake();
     if (!log.leadership().isLeader) return;
     // A leader that was deposed without noticing fails here.
@@ -176,11 +175,11 @@ export class Leases {
       () => false,
     );
     if (!isConfirmed || !log.leadership().isLeader) return;
-    const decided = (decision: string): readonly NodeRef[] =>
+    const nodesWith = (decision: string): readonly NodeRef[] =>
       nodes.filter((each) => this.#decide(each) === decision).map(({ node }) => node);
-    const granted = decided("grant");
+    const granted = nodesWith("grant");
     for (const node of granted) this.#grantedUntilMs.set(nodeKey(node), clock.monotonicMs() + LEASE_MS);
-    fleet.lease(agentId, { askedAtMs, granted, refused: decided("refuse") });
+    fleet.lease(agentId, { askedAtMs, granted, refused: nodesWith("refuse") });
   }
 
   #decide({ node: { cluster, addr }, state: fencing }: GuardedNode): "grant" | "refuse" | "ignore" {
@@ -192,11 +191,11 @@ export class Leases {
       // Without a lease in advance, a slow first renewal would get the new primary fenced right after its promotion.
       const isWaiting = fencing === "ready" || fencing === "fenced";
       if (addr === transfer.next && transfer.isAnnounced && isWaiting) return "grant";
-      // The old primary's lease just runs out unless it is revoked, so a false alarm stops no writes.
+      // Unless it is revoked, the old primary's lease just expires, so a false alarm stops no writes.
       const isExpiring = transfer.holder === null && addr === record?.to && !transfer.revoked.has(addr);
       return addr === transfer.next || isExpiring ? "ignore" : "refuse";
     }
-    // An earlier leader began a change, and how far it got is not known yet.
+    // No primary is recorded, or an earlier leader began a failover whose progress is still unknown.
     if (record === undefined || failoverUnderWay(state, cluster) !== undefined) return "ignore";
     // Outside a transfer a fenced primary gets no lease, because another node may be promoted instead.
     if (addr === record.to) return fencing === "leading" || fencing === "unable" ? "grant" : "ignore";
@@ -206,14 +205,15 @@ export class Leases {
   #store(agentId: string, { node, ...report }: GuardedNode): void {
     const { clock, onChange } = this.#options;
     const before = this.#reports.get(nodeKey(node));
-    const heardMs = clock.monotonicMs();
+    const reportedMs = clock.monotonicMs();
     const silentMs = report.liveness?.silentMs ?? null;
-    const respondedMs = silentMs === null ? (before?.respondedMs ?? null) : heardMs - silentMs;
+    const respondedMs = silentMs === null ? (before?.respondedMs ?? null) : reportedMs - silentMs;
     const writableMs =
       report.state === "leading" && silentMs !== null ? respondedMs : (before?.writableMs ?? null);
-    this.#reports.set(nodeKey(node), { ...report, agentId, heardMs, respondedMs, writableMs });
-    const isNews = report.state !== before?.state || report.liveness?.activity !== before.liveness?.activity;
-    if (isNews || this.withheldSinceMs(node.cluster) !== null) onChange(node.cluster);
+    this.#reports.set(nodeKey(node), { ...report, agentId, reportedMs, respondedMs, writableMs });
+    const hasChanged =
+      report.state !== before?.state || report.liveness?.activity !== before.liveness?.activity;
+    if (hasChanged || this.withheldSinceMs(node.cluster) !== null) onChange(node.cluster);
   }
 
   /** An agent that is silent while its Redis responds is hung, not partitioned, and would not fence it. */
@@ -232,13 +232,13 @@ export class Leases {
     if (report !== undefined) return report;
     const agentId = recordedGuard(this.#options.replica.state, node);
     if (agentId === undefined) return undefined;
-    const heardMs = Number.NEGATIVE_INFINITY;
+    const reportedMs = Number.NEGATIVE_INFINITY;
     return {
       agentId,
       state: "leading",
       isResumable: false,
       liveness: null,
-      heardMs,
+      reportedMs,
       respondedMs: null,
       writableMs: null,
     };
@@ -248,6 +248,6 @@ export class Leases {
     const { nodes } = this.#options.replica.state;
     for (const known of [this.#reports, this.#grantedUntilMs])
       for (const key of known.keys()) if (!nodes.has(key)) known.delete(key);
-    this.#sweepFrom = Math.max(SWEEP_FROM, 2 * this.#reports.size);
+    this.#sweepThreshold = Math.max(SWEEP_THRESHOLD, 2 * this.#reports.size);
   }
 }

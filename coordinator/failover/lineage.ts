@@ -9,16 +9,16 @@ import type { ClusterView, LiveServer } from "./view.js";
 type History = readonly ReplicationEpoch[];
 
 const EPOCHS_MAX = 4;
-/** Stands for the ID of a primary without a backlog, whose offset does not count its writes. */
-export const UNCOUNTED = "";
+/** Placeholder ID for a primary without a backlog, whose offset does not count its writes. */
+export const NO_BACKLOG_ID = "";
 
 /**
  * The replication IDs of a primary's dataset, newest first.
  * @param earlier The history of the previous primary, or of this one.
  * @param isSameProcess `earlier` is this process's own history, so it holds even where Redis has forgotten it.
  */
-export function historyOf(primary: ServerStatus, earlier: History, isSameProcess: boolean): History {
-  const id = primary.hasBacklog ? primary.replicationId : UNCOUNTED;
+export function epochsOf(primary: ServerStatus, earlier: History, isSameProcess: boolean): History {
+  const id = primary.hasBacklog ? primary.replicationId : NO_BACKLOG_ID;
   if (isSameProcess && earlier[0]?.id === id) return earlier;
   const { previous } = primary;
   const at = earlier.findIndex((epoch) => epoch.id === previous?.id);
@@ -32,7 +32,7 @@ export function historyOf(primary: ServerStatus, earlier: History, isSameProcess
   return [{ id, endOffset: null }, ...inherited].slice(0, EPOCHS_MAX);
 }
 
-/** The offset up to which a server holds the writes of `history`. Null: that cannot be known. */
+/** The offset up to which a server holds the writes of `history`. Null if unknown. */
 export function positionIn(history: History, server: ServerStatus): number | null {
   for (const own of [{ id: server.replicationId, endOffset: server.offset }, server.previous]) {
     const shared = history.find(({ id }) => id === own?.id);
@@ -41,7 +41,7 @@ export function positionIn(history: History, server: ServerStatus): number | nul
   return null;
 }
 
-/** Bytes of the replication stream that a server holds beyond `history`. Null: that cannot be known. */
+/** Bytes of the replication stream that a server holds beyond `history`. Null if unknown. */
 export function divergedBytes(history: History, server: ServerStatus): number | null {
   const position = positionIn(history, server);
   const isCounted = server.hasBacklog || history.some(({ id }) => id === server.replicationId);
@@ -64,7 +64,7 @@ export function datasetId({ runId, replicationId, offset }: ServerStatus): strin
 }
 
 /** Whether this leader has saved the server's dataset, or has already allowed the current primary to overwrite it. */
-export function isReleased(view: ClusterView, { status, attempts }: LiveServer): boolean {
+export function mayOverwrite(view: ClusterView, { status, attempts }: LiveServer): boolean {
   return (
     attempts.savedDataset === datasetId(status) || attempts.allowedOverwrite === overwriteId(view, status)
   );

@@ -19,7 +19,7 @@ import type { Leases } from "./leases.js";
 import { isServing } from "./primary-health.js";
 import { Probe } from "./probe.js";
 import { cooldownUntilMs, formerPrimary, mayPredateRestore, recordsOf } from "./records.js";
-import type { Attempts, ClusterView, Request, ServerView } from "./view.js";
+import type { ServerAttempts, ClusterView, OperatorRequest, ServerView } from "./view.js";
 
 export type ObserverOptions = {
   readonly cluster: string;
@@ -36,7 +36,7 @@ const SUSPECT_MS = 800;
 /** Redis counts its uptime in whole seconds. */
 const FRESH_START_MS = 2_000;
 
-const NO_ATTEMPTS: Attempts = {
+const NO_ATTEMPTS: ServerAttempts = {
   failures: 0,
   retryAtMs: 0,
   switchoverAtMs: 0,
@@ -47,9 +47,9 @@ const NO_ATTEMPTS: Attempts = {
   authenticatedMs: Number.NEGATIVE_INFINITY,
 };
 
-type Server = {
+type TrackedServer = {
   readonly probe: Probe;
-  attempts: Attempts;
+  attempts: ServerAttempts;
   writableMs: number | null;
   agentMissedMs: number | null;
   runId: string;
@@ -58,7 +58,7 @@ type Server = {
 
 export class ClusterObserver {
   readonly #options: ObserverOptions;
-  readonly #servers = new Map<string, Server>();
+  readonly #servers = new Map<string, TrackedServer>();
   #checks: readonly CheckConfig[] = [];
   #tracker: EvidenceTracker | null = null;
 
@@ -68,10 +68,10 @@ export class ClusterObserver {
 
   /** Probes all servers concurrently. */
   async refresh(): Promise<void> {
-    this.#followConfiguration();
+    this.#syncServers();
     const { cluster, leases, clock } = this.#options;
-    // A new leader starts here after the loss of a host, and already knows that the host's agent is silent.
-    const isSuspect = (addr: string, { runId }: Server): boolean =>
+    // A leader elected after the loss of a host already knows that the host's agent is silent.
+    const isSuspect = (addr: string, { runId }: TrackedServer): boolean =>
       runId === "" &&
       clock.monotonicMs() - (leases.agentOf({ cluster, addr })?.respondedMs ?? Infinity) > SUSPECT_MS;
     const probeAll = (): Promise<boolean[]> =>
@@ -79,7 +79,7 @@ export class ClusterObserver {
     if ((await probeAll()).includes(true)) await probeAll();
   }
 
-  view(request: Request | null): ClusterView {
+  view(request: OperatorRequest | null): ClusterView {
     const { cluster, replica, leases, clock } = this.#options;
     const { state } = replica;
     const record = primaryRecord(state, cluster);
@@ -110,7 +110,7 @@ export class ClusterObserver {
     return this.#withEvidence(view);
   }
 
-  /** The evidence that should be committed now. Null: the committed evidence is good enough. */
+  /** The evidence that should be committed now. Null if the committed evidence is recent enough. */
   evidenceToCommit({ record, nowMs, mayBeRestored }: ClusterView): ReplicationEvidence | null {
     const evidence = this.#tracker?.evidence;
     if (record === undefined || evidence === undefined) return null;
@@ -121,10 +121,10 @@ export class ClusterObserver {
   }
 
   driverOf(addr: string): RedisDriver {
-    return (this.#servers.get(addr) as Server).probe.driver;
+    return (this.#servers.get(addr) as TrackedServer).probe.driver;
   }
 
-  noteAttempt(addr: string, change: Partial<Attempts>): void {
+  noteAttempt(addr: string, change: Partial<ServerAttempts>): void {
     const server = this.#servers.get(addr);
     if (server !== undefined) server.attempts = { ...server.attempts, ...change };
   }
@@ -153,7 +153,7 @@ export class ClusterObserver {
         wallMs,
         term: this.#options.replica.state.term,
       });
-      (this.#servers.get(primary.addr) as Server).writableMs = primary.probedMs;
+      (this.#servers.get(primary.addr) as TrackedServer).writableMs = primary.probedMs;
     } else tracker.primaryLost();
     return { ...view, evidence: tracker.evidence };
   }
@@ -173,12 +173,12 @@ export class ClusterObserver {
       server.attempts = { ...server.attempts, failures: 0, retryAtMs: 0, problem: null };
     }
     const agent = leases.agentOf(node);
-    const isHeard =
+    const isAgentOnTime =
       agent === null ||
       agent.state === "unable" ||
-      !Number.isFinite(agent.heardMs) ||
-      nowMs - agent.heardMs < LEASE_MS;
-    server.agentMissedMs = isHeard ? null : (server.agentMissedMs ?? nowMs);
+      !Number.isFinite(agent.reportedMs) ||
+      nowMs - agent.reportedMs < LEASE_MS;
+    server.agentMissedMs = isAgentOnTime ? null : (server.agentMissedMs ?? nowMs);
     const writable = [server.writableMs, agent?.writableMs ?? null].filter((atMs) => atMs !== null);
     return {
       ...result,
@@ -192,14 +192,14 @@ export class ClusterObserver {
       agent,
       wasFoundWritable: server.wasFoundWritable,
       agentMissedMs: server.agentMissedMs,
-      isStranger: isStranger(replica.state, node),
+      isForeign: isStranger(replica.state, node),
       wasCandidate: abandoned.some(({ to, end }) => to === node.addr && end?.isUntouched !== true),
       isLeaving: isLeaving(replica.state, nodeKey(node)),
       attempts: server.attempts,
     };
   }
 
-  #followConfiguration(): void {
+  #syncServers(): void {
     const { cluster, replica, clock, connect, onChange } = this.#options;
     const checks = clusterConfig(replica.state, cluster)?.checks ?? [];
     if (checks !== this.#checks && !isDeepStrictEqual(checks, this.#checks)) this.disconnect();

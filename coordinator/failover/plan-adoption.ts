@@ -1,16 +1,16 @@
-/** Records a primary that the coordinators find, rather than promote: at the start, and after changes made without them. */
+/** Adopts an existing primary without promoting it: at bootstrap, and after external role changes. */
 import { ADOPTED, FIRST_CHOICE } from "../../common/model/failover.js";
 import { firstPrimary } from "./bootstrap.js";
 import { compareData } from "./lineage.js";
 import { planRecord } from "./plan-promotion.js";
-import { isServing, maybeSlow } from "./primary-health.js";
+import { isServing, mayBeSlow } from "./primary-health.js";
 import { operatorDecision } from "./problems.js";
 import { isLive, serverAt, wait } from "./view.js";
-import type { Action, ClusterView, ServerView } from "./view.js";
+import type { FailoverAction, ClusterView, ServerView } from "./view.js";
 
-export function planBootstrap(view: ClusterView): Action {
+export function planBootstrap(view: ClusterView): FailoverAction {
   if (view.servers.length === 0) return wait();
-  if (view.servers.some((server) => maybeSlow(view, server))) return { kind: "probeAgain" };
+  if (view.servers.some((server) => mayBeSlow(view, server))) return { kind: "probeAgain" };
   const inServiceFirst = view.servers.toSorted(
     (left, right) => Number(left.isLeaving) - Number(right.isLeaving),
   );
@@ -25,9 +25,9 @@ export function planBootstrap(view: ClusterView): Action {
   return planRecord(view, { addr: choice.addr, by: FIRST_CHOICE, reason: choice.reason });
 }
 
-/** Null: the record is still right. */
-export function planAdoption(view: ClusterView, primary: ServerView): Action | null {
-  // An operator has made it a replica of another node, and that node works.
+/** Adopts another primary if the live topology contradicts the record. Null if the record is correct. */
+export function planAdoption(view: ClusterView, primary: ServerView): FailoverAction | null {
+  // An operator has made the recorded primary a replica of another node, which is a working primary.
   const source = serverAt(view, primary.status?.source ?? "");
   if (
     primary.status?.isLinkUp === true &&
@@ -40,27 +40,27 @@ export function planAdoption(view: ClusterView, primary: ServerView): Action | n
     const action = planAfterRestore(view, primary);
     if (action !== null) return action;
   }
-  // Agents declare their nodes one after the other, so an empty server may have been chosen before the one with the data.
+  // Agents register nodes one by one, so an empty server may have been chosen before the one with data.
   if (view.record?.by !== FIRST_CHOICE || !isServing(view, primary) || primary.status.keys > 0) return null;
-  const [owner, second] = view.servers.filter(
-    ({ isStranger, status }) => isStranger && status?.role === "primary" && status.keys > 0,
+  const [withData, second] = view.servers.filter(
+    ({ isForeign, status }) => isForeign && status?.role === "primary" && status.keys > 0,
   );
-  if (owner === undefined || second !== undefined) return null;
+  if (withData === undefined || second !== undefined) return null;
   return planRecord(view, {
-    addr: owner.addr,
+    addr: withData.addr,
     by: FIRST_CHOICE,
     reason: `the only node with data (${primary.addr} was empty)`,
   });
 }
 
-/** A backup knows nothing of later failovers. The replicas show which node the lost coordinators chose last. */
-function planAfterRestore(view: ClusterView, primary: ServerView): Action | null {
-  if (view.servers.some((server) => maybeSlow(view, server))) return { kind: "probeAgain" };
+/** A backup lacks later failovers. The replicas show which primary the lost coordinators chose last. */
+function planAfterRestore(view: ClusterView, primary: ServerView): FailoverAction | null {
+  if (view.servers.some((server) => mayBeSlow(view, server))) return { kind: "probeAgain" };
   const live = view.servers.filter(isLive);
   const roots = view.servers.filter(({ status }) => status?.role !== "replica");
-  const followed = roots.filter((root) => live.some(({ status }) => status.source === root.addr));
-  const primaries = live.filter(({ status, isStranger }) => status.role === "primary" && !isStranger);
-  const [root, second] = followed.length > 0 ? followed : primaries;
+  const rootsWithReplicas = roots.filter((root) => live.some(({ status }) => status.source === root.addr));
+  const primaries = live.filter(({ status, isForeign }) => status.role === "primary" && !isForeign);
+  const [root, second] = rootsWithReplicas.length > 0 ? rootsWithReplicas : primaries;
   // A root that has restarted since may hold less than the servers that are not connected to it.
   const candidate = root !== undefined && second === undefined ? root : primary;
   const newer = isLive(candidate)
@@ -78,6 +78,6 @@ function planAfterRestore(view: ClusterView, primary: ServerView): Action | null
     : adopt(view, candidate, "it became the primary after the backup of the coordinators was taken");
 }
 
-function adopt(view: ClusterView, { addr }: ServerView, reason: string): Action {
+function adopt(view: ClusterView, { addr }: ServerView, reason: string): FailoverAction {
   return planRecord(view, { addr, by: ADOPTED, reason });
 }

@@ -1,20 +1,20 @@
 /** The steps from a choice to a promotion. No node is promoted while another one may accept writes. */
 import { FAILSAFE_MS } from "../../common/model/lease.js";
 import { knownLossBytes } from "./candidates.js";
-import { hasExited, hasRestarted, isHeard } from "./primary-health.js";
+import { hasExited, hasRestarted, hasFreshReport } from "./primary-health.js";
 import { unfencedWriter } from "./problems.js";
 import { isLive, serverAt, wait } from "./view.js";
-import type { Action, Choice, ClusterView, ServerView } from "./view.js";
+import type { FailoverAction, PrimaryChoice, ClusterView, ServerView } from "./view.js";
 
 /** An agent needs this long to notice that its lease has expired and to fence its server. */
 const FENCING_MS = 300;
 
 /** @param isForced The operator guarantees that servers without a working agent accept no writes. */
-export function planPromotion(view: ClusterView, choice: Choice, isForced = false): Action {
+export function planPromotion(view: ClusterView, choice: PrimaryChoice, isForced = false): FailoverAction {
   const { nowMs, withheldSinceMs } = view;
   const target = serverAt(view, choice.addr);
   const others = view.servers.filter(
-    (server) => server !== target && !(server.isStranger && server.status?.role === "primary"),
+    (server) => server !== target && !(server.isForeign && server.status?.role === "primary"),
   );
   // 1. Fence servers that respond as primaries. One that is loading rejects the command, and is fenced afterwards.
   const writer = others.find(({ status }) => status?.role === "primary" && !status.isLoading);
@@ -25,9 +25,9 @@ export function planPromotion(view: ClusterView, choice: Choice, isForced = fals
   }
   // 2. Wait until the agents of unreachable servers have fenced them.
   const suspects = others.filter((server) => mayAcceptWrites(view, server));
-  const unguarded = suspects.find((server) => !isGuarded(server));
-  if (unguarded !== undefined && !isForced) return wait(unfencedWriter(view, unguarded, choice.addr));
-  const unconfirmed = suspects.filter((server) => isGuarded(server) && !isConfirmedFenced(view, server));
+  const unfenceable = suspects.find((server) => !isFenceable(server));
+  if (unfenceable !== undefined && !isForced) return wait(unfencedWriter(view, unfenceable, choice.addr));
+  const unconfirmed = suspects.filter((server) => isFenceable(server) && !isConfirmedFenced(view, server));
   const untilMs = Math.max(...unconfirmed.map((server) => fencedAtMs(view, server)));
   if (unconfirmed.length > 0 && (withheldSinceMs === null || nowMs < untilMs)) {
     const detach = untilMs === Infinity ? replicaToDetach(view, choice.addr, suspects) : null;
@@ -37,8 +37,8 @@ export function planPromotion(view: ClusterView, choice: Choice, isForced = fals
     return {
       kind: "expireLeases",
       next: choice.addr,
-      // An agent that is silent may only be stalled. If it returns with a working primary, the failover is called off.
-      revoke: unconfirmed.filter((server) => isHeard(view, server)).map(({ addr }) => addr),
+      // A silent agent may only be stalled. If it returns with a working primary, the failover is cancelled.
+      revoke: unconfirmed.filter((server) => hasFreshReport(view, server)).map(({ addr }) => addr),
       detach,
       untilMs,
     };
@@ -59,7 +59,7 @@ export function planPromotion(view: ClusterView, choice: Choice, isForced = fals
 }
 
 /** Commits the intent first. The servers are probed again before the promotion, because a commit can take long. */
-export function planRecord(view: ClusterView, choice: Choice): Action {
+export function planRecord(view: ClusterView, choice: PrimaryChoice): FailoverAction {
   if (view.underWay === undefined) return { kind: "begin", choice };
   const status = serverAt(view, choice.addr)?.status ?? null;
   return {
@@ -74,20 +74,21 @@ export function mayAcceptWrites(view: ClusterView, server: ServerView): boolean 
   const { status, node } = server;
   if (status === null)
     return (
-      (server === view.primary || server.wasCandidate || (node.role === "primary" && !server.isStranger)) &&
+      (server === view.primary || server.wasCandidate || (node.role === "primary" && !server.isForeign)) &&
       !hasExited(view, server)
     );
   return (
-    server === view.primary && status.role === "fenced" && isGuarded(server) && !hasRestarted(view, status)
+    server === view.primary && status.role === "fenced" && isFenceable(server) && !hasRestarted(view, status)
   );
 }
 
-export function isGuarded({ agent }: ServerView): boolean {
+/** Whether the server has an agent that would fence it. */
+export function isFenceable({ agent }: ServerView): boolean {
   return agent !== null && agent.state !== "unable";
 }
 
 function isConfirmedFenced({ withheldSinceMs }: ClusterView, { agent }: ServerView): boolean {
-  if (agent === null || withheldSinceMs === null || agent.heardMs <= withheldSinceMs) return false;
+  if (agent === null || withheldSinceMs === null || agent.reportedMs <= withheldSinceMs) return false;
   return agent.state !== "leading" && !agent.isResumable;
 }
 
@@ -105,7 +106,7 @@ function replicaToDetach(view: ClusterView, target: string, suspects: readonly S
     !suspects.includes(server) &&
     server.status?.role === "replica" &&
     !server.status.isLoading &&
-    !server.isStranger &&
+    !server.isForeign &&
     server.attempts.retryAtMs <= view.nowMs;
   return view.servers.find(isUsable)?.addr ?? target;
 }

@@ -14,15 +14,15 @@ import {
 } from "./candidates.js";
 import { positionIn } from "./lineage.js";
 import { planPromotion } from "./plan-promotion.js";
-import { diagnose, hasRestarted, maybeSlow } from "./primary-health.js";
+import { diagnose, hasRestarted, mayBeSlow } from "./primary-health.js";
 import { operatorDecision } from "./problems.js";
 import { isLive, wait } from "./view.js";
-import type { Action, ClusterView, LiveServer, ServerView } from "./view.js";
+import type { FailoverAction, ClusterView, LiveServer, ServerView } from "./view.js";
 
 /** After a power loss, the primary's host gets this long to boot before a restarted replica that was in sync takes over. */
 const REBOOT_MS = 10_000;
 
-export function planRecovery(view: ClusterView, primary: ServerView): Action {
+export function planRecovery(view: ClusterView, primary: ServerView): FailoverAction {
   // An operator has taken the primary out of service, for example to restart it.
   if (primary.node.overlay !== null && (!isLive(primary) || primary.status.isLoading)) return wait();
   if (!isLive(primary)) {
@@ -45,11 +45,11 @@ export function planRecovery(view: ClusterView, primary: ServerView): Action {
     : action;
 }
 
-function planForResponsivePrimary(view: ClusterView, primary: LiveServer): Action {
+function planForResponsivePrimary(view: ClusterView, primary: LiveServer): FailoverAction {
   const { addr, status } = primary;
   const promoted = view.servers.find((server) => server !== primary && wasPromotedByUs(view, server));
   if (promoted !== undefined) return promote(view, promoted, "");
-  if (maybeSlow(view, primary)) return { kind: "probeAgain" };
+  if (mayBeSlow(view, primary)) return { kind: "probeAgain" };
   if (!canHoldLease(primary))
     return planFailover(view, `${addr} is fenced, and its agent cannot reach the leader`);
   if (hasRestarted(view, status) || status.role === "replica") return planAfterRestart(view, primary);
@@ -57,7 +57,7 @@ function planForResponsivePrimary(view: ClusterView, primary: LiveServer): Actio
 }
 
 /** The primary is unavailable: promote the best eligible replica, or leave the decision to the operator. */
-function planFailover(view: ClusterView, reason: string): Action {
+function planFailover(view: ClusterView, reason: string): FailoverAction {
   const { primary, policy, nowMs } = view;
   if (view.servers.some((server) => server !== primary && mayYetQualify(view, server)))
     return { kind: "probeAgain" };
@@ -90,49 +90,49 @@ function planFailover(view: ClusterView, reason: string): Action {
   return promote(view, best, reason);
 }
 
-/** The primary responds, but may have lost data. The server with the newest data wins; in doubt the primary stays. */
-function planAfterRestart(view: ClusterView, primary: LiveServer): Action {
+/** The primary responds, but may have lost data. The newest data wins; if unclear, the primary stays. */
+function planAfterRestart(view: ClusterView, primary: LiveServer): FailoverAction {
   const { addr, status } = primary;
-  const what = hasRestarted(view, status) ? `${addr} restarted` : `${addr} was reconfigured as a replica`;
+  const event = hasRestarted(view, status) ? `${addr} restarted` : `${addr} was reconfigured as a replica`;
   const others = view.servers.filter(
-    (server) => server !== primary && !(server.isStranger && server.status?.role !== "replica"),
+    (server) => server !== primary && !(server.isForeign && server.status?.role !== "replica"),
   );
-  if (others.some((server) => maybeSlow(view, server))) return { kind: "probeAgain" };
+  if (others.some((server) => mayBeSlow(view, server))) return { kind: "probeAgain" };
   const newer = rankCandidates(
     view,
     others.filter(isLive).filter((server) => hasNewerData(view, server, primary)),
   );
-  const witness = eligibleReplicas(view).find((server) => isUpToDate(view, server));
-  if (witness !== undefined && newer.includes(witness))
-    return promote(view, witness, `${what}, and may hold less data than ${witness.addr}`);
+  const upToDate = eligibleReplicas(view).find((server) => isUpToDate(view, server));
+  if (upToDate !== undefined && newer.includes(upToDate))
+    return promote(view, upToDate, `${event}, and may hold less data than ${upToDate.addr}`);
   // Writes since the restart hide how many keys the primary came back with.
   if (
-    witness !== undefined &&
+    upToDate !== undefined &&
     primary.wasFoundWritable &&
-    !witness.status.isLinkUp &&
-    status.keys > witness.status.keys &&
-    !areComparable(view, witness, primary)
+    !upToDate.status.isLinkUp &&
+    status.keys > upToDate.status.keys &&
+    !areComparable(view, upToDate, primary)
   )
     return wait(
       operatorDecision(
         view,
-        `${what} and accepted writes before it could be fenced, so it and ${witness.addr} may each hold data that the other lacks`,
+        `${event} and accepted writes before it could be fenced, so it and ${upToDate.addr} may each hold data that the other lacks`,
       ),
     );
-  // Unless a replica can vouch for the newest writes, any absent server may hold them.
+  // Unless an up-to-date replica is reachable, any unreachable server may hold the newest writes.
   const isSmaller = hasFewerKeys(view, status);
   const absent = others.filter(
     (server) =>
       (server.status === null || server.status.isLoading) &&
       (isSmaller || view.evidence === undefined || view.evidence.replicas[server.addr]?.exclusion === null),
   );
-  if (witness === undefined && absent.length > 0 && !isIntact(view, primary)) {
+  if (upToDate === undefined && absent.length > 0 && !isIntact(view, primary)) {
     const names = absent.map((server) => server.addr).join(" or ");
-    return wait(operatorDecision(view, `${what} and may have lost data that ${names} still holds`));
+    return wait(operatorDecision(view, `${event} and may have lost data that ${names} still holds`));
   }
   const [best] = newer;
-  if (best === undefined) return promote(view, primary, `${what}, and no replica holds newer data`);
-  const reason = `${what} with less data than ${best.addr}`;
+  if (best === undefined) return promote(view, primary, `${event}, and no replica holds newer data`);
+  const reason = `${event} with less data than ${best.addr}`;
   const isProvenNewer = areComparable(view, best, primary) && best.status.priority > 0 && canHoldLease(best);
   return isProvenNewer || ineligibility(view, best) === null
     ? promote(view, best, reason)
@@ -161,7 +161,7 @@ function areComparable({ evidence }: ClusterView, ...servers: readonly LiveServe
   return servers.every(({ status }) => positionIn(evidence?.history ?? [], status) !== null);
 }
 
-/** Whether a restarted primary has everything that it was last seen with. */
+/** Whether a restarted primary still has all the data that the leader last saw on it. */
 function isIntact(view: ClusterView, { status }: LiveServer): boolean {
   const position = positionIn(view.evidence?.history ?? [], status);
   if (!hasRestarted(view, status) && position !== null) return true;
@@ -170,8 +170,8 @@ function isIntact(view: ClusterView, { status }: LiveServer): boolean {
   return position >= (view.evidence?.lastSeen?.offset ?? Infinity);
 }
 
-/** A primary that cannot persist rejects writes, but can still hand over all its data. Null: that does not apply. */
-export function planRejectingPrimary(view: ClusterView, primary: LiveServer): Action | null {
+/** Switches over from a primary that rejects writes because it cannot persist. Null if not applicable. */
+export function planRejectingPrimary(view: ClusterView, primary: LiveServer): FailoverAction | null {
   if (view.mode !== "auto" || !primary.isRejectingWrites || primary.node.overlay !== null) return null;
   const best = eligibleReplicas(view).find(
     ({ status, attempts }) => status.isLinkUp && attempts.switchoverAtMs <= view.nowMs,
@@ -181,7 +181,7 @@ export function planRejectingPrimary(view: ClusterView, primary: LiveServer): Ac
   return { kind: "switchover", from: primary.addr, choice: { addr: best.addr, by: AUTOMATIC, reason } };
 }
 
-function promote(view: ClusterView, server: ServerView, reason: string): Action {
+function promote(view: ClusterView, server: ServerView, reason: string): FailoverAction {
   const { cooldownUntilMs, wallMs, nowMs } = view;
   if (server !== view.primary && view.underWay === undefined && wallMs < cooldownUntilMs) {
     const until = timeWords(cooldownUntilMs, wallMs);
@@ -198,5 +198,5 @@ function promote(view: ClusterView, server: ServerView, reason: string): Action 
 /** A replica that is only slow may turn out to be the best one. */
 function mayYetQualify(view: ClusterView, server: ServerView): boolean {
   const exclusion = view.evidence?.replicas[server.addr]?.exclusion ?? null;
-  return (exclusion === null || exclusion === "syncing") && maybeSlow(view, server);
+  return (exclusion === null || exclusion === "syncing") && mayBeSlow(view, server);
 }

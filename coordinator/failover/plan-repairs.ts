@@ -1,13 +1,13 @@
 /** Makes every server replicate from a working primary, without overwriting writes that only that server holds. */
-import { divergedBytes, isReleased } from "./lineage.js";
+import { divergedBytes, mayOverwrite } from "./lineage.js";
 import { divergedDataset, foreignDataset } from "./problems.js";
 import { isLive, serverAt, wait } from "./view.js";
-import type { Action, ClusterView, LiveServer } from "./view.js";
+import type { FailoverAction, ClusterView, LiveServer } from "./view.js";
 
 /** A changed password shows only when a replica reconnects, so `masterauth` is also checked while the link is up. */
 const AUTHENTICATE_EVERY_MS = { linkDown: 2_000, linkUp: 10_000 };
 
-export function planRepairs(view: ClusterView, primary: LiveServer): Action {
+export function planRepairs(view: ClusterView, primary: LiveServer): FailoverAction {
   const actions = view.servers
     .filter(isLive)
     .filter((server) => server !== primary)
@@ -16,13 +16,13 @@ export function planRepairs(view: ClusterView, primary: LiveServer): Action {
   return action ?? wait(...actions.flatMap((each) => (each.kind === "wait" ? each.problems : [])));
 }
 
-function planServer(view: ClusterView, server: LiveServer, primary: LiveServer): Action {
+function planServer(view: ClusterView, server: LiveServer, primary: LiveServer): FailoverAction {
   const { addr, status, attempts } = server;
   if (status.isLoading || status.role === "other" || attempts.isBackingUp) return wait();
-  if (server.isStranger && status.role === "primary" && status.keys > 0)
+  if (server.isForeign && status.role === "primary" && status.keys > 0)
     return wait(foreignDataset(view, server, primary));
   const isAttached = status.role === "replica" && !isMisconfigured(view, server, primary);
-  // A link to the primary's previous process can look up for a minute.
+  // A link to the primary's previous process can be reported as up for a minute.
   const isInSync =
     status.isLinkUp &&
     (status.source !== primary.addr || status.replicationId === primary.status.replicationId);
@@ -51,7 +51,7 @@ function planServer(view: ClusterView, server: LiveServer, primary: LiveServer):
 function needsBackup(view: ClusterView, server: LiveServer): boolean {
   const { evidence, policy } = view;
   const { addr, status, wasCandidate } = server;
-  if (status.keys === 0 || isReleased(view, server)) return false;
+  if (status.keys === 0 || mayOverwrite(view, server)) return false;
   const entry = evidence?.replicas[addr];
   if (entry?.releasedId === status.replicationId) return false;
   const bytes = divergedBytes(evidence?.history ?? [], status);
@@ -69,11 +69,13 @@ function isMisconfigured(view: ClusterView, { addr, status }: LiveServer, primar
   if (status.source === primary.addr) return false;
   // Redis takes a minute to notice that its primary's host is gone.
   const isSourceLost = serverAt(view, status.source)?.status === null;
-  return !status.isLinkUp || isSourceLost || status.source === view.formerPrimary || leadsNowhere(view, addr);
+  return (
+    !status.isLinkUp || isSourceLost || status.source === view.formerPrimary || isChainBroken(view, addr)
+  );
 }
 
-/** The chain of sources is a cycle or ends at a fenced server, so its links are up but carry no writes. */
-function leadsNowhere(view: ClusterView, addr: string): boolean {
+/** The replication chain is a cycle or ends at a fenced server, so its links are up but carry no writes. */
+function isChainBroken(view: ClusterView, addr: string): boolean {
   let status = serverAt(view, addr)?.status;
   for (const _ of view.servers) {
     if (status?.role !== "replica") return status?.role === "fenced";

@@ -4,18 +4,18 @@ import { counted } from "../../common/text/plural.js";
 import { canHoldLease, rankCandidates, wasPromotedByUs } from "./candidates.js";
 import { compareData } from "./lineage.js";
 import { planPromotion } from "./plan-promotion.js";
-import { isServing, maybeSlow } from "./primary-health.js";
+import { isServing, mayBeSlow } from "./primary-health.js";
 import { isLive, serverAt, wait } from "./view.js";
-import type { Action, ClusterView, LiveServer, Request } from "./view.js";
+import type { FailoverAction, ClusterView, LiveServer, OperatorRequest } from "./view.js";
 
 /** `wait` means that the request needs no action. */
-export function planRequest(view: ClusterView, request: Request): Action {
+export function planRequest(view: ClusterView, request: OperatorRequest): FailoverAction {
   const server = serverAt(view, request.addr);
   if (server === undefined)
     return refuse(`${request.addr} is not a node of ${view.name}`, `duckctl nodes list ${view.name}`);
   const isCommitted = view.mode === "auto" && view.primary !== undefined;
   if (request.kind === "switchOverFrom" && isCommitted && server !== view.primary) return wait();
-  if (maybeSlow(view, server)) return { kind: "probeAgain" };
+  if (mayBeSlow(view, server)) return { kind: "probeAgain" };
   if (!isLive(server))
     return refuse(`${server.addr} does not respond: ${server.failure?.message}`, unreachableHint(view));
   switch (request.kind) {
@@ -28,12 +28,12 @@ export function planRequest(view: ClusterView, request: Request): Action {
   }
 }
 
-function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): Action {
+function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): FailoverAction {
   const { addr, status } = target;
   const choice = { addr, by: null, reason: reasonFor(view) };
   if (status.role === "other") return refuse(`${addr} is not a standalone Redis server`, "Promote a replica");
   if (status.isLoading) return refuse(`${addr} is loading its data`, "Wait until it has finished loading");
-  if (target.isStranger && status.role === "primary")
+  if (target.isForeign && status.role === "primary")
     return refuse(`${addr} has never replicated from the primary of ${view.name}`, "Promote a replica");
   if (!canHoldLease(target))
     return refuse(
@@ -59,9 +59,9 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
     );
   }
   const others = view.servers.filter(
-    (server) => server !== target && !(server.isStranger && server.status?.role === "primary"),
+    (server) => server !== target && !(server.isForeign && server.status?.role === "primary"),
   );
-  if (others.some((server) => maybeSlow(view, server) && server.node.state !== "down"))
+  if (others.some((server) => mayBeSlow(view, server) && server.node.state !== "down"))
     return { kind: "probeAgain" };
   const history = view.evidence?.history ?? [];
   const isNewer = (server: LiveServer): boolean => compareData(history, server.status, status) > 0;
@@ -80,7 +80,7 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
   return problem === undefined ? action : { kind: "refuse", problem };
 }
 
-function planSwitchOverFrom(view: ClusterView, from: LiveServer): Action {
+function planSwitchOverFrom(view: ClusterView, from: LiveServer): FailoverAction {
   if (!workingPrimaries(view).includes(from)) {
     return view.mode === "auto" && from === view.primary
       ? refuse(`${from.addr} is the primary, but accepts no writes at the moment`, "duckctl status")
@@ -107,7 +107,7 @@ function planSwitchOverFrom(view: ClusterView, from: LiveServer): Action {
   };
 }
 
-function planResync(view: ClusterView, { addr, status }: LiveServer): Action {
+function planResync(view: ClusterView, { addr, status }: LiveServer): FailoverAction {
   const { primary } = view;
   if (primary === undefined || !isServing(view, primary))
     return refuse(
@@ -123,18 +123,20 @@ function planResync(view: ClusterView, { addr, status }: LiveServer): Action {
   return isAttached ? wait() : { kind: "attach", addr, isConfirmed: true };
 }
 
-/** A committed primary that has restarted is not one of them: it may have lost data. */
+/** Excludes a committed primary that has restarted, because it may have lost data. */
 function workingPrimaries(view: ClusterView): readonly LiveServer[] {
   return view.servers
     .filter(isLive)
-    .filter((server) => server.status.role === "primary" && !server.status.isLoading && !server.isStranger)
+    .filter((server) => server.status.role === "primary" && !server.status.isLoading && !server.isForeign)
     .filter((server) => server !== view.primary || isServing(view, server));
 }
 
 function reasonFor({ primary, servers }: ClusterView): string {
   const node = (primary ?? servers.find((server) => server.node.role === "primary"))?.node;
-  const isTroubled = node?.state === "down" || node?.state === "degraded";
-  return isTroubled ? `${node.addr} is ${node.state}: ${causeWords(node.cause)}` : "requested by an operator";
+  const isUnhealthy = node?.state === "down" || node?.state === "degraded";
+  return isUnhealthy
+    ? `${node.addr} is ${node.state}: ${causeWords(node.cause)}`
+    : "requested by an operator";
 }
 
 function unreachableHint({ name, servers }: ClusterView): string {
@@ -143,6 +145,6 @@ function unreachableHint({ name, servers }: ClusterView): string {
     : `duckctl nodes list ${name}`;
 }
 
-function refuse(message: string, hint: string): Action {
+function refuse(message: string, hint: string): FailoverAction {
   return { kind: "refuse", problem: { message, hint } };
 }

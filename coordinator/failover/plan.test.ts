@@ -95,7 +95,7 @@ const INELIGIBLE: readonly (readonly [string, Partial<ServerStatus>, Partial<Clu
 ];
 
 for (const [why, status, changes, message] of INELIGIBLE)
-  test(`a replica that ${why} is not promoted, and the operator learns what it would lose`, () => {
+  test(`a replica that ${why} is not promoted, and the message says what promoting it would lose`, () => {
     const action = planned([exited(), aServer("b:1", status)], changes);
 
     assert.match(action, /^wait: .*no replica is eligible.*duckctl nodes promote cache ADDR$/);
@@ -143,11 +143,11 @@ for (const [what, primary, replica, expected] of RESTARTS)
     assert.match(planned([fenced("a:1", primary), other]), expected);
   });
 
-test("a replica whose link still looks up wins against a primary that restarted fenced from an old RDB file", () => {
+test("a replica whose link is still reported up wins against a primary that restarted fenced from an old RDB file", () => {
   assert.equal(planned([fenced("a:1", fromRdb(400)), aServer("b:1", { isLinkUp: true })]), "begin b:1");
 });
 
-test("a restarted primary is fenced while the decision is open, and its replicas are detached before it resumes", () => {
+test("a restarted primary is fenced until the decision is made, and its replicas are detached before it resumes", () => {
   assert.equal(planned([aServer("a:1", { ...EMPTY, role: "primary" }), aServer("b:1", null)]), "fence a:1");
   assert.equal(planned([fenced("a:1", FROM_AOF), aServer("b:1", {})]), "detach b:1");
 });
@@ -157,18 +157,18 @@ test("a busy primary gets busy_timeout, and a stopped, stuck or vanished one get
     const agent = anAgent({ liveness: { activity, silentMs, isProcessVisible: true } });
     return planned([aServer("a:1", null, { agent, respondedMs: NOW_MS - silentMs }), aServer("b:1", {})]);
   };
-  const patience = { busy: 30_500, unknown: 30_000, stopped: 1_000, stuck: 1_000, gone: 1_000 } as const;
+  const timeouts = { busy: 30_500, unknown: 30_000, stopped: 1_000, stuck: 1_000, gone: 1_000 } as const;
 
-  for (const [activity, patienceMs] of Object.entries(patience)) {
-    assert.equal(after(activity as Activity, patienceMs - 1), "wait", activity);
-    assert.equal(after(activity as Activity, patienceMs), "expireLeases detach=b:1 revoke=a:1", activity);
+  for (const [activity, timeoutMs] of Object.entries(timeouts)) {
+    assert.equal(after(activity as Activity, timeoutMs - 1), "wait", activity);
+    assert.equal(after(activity as Activity, timeoutMs), "expireLeases detach=b:1 revoke=a:1", activity);
   }
   assert.equal(after("responsive", 60_000), "wait", "only the leader cannot reach it");
 });
 
 test("a lost host is replaced when its lease and its failsafe have both expired", () => {
   const after = (leaseAgoMs: number, detachedAgoMs: number): string => {
-    const agent = anAgent({ heardMs: NOW_MS - 10_000, leaseUntilMs: NOW_MS - leaseAgoMs });
+    const agent = anAgent({ reportedMs: NOW_MS - 10_000, leaseUntilMs: NOW_MS - leaseAgoMs });
     const detached = aServer("c:1", { role: "fenced" }, { detachedSinceMs: NOW_MS - detachedAgoMs });
     return planned([aServer("a:1", null, { agent }), aServer("b:1", {}), detached], { withheldSinceMs: 0 });
   };
@@ -178,7 +178,7 @@ test("a lost host is replaced when its lease and its failsafe have both expired"
   assert.equal(after(300, 1_300), "begin b:1");
 });
 
-test("an agent's report that it has fenced the primary saves the wait, unless it may resume it", () => {
+test("failover does not wait for the lease once the agent reports the primary fenced, unless the agent may resume it", () => {
   const liveness = { activity: "stopped", silentMs: 5_000, isProcessVisible: true } as const;
   const withAgent = (isResumable: boolean): string => {
     const agent = anAgent({ state: "fenced", isResumable, liveness });
@@ -190,7 +190,7 @@ test("an agent's report that it has fenced the primary saves the wait, unless it
 });
 
 test("a silent primary without a working agent is replaced only by force", () => {
-  for (const agent of [null, anAgent({ state: "unable", heardMs: 0 })]) {
+  for (const agent of [null, anAgent({ state: "unable", reportedMs: 0 })]) {
     const servers = [aServer("a:1", null, { agent }), aServer("b:1", {})];
     const request = (isForced: boolean) => ({ request: { kind: "promote", addr: "b:1", isForced } as const });
 
@@ -296,16 +296,16 @@ test("permission to overwrite a dataset does not pass to the next primary", () =
 });
 
 test("the operator is not advised to discard the only data, when an empty server was chosen first", () => {
-  const stranger = aServer("x:1", { role: "primary" }, { isStranger: true });
+  const foreign = aServer("x:1", { role: "primary" }, { isForeign: true });
 
-  assert.match(planned([healthy, stranger]), /To discard the keys: duckctl nodes resync cache x:1/);
+  assert.match(planned([healthy, foreign]), /To discard the keys: duckctl nodes resync cache x:1/);
   assert.match(
-    planned([aServer("a:1", { role: "primary", keys: 0 }), stranger]),
+    planned([aServer("a:1", { role: "primary", keys: 0 }), foreign]),
     /a:1 has no keys.*nodes remove cache a:1/,
   );
 });
 
-test("after a restore the node that the replicas follow is adopted, whatever the backup says", () => {
+test("after a restore the node that the replicas replicate from is adopted, even if the backup names another", () => {
   const live = { replicationId: "later", offset: 5_000 };
   const restored = (old: ServerView, root: Partial<ServerStatus> | null): string =>
     planned([old, aServer("b:1", root), aServer("c:1", { ...live, source: "b:1", isLinkUp: true })], {
@@ -379,7 +379,7 @@ test("a drain waits for a primary that is fenced, but not for a dead node that w
 });
 
 test("a coordinator that has just started lets the primary's agent reconnect before it fails over", () => {
-  const agent = anAgent({ heardMs: Number.NEGATIVE_INFINITY });
+  const agent = anAgent({ reportedMs: Number.NEGATIVE_INFINITY });
   const after = (silentMs: number): string =>
     planned([aServer("a:1", null, { agent, respondedMs: NOW_MS - silentMs }), aServer("b:1", {})]);
 
@@ -405,15 +405,15 @@ test("a primary that returns with its AOF stays, although a replica that missed 
   );
 });
 
-test("a replica that was disconnected from an idle primary is not promoted before that had time to return", () => {
+test("a replica that was disconnected from an idle primary is not promoted before the primary had time to return", () => {
   assert.match(
     planned([exited(), aServer("b:1", { linkDownMs: 4_000 })], recorded({ behindSinceMs: 1 })),
     /waits for the primary/,
   );
 });
 
-test("when the primary is silent, the plan is renewed as soon as its agent's last report is out of date", () => {
-  const agent = anAgent({ heardMs: NOW_MS - 600 });
+test("when the primary is silent, the leader plans again as soon as the agent's last report is stale", () => {
+  const agent = anAgent({ reportedMs: NOW_MS - 600 });
 
   const action = plan(
     aView([aServer("a:1", null, { agent, respondedMs: NOW_MS - 800 }), aServer("b:1", {})]),

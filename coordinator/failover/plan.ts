@@ -6,31 +6,31 @@ import { planRepairs } from "./plan-repairs.js";
 import { planRequest } from "./plan-request.js";
 import { isServing } from "./primary-health.js";
 import { serverAt, wait } from "./view.js";
-import type { Action, ClusterView } from "./view.js";
+import type { FailoverAction, ClusterView } from "./view.js";
 
-export function plan(view: ClusterView): Action {
+export function plan(view: ClusterView): FailoverAction {
   const action = desiredAction(view);
   const { underWay } = view;
-  if (underWay === undefined || continues(action, underWay.to)) return action;
+  if (underWay === undefined || isStepTowards(action, underWay.to)) return action;
   const problem =
     action.kind === "refuse" ? action.problem : action.kind === "wait" ? action.problems[0] : undefined;
   return { kind: "abort", note: problem?.message ?? "the servers changed before it could be completed" };
 }
 
-function desiredAction(view: ClusterView): Action {
+function desiredAction(view: ClusterView): FailoverAction {
   const { mode, primary, request, underWay } = view;
   if (mode === "off") return wait();
   // 1. Finish or abandon a switchover that was interrupted.
   if (underWay !== undefined && underWay.from !== null)
     return planInterruptedSwitchover(view, underWay.from, underWay.to);
-  // 2. Do what the operator asked this leader, or an earlier one.
+  // 2. Carry out an operator's request, whether this leader or an earlier one received it.
   if (underWay !== undefined && request?.addr !== underWay.to && isOperator(underWay.by))
     return planRequest(view, { kind: "promote", addr: underWay.to, isForced: false });
   if (request !== null && (underWay === undefined || underWay.to === request.addr))
     return planRequest(view, request);
   // 3. Choose the first primary.
   if (primary === undefined) return mode === "auto" ? planBootstrap(view) : wait();
-  // 4. Where the servers have moved on without the coordinators, record the live topology.
+  // 4. If roles were changed without the coordinators, record the live topology.
   const adoption = planAdoption(view, primary);
   if (adoption !== null) return adoption;
   // 5. Keep a working primary, and make all other servers replicate from it.
@@ -40,7 +40,7 @@ function desiredAction(view: ClusterView): Action {
 }
 
 /** A switchover demotes the old primary before it promotes the new one, so the roles show how far it got. */
-function planInterruptedSwitchover(view: ClusterView, from: string, to: string): Action {
+function planInterruptedSwitchover(view: ClusterView, from: string, to: string): FailoverAction {
   const [old, next] = [serverAt(view, from), serverAt(view, to)];
   if (
     old?.status?.role === "primary" &&
@@ -58,7 +58,7 @@ function isOperator(by: string): boolean {
 }
 
 /** Whether an action is a step of the change to `target`. */
-function continues(action: Action, target: string): boolean {
+function isStepTowards(action: FailoverAction, target: string): boolean {
   if (action.kind === "expireLeases") return action.next === target;
   if (action.kind === "promote") return action.addr === target;
   return ["probeAgain", "fence", "detach", "abort"].includes(action.kind);

@@ -5,7 +5,7 @@ import { LEASE_MS } from "../../common/model/lease.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
 
-/** An agent reports every 300 ms. An older report says nothing about the present. */
+/** An agent reports every 300 ms. A report older than this is stale. */
 const REPORT_FRESH_MS = 700;
 /** Agents need this long to reconnect to a coordinator that has just started. */
 const RECONNECT_MS = 10_000;
@@ -20,45 +20,45 @@ export function isServing(view: ClusterView, primary: ServerView): primary is Li
   return view.mode !== "auto" || !hasRestarted(view, status);
 }
 
-/** Whether the committed primary is another process than the one that was confirmed, or that one is not known. */
+/** Whether the primary's run ID differs from the confirmed one, or no run ID was confirmed. */
 export function hasRestarted(
   { evidence, record, servers, mayBeRestored }: ClusterView,
   primary: ServerStatus,
 ): boolean {
   if (primary.runId === (evidence?.runId ?? record?.end.run)) return false;
-  // Records from older versions or from a backup may predate a restart that is long over.
-  const isFollowed = servers.some(
+  // Records from older versions or from a backup may predate a harmless restart long ago.
+  const hasReplica = servers.some(
     ({ status }) => status?.isLinkUp === true && status.replicationId === primary.replicationId,
   );
-  return !(primary.role === "primary" && isFollowed && (evidence === undefined || mayBeRestored));
+  return !(primary.role === "primary" && hasReplica && (evidence === undefined || mayBeRestored));
 }
 
 export type Diagnosis =
   | { readonly kind: "failed"; readonly reason: string }
   | { readonly kind: "uncertain"; readonly untilMs?: number };
 
-/** For a primary that does not respond to the leader. */
+/** Decides whether a primary that does not respond to the leader has failed. */
 export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
   const { policy, nowMs } = view;
   const { addr, agent, failure, node, respondedMs } = primary;
   if (hasExited(view, primary))
     return { kind: "failed", reason: `${addr} is down: ${causeWords(node.cause)}` };
-  const after = (patienceMs: number, sinceMs: number, what: string): Diagnosis =>
-    nowMs - sinceMs >= patienceMs
-      ? { kind: "failed", reason: `${addr} ${what} for ${formatDuration(patienceMs)}` }
-      : { kind: "uncertain", untilMs: sinceMs + patienceMs };
+  const after = (timeoutMs: number, sinceMs: number, what: string): Diagnosis =>
+    nowMs - sinceMs >= timeoutMs
+      ? { kind: "failed", reason: `${addr} ${what} for ${formatDuration(timeoutMs)}` }
+      : { kind: "uncertain", untilMs: sinceMs + timeoutMs };
   if (failure?.kind === "busy")
     return after(policy.busyTimeoutMs, respondedMs + CHECK_INTERVAL_MS, "was busy");
   if (failure?.kind === "rejected") return { kind: "uncertain" };
-  if (agent?.heardMs === Number.NEGATIVE_INFINITY)
+  if (agent?.reportedMs === Number.NEGATIVE_INFINITY)
     return after(Math.max(policy.downAfterMs, RECONNECT_MS), respondedMs, "was unreachable");
-  if (agent === null || !isHeard(view, primary))
+  if (agent === null || !hasFreshReport(view, primary))
     return after(policy.downAfterMs, respondedMs, "was unreachable");
   switch (agent.liveness?.activity ?? "unknown") {
     case "responsive":
       // Only the leader cannot reach it. That is no reason for a failover while it accepts writes.
       return agent.state === "leading" || agent.state === "unable"
-        ? { kind: "uncertain", untilMs: agent.heardMs + REPORT_FRESH_MS }
+        ? { kind: "uncertain", untilMs: agent.reportedMs + REPORT_FRESH_MS }
         : after(policy.downAfterMs, primary.writableMs ?? 0, "was unreachable and rejected writes");
     case "busy":
       return after(policy.busyTimeoutMs, respondedMs + CHECK_INTERVAL_MS, "was busy");
@@ -73,18 +73,18 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
   }
 }
 
-/** The health checks have proof that the process is gone. A verdict from before the last promotion needs confirming. */
+/** Health checks proved the process gone. A verdict from before the last promotion needs confirming. */
 export function hasExited({ record }: ClusterView, { node, status, failure }: ServerView): boolean {
   if (status !== null || node.state !== "down" || !node.isConclusive) return false;
   return failure?.kind === "refused" || node.cutIndex > (record?.end.index ?? 0);
 }
 
-export function isHeard({ nowMs }: ClusterView, { agent }: ServerView): boolean {
-  return agent !== null && nowMs - agent.heardMs < REPORT_FRESH_MS;
+export function hasFreshReport({ nowMs }: ClusterView, { agent }: ServerView): boolean {
+  return agent !== null && nowMs - agent.reportedMs < REPORT_FRESH_MS;
 }
 
 /** The server or its agent has not responded, but only for a moment. */
-export function maybeSlow(
+export function mayBeSlow(
   { nowMs }: ClusterView,
   { status, failure, probedMs, agentMissedMs }: ServerView,
 ): boolean {

@@ -23,7 +23,7 @@ export class Probe {
   #result: ProbeResult;
   #pending: Promise<void> | null = null;
 
-  /** @param onLateResult A server that was silent has responded. */
+  /** @param onLateResult Called when a server that was silent responds. */
   constructor(driver: RedisDriver, clock: Clock, onLateResult: () => void) {
     this.driver = driver;
     this.#clock = clock;
@@ -37,8 +37,8 @@ export class Probe {
   }
 
   /**
-   * Resolves to whether the waiting time was used up, which makes the results of other servers stale.
-   * @param isSuspect Its agent has gone silent, so its host is probably lost.
+   * Resolves to true if the wait timed out, which makes the results of other servers stale.
+   * @param isSuspect The server's agent has gone silent, so its host is probably lost.
    */
   async refresh(isSuspect: boolean): Promise<boolean> {
     const wasSilent = this.#result.failure?.kind === "silent";

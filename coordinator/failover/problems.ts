@@ -1,12 +1,12 @@
-/** What `duckctl status` says when failover needs the operator. No hint here may lead to two primaries. */
+/** What `duckctl status` shows when failover needs the operator. No hint here may lead to split brain. */
 import { counted } from "../../common/text/plural.js";
 import { ineligibility, rankCandidates } from "./candidates.js";
 import { divergedBytes, positionIn } from "./lineage.js";
 import { isLive } from "./view.js";
-import type { ClusterView, LiveServer, Problem, ServerView } from "./view.js";
+import type { ClusterView, LiveServer, FailoverProblem, ServerView } from "./view.js";
 
 /** Lists every node that could be promoted, with what that would lose. */
-export function operatorDecision(view: ClusterView, situation: string): Problem {
+export function operatorDecision(view: ClusterView, situation: string): FailoverProblem {
   const { name, primary } = view;
   const options = rankCandidates(view, view.servers.filter(isLive)).filter(({ status }) => !status.isLoading);
   const described = options.map((server) => {
@@ -32,7 +32,7 @@ function lossOf({ evidence }: ClusterView, { status }: LiveServer): string {
   return `${keys}; promoting it loses at least ${counted(lastSeen.offset - position, "byte")} of writes`;
 }
 
-export function unfencedWriter({ name }: ClusterView, { addr }: ServerView, next: string): Problem {
+export function unfencedWriter({ name }: ClusterView, { addr }: ServerView, next: string): FailoverProblem {
   return {
     message: `${addr} may still accept writes, and no agent can fence it. Promoting another node now could create two primaries`,
     hint: `Stop Redis on ${addr} or power off its host. Only then run: duckctl nodes promote ${name} ${next} --force`,
@@ -44,7 +44,7 @@ export function divergedDataset(
   { name, evidence, primary }: ClusterView,
   { addr, status }: LiveServer,
   why: string,
-): Problem {
+): FailoverProblem {
   const bytes = divergedBytes(evidence?.history ?? [], status);
   const holds = bytes === null ? "may hold writes" : `holds ${counted(bytes, "byte")} of writes`;
   return {
@@ -57,7 +57,7 @@ export function foreignDataset(
   { name }: ClusterView,
   { addr, status }: LiveServer,
   primary: LiveServer,
-): Problem {
+): FailoverProblem {
   return {
     message: `${addr} joined with ${counted(status.keys, "key")} of its own, which a sync from ${primary.addr} would erase. It stays unchanged and out of rotation`,
     hint:

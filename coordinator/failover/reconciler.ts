@@ -13,7 +13,7 @@ import { ClusterObserver } from "./observer.js";
 import type { ObserverOptions } from "./observer.js";
 import { plan } from "./plan.js";
 import { isServing } from "./primary-health.js";
-import type { Action, ClusterView, Problem, Request } from "./view.js";
+import type { FailoverAction, ClusterView, FailoverProblem, OperatorRequest } from "./view.js";
 
 export type ReconcilerOptions = Omit<ExecutorOptions, "observer" | "journal" | "onChange" | "signal"> &
   Pick<ObserverOptions, "cluster" | "connect">;
@@ -24,15 +24,15 @@ const RETRY_MS = 50;
 /** An action is planned again if confirming the leadership took longer than this. */
 const VIEW_AGE_MAX_MS = 1_000;
 
-type Settle<Result> = {
+type Resolvers<Result> = {
   readonly resolve: (result: Result) => void;
   readonly reject: (error: unknown) => void;
 };
 
-type Pending = Settle<ClusterView> & {
-  readonly request: Request;
-  readonly asker: Asker;
-  /** The record that was begun for it. */
+type PendingRequest = Resolvers<ClusterView> & {
+  readonly request: OperatorRequest;
+  readonly requester: Asker;
+  /** The failover record that this request started. */
   record?: FailoverRecord | undefined;
 };
 
@@ -43,10 +43,10 @@ export class Reconciler {
   readonly #executor: Executor;
   readonly #wakeup = new Wakeup();
   readonly #stopping = new AbortController();
-  readonly #requests: Pending[] = [];
-  readonly #inspections: Settle<ClusterView>[] = [];
+  readonly #requests: PendingRequest[] = [];
+  readonly #inspections: Resolvers<ClusterView>[] = [];
   readonly #running: Promise<void>;
-  #problems: readonly Problem[] = [];
+  #problems: readonly FailoverProblem[] = [];
   #lastError = "";
 
   constructor(options: ReconcilerOptions) {
@@ -65,8 +65,8 @@ export class Reconciler {
     this.#running = this.#run(signal);
   }
 
-  /** What only the operator can resolve. */
-  get problems(): readonly Problem[] {
+  /** Problems that only the operator can resolve. */
+  get problems(): readonly FailoverProblem[] {
     return this.#problems;
   }
 
@@ -81,9 +81,9 @@ export class Reconciler {
   }
 
   /** Resolves with the cluster as it is afterwards. @throws ClusterduckError when the request is refused or fails. */
-  submit(request: Request, asker: Asker): Promise<ClusterView> {
+  submit(request: OperatorRequest, requester: Asker): Promise<ClusterView> {
     this.wake();
-    return new Promise((resolve, reject) => this.#requests.push({ request, asker, resolve, reject }));
+    return new Promise((resolve, reject) => this.#requests.push({ request, requester, resolve, reject }));
   }
 
   async stop(): Promise<void> {
@@ -105,7 +105,7 @@ export class Reconciler {
       cancel?.();
     }
     this.#observer.disconnect();
-    leases.settle(cluster);
+    leases.endTransfer(cluster);
     const error = new ClusterduckError(
       "NOT_LEADER",
       `This coordinator stopped managing failovers of "${cluster}"`,
@@ -124,20 +124,20 @@ export class Reconciler {
     const pending = this.#requests[0];
     await this.#observer.refresh();
     const view = this.#observer.view(
-      pending === undefined || this.#isCarriedOut(pending) ? null : pending.request,
+      pending === undefined || this.#isCompleted(pending) ? null : pending.request,
     );
     for (const { resolve } of inspections) resolve(view);
     // The failover was a false alarm. Repairs must not keep the primary waiting for its lease.
-    const isCalledOff = view.underWay === undefined && view.request === null;
-    if (isCalledOff && view.primary !== undefined && isServing(view, view.primary))
-      this.#options.leases.settle(view.name);
+    const isIdle = view.underWay === undefined && view.request === null;
+    if (isIdle && view.primary !== undefined && isServing(view, view.primary))
+      this.#options.leases.endTransfer(view.name);
     const action = plan(view);
     if (action.kind === "probeAgain") return RETRY_MS;
-    if (action.kind === "wait") return this.#rest(view, action, pending);
+    if (action.kind === "wait") return this.#onIdle(view, action, pending);
     if (action.kind === "refuse") return this.#reject(refusal(action.problem));
     if (!(await this.#isStillCurrent(view, action))) return 0;
     try {
-      await this.#executor.execute(action, view, pending?.asker ?? null);
+      await this.#executor.execute(action, view, pending?.requester ?? null);
     } catch (thrown) {
       if (view.request === null || (action.kind === "promote" && !this.#hasEnded(pending?.record)))
         throw thrown;
@@ -157,14 +157,14 @@ export class Reconciler {
     return Math.max(1, Math.min(POLL_MS.auto, action.untilMs - this.#options.clock.monotonicMs()));
   }
 
-  /** Nothing is to be done now: commits what no client was waiting for, and answers the operator. */
-  async #rest(
+  /** Runs when no action is needed: commits deferred steps and evidence, and resolves the pending request. */
+  async #onIdle(
     view: ClusterView,
-    action: Extract<Action, { kind: "wait" }>,
-    pending: Pending | undefined,
+    action: Extract<FailoverAction, { kind: "wait" }>,
+    pending: PendingRequest | undefined,
   ): Promise<number> {
     const { leases, logger, clock } = this.#options;
-    leases.settle(view.name);
+    leases.endTransfer(view.name);
     await this.#journal.flush();
     const replication = this.#observer.evidenceToCommit(view);
     if (replication !== null) await this.#journal.note(view.record?.id ?? "", [], { replication });
@@ -181,7 +181,7 @@ export class Reconciler {
     return 0;
   }
 
-  /** A leader that was deposed while it was stalled must not act on what it knew before. */
+  /** A leader that was deposed while it was stalled must not act on a stale view. */
   async #isStillCurrent(view: ClusterView, action: Executable): Promise<boolean> {
     const { replica, log, clock } = this.#options;
     if (action.kind === "authenticate") return true;
@@ -201,7 +201,7 @@ export class Reconciler {
     return 0;
   }
 
-  #isCarriedOut({ record }: Pending): boolean {
+  #isCompleted({ record }: PendingRequest): boolean {
     return record !== undefined && this.#hasEnded(record);
   }
 
@@ -230,6 +230,6 @@ export class Reconciler {
   }
 }
 
-export function refusal({ message, hint }: Problem): ClusterduckError {
+export function refusal({ message, hint }: FailoverProblem): ClusterduckError {
   return new ClusterduckError("CONFLICT", message, { hint });
 }

@@ -1,4 +1,4 @@
-/** What the committed failover records say about a cluster, beyond who its primary is. Pure. */
+/** Derives the cooldown, the former primary and restores from a cluster's failover records. Pure. */
 import { backoffMs } from "../../common/async/backoff.js";
 import { AUTOMATIC } from "../../common/model/failover.js";
 import { TERM_JUMP } from "../log/storage/restore-snapshot.js";
@@ -20,7 +20,7 @@ export function recordsOf(
 /** The earliest time for the next automatic failover, Unix milliseconds. */
 export function cooldownUntilMs(records: readonly FailoverRecord[], nowMs: number): number {
   const done = records.filter(({ end }) => end?.isDone === true);
-  // Resuming a fenced primary replaces nothing.
+  // Resuming a fenced primary does not count as a failover.
   const times = done
     .filter(({ by, to }, at) => by === AUTOMATIC && to !== done[at - 1]?.to)
     .map(({ end }) => end?.atMs ?? 0)

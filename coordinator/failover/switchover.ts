@@ -11,7 +11,7 @@ const DEMOTE_WITHIN_MS = 2_000;
 /** How long writers wait for a lagging replica before the switchover is abandoned. */
 const CATCH_UP_MS = 1_000;
 const POLL_MS = 1;
-/** A majority that has just confirmed its leader elects no other one this soon. */
+/** A quorum that has just confirmed its leader elects no other leader within this time. */
 const CONFIRMATION_VALID_MS = 20;
 
 export type SwitchoverOptions = {
@@ -57,14 +57,14 @@ export async function switchOver(
   return clock.monotonicMs() - startedMs;
 }
 
-/** Resolves to the function that undoes it. */
+/** Resolves to a function that allows writes again. */
 async function stopWrites(primary: RedisDriver): Promise<() => Promise<void>> {
   try {
     await primary.pauseWrites(PAUSE_MAX_MS);
     return () => primary.resumeWrites();
   } catch (thrown) {
     if (!isForbidden(thrown)) throw thrown;
-    // Its replicas stay connected and receive the rest of the stream. Clients get READONLY instead of waiting.
+    // CLIENT PAUSE is denied, so fence instead. Replicas stay connected and catch up; clients get READONLY.
     await primary.detach();
     return async () => {
       if ((await primary.status()).role === "fenced") await primary.promote();
@@ -74,26 +74,26 @@ async function stopWrites(primary: RedisDriver): Promise<() => Promise<void>> {
 
 async function catchUp(from: RedisDriver, to: RedisDriver, clock: Clock): Promise<void> {
   const deadlineMs = clock.monotonicMs() + CATCH_UP_MS;
-  const wanted = await from.status();
-  if (wanted.role === "replica")
+  const primary = await from.status();
+  if (primary.role === "replica")
     throw new ClusterduckError("CONFLICT", `${from.addr} is no longer the primary`);
-  if (wanted.isWritableReplica)
+  if (primary.isWritableReplica)
     throw new ClusterduckError(
       "CONFLICT",
       `Cannot stop writes to ${from.addr}: it has replica-read-only no, and rejects CLIENT PAUSE`,
     );
   for (;;) {
-    // Read before the request: if this process stalls, an old reply must not count as the last chance.
-    const isLastChance = clock.monotonicMs() >= deadlineMs;
+    // Read the clock first, so that a reply from before a stall of this process is not the last attempt.
+    const isLastAttempt = clock.monotonicMs() >= deadlineMs;
     const replica = await to.status();
     // A replica of another server may be ahead by offset and still lack these writes.
-    if (replica.role !== "replica" || replica.replicationId !== wanted.replicationId) {
+    if (replica.role !== "replica" || replica.replicationId !== primary.replicationId) {
       const hint = "Wait until it is in sync, or promote another replica";
       throw new ClusterduckError("CONFLICT", `${to.addr} is not in sync with ${from.addr}`, { hint });
     }
-    const missing = wanted.offset - replica.offset;
+    const missing = primary.offset - replica.offset;
     if (missing <= 0) return;
-    if (isLastChance) {
+    if (isLastAttempt) {
       const message = `${to.addr} was still ${counted(missing, "byte")} behind after ${CATCH_UP_MS} ms`;
       throw new ClusterduckError("CONFLICT", message, {
         hint: "Try again when its replication lag is lower",

@@ -13,28 +13,28 @@ export type ClusterView = {
   readonly nowMs: number;
   readonly wallMs: number;
   readonly servers: readonly ServerView[];
-  /** The committed primary. Undefined: none has been chosen, or its node was removed. */
+  /** The committed primary. Undefined if none has been chosen, or if its node was removed. */
   readonly primary: ServerView | undefined;
   readonly record: PrimaryRecord | undefined;
   /** The coordinators may have been restored from a backup since `record` was last confirmed. */
   readonly mayBeRestored: boolean;
   /** The node that was the primary before the committed one. */
   readonly formerPrimary: string | null;
-  /** A change that is committed as begun, perhaps by an earlier leader. */
+  /** The failover or switchover that has begun but not ended. An earlier leader may have begun it. */
   readonly underWay: FailoverRecord | undefined;
   /** The committed evidence, updated with this leader's observations. */
   readonly evidence: ReplicationEvidence | undefined;
   /** The earliest time for the next automatic failover, Unix milliseconds. */
   readonly cooldownUntilMs: number;
-  /** Since when this leader has granted no lease in the cluster. Null: it grants them. */
+  /** Since when this leader has granted no lease in the cluster. Null if it grants leases. */
   readonly withheldSinceMs: number | null;
-  readonly request: Request | null;
+  readonly request: OperatorRequest | null;
 };
 
 export type ServerView = {
   readonly addr: string;
   readonly node: NodeRecord;
-  /** Null: the server did not respond to the last probe, and `failure` says how. */
+  /** Null if the server did not respond to the last probe; see `failure`. */
   readonly status: ServerStatus | null;
   readonly failure: ProbeFailure | null;
   /** The server is a primary that rejects writes because it cannot persist them. */
@@ -43,23 +43,23 @@ export type ServerView = {
   readonly respondedMs: number;
   /** The same, counting only responses to the leader. */
   readonly probedMs: number;
-  /** When the server was last known to accept writes. Null: this coordinator has not seen that. */
+  /** When the server was last known to accept writes. Null if this coordinator never saw that. */
   readonly writableMs: number | null;
-  /** Since when the leader has seen it replicate from no other server. */
+  /** Since when the leader has seen the server detached, that is, replicating from no other server. */
   readonly detachedSinceMs: number | null;
-  /** Null: no agent has ever reported on it. */
+  /** Null if no agent has ever reported on the server. */
   readonly agent: AgentView | null;
-  /** When the leader noticed that the agent's lease requests had stopped arriving. Null: they arrive, or none are due. */
+  /** When the leader noticed that the agent's lease requests had stopped. Null unless they are overdue. */
   readonly agentMissedMs: number | null;
-  /** It has never been part of this cluster's replication, so its data belongs to something else. */
-  readonly isStranger: boolean;
-  /** A promotion of it was begun after the committed primary took over, so it may have accepted writes. */
+  /** The server has never been part of this cluster's replication, so its data is unrelated. */
+  readonly isForeign: boolean;
+  /** Its promotion was begun after the committed primary took over, so it may have accepted writes. */
   readonly wasCandidate: boolean;
-  /** The leader found this process running as a primary, and it had been doing so for seconds. */
+  /** When the leader first saw this process, it was a writable primary that had been up for seconds. */
   readonly wasFoundWritable: boolean;
-  /** An operator is taking it out of service. */
+  /** An operator is taking the node out of service. */
   readonly isLeaving: boolean;
-  readonly attempts: Attempts;
+  readonly attempts: ServerAttempts;
 };
 
 export type ProbeFailure = {
@@ -69,20 +69,20 @@ export type ProbeFailure = {
 
 export type AgentView = FencingReport & {
   readonly zone: string;
-  readonly heardMs: number;
+  readonly reportedMs: number;
   /** When the last lease that any leader can have granted expires. */
   readonly leaseUntilMs: number;
 };
 
 /** What this leader has already tried with one server. */
-export type Attempts = {
+export type ServerAttempts = {
   /** Consecutive failed actions. */
   readonly failures: number;
   readonly retryAtMs: number;
   /** The earliest time for an automatic switchover to it. A failed switchover must not delay a failover. */
   readonly switchoverAtMs: number;
-  /** Why the last action failed. Null: it did not. */
-  readonly problem: Problem | null;
+  /** Why the last action failed. Null if it succeeded. */
+  readonly problem: FailoverProblem | null;
   /** The `datasetId` that was backed up. */
   readonly savedDataset: string;
   /** The `overwriteId` of the last attach. */
@@ -91,27 +91,26 @@ export type Attempts = {
   readonly authenticatedMs: number;
 };
 
-/** What an operator asked for. */
-export type Request =
+export type OperatorRequest =
   | { readonly kind: "promote"; readonly addr: string; readonly isForced: boolean }
   | { readonly kind: "switchOverFrom"; readonly addr: string }
   | { readonly kind: "resync"; readonly addr: string };
 
-export type Problem = { readonly message: string; readonly hint: string };
+export type FailoverProblem = { readonly message: string; readonly hint: string };
 
 /** Who makes `addr` the primary, and why. `by` is null for the operator's current request. */
-export type Choice = { readonly addr: string; readonly by: string | null; readonly reason: string };
+export type PrimaryChoice = { readonly addr: string; readonly by: string | null; readonly reason: string };
 
-export type Action =
+export type FailoverAction =
   /** There is nothing to do until something changes, or until `untilMs`. */
-  | { readonly kind: "wait"; readonly problems: readonly Problem[]; readonly untilMs?: number }
-  /** A server that matters has not responded yet. Whatever is under way continues. */
+  | { readonly kind: "wait"; readonly problems: readonly FailoverProblem[]; readonly untilMs?: number }
+  /** A relevant server has not responded yet. A failover in progress continues. */
   | { readonly kind: "probeAgain" }
-  | { readonly kind: "refuse"; readonly problem: Problem }
-  /** Stops a server that has no right to be a primary. */
+  | { readonly kind: "refuse"; readonly problem: FailoverProblem }
+  /** Fences a server that reports role:master but must not accept writes. */
   | { readonly kind: "fence"; readonly addr: string }
   | { readonly kind: "detach"; readonly addr: string }
-  /** Grants no lease, so that `next` can be promoted by `untilMs`. The agents of `revoke` are told to fence now. */
+  /** Withholds leases, so that `next` can be promoted by `untilMs`. The agents of `revoke` fence now. */
   | {
       readonly kind: "expireLeases";
       readonly next: string;
@@ -119,10 +118,10 @@ export type Action =
       readonly detach: string | null;
       readonly untilMs: number;
     }
-  | { readonly kind: "begin"; readonly choice: Choice }
+  | { readonly kind: "begin"; readonly choice: PrimaryChoice }
   | { readonly kind: "promote"; readonly addr: string; readonly lostBytes: number }
   | { readonly kind: "abort"; readonly note: string }
-  | { readonly kind: "switchover"; readonly from: string; readonly choice: Choice }
+  | { readonly kind: "switchover"; readonly from: string; readonly choice: PrimaryChoice }
   | { readonly kind: "backUp"; readonly addr: string }
   | { readonly kind: "attach"; readonly addr: string; readonly isConfirmed: boolean }
   | { readonly kind: "authenticate"; readonly addr: string };
@@ -138,6 +137,6 @@ export function serverAt({ servers }: Pick<ClusterView, "servers">, addr: string
   return servers.find((server) => server.addr === addr);
 }
 
-export function wait(...problems: readonly Problem[]): Action {
+export function wait(...problems: readonly FailoverProblem[]): FailoverAction {
   return { kind: "wait", problems };
 }

@@ -32,13 +32,13 @@ export async function buildChecklist(
   const nodes = assessed.map((node) => {
     const ref = { cluster: cluster.name, addr: node.addr };
     const record = state.nodes.get(nodeKey(ref));
-    const known = state.agents.get(fleet.agentBeside(ref) ?? record?.declaredBy ?? "");
+    const registered = state.agents.get(fleet.agentBeside(ref) ?? record?.declaredBy ?? "");
     // An agent stops fencing when it disconnects, but its loss is committed only after a grace period.
     const hasLeft =
-      known !== undefined &&
+      registered !== undefined &&
       node.fencing === "agentUnable" &&
-      !fleet.sessions().some(({ id, isConnected }) => id === known.id && isConnected);
-    const agent = hasLeft ? { ...known, state: "lost" as const } : known;
+      !fleet.sessions().some(({ id, isConnected }) => id === registered.id && isConnected);
+    const agent = hasLeft ? { ...registered, state: "lost" as const } : registered;
     return { ...node, agent, isOut: record?.overlay !== null || record.state === "down" };
   });
   const policy = failoverPolicyOf(state, cluster.name);

@@ -4,20 +4,20 @@ import type { Logger } from "../../common/logging/logger.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";
 import { buildChecklist } from "./checklist.js";
 import type { Checklist, ChecklistSources } from "./checklist.js";
-import { inspect } from "./inspect.js";
+import { inspectCluster } from "./inspect.js";
 import type { Inspection } from "./inspect.js";
 import type { CheckName, ReadinessItem } from "./item.js";
 
 export type MonitorOptions = ChecklistSources & {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Closes the connections to Redis. */
+  /** Aborting it closes the connections to Redis. */
   readonly signal: AbortSignal;
-  /** Default: over the network. */
-  readonly inspect?: typeof inspect;
+  /** Replaced in tests. */
+  readonly inspect?: typeof inspectCluster;
 };
 
-/** Lets related changes arrive together, and keeps probes out of the way of a failover. */
+/** Debounces related changes, and keeps probes from competing with a failover. */
 const AFTER_CHANGE_MS = 1_000;
 /** Between evaluations. Each one assesses replication and agents; only some inspect the servers. */
 const EVALUATE_MS = { healthy: 5_000, withProblem: 1_000 };
@@ -68,7 +68,7 @@ export class ClusterMonitor {
     if (change === "config") this.#retryDeniedAtMs = 0;
     if (change !== "agents") this.#inspectAtMs = 0;
     if (change === "nodes") {
-      // The change may be the end of a first sync or of a failover: the old finding must not outlive it.
+      // A first sync or a failover may have just ended, which makes the old finding stale.
       this.#foundAtMs.delete("replicas");
       this.#problems = this.#problems.filter(({ check }) => check !== "replicas");
     }
@@ -103,7 +103,7 @@ export class ClusterMonitor {
   }
 
   async #evaluate(isForced: boolean): Promise<Checklist> {
-    const { replica, clock, signal, inspect: inspectServers = inspect } = this.#options;
+    const { replica, clock, signal, inspect: inspectServers = inspectCluster } = this.#options;
     const cluster = clusterConfig(replica.state, this.#cluster);
     if (cluster === undefined)
       throw new ClusterduckError("NOT_FOUND", `Cluster "${this.#cluster}" was removed`);
@@ -147,7 +147,7 @@ export class ClusterMonitor {
   }
 }
 
-/** Agents add and remove nodes too. */
+/** Whether an inspection covers exactly these nodes. Agents can add and remove nodes at any time. */
 function covers({ servers, uninspected }: Inspection, addrs: readonly string[]): boolean {
   const inspected = new Set([...servers, ...uninspected].map(({ addr }) => addr));
   return inspected.size === addrs.length && addrs.every((addr) => inspected.has(addr));

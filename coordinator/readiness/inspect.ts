@@ -15,7 +15,7 @@ import { ReplyError } from "../../redis/resp/reply-reader.js";
 import { denialOf, isDenied, probeRights } from "../../redis/rights.js";
 import type { Rights } from "../../redis/rights.js";
 
-/** For everything that is sent over one connection. Milliseconds. */
+/** The limit for all commands on one connection together. */
 const TIMEOUT_MS = 2_000;
 
 const SETTINGS = [
@@ -28,7 +28,7 @@ const SETTINGS = [
   "masterauth",
 ] as const;
 
-export type Server = {
+export type InspectedServer = {
   readonly addr: string;
   /** The Redis user of the cluster's health checks. */
   readonly user: string;
@@ -54,7 +54,7 @@ export type UninspectedServer = {
 };
 
 export type Inspection = {
-  readonly servers: readonly Server[];
+  readonly servers: readonly InspectedServer[];
   readonly uninspected: readonly UninspectedServer[];
 };
 
@@ -62,21 +62,21 @@ export type InspectOptions = {
   readonly checks: readonly CheckConfig[];
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** Its denied commands are not probed again. */
+  /** An earlier inspection. Commands that were denied then are not probed again. */
   readonly earlier?: Inspection | undefined;
 };
 
-type Contact = Omit<Server, "replicationLogin"> & {
+type ServerWithLogin = Omit<InspectedServer, "replicationLogin"> & {
   readonly endpoint: RedisEndpoint;
-  /** The password that the server accepted; undefined: it needs none. */
+  /** The password that the server accepted. Undefined if it needs none. */
   readonly password: string | undefined;
 };
 
-export async function inspect(addrs: readonly string[], options: InspectOptions): Promise<Inspection> {
-  const results = await Promise.all(addrs.map((addr) => contact(addr, options)));
-  const contacts = results.filter((result) => "info" in result);
-  const servers = contacts.map(async (own): Promise<Server> => {
-    const others = contacts.filter((other) => other !== own);
+export async function inspectCluster(addrs: readonly string[], options: InspectOptions): Promise<Inspection> {
+  const results = await Promise.all(addrs.map((addr) => inspectServer(addr, options)));
+  const inspected = results.filter((result) => "info" in result);
+  const servers = inspected.map(async (own): Promise<InspectedServer> => {
+    const others = inspected.filter((other) => other !== own);
     const peer = others.find(({ info }) => info.get("role") === "master") ?? others[0];
     const { endpoint: _endpoint, password: _password, ...server } = own;
     const { masterauth: _secret, ...settings } = server.settings;
@@ -86,7 +86,10 @@ export async function inspect(addrs: readonly string[], options: InspectOptions)
   return { servers: await Promise.all(servers), uninspected: results.filter((result) => "error" in result) };
 }
 
-async function contact(addr: string, options: InspectOptions): Promise<Contact | UninspectedServer> {
+async function inspectServer(
+  addr: string,
+  options: InspectOptions,
+): Promise<ServerWithLogin | UninspectedServer> {
   try {
     const endpoint = await endpointAs(options.checks, addr)();
     const found = await withConnection(endpoint, options, async (connection) => {
@@ -113,7 +116,7 @@ async function contact(addr: string, options: InspectOptions): Promise<Contact |
   }
 }
 
-async function readSettings(connection: RedisConnection): Promise<Server["settings"]> {
+async function readSettings(connection: RedisConnection): Promise<InspectedServer["settings"]> {
   // Redis before 7.0 takes one name per command.
   const replies = SETTINGS.map(async (name) => {
     const reply = await connection.send("CONFIG", ["GET", name]).catch((thrown: unknown) => {
@@ -143,8 +146,8 @@ async function isOtherHost(
 
 /** Logs in to `peer` with the credentials that `own` would use as its replica. */
 async function tryReplicationLogin(
-  own: Contact,
-  peer: Contact | undefined,
+  own: ServerWithLogin,
+  peer: ServerWithLogin | undefined,
   options: InspectOptions,
 ): Promise<ReplicationLogin> {
   if (peer === undefined) return { kind: "unverified" };

@@ -29,23 +29,23 @@ export type ReadinessItem = {
   readonly isInStatus: boolean;
 };
 
-export type Finding = Omit<ReadinessItem, "check" | "nodes">;
+export type CheckFinding = Omit<ReadinessItem, "check" | "nodes">;
 
 /** A limit that only `duckctl failovers check` shows. */
-export function advice(message: string, hint: string): Finding {
+export function advice(message: string, hint: string): CheckFinding {
   return { result: "warning", message, hint, isInStatus: false };
 }
 
-export function warning(message: string, hint: string): Finding {
+export function warning(message: string, hint: string): CheckFinding {
   return { result: "warning", message, hint, isInStatus: true };
 }
 
-export function failure(message: string, hint: string): Finding {
+export function failure(message: string, hint: string): CheckFinding {
   return { result: "failed", message, hint, isInStatus: true };
 }
 
-/** Stands for the affected nodes in the message of a finding. */
-export const NODES = "\0";
+/** Placeholder for the affected nodes in the message of a finding. */
+export const AFFECTED = "\0";
 
 /**
  * Runs one check on every node. Nodes with the same finding share an item.
@@ -55,9 +55,9 @@ export function checkEach<Node extends { readonly addr: string }>(
   check: CheckName,
   nodes: readonly Node[],
   okMessage: string,
-  find: (node: Node) => Finding | readonly Finding[],
+  find: (node: Node) => CheckFinding | readonly CheckFinding[],
 ): ReadinessItem[] {
-  const groups = new Map<string, { readonly finding: Finding; readonly addrs: string[] }>();
+  const groups = new Map<string, { readonly finding: CheckFinding; readonly addrs: string[] }>();
   for (const node of nodes) {
     for (const finding of [find(node)].flat()) {
       const key = JSON.stringify(finding);
@@ -70,7 +70,7 @@ export function checkEach<Node extends { readonly addr: string }>(
   return [...groups.values()].map(({ finding, addrs }) => ({
     ...finding,
     check,
-    message: finding.message.replace(NODES, () => addrs.join(", ")),
+    message: finding.message.replace(AFFECTED, () => addrs.join(", ")),
     nodes: addrs,
   }));
 }

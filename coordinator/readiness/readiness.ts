@@ -53,7 +53,7 @@ export class Readiness {
     return { primary: null, wouldPromote: null, items: [{ ...finding, check: "mode", nodes: [] }] };
   }
 
-  /** What status reports about a cluster. */
+  /** The problems that `duckctl status` reports for a cluster. */
   problemsOf(cluster: string): readonly ReadinessItem[] {
     return this.#monitors.get(cluster)?.problems ?? [];
   }

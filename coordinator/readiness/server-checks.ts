@@ -4,9 +4,9 @@ import { parseAddress } from "../../common/model/address.js";
 import { numberOf } from "../../redis/info-text.js";
 import { aclRule, isDenied } from "../../redis/rights.js";
 import type { ProbedCommand } from "../../redis/rights.js";
-import type { Inspection, Server } from "./inspect.js";
-import { NODES, advice, checkEach, failure, passed, warning } from "./item.js";
-import type { Finding, ReadinessItem } from "./item.js";
+import type { Inspection, InspectedServer } from "./inspect.js";
+import { AFFECTED, advice, checkEach, failure, passed, warning } from "./item.js";
+import type { CheckFinding, ReadinessItem } from "./item.js";
 
 export function serverChecks(
   cluster: ClusterConfig,
@@ -35,30 +35,30 @@ function checkConnections({ name }: ClusterConfig, { servers, uninspected }: Ins
   return checkEach("connection", uninspected, "", ({ addr, error, isDenied: isRejected }) =>
     isRejected
       ? failure(
-          `Failover needs INFO, which is denied on ${NODES}: ${error}`,
+          `Failover needs INFO, which is denied on ${AFFECTED}: ${error}`,
           "Check the username and password of the cluster's health check, and allow the command: ACL SETUSER USER +info",
         )
-      : advice(`Cannot inspect ${NODES}: ${error}`, `duckctl explain ${name} ${addr}`),
+      : advice(`Cannot inspect ${AFFECTED}: ${error}`, `duckctl explain ${name} ${addr}`),
   );
 }
 
-function checkMode({ info }: Server): Finding | [] {
+function checkMode({ info }: InspectedServer): CheckFinding | [] {
   if (info.get("cluster_enabled") !== "1") return [];
   return failure(
-    `Redis Cluster mode is enabled on ${NODES}. Redis Cluster does its own failover and rejects REPLICAOF`,
+    `Redis Cluster mode is enabled on ${AFFECTED}. Redis Cluster does its own failover and rejects REPLICAOF`,
     "Set `failover: off` for this cluster",
   );
 }
 
-function checkVersion(server: Server): Finding | [] {
+function checkVersion(server: InspectedServer): CheckFinding | [] {
   if (!isOlderThan(server, 6, 2)) return [];
   return advice(
-    `Redis ${server.info.get("redis_version")} on ${NODES} cannot pause writes, so clients get READONLY errors during a switchover`,
+    `Redis ${server.info.get("redis_version")} on ${AFFECTED} cannot pause writes, so clients get READONLY errors during a switchover`,
     "Upgrade to Redis 6.2 or later",
   );
 }
 
-function checkCommands(server: Server): Finding[] {
+function checkCommands(server: InspectedServer): CheckFinding[] {
   const { rights, info } = server;
   const findings = [
     ...(isDenied(rights.SLAVEOF)
@@ -82,7 +82,7 @@ function checkCommands(server: Server): Finding[] {
   ];
   if (info.get("config_file") !== "") return findings;
   const withoutFile = advice(
-    `CONFIG REWRITE has no configuration file to write on ${NODES}: a restarted server returns to the role on its command line`,
+    `CONFIG REWRITE has no configuration file to write on ${AFFECTED}: a restarted server returns to the role on its command line`,
     "Start Redis with a configuration file that it can write",
   );
   return [...findings, withoutFile];
@@ -90,26 +90,26 @@ function checkCommands(server: Server): Finding[] {
 
 /** One finding for the commands that an ACL forbids, and one for those that the server does not have. */
 function denied(
-  { rights, user }: Server,
+  { rights, user }: InspectedServer,
   commands: readonly ProbedCommand[],
   consequence: string,
   report = advice,
-): Finding[] {
+): CheckFinding[] {
   const forbidden = commands.filter((command) => rights[command] === "forbidden");
   const missing = commands.filter((command) => rights[command] === "missing");
   const keys = forbidden.includes("DUMP") || forbidden.includes("PTTL") ? " ~*" : "";
   const byAcl = report(
-    `The ACL of user ${user} forbids ${forbidden.join(", ")} on ${NODES}: ${consequence}`,
+    `The ACL of user ${user} forbids ${forbidden.join(", ")} on ${AFFECTED}: ${consequence}`,
     `ACL SETUSER ${user} ${forbidden.map(aclRule).join(" ")}${keys}`,
   );
   const byRename = report(
-    `${missing.join(", ")} ${missing.length === 1 ? "is" : "are"} renamed or disabled on ${NODES}: ${consequence}`,
+    `${missing.join(", ")} ${missing.length === 1 ? "is" : "are"} renamed or disabled on ${AFFECTED}: ${consequence}`,
     "Remove the rename-command line from the Redis configuration, and restrict the command with an ACL instead",
   );
   return [...(forbidden.length > 0 ? [byAcl] : []), ...(missing.length > 0 ? [byRename] : [])];
 }
 
-function checkReadOnly({ settings, info, rights, user }: Server): Finding | [] {
+function checkReadOnly({ settings, info, rights, user }: InspectedServer): CheckFinding | [] {
   const setting = settings["replica-read-only"];
   // INFO has this field on replicas only.
   const reported = info.get("slave_read_only");
@@ -117,45 +117,45 @@ function checkReadOnly({ settings, info, rights, user }: Server): Finding | [] {
   const canOverride = !isDenied(rights["CONFIG SET"]);
   if (setting === undefined && reported === undefined && !canOverride)
     return advice(
-      `Cannot read or set replica-read-only on ${NODES}. If it is "no", fencing does not stop writes`,
+      `Cannot read or set replica-read-only on ${AFFECTED}. If it is "no", fencing does not stop writes`,
       `ACL SETUSER ${user} +config|get +config|set`,
     );
   if (setting !== "no" && reported !== "0") return [];
   if (!canOverride)
     return failure(
-      `replica-read-only is "no" on ${NODES} and CONFIG SET is denied: fencing cannot stop writes, so two nodes could accept them`,
+      `replica-read-only is "no" on ${AFFECTED} and CONFIG SET is denied: fencing cannot stop writes, so two nodes could accept them`,
       `${hint}, or allow the change: ACL SETUSER ${user} +config|set`,
     );
   return advice(
-    `replica-read-only is "no" on ${NODES}. It is set to "yes" while a node is fenced, but writes sent to a replica are lost`,
+    `replica-read-only is "no" on ${AFFECTED}. It is set to "yes" while a node is fenced, but writes sent to a replica are lost`,
     hint,
   );
 }
 
-function checkReplicationAuth({ replicationLogin: login }: Server): Finding | [] {
+function checkReplicationAuth({ replicationLogin: login }: InspectedServer): CheckFinding | [] {
   const hint =
     "Set masterauth (and masteruser) on every node, the primary included, to a user with +psync +replconf +ping";
   if (login.kind === "rejected")
     return failure(
-      `After a failover, replication would fail to authenticate from ${NODES}: ${login.error}`,
+      `After a failover, replication would fail to authenticate from ${AFFECTED}: ${login.error}`,
       hint,
     );
-  return login.kind === "accepted" ? [] : advice(`Cannot verify masterauth on ${NODES}`, hint);
+  return login.kind === "accepted" ? [] : advice(`Cannot verify masterauth on ${AFFECTED}`, hint);
 }
 
-function checkAnnouncedAddress({ addr, settings, announcesOtherHost }: Server): Finding | [] {
+function checkAnnouncedAddress({ addr, settings, announcesOtherHost }: InspectedServer): CheckFinding | [] {
   const address = parseAddress(addr);
   if (address.kind !== "tcp") return [];
   const port = Number(settings["replica-announce-port"] ?? 0) || address.port;
   if (!announcesOtherHost && port === address.port) return [];
   const host = settings["replica-announce-ip"] || address.host;
   return warning(
-    `${NODES} announces itself as ${host}:${port}. After a failover, replicas and clients are sent to the configured address, so they must be able to reach it`,
+    `${AFFECTED} announces itself as ${host}:${port}. After a failover, replicas and clients are sent to the configured address, so they must be able to reach it`,
     `Set replica-announce-ip ${address.host} and replica-announce-port ${address.port}, or configure the node with the announced address`,
   );
 }
 
-function checkPersistence({ checks }: ClusterConfig, servers: readonly Server[]): ReadinessItem[] {
+function checkPersistence({ checks }: ClusterConfig, servers: readonly InspectedServer[]): ReadinessItem[] {
   const isMixed = servers.some((server) => isPersistent(server) === true);
   // The `info` health check reports failed writes itself.
   const reportFailing = checks.some(({ type }) => type === "info") ? advice : warning;
@@ -165,24 +165,24 @@ function checkPersistence({ checks }: ClusterConfig, servers: readonly Server[])
     );
     if (failing !== undefined)
       return reportFailing(
-        `Saving to disk fails on ${NODES} (${failing}:err): a restart loses recent writes`,
+        `Saving to disk fails on ${AFFECTED} (${failing}:err): a restart loses recent writes`,
         "Check the Redis log, the free disk space and the permissions of the data directory",
       );
     const hint = "Set `appendonly yes` on every node, unless the data is disposable";
     const state = isPersistent(server);
-    if (state === null) return advice(`AOF is off on ${NODES}, and the RDB setting cannot be read`, hint);
+    if (state === null) return advice(`AOF is off on ${AFFECTED}, and the RDB setting cannot be read`, hint);
     if (state) return [];
     return advice(
       isMixed
-        ? `Persistence is off on ${NODES} but enabled on other nodes: how much data survives a restart depends on which node is the primary`
-        : `Persistence is off on ${NODES}: all data is lost if every node restarts`,
+        ? `Persistence is off on ${AFFECTED} but enabled on other nodes: how much data survives a restart depends on which node is the primary`
+        : `Persistence is off on ${AFFECTED}: all data is lost if every node restarts`,
       hint,
     );
   });
 }
 
 /** Null: not known. */
-function isPersistent({ info, settings }: Server): boolean | null {
+function isPersistent({ info, settings }: InspectedServer): boolean | null {
   if (info.get("aof_enabled") === "1") return true;
   return settings.save === undefined ? null : settings.save !== "";
 }
@@ -190,7 +190,7 @@ function isPersistent({ info, settings }: Server): boolean | null {
 function checkBackups(
   { name }: ClusterConfig,
   { backups, maxBackupBytes }: FailoverPolicy,
-  servers: readonly Server[],
+  servers: readonly InspectedServer[],
 ): ReadinessItem[] {
   const confirm = `a diverged node waits for \`duckctl nodes resync ${name} ADDR\``;
   if (backups === 0) return [passed("backups", `Backups are turned off, so ${confirm}`)];
@@ -201,14 +201,14 @@ function checkBackups(
     if (server.settings["replica-serve-stale-data"] === "no")
       findings.push(
         advice(
-          `replica-serve-stale-data is "no" on ${NODES}, which blocks reads from a fenced node: ${consequence}`,
+          `replica-serve-stale-data is "no" on ${AFFECTED}, which blocks reads from a fenced node: ${consequence}`,
           "Set `replica-serve-stale-data yes` in the Redis configuration",
         ),
       );
     if ((numberOf(server.info, "used_memory_dataset") ?? 0) > maxBackupBytes)
       findings.push(
         advice(
-          `The dataset in memory on ${NODES} is larger than max_backup_size (${maxBackupBytes} bytes). If its backup exceeds that limit too, ${confirm}`,
+          `The dataset in memory on ${AFFECTED} is larger than max_backup_size (${maxBackupBytes} bytes). If its backup exceeds that limit too, ${confirm}`,
           `Raise clusters.${name}.failover_policy.max_backup_size`,
         ),
       );
@@ -217,7 +217,7 @@ function checkBackups(
 }
 
 /** False if the server does not report a version. Valkey reports Redis 7.2. */
-function isOlderThan({ info }: Server, major: number, minor: number): boolean {
+function isOlderThan({ info }: InspectedServer, major: number, minor: number): boolean {
   const [ownMajor = NaN, ownMinor = NaN] = info.get("redis_version")?.split(".").map(Number) ?? [];
   return ownMajor < major || (ownMajor === major && ownMinor < minor);
 }

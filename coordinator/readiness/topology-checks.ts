@@ -4,8 +4,8 @@ import { formatDuration } from "../../common/text/duration.js";
 import type { Assessment } from "../failover/assessment.js";
 import type { AgentRecord } from "../state/model.js";
 import type { Inspection } from "./inspect.js";
-import { NODES, advice, checkEach, failure, passed, warning } from "./item.js";
-import type { Finding, ReadinessItem } from "./item.js";
+import { AFFECTED, advice, checkEach, failure, passed, warning } from "./item.js";
+import type { CheckFinding, ReadinessItem } from "./item.js";
 
 export type Topology = Omit<Assessment, "nodes"> & { readonly nodes: readonly TopologyNode[] };
 
@@ -49,7 +49,9 @@ function checkReplicas({ name }: ClusterConfig, { primary, wouldPromote, nodes }
   if (wouldPromote !== null) {
     const count = `${replicas.length - ineligible.length} of ${replicas.length}`;
     return checkEach("replicas", replicas, `Replicas eligible for promotion: ${count}`, (node) =>
-      node.isEligible ? [] : advice(`Not eligible for promotion: ${NODES} (${node.ineligibleBecause})`, hint),
+      node.isEligible
+        ? []
+        : advice(`Not eligible for promotion: ${AFFECTED} (${node.ineligibleBecause})`, hint),
     );
   }
   const reasons = ineligible.map(({ addr, ineligibleBecause }) => `${addr} ${ineligibleBecause}`).join("; ");
@@ -69,7 +71,7 @@ function checkFencing(
   { addr, fencing, agent }: TopologyNode,
   { failover }: ClusterConfig,
   { primary }: Topology,
-): Finding | [] {
+): CheckFinding | [] {
   if (fencing === "agent") return [];
   // An agent starts to fence once the cluster has `failover: auto` and the node has completed its first sync.
   const isDue = failover === "auto" && addr === primary;
@@ -85,8 +87,8 @@ function checkFencing(
           ];
   return warning(
     addr === primary
-      ? `No fencing for the primary ${NODES}: ${cause}. If its host becomes unreachable, there is no automatic failover`
-      : `No fencing for ${NODES}: ${cause}. After a promotion, the new primary could not be fenced`,
+      ? `No fencing for the primary ${AFFECTED}: ${cause}. If its host becomes unreachable, there is no automatic failover`
+      : `No fencing for ${AFFECTED}: ${cause}. After a promotion, the new primary could not be fenced`,
     hint,
   );
 }
@@ -102,16 +104,19 @@ function checkMinReplicas({ nodes }: Topology, { servers }: Inspection): Readine
       : "writes stop while no replica is connected";
   return checkEach("min-replicas", unset, "", () =>
     advice(
-      `min-replicas-to-write is not set on ${NODES}. That setting stops writes to a partitioned primary even if its agent hangs. The cost: ${cost}`,
+      `min-replicas-to-write is not set on ${AFFECTED}. That setting stops writes to a partitioned primary even if its agent hangs. The cost: ${cost}`,
       "On every node: CONFIG SET min-replicas-to-write 1, CONFIG SET min-replicas-max-lag 2, CONFIG REWRITE",
     ),
   );
 }
 
-function checkProcess({ isProcessVisible }: TopologyNode, { busyTimeoutMs }: FailoverPolicy): Finding | [] {
+function checkProcess(
+  { isProcessVisible }: TopologyNode,
+  { busyTimeoutMs }: FailoverPolicy,
+): CheckFinding | [] {
   if (isProcessVisible) return [];
   return advice(
-    `The agent cannot see the Redis process of ${NODES}, so a hung primary is replaced only after busy_timeout (${formatDuration(busyTimeoutMs)})`,
+    `The agent cannot see the Redis process of ${AFFECTED}, so a hung primary is replaced only after busy_timeout (${formatDuration(busyTimeoutMs)})`,
     "Run the agent in the PID namespace of Redis, with access to its /proc entry, or lower failover_policy.busy_timeout",
   );
 }

@@ -6,7 +6,7 @@ import type { TestContext } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { CheckConfig, FailoverPolicy } from "../../common/config/model.js";
-import { inspect } from "../../coordinator/readiness/inspect.js";
+import { inspectCluster } from "../../coordinator/readiness/inspect.js";
 import type { Inspection } from "../../coordinator/readiness/inspect.js";
 import type { CheckName, ReadinessItem } from "../../coordinator/readiness/item.js";
 import { serverChecks } from "../../coordinator/readiness/server-checks.js";
@@ -202,7 +202,7 @@ async function check(
   const cluster = clusterOf({ name: "cache", type: "redis", checks });
   const addrs = servers.map(({ addr }) => addr);
   const { signal } = new AbortController();
-  const inspection = await inspect(addrs, { checks, clock: systemClock, signal, earlier });
+  const inspection = await inspectCluster(addrs, { checks, clock: systemClock, signal, earlier });
   return { inspection, items: serverChecks(cluster, { ...CONFIG_DEFAULTS.failover, ...policy }, inspection) };
 }
 

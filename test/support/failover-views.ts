@@ -38,7 +38,7 @@ export function anAgent(changes: Partial<AgentView> = {}): AgentView {
     isResumable: false,
     liveness,
     zone: "",
-    heardMs: NOW_MS,
+    reportedMs: NOW_MS,
     leaseUntilMs: 0,
     ...changes,
   };
@@ -63,7 +63,7 @@ export function aServer(
     detachedSinceMs: null,
     agent: null,
     agentMissedMs: null,
-    isStranger: false,
+    isForeign: false,
     wasCandidate: false,
     wasFoundWritable: false,
     isLeaving: false,
