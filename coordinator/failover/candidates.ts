@@ -1,7 +1,7 @@
 /** Which replicas automatic failover may promote, and in which order. */
 import { formatDuration } from "../../common/text/duration.js";
 import type { ServerStatus } from "../../redis/status.js";
-import { NO_BACKLOG_ID, positionIn } from "./lineage.js";
+import { NO_BACKLOG_ID, positionIn } from "./replication-history.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
 

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { FailoverPolicy } from "../../common/config/model.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ReplicaEvidence, ReplicationEpoch, ReplicationEvidence } from "../state/model.js";
-import { divergedBytes, epochsOf } from "./lineage.js";
+import { divergedBytes, epochsOf } from "./replication-history.js";
 import type { ServerView } from "./view.js";
 
 type Sample = { readonly atMs: number; readonly offset: number };

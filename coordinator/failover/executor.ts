@@ -15,7 +15,7 @@ import type { SaveDataset } from "./backups.js";
 import { evidenceAfterPromotion } from "./evidence.js";
 import type { Journal } from "./journal.js";
 import type { Leases } from "./leases.js";
-import { datasetId, divergedBytes, mayOverwrite, overwriteId } from "./lineage.js";
+import { datasetId, divergedBytes, mayOverwrite, overwriteId } from "./replication-history.js";
 import { COMMAND_TIMEOUT_MS } from "./observer.js";
 import type { ClusterObserver } from "./observer.js";
 import { hasRestarted } from "./primary-health.js";

@@ -1,7 +1,7 @@
 /** Adopts an existing primary without promoting it: at bootstrap, and after external role changes. */
 import { ADOPTED, FIRST_CHOICE } from "../../common/model/failover.js";
 import { firstPrimary } from "./bootstrap.js";
-import { compareData } from "./lineage.js";
+import { compareData } from "./replication-history.js";
 import { planRecord } from "./plan-promotion.js";
 import { isServing, mayBeSlow } from "./primary-health.js";
 import { operatorDecision } from "./problems.js";

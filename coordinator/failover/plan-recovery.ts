@@ -12,7 +12,7 @@ import {
   staleness,
   wasPromotedByUs,
 } from "./candidates.js";
-import { positionIn } from "./lineage.js";
+import { positionIn } from "./replication-history.js";
 import { planPromotion } from "./plan-promotion.js";
 import { diagnose, hasRestarted, mayBeSlow } from "./primary-health.js";
 import { operatorDecision } from "./problems.js";

@@ -1,5 +1,5 @@
 /** Makes every server replicate from a working primary, without overwriting writes that only that server holds. */
-import { divergedBytes, mayOverwrite } from "./lineage.js";
+import { divergedBytes, mayOverwrite } from "./replication-history.js";
 import { divergedDataset, foreignDataset } from "./problems.js";
 import { isLive, serverAt, wait } from "./view.js";
 import type { FailoverAction, ClusterView, LiveServer } from "./view.js";

@@ -2,7 +2,7 @@
 import { causeWords } from "../../common/display/cause-text.js";
 import { counted } from "../../common/text/plural.js";
 import { canHoldLease, rankCandidates, wasPromotedByUs } from "./candidates.js";
-import { compareData } from "./lineage.js";
+import { compareData } from "./replication-history.js";
 import { planPromotion } from "./plan-promotion.js";
 import { isServing, mayBeSlow } from "./primary-health.js";
 import { isLive, serverAt, wait } from "./view.js";

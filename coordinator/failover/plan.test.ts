@@ -7,7 +7,7 @@ import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { Activity } from "../../common/model/lease.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ReplicaEvidence } from "../state/model.js";
-import { overwriteId } from "./lineage.js";
+import { overwriteId } from "./replication-history.js";
 import { plan } from "./plan.js";
 import type { ClusterView, ServerView } from "./view.js";
 

@@ -1,7 +1,7 @@
 /** What `duckctl status` shows when failover needs the operator. No hint here may lead to split brain. */
 import { counted } from "../../common/text/plural.js";
 import { ineligibility, rankCandidates } from "./candidates.js";
-import { divergedBytes, positionIn } from "./lineage.js";
+import { divergedBytes, positionIn } from "./replication-history.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer, FailoverProblem, ServerView } from "./view.js";
 
