@@ -14,10 +14,10 @@ import type { Format } from "./output/format.js";
 import type { GlobalOptions } from "./client/session.js";
 
 const TIMEOUT_MS = 10_000;
-/** For the shells' scripts (completion-script.ts), not for people: the word before the cursor may be empty. */
+/** Hidden command that the shell completion scripts call. Its last argument, the word being typed, may be empty. */
 const COMPLETE_COMMAND = "__complete";
 
-/** Runs one command line and gives its exit code. Never rejects: whatever is thrown is told on standard error. */
+/** Runs one command line and returns its exit code. Never rejects: errors are printed to standard error. */
 export async function runCli(args: readonly string[], terminal: CliIo): Promise<number> {
   const io = cleanIo(terminal);
   try {
@@ -25,18 +25,18 @@ export async function runCli(args: readonly string[], terminal: CliIo): Promise<
     return io.signal.aborted ? EXIT.interrupted : exitCode;
   } catch (thrown) {
     if (io.signal.aborted) return EXIT.interrupted;
-    tellError(thrown, io);
+    printError(thrown, io);
     return exitCodeOf(thrown);
   }
 }
 
-/** Commander rejects a command line before any action runs. It may then be a habit from another tool. */
+/** If commander rejects the command line (before any action runs), tries it as another tool's syntax. */
 async function run(args: readonly string[], io: CliIo): Promise<number> {
   let exitCode: number = EXIT.ok;
-  let complaint = "";
+  let usageError = "";
   const program = buildProgram(
     { io, exit: (code) => void (exitCode = code) },
-    (text) => void (complaint += text),
+    (text) => void (usageError += text),
   );
   try {
     await program.parseAsync([...args], { from: "user" });
@@ -45,24 +45,24 @@ async function run(args: readonly string[], io: CliIo): Promise<number> {
     if (!(thrown instanceof CommanderError)) throw thrown;
     if (thrown.exitCode === 0) return EXIT.ok;
     const { translate } = await import("./habits/translate.js");
-    const habit = await translate({
+    const translation = await translate({
       args,
       program,
       isUnknownCommand: thrown.code === "commander.unknownCommand",
       findReplica: async (cluster) =>
         (await import("./habits/find-replica.js")).findReplica(io, program.opts<GlobalOptions>(), cluster),
     });
-    if (habit?.kind === "alias") return run(habit.args, io);
-    if (habit === null) io.err(complaint);
+    if (translation?.kind === "alias") return run(translation.args, io);
+    if (translation === null) io.err(usageError);
     else
       io.err(
-        `error: Not a duckctl command. ${habit.reason}\n${habit.commands.map((line) => `  try: ${line}\n`).join("")}`,
+        `error: Not a duckctl command. ${translation.reason}\n${translation.commands.map((line) => `  try: ${line}\n`).join("")}`,
       );
     return EXIT.usage;
   }
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT when the environment names a format that there is not. */
+/** @throws ClusterduckError INVALID_ARGUMENT if DUCK_OUTPUT names an unknown format. */
 function defaultFormat({ env }: CliIo): Format {
   const wanted = env["DUCK_OUTPUT"] ?? "";
   const format = FORMATS.find((each) => each === (wanted === "" ? "table" : wanted));
@@ -75,7 +75,7 @@ function defaultFormat({ env }: CliIo): Format {
 }
 
 /**
- * All commands by name; what is called is loaded then.
+ * Builds the command tree from names only. A command's implementation is loaded when it is invoked.
  * @param writeErr Receives commander's own errors.
  */
 export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = context.io.err): Command {
@@ -118,7 +118,7 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
   outlineCommands(program);
   const load = (command: Command): Promise<void> => loadCommand(command, context);
   program
-    // Commander's own knows only what is loaded.
+    // The built-in help command would not load the command that it describes.
     .helpCommand(false)
     .command("help [command...]")
     .description("display help for command")
@@ -137,7 +137,7 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
   tellHelp(program);
   program.hook("preSubcommand", (_program, command) => load(command));
   program.hook("preAction", async (_program, command) => {
-    refuseEmptyWords(command);
+    rejectEmptyArguments(command);
     for (const warning of optionWarnings(command)) io.err(`warning: ${warning}\n`);
     if (program.opts<{ output: Format }>().output !== "yaml") return;
     const { prepareYaml } = await import("./output/print.js");
@@ -146,15 +146,15 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
   return program;
 }
 
-/** Options that may be empty: text for people. */
+/** Free-text options, which may be empty. */
 const MAY_BE_EMPTY = new Set(["reason"]);
 
 /**
- * An empty word is a variable of a script that was never set. Taken as "none given" it would widen what the
- * command is about: all clusters, or the server of somebody else.
+ * An empty argument usually comes from an unset shell variable. Treating it as omitted would widen the command to all
+ * clusters, or send it to the wrong server.
  * @throws ClusterduckError INVALID_ARGUMENT
  */
-function refuseEmptyWords(command: Command): void {
+function rejectEmptyArguments(command: Command): void {
   if (command.name() === COMPLETE_COMMAND) return;
   const names = command.registeredArguments.map((argument) => argument.name());
   const empty = command.args.findIndex((word) => word === "");
@@ -166,7 +166,7 @@ function refuseEmptyWords(command: Command): void {
   throw new ClusterduckError("INVALID_ARGUMENT", `${what} is empty: give it a value or omit it`);
 }
 
-function tellError(thrown: unknown, io: CliIo): void {
+function printError(thrown: unknown, io: CliIo): void {
   const message = thrown instanceof ClusterduckError ? thrown.message : `Unexpected: ${messageOf(thrown)}`;
   io.err(`error: ${message}\n`);
   const hint = thrown instanceof ClusterduckError ? thrown.hint : undefined;

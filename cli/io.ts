@@ -1,27 +1,27 @@
-/** The terminal and the environment, as arguments, so that a test stands in for both. */
+/** The terminal and the environment, injected so that tests can replace them. */
 export type CliIo = {
-  /** Data. */
+  /** Writes data to standard output. */
   readonly out: (text: string) => void;
-  /** Everything else. */
+  /** Writes prompts, progress, warnings and errors to standard error. */
   readonly err: (text: string) => void;
-  /** Empties the terminal; does nothing where there is none. */
+  /** Clears the screen. Does nothing if the output is not a terminal. */
   readonly clear: () => void;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Whether a person reads the data as it comes. */
+  /** Whether standard output is a terminal. */
   readonly isTerminal: boolean;
   readonly hasColours: boolean;
-  /** Width of the terminal, columns. */
+  /** Terminal width in columns. */
   readonly width: number;
-  /** Asks one question; null where nobody can answer. */
+  /** Prompts the user for one line. Null if the session is not interactive. */
   readonly ask: ((question: string) => Promise<string>) | null;
-  /** Everything on standard input. Rejects if that is more than a configuration may have. */
+  /** Reads all of standard input. Rejects if it exceeds the size limit for a configuration. */
   readonly readInput: () => Promise<string | Buffer>;
-  /** Aborts at Ctrl-C. */
+  /** Aborted by Ctrl-C. */
   readonly signal: AbortSignal;
   readonly nowMs: () => number;
 };
 
-/** Nobody is there: for who only looks at the commands, and as a beginning for tests. */
+/** Discards all output. For code that only inspects the command tree, and as a base for tests. */
 export const SILENT_IO: CliIo = {
   out: () => undefined,
   err: () => undefined,

@@ -1,4 +1,4 @@
-/** duckctl is typed by people, and called by their shell at every Tab: it loads what a command needs, and no more. */
+/** duckctl runs interactively and on every Tab completion, so it must load only what a command needs. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { cp } from "node:fs/promises";
@@ -12,7 +12,7 @@ import { VERSION } from "../common/version.js";
 import { buildPrograms } from "../scripts/build.mjs";
 import { temporaryFolder } from "../test/support/at-end.js";
 
-test("version, help and completion load no protobuf, and what asks a coordinator little more", async (t) => {
+test("version, help and completion load no protobuf, and commands that call a coordinator load few packages", async (t) => {
   const metafiles: Metafile[] = [];
   const keepMetafile: Plugin = {
     name: "keep-metafile",
@@ -45,17 +45,17 @@ test("version, help and completion load no protobuf, and what asks a coordinator
   ]);
 });
 
-test("duckctl starts under V8's own flags: under others Node's built-in modules are compiled anew, for 30 ms", async (t) => {
+test("duckctl starts with V8's default flags, because other flags recompile Node's built-in modules (30 ms)", async (t) => {
   const root = fileURLToPath(new URL("..", import.meta.url));
   const folder = await temporaryFolder(t);
   await buildPrograms({ outdir: join(folder, "dist"), hasCodeCache: false });
   for (const each of ["bin", "package.json"])
     await cp(join(root, each), join(folder, each), { recursive: true });
-  const tellFlags = `import v8 from "node:v8"; process.on("exit", () => console.log(v8.cachedDataVersionTag()));`;
+  const printFlags = `import v8 from "node:v8"; process.on("exit", () => console.log(v8.cachedDataVersionTag()));`;
 
   const { stdout } = spawnSync(
     process.execPath,
-    ["--import", `data:text/javascript,${tellFlags}`, join(folder, "bin", "duckctl.js"), "version"],
+    ["--import", `data:text/javascript,${printFlags}`, join(folder, "bin", "duckctl.js"), "version"],
     { encoding: "utf8", env: {} },
   );
 

@@ -4,9 +4,9 @@ import { runCli } from "./command-line.js";
 import type { CliIo } from "./io.js";
 
 const interrupt = new AbortController();
-// The second Ctrl-C ends it the hard way.
+// Entry point of duckctl. The first Ctrl-C aborts the command; the second kills the process.
 process.once("SIGINT", () => interrupt.abort());
-// `duckctl ... | head` closes the pipe: that is no failure.
+// A closed pipe, as in `duckctl ... | head`, is not a failure.
 process.stdout.on("error", (error: NodeJS.ErrnoException) => process.exit(error.code === "EPIPE" ? 0 : 1));
 
 const io: CliIo = {

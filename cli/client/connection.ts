@@ -7,11 +7,11 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { contextNamed, readContexts } from "./contexts.js";
-import type { Context } from "./contexts.js";
+import type { SavedContext } from "./contexts.js";
 import type { CliIo } from "../io.js";
 import { DEFAULT_SERVER } from "../input/options.js";
 
-/** Options of every command that say which coordinator to ask, and how. */
+/** Global options that select the coordinators and the credentials. */
 export type ConnectionFlags = {
   readonly server?: string;
   readonly cacert?: string;
@@ -21,49 +21,54 @@ export type ConnectionFlags = {
   readonly token?: string;
 };
 
-export type Connection = {
-  /** Coordinators of one tier: the first that answers is asked. At least one. */
+export type ConnectionSettings = {
+  /** Coordinator addresses of one installation, tried in order. Never empty. */
   readonly servers: readonly string[];
-  /** Null: without TLS. */
+  /** Null if there is no client certificate. */
   readonly tls: TlsSource | null;
-  /** An access token. */
   readonly token?: string;
-  /** With a token and no certificate: whom to trust, as a PEM text. */
+  /** The CA certificate (PEM) to trust when connecting with a token instead of a client certificate. */
   readonly authority?: string;
 };
 
 const DEFAULT_PORT = "7400";
 
-/** @throws ClusterduckError INVALID_ARGUMENT, NOT_FOUND, CONFIG_INVALID, CONFIG_UNREADABLE */
-export async function openConnection(flags: ConnectionFlags, env: CliIo["env"]): Promise<Connection> {
+/**
+ * Resolves flags, environment and context into connection settings, and reads the TLS files.
+ * @throws ClusterduckError INVALID_ARGUMENT, NOT_FOUND, CONFIG_INVALID, CONFIG_UNREADABLE
+ */
+export async function resolveConnection(
+  flags: ConnectionFlags,
+  env: CliIo["env"],
+): Promise<ConnectionSettings> {
   const context = await contextOf(flags, env);
   const servers = serversOf(flags, env, context);
   const token = accessTokenOf(flags, env, context);
-  const shown = token === undefined ? {} : { token };
-  const { ca, cert, key } = filesOf(flags, env, context);
+  const credentials = token === undefined ? {} : { token };
+  const { ca, cert, key } = tlsFilesOf(flags, env, context);
   if (token !== undefined && cert === undefined && key === undefined)
-    return { servers, tls: null, token, ...(ca === undefined ? {} : { authority: readAuthority(ca) }) };
+    return { servers, tls: null, token, ...(ca === undefined ? {} : { authority: readCaCertificate(ca) }) };
   const config = tlsOf(flags, env, context);
-  if (config === null) return { servers, tls: null, ...shown };
+  if (config === null) return { servers, tls: null, ...credentials };
   const [{ readTlsOnce }, { silentLogger }] = await Promise.all([
     import("../../common/tls/source.js"),
     import("../../common/logging/logger.js"),
   ]);
   const tls = await readTlsOnce({ config, expected: {}, clock: systemClock, logger: silentLogger });
-  return { servers, tls, ...shown };
+  return { servers, tls, ...credentials };
 }
 
-/** Flag, then DUCK_TOKEN, then the context. */
+/** Precedence: flag, then DUCK_TOKEN, then the context. */
 export function accessTokenOf(
   flags: Pick<ConnectionFlags, "token">,
   env: CliIo["env"],
-  context: Context = {},
+  context: SavedContext = {},
 ): string | undefined {
   return [flags.token, env["DUCK_TOKEN"], context.token].find((each) => (each ?? "") !== "");
 }
 
 /** @throws ClusterduckError CONFIG_UNREADABLE */
-function readAuthority(file: string): string {
+function readCaCertificate(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch (cause) {
@@ -74,56 +79,62 @@ function readAuthority(file: string): string {
   }
 }
 
-/** The context that counts; empty when there is none. @throws ClusterduckError NOT_FOUND, CONFIG_INVALID */
-export async function contextOf(flags: ConnectionFlags, env: CliIo["env"]): Promise<Context> {
+/** The selected context, or an empty one. @throws ClusterduckError NOT_FOUND, CONFIG_INVALID */
+export async function contextOf(flags: ConnectionFlags, env: CliIo["env"]): Promise<SavedContext> {
   const contexts = await readContexts(env);
   const name = [flags.context, env["DUCK_CONTEXT"], contexts.current].find((each) => (each ?? "") !== "");
   return name === undefined ? {} : contextNamed(contexts, name);
 }
 
 /**
- * Precedence: flag, then DUCK_SERVER, then the context, then the coordinator on this host. A host alone means
- * the usual port; several are separated by commas.
- * @throws ClusterduckError INVALID_ARGUMENT for what cannot be an address.
+ * Precedence: flag, then DUCK_SERVER, then the context, then the coordinator on this host. Addresses are separated by
+ * commas, and the port is optional.
+ * @throws ClusterduckError INVALID_ARGUMENT for a malformed address.
  */
 export function serversOf(
   flags: Pick<ConnectionFlags, "server">,
   env: CliIo["env"],
-  context: Context = {},
+  context: SavedContext = {},
 ): readonly string[] {
-  const places = [
-    { written: flags.server, word: "--server " },
-    { written: env["DUCK_SERVER"], word: "DUCK_SERVER=" },
-    { written: context.server, word: "duckctl contexts set NAME --server " },
+  const sources = [
+    { written: flags.server, hintPrefix: "--server " },
+    { written: env["DUCK_SERVER"], hintPrefix: "DUCK_SERVER=" },
+    { written: context.server, hintPrefix: "duckctl contexts set NAME --server " },
   ];
-  const place = places.find(({ written }) => (written ?? "").trim() !== "");
-  if (place === undefined) return [DEFAULT_SERVER];
-  const written = (place.written ?? "").split(",").map((each) => each.trim());
-  return [...new Set(written.filter((each) => each !== "").map((each) => readServer(each, place.word)))];
+  const source = sources.find(({ written }) => (written ?? "").trim() !== "");
+  if (source === undefined) return [DEFAULT_SERVER];
+  const written = (source.written ?? "").split(",").map((each) => each.trim());
+  return [
+    ...new Set(written.filter((each) => each !== "").map((each) => parseServer(each, source.hintPrefix))),
+  ];
 }
 
-function readServer(written: string, word: string): string {
-  const isHostAlone = /^([A-Za-z0-9_.-]+|\[[0-9A-Fa-f:.%]+\])$/.test(written);
+function parseServer(written: string, hintPrefix: string): string {
+  const lacksPort = /^([A-Za-z0-9_.-]+|\[[0-9A-Fa-f:.%]+\])$/.test(written);
   try {
-    return canonicalAddress(isHostAlone ? `${written}:${DEFAULT_PORT}` : written);
+    return canonicalAddress(lacksPort ? `${written}:${DEFAULT_PORT}` : written);
   } catch (thrown) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
       `Invalid server ${JSON.stringify(written)}: expected HOST, HOST:PORT, [v6]:PORT or unix:/PATH`,
-      { cause: thrown, hint: `${word}${DEFAULT_SERVER}` },
+      { cause: thrown, hint: `${hintPrefix}${DEFAULT_SERVER}` },
     );
   }
 }
 
-/** Each of the three by itself: flag, then environment, then context. */
-export function filesOf(
+/** Resolves each TLS file separately. Precedence: flag, then environment, then context. */
+export function tlsFilesOf(
   flags: ConnectionFlags,
   env: CliIo["env"],
-  context: Context = {},
+  context: SavedContext = {},
 ): { readonly [Part in keyof TlsConfig]: string | undefined } {
-  const pick = (flag: string | undefined, variable: string, held: string | undefined): string | undefined => {
+  const pick = (
+    flag: string | undefined,
+    variable: string,
+    saved: string | undefined,
+  ): string | undefined => {
     const given = [flag, env[variable]].find((each) => (each ?? "") !== "");
-    return given === undefined ? held : resolve(given);
+    return given === undefined ? saved : resolve(given);
   };
   return {
     ca: pick(flags.cacert, "DUCK_CACERT", context.cacert),
@@ -132,9 +143,13 @@ export function filesOf(
   };
 }
 
-/** All three files or none. @throws ClusterduckError INVALID_ARGUMENT */
-export function tlsOf(flags: ConnectionFlags, env: CliIo["env"], context: Context = {}): TlsConfig | null {
-  const { ca, cert, key } = filesOf(flags, env, context);
+/** Requires all three TLS files or none. @throws ClusterduckError INVALID_ARGUMENT */
+export function tlsOf(
+  flags: ConnectionFlags,
+  env: CliIo["env"],
+  context: SavedContext = {},
+): TlsConfig | null {
+  const { ca, cert, key } = tlsFilesOf(flags, env, context);
   if (ca !== undefined && cert !== undefined && key !== undefined) return { ca, cert, key };
   const missing = [
     ...(ca === undefined ? ["--cacert (DUCK_CACERT)"] : []),

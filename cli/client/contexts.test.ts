@@ -16,7 +16,7 @@ function home(t: TestContext) {
   return { env, file: contextsFile(env), run: (...args: string[]) => runDuckctl(args, { env }) };
 }
 
-test("contexts are kept, chosen and forgotten", async (t) => {
+test("contexts can be saved, selected and removed", async (t) => {
   const { env, file, run } = home(t);
 
   assert.equal((await run("contexts", "list")).err, `No contexts in ${file}\n`);
@@ -46,7 +46,7 @@ test("contexts are kept, chosen and forgotten", async (t) => {
   assert.equal((await contextOf({ context: "test" }, env)).server, "10.0.0.1:7400");
   assert.equal((await contextOf({}, { ...env, DUCK_CONTEXT: "test" })).server, "10.0.0.1:7400");
 
-  // What is not said again stays.
+  // Settings that are omitted keep their values.
   await run("contexts", "set", "prod", "--server", "c2.example");
   await run("contexts", "use", "test");
   assert.equal((await contextOf({}, env)).server, "10.0.0.1:7400");
@@ -55,7 +55,7 @@ test("contexts are kept, chosen and forgotten", async (t) => {
   assert.deepEqual(await contextOf({}, env), {});
 });
 
-test("a context that there is not is told with those that there are", async (t) => {
+test("the error for an unknown context lists the available ones", async (t) => {
   const { run } = home(t);
   await run("contexts", "set", "prod", "--server", "c1.example");
 
@@ -65,7 +65,7 @@ test("a context that there is not is told with those that there are", async (t) 
   assert.match(answer.err, /No context "prd" \(available: "prod"\)/);
 });
 
-test("a file that is none of contexts is refused with its name", async (t) => {
+test("an invalid contexts file is rejected with the reason", async (t) => {
   const { env, run, file } = home(t);
   await run("contexts", "set", "a", "--server", "x");
 
@@ -79,7 +79,7 @@ test("a file that is none of contexts is refused with its name", async (t) => {
   }
 });
 
-test("paths count from the file's own folder", async (t) => {
+test("relative paths are resolved against the directory of the contexts file", async (t) => {
   const { env } = home(t);
   const file = join(env.HOME, "mine.yaml");
   writeFileSync(file, "contexts: {a: {cacert: ca.crt}}");

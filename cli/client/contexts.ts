@@ -5,8 +5,8 @@ import { dirname, join, resolve } from "node:path";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { CliIo } from "../io.js";
 
-/** Where a coordinator is and what to show it, under a name. Paths are absolute. */
-export type Context = {
+/** Named connection settings (addresses and credentials), like a kubectl context. Paths are absolute. */
+export type SavedContext = {
   readonly server?: string | undefined;
   readonly cacert?: string | undefined;
   readonly cert?: string | undefined;
@@ -14,15 +14,15 @@ export type Context = {
   readonly token?: string | undefined;
 };
 
-export type Contexts = {
-  /** The one that counts when nobody names one. */
+export type SavedContexts = {
+  /** The context to use if neither --context nor DUCK_CONTEXT is set. */
   readonly current?: string | undefined;
-  readonly contexts: Readonly<Record<string, Context>>;
+  readonly contexts: Readonly<Record<string, SavedContext>>;
 };
 
 const CONTEXT_KEYS = ["server", "cacert", "cert", "key", "token"] as const;
 
-/** `DUCK_CONTEXTS`, or `clusterduck/contexts.yaml` where a user's configuration lies (XDG Base Directories). */
+/** `DUCK_CONTEXTS`, or `clusterduck/contexts.yaml` in the user's XDG configuration directory. */
 export function contextsFile(env: CliIo["env"]): string {
   const named = env["DUCK_CONTEXTS"] ?? "";
   if (named !== "") return named;
@@ -30,12 +30,12 @@ export function contextsFile(env: CliIo["env"]): string {
   return join(base === "" ? join(env["HOME"] ?? homedir(), ".config") : base, "clusterduck", "contexts.yaml");
 }
 
-/** @throws ClusterduckError CONFIG_INVALID, CONFIG_UNREADABLE. Without a file there are no contexts. */
-export async function readContexts(env: CliIo["env"]): Promise<Contexts> {
+/** A missing file means no contexts. @throws ClusterduckError CONFIG_INVALID, CONFIG_UNREADABLE */
+export async function readContexts(env: CliIo["env"]): Promise<SavedContexts> {
   const file = contextsFile(env);
-  let written: string;
+  let raw: string;
   try {
-    written = readFileSync(file, "utf8");
+    raw = readFileSync(file, "utf8");
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === "ENOENT") return { contexts: {} };
     throw new ClusterduckError(
@@ -46,28 +46,28 @@ export async function readContexts(env: CliIo["env"]): Promise<Contexts> {
       },
     );
   }
-  const found = await parseYaml(written, file);
+  const found = await parseYaml(raw, file);
   const { current, contexts = {}, ...others } = isMapping(found) ? found : { "the file": found };
-  const [stray] = Object.keys(others);
-  if (stray !== undefined) throw invalid(file, `${stray}: expected current and contexts`);
+  const [unknownKey] = Object.keys(others);
+  if (unknownKey !== undefined) throw invalid(file, `${unknownKey}: expected current and contexts`);
   if (current !== undefined && typeof current !== "string") throw invalid(file, "current: expected a name");
   if (!isMapping(contexts)) throw invalid(file, "contexts: expected a context below each name");
   if (current !== undefined && !Object.hasOwn(contexts, current))
     throw invalid(file, `current: context "${current}" does not exist`);
   const read = Object.entries(contexts).map(([name, context]) => [name, toContext(name, context, file)]);
-  return { current, contexts: Object.fromEntries(read) as Contexts["contexts"] };
+  return { current, contexts: Object.fromEntries(read) as SavedContexts["contexts"] };
 }
 
-function toContext(name: string, written: unknown, file: string): Context {
-  if (!isMapping(written)) throw invalid(file, `contexts.${name}: expected ${CONTEXT_KEYS.join(", ")}`);
-  const stray = Object.keys(written).find((key) => !CONTEXT_KEYS.some((known) => known === key));
-  if (stray !== undefined)
+function toContext(name: string, raw: unknown, file: string): SavedContext {
+  if (!isMapping(raw)) throw invalid(file, `contexts.${name}: expected ${CONTEXT_KEYS.join(", ")}`);
+  const unknownKey = Object.keys(raw).find((key) => !CONTEXT_KEYS.some((known) => known === key));
+  if (unknownKey !== undefined)
     throw invalid(
       file,
-      `contexts.${name}: unknown key ${JSON.stringify(stray)}, expected ${CONTEXT_KEYS.join(", ")}`,
+      `contexts.${name}: unknown key ${JSON.stringify(unknownKey)}, expected ${CONTEXT_KEYS.join(", ")}`,
     );
   const text = (key: string): string | undefined => {
-    const value = written[key];
+    const value = raw[key];
     if (value === undefined || (typeof value === "string" && value !== "")) return value;
     throw invalid(file, `contexts.${name}.${key}: expected text`);
   };
@@ -90,7 +90,7 @@ function isMapping(value: unknown): value is Readonly<Record<string, unknown>> {
 }
 
 /** @throws ClusterduckError COMMAND_FAILED */
-export async function writeContexts(env: CliIo["env"], contexts: Contexts): Promise<string> {
+export async function writeContexts(env: CliIo["env"], contexts: SavedContexts): Promise<string> {
   const file = contextsFile(env);
   const [{ default: writeFileAtomic }, { stringify }] = await Promise.all([
     import("write-file-atomic"),
@@ -106,7 +106,7 @@ export async function writeContexts(env: CliIo["env"], contexts: Contexts): Prom
 }
 
 /** @throws ClusterduckError NOT_FOUND */
-export function contextNamed(contexts: Contexts, name: string): Context {
+export function contextNamed(contexts: SavedContexts, name: string): SavedContext {
   const found = Object.hasOwn(contexts.contexts, name) ? contexts.contexts[name] : undefined;
   if (found !== undefined) return found;
   const names = Object.keys(contexts.contexts).map((each) => JSON.stringify(each));
@@ -117,11 +117,11 @@ export function contextNamed(contexts: Contexts, name: string): Context {
   );
 }
 
-async function parseYaml(written: string, file: string): Promise<unknown> {
-  // Loaded by whoever has contexts only.
+async function parseYaml(raw: string, file: string): Promise<unknown> {
+  // Imported lazily, so that users without a contexts file do not load the YAML parser.
   const { parse } = await import("../output/yaml.js");
   try {
-    return (parse(written) as unknown) ?? {};
+    return (parse(raw) as unknown) ?? {};
   } catch (thrown) {
     throw invalid(file, messageOf(thrown));
   }

@@ -7,12 +7,12 @@ import { explainUnreachable } from "./explain-unreachable.js";
 
 const START = "start one with `duck-coordinator`, or set its address with --server HOST:PORT or DUCK_SERVER";
 const REFUSED = connectFailure("ECONNREFUSED");
-const UNNAMED = connectFailure("ENOTFOUND");
+const UNKNOWN_HOST = connectFailure("ENOTFOUND");
 
-/** What is said of `thrown`, which the newest calls at these servers have met. */
-function explained(thrown: unknown, met: Readonly<Record<string, unknown>>) {
-  const servers = Object.keys(met);
-  const failures = new Map(Object.entries(met).filter(([, failure]) => failure !== undefined));
+/** Explains `thrown`, given the latest error from each server. */
+function explained(thrown: unknown, failureByServer: Readonly<Record<string, unknown>>) {
+  const servers = Object.keys(failureByServer);
+  const failures = new Map(Object.entries(failureByServer).filter(([, failure]) => failure !== undefined));
   const error = explainUnreachable(thrown, { servers, failures, timeoutMs: 30_000 });
   assert.ok(error instanceof ClusterduckError);
   const { code, message, hint } = error;
@@ -27,10 +27,10 @@ test("servers that all refuse connections are named together, with the reason on
   });
 });
 
-test("servers that fail in different ways have their own reasons, those of an answer in full", () => {
+test("servers that fail differently are listed with their own reasons, and a coordinator's message is quoted in full", () => {
   const other = new ClusterduckError("NOT_LEADER", "nobody leads at the moment");
 
-  const { message } = explained(UNNAMED, { "a:1": REFUSED, "b:1": UNNAMED, "c:1": other });
+  const { message } = explained(UNKNOWN_HOST, { "a:1": REFUSED, "b:1": UNKNOWN_HOST, "c:1": other });
 
   assert.equal(
     message,
@@ -38,7 +38,7 @@ test("servers that fail in different ways have their own reasons, those of an an
   );
 });
 
-test("a connection that breaks names the server at which it did, and no other", () => {
+test("a broken connection names only the affected server", () => {
   const broken = connectionLoss();
 
   const { message } = explained(broken, { "a:1": REFUSED, "b:1": broken });
@@ -46,14 +46,14 @@ test("a connection that breaks names the server at which it did, and no other", 
   assert.equal(message, "Cannot reach a coordinator at b:1: the server closed the connection");
 });
 
-test("a failure in unknown words at an unknown server names all servers, and gives no reason", () => {
+test("an unrecognized failure at an unknown server names all servers and gives no reason", () => {
   const { message, hint } = explained(connectFailure("EODD"), { "a:1": undefined, "b:1": undefined });
 
   assert.equal(message, "Cannot reach a coordinator at a:1, b:1");
   assert.equal(hint, START);
 });
 
-test("an answer that is late says how long it was waited for, and how to wait longer", () => {
+test("a timeout reports its duration and how to extend it", () => {
   const late = new TransportError("TIMED_OUT", "Late", { isSent: true, reason: "silent" });
 
   assert.deepEqual(explained(late, { "a:1": undefined, "b:1": late }), {
@@ -63,7 +63,7 @@ test("an answer that is late says how long it was waited for, and how to wait lo
   });
 });
 
-test("a socket that is for others is no coordinator that is missing", () => {
+test("a Unix socket without access is reported as permission denied, not as unreachable", () => {
   const denied = connectFailure("EACCES");
 
   assert.deepEqual(explained(denied, { "unix:/run/a.sock": denied }), {

@@ -14,21 +14,20 @@ const REASON_TEXTS: Readonly<Partial<Record<TransportReason, string>>> = {
   notTls: "the server does not use TLS",
 };
 
-/** Who was asked, and how that went. */
-export type Attempts = {
+export type ConnectionAttempts = {
   readonly servers: readonly string[];
-  /** What the newest call that failed at each server met there, by address. */
+  /** The latest error from each server, by address. */
   readonly failures: ReadonlyMap<string, unknown>;
   readonly timeoutMs: number;
 };
 
 /**
- * A call's error as an operator can use it: which servers do not answer, what is known of each, and what would
- * work. An error that a coordinator returned is left as it is.
+ * Rewrites a transport error for the operator: which servers are unreachable, why, and what to try. An error that a
+ * coordinator returned is passed through unchanged.
  */
-export function explainUnreachable(thrown: unknown, attempts: Attempts): unknown {
+export function explainUnreachable(thrown: unknown, attempts: ConnectionAttempts): unknown {
   if (!(thrown instanceof TransportError)) return thrown;
-  const server = metBy(thrown, attempts);
+  const server = failedServer(thrown, attempts);
   if (thrown.code === "TIMED_OUT") {
     const within = formatDuration(attempts.timeoutMs);
     return new ClusterduckError("TIMED_OUT", `No response from ${server} within ${within}`, {
@@ -42,7 +41,9 @@ export function explainUnreachable(thrown: unknown, attempts: Attempts): unknown
       hint: "run duckctl as the coordinator's user (sudo duckctl …), or set its `control_group` to one of your groups",
     });
   // A request that was sent to one server was not tried at the others.
-  const message = thrown.isSent ? cannotReach(server, reasonOf(thrown)) : nobodyReached(thrown, attempts);
+  const message = thrown.isSent
+    ? cannotReach(server, reasonOf(thrown))
+    : allUnreachableMessage(thrown, attempts);
   return new ClusterduckError("UNREACHABLE", message, {
     cause: thrown,
     hint:
@@ -51,8 +52,8 @@ export function explainUnreachable(thrown: unknown, attempts: Attempts): unknown
   });
 }
 
-/** The call got to none of the servers: each has its own reason, unless all have the same. */
-function nobodyReached(thrown: TransportError, { servers, failures }: Attempts): string {
+/** Message for a call that reached no server. Lists one reason per server, unless all are the same. */
+function allUnreachableMessage(thrown: TransportError, { servers, failures }: ConnectionAttempts): string {
   const reasons = servers.map((server) => reasonOf(failures.get(server) ?? thrown));
   const [first = ""] = reasons;
   if (reasons.every((reason) => reason === first)) return cannotReach(servers.join(", "), first);
@@ -64,8 +65,8 @@ function cannotReach(where: string, reason: string): string {
   return `Cannot reach a coordinator at ${where}${reason === "" ? "" : `: ${reason}`}`;
 }
 
-/** The server at which it happened, or all of them where that is not known. */
-function metBy(thrown: ClusterduckError, { servers, failures }: Attempts): string {
+/** The server that caused the error, or all servers if that is unknown. */
+function failedServer(thrown: ClusterduckError, { servers, failures }: ConnectionAttempts): string {
   return servers.find((server) => failures.get(server) === thrown) ?? servers.join(", ");
 }
 

@@ -1,19 +1,22 @@
-import { openConnection } from "./connection.js";
+import { resolveConnection } from "./connection.js";
 import { explainUnreachable } from "./explain-unreachable.js";
 import type { CliIo } from "../io.js";
 import { knownWhen } from "../output/known-when.js";
-import type { GlobalOptions, Session } from "./session.js";
+import type { GlobalOptions, CliSession } from "./session.js";
 import { createTierClient } from "./tier-client.js";
-import type { OldAnswer } from "./tier-client.js";
+import type { StaleReadListener } from "./tier-client.js";
 
-/** Opens a session for one command and closes it whatever happens. */
+/** Opens a session for one command, and closes it even if the command fails. */
 export async function withSession<Result>(
   io: CliIo,
   options: GlobalOptions,
-  use: (session: Session) => Promise<Result>,
+  use: (session: CliSession) => Promise<Result>,
 ): Promise<Result> {
-  const connection = await openConnection(options, io.env);
-  const client = createTierClient(connection, { isStale: options.stale === true, onOld: tellOnce(io) });
+  const connection = await resolveConnection(options, io.env);
+  const client = createTierClient(connection, {
+    isStale: options.stale === true,
+    onStaleRead: staleWarner(io),
+  });
   try {
     return await use({
       io,
@@ -29,11 +32,11 @@ export async function withSession<Result>(
   }
 }
 
-/** Whoever asks while nobody leads had better know how old the answer is; a command may ask several questions. */
-function tellOnce(io: CliIo): OldAnswer {
-  let isTold = false;
+/** Warns how old the data is when there is no leader. Warns only once, as a command may send several queries. */
+function staleWarner(io: CliIo): StaleReadListener {
+  let hasWarned = false;
   return (status, reason) => {
-    if (!isTold) io.err(`warning: ${reason}\n  showing stale ${knownWhen(status, io)}\n`);
-    isTold = true;
+    if (!hasWarned) io.err(`warning: ${reason}\n  showing stale ${knownWhen(status, io)}\n`);
+    hasWarned = true;
   };
 }

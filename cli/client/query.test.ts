@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { ClusterduckError } from "../../common/errors.js";
 import type { CallOptions } from "../../common/grpc/service.js";
 import { connectFailure, serverError } from "../../test/support/call-errors.js";
-import { askQuestion } from "./query.js";
+import { hedgedQuery } from "./query.js";
 
-/** As a process that is stopped: it answers nothing until the call's time is over, or the call is. */
-function standsStill({ timeoutMs = Infinity, signal }: CallOptions): Promise<never> {
+/** Simulates a hung server: the call only ends when it times out or is aborted. */
+function hang({ timeoutMs = Infinity, signal }: CallOptions): Promise<never> {
   return new Promise((_resolve, reject) => {
     const end = (): void => {
       clearTimeout(timer);
@@ -17,14 +17,14 @@ function standsStill({ timeoutMs = Infinity, signal }: CallOptions): Promise<nev
   });
 }
 
-test("beside a server that stands still the next one is asked, and the first one's call ends with the answer", async () => {
+test("if a server hangs, the next one is queried in parallel, and its response cancels the first call", async () => {
   const signals: (AbortSignal | undefined)[] = [];
 
-  const answer = await askQuestion({
+  const answer = await hedgedQuery({
     servers: 2,
-    ask: (turn, call) => {
+    send: (turn, call) => {
       signals.push(call.signal);
-      return turn === 0 ? standsStill(call) : Promise.resolve("here");
+      return turn === 0 ? hang(call) : Promise.resolve("here");
     },
     options: { timeoutMs: 30_000 },
   });
@@ -36,12 +36,12 @@ test("beside a server that stands still the next one is asked, and the first one
   );
 });
 
-test("one that is slow has all the time there is while the others are asked", async () => {
+test("a slow server can still respond while the others are queried", async () => {
   let answer: (text: string) => void = () => undefined;
 
-  const asked = askQuestion({
+  const query = hedgedQuery({
     servers: 2,
-    ask: (turn) => {
+    send: (turn) => {
       if (turn === 0) return new Promise((resolve) => (answer = resolve));
       queueMicrotask(() => answer("late"));
       return Promise.reject(connectFailure());
@@ -49,15 +49,15 @@ test("one that is slow has all the time there is while the others are asked", as
     options: undefined,
   });
 
-  assert.equal(await asked, "late");
+  assert.equal(await query, "late");
 });
 
-test("that there is no leader tells more than that others did not answer in time, whoever was asked first", async () => {
+test("a no-leader error is preferred to timeouts, whichever server is queried first", async () => {
   const noLeader = serverError("UNREACHABLE", "No leader in term 5", "Start c1");
   for (const living of [0, 2]) {
-    const answer = askQuestion({
+    const answer = hedgedQuery({
       servers: 3,
-      ask: (turn, call) => (turn === living ? Promise.reject(noLeader) : standsStill(call)),
+      send: (turn, call) => (turn === living ? Promise.reject(noLeader) : hang(call)),
       options: { timeoutMs: 2_500 },
     });
 
@@ -65,12 +65,12 @@ test("that there is no leader tells more than that others did not answer in time
   }
 });
 
-test("a refusal is an answer: nobody else is asked", async () => {
+test("a rejection is final, so no other server is queried", async () => {
   const turns: number[] = [];
 
-  const answer = askQuestion({
+  const answer = hedgedQuery({
     servers: 3,
-    ask: (turn) => {
+    send: (turn) => {
       turns.push(turn);
       return Promise.reject(new ClusterduckError("NOT_FOUND", "There is no such node"));
     },

@@ -1,11 +1,11 @@
+/** Helpers for deciding whether to retry a call to the coordinators, and for waiting before the retry. */
 import { ClusterduckError } from "../../common/errors.js";
 import { isAnswer } from "../../common/grpc/status.js";
 
-/** Between two attempts to reach a coordinator that went away. Milliseconds. */
-const RECONNECT_MS = 500;
+const RECONNECT_DELAY_MS = 500;
 
-/** Whether waiting may help: the coordinator is away, or is going. */
-export function isPassing(thrown: unknown): boolean {
+/** Whether a retry may succeed: the coordinator is unreachable, slow, stopping or without a leader. */
+export function isTransientError(thrown: unknown): boolean {
   return (
     thrown instanceof ClusterduckError &&
     ["UNREACHABLE", "NOT_LEADER", "STOPPING", "TIMED_OUT"].includes(thrown.code)
@@ -13,20 +13,20 @@ export function isPassing(thrown: unknown): boolean {
 }
 
 /**
- * Whether a coordinator says that nobody leads as far as it knows, so that nothing has happened: one that does not know
- * whether something has says OUTCOME_UNKNOWN.
+ * Whether a coordinator responded that it knows no leader. The request then had no effect: a coordinator that is unsure
+ * returns OUTCOME_UNKNOWN.
  */
-export function saysNoLeader(thrown: unknown): thrown is ClusterduckError {
+export function isNoLeaderError(thrown: unknown): thrown is ClusterduckError {
   if (!(thrown instanceof ClusterduckError)) return false;
   return thrown.code === "NOT_LEADER" || (thrown.code === "UNREACHABLE" && isAnswer(thrown));
 }
 
-/** Resolves when it is time to try again, or at once when `signal` aborts. */
-export function untilReconnect(signal: AbortSignal): Promise<void> {
-  return pause(RECONNECT_MS, signal);
+/** Waits for the reconnect delay. Resolves early if `signal` aborts. */
+export function waitBeforeReconnect(signal: AbortSignal): Promise<void> {
+  return pause(RECONNECT_DELAY_MS, signal);
 }
 
-/** As `untilReconnect`, after this long. */
+/** Sleeps for `durationMs`. Resolves early if `signal` aborts. */
 export function pause(durationMs: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(done, durationMs);

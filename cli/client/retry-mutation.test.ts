@@ -3,18 +3,18 @@ import { test } from "node:test";
 import { ClusterduckError } from "../../common/errors.js";
 import { TransportError } from "../../common/grpc/transport-error.js";
 import { connectFailure, connectionLoss, serverError } from "../../test/support/call-errors.js";
-import { repeatChange } from "./retry-mutation.js";
-import type { Change } from "./retry-mutation.js";
+import { retryMutation } from "./retry-mutation.js";
+import type { RetriedMutation } from "./retry-mutation.js";
 
 const REFUSED = () => connectFailure();
 const BROKEN = () => connectionLoss();
 const NO_QUORUM = () => serverError("UNREACHABLE", "No leader", "Start those");
 
-/** Servers that answer in turn what a test says: an error, or that it is done. */
-function bench(answers: readonly (ClusterduckError | "done")[], changes: Partial<Change> = {}) {
+/** Fakes servers that return the given results in order: an error, or success. */
+function setUp(answers: readonly (ClusterduckError | "done")[], changes: Partial<RetriedMutation> = {}) {
   const ids: (string | undefined)[] = [];
   const turns = { count: 0, questions: 0 };
-  const change: Change = {
+  const mutation: RetriedMutation = {
     attempt: async ({ requestId }) => {
       ids.push(requestId);
       const answer = answers[ids.length - 1] ?? "done";
@@ -24,7 +24,7 @@ function bench(answers: readonly (ClusterduckError | "done")[], changes: Partial
     hasRequestId: true,
     servers: 3,
     next: () => void turns.count++,
-    knowsRequests: async () => {
+    supportsDeduplication: async () => {
       turns.questions++;
       return true;
     },
@@ -32,11 +32,11 @@ function bench(answers: readonly (ClusterduckError | "done")[], changes: Partial
     options: { timeoutMs: 5_000 },
     ...changes,
   };
-  return { ids, turns, answer: () => repeatChange(change) };
+  return { ids, turns, answer: () => retryMutation(mutation) };
 }
 
-test("a change whose connection broke is made again at the next server, under the same id", async () => {
-  const { ids, turns, answer } = bench([BROKEN(), REFUSED(), BROKEN(), "done"]);
+test("a mutation whose connection broke is retried at the next server with the same request id", async () => {
+  const { ids, turns, answer } = setUp([BROKEN(), REFUSED(), BROKEN(), "done"]);
 
   assert.equal(await answer(), "done");
 
@@ -45,51 +45,51 @@ test("a change whose connection broke is made again at the next server, under th
   assert.deepEqual([ids.length, turns.count, turns.questions], [4, 3, 1]);
 });
 
-test("an election that lasts is waited for, as nothing has happened yet", async () => {
+test("a mutation is retried during a long election, because nothing has been applied yet", async () => {
   const electing = new ClusterduckError("NOT_LEADER", "An election is under way", { hint: "Ask again" });
-  const { turns, answer } = bench([electing, electing, electing, electing, "done"]);
+  const { turns, answer } = setUp([electing, electing, electing, electing, "done"]);
 
   assert.equal(await answer(), "done");
   assert.equal(turns.questions, 0);
 });
 
-test("where no server is there, or none has a majority, that is said at once", async () => {
-  const nobody = bench([REFUSED(), REFUSED(), REFUSED()]);
-  await assert.rejects(nobody.answer(), { code: "UNREACHABLE", message: /ECONNREFUSED/ });
-  assert.equal(nobody.ids.length, 3);
+test("a mutation fails immediately if no server is reachable or has a quorum", async () => {
+  const unreachable = setUp([REFUSED(), REFUSED(), REFUSED()]);
+  await assert.rejects(unreachable.answer(), { code: "UNREACHABLE", message: /ECONNREFUSED/ });
+  assert.equal(unreachable.ids.length, 3);
 
-  const alone = bench([NO_QUORUM(), REFUSED(), REFUSED()]);
+  const alone = setUp([NO_QUORUM(), REFUSED(), REFUSED()]);
   await assert.rejects(alone.answer(), { code: "UNREACHABLE", message: "No leader" });
   assert.equal(alone.ids.length, 3);
 
-  const lost = bench([NO_QUORUM()], { outlook: async () => "no-majority" });
+  const lost = setUp([NO_QUORUM()], { outlook: async () => "no-majority" });
   await assert.rejects(lost.answer(), { code: "UNREACHABLE", message: "No leader" });
   assert.equal(lost.ids.length, 1);
 });
 
-test("a server that is cut off, or was removed, is passed over", async () => {
+test("a partitioned or removed server is skipped", async () => {
   const removed = new ClusterduckError("NOT_LEADER", "c1 was removed", { hint: "Ask another" });
   for (const first of [NO_QUORUM(), removed]) {
-    const { ids, turns, answer } = bench([first, "done"], { servers: 2 });
+    const { ids, turns, answer } = setUp([first, "done"], { servers: 2 });
     assert.equal(await answer(), "done");
     assert.deepEqual([ids.length, turns.count, turns.questions], [2, 1, 0]);
   }
-  // Without a request id as well: nothing has happened.
-  const { ids, answer } = bench([NO_QUORUM(), "done"], { servers: 2, hasRequestId: false });
+  // This is safe without a request id too, because nothing was applied.
+  const { ids, answer } = setUp([NO_QUORUM(), "done"], { servers: 2, hasRequestId: false });
   assert.equal(await answer(), "done");
   assert.deepEqual(ids, [undefined, undefined]);
 });
 
-test("after an election that fails, nobody is asked to make it who knows no leader", async () => {
+test("after a no-leader error, the mutation is sent only to a server that has a leader", async () => {
   const electing = new ClusterduckError("NOT_LEADER", "An election is under way", { hint: "Ask again" });
-  let looked = 0;
-  const { ids, turns, answer } = bench([electing, "done"], {
-    outlook: async () => (++looked > 4 ? "led" : "electing"),
+  let outlookCalls = 0;
+  const { ids, turns, answer } = setUp([electing, "done"], {
+    outlook: async () => (++outlookCalls > 4 ? "led" : "electing"),
   });
   assert.equal(await answer(), "done");
   assert.deepEqual([ids.length, turns.count], [2, 5]);
 
-  const never = bench([electing], {
+  const never = setUp([electing], {
     outlook: async () => {
       throw new ClusterduckError("TIMED_OUT", "No answer from s in time");
     },
@@ -99,10 +99,10 @@ test("after an election that fails, nobody is asked to make it who knows no lead
   assert.equal(never.ids.length, 1);
 });
 
-test("a change that is not answered in time may have happened, unless nobody has got it", async () => {
+test("a mutation that times out has an unknown outcome, unless it was never sent", async () => {
   const late = () =>
     new TransportError("TIMED_OUT", "No response from s in time", { isSent: true, reason: "silent" });
-  const { answer } = bench([late()], { options: { timeoutMs: 100 } });
+  const { answer } = setUp([late()], { options: { timeoutMs: 100 } });
   await assert.rejects(answer(), {
     code: "OUTCOME_UNKNOWN",
     message: "No response from s in time: the change may or may not have been applied",
@@ -110,34 +110,34 @@ test("a change that is not answered in time may have happened, unless nobody has
   });
 
   const unsent = new TransportError("TIMED_OUT", "Timed out", { isSent: false, reason: "silent" });
-  await assert.rejects(bench([unsent], { options: { timeoutMs: 100 } }).answer(), { code: "TIMED_OUT" });
+  await assert.rejects(setUp([unsent], { options: { timeoutMs: 100 } }).answer(), { code: "TIMED_OUT" });
 });
 
-test("a tier that would not recognise it is not asked twice", async () => {
-  for (const changes of [{ knowsRequests: async () => false }, { hasRequestId: false }]) {
-    const { ids, answer } = bench([BROKEN(), "done"], changes);
+test("a mutation is not resent if the coordinators cannot deduplicate it", async () => {
+  for (const changes of [{ supportsDeduplication: async () => false }, { hasRequestId: false }]) {
+    const { ids, answer } = setUp([BROKEN(), "done"], changes);
     await assert.rejects(answer(), { code: "OUTCOME_UNKNOWN", message: /may or may not have been applied/ });
     assert.equal(ids.length, 1);
   }
 });
 
-test("a repeat's answer counts, and where there is none in time the outcome is called unknown", async () => {
+test("the response to a retry is returned, and without one in time the outcome is unknown", async () => {
   const conflict = new ClusterduckError("CONFLICT", "It is there already");
-  await assert.rejects(bench([BROKEN(), conflict]).answer(), { code: "CONFLICT" });
-  const left = bench([BROKEN(), NO_QUORUM()], {
+  await assert.rejects(setUp([BROKEN(), conflict]).answer(), { code: "CONFLICT" });
+  const left = setUp([BROKEN(), NO_QUORUM()], {
     outlook: async () => "no-majority",
     options: { timeoutMs: 700 },
   });
   await assert.rejects(left.answer(), { code: "OUTCOME_UNKNOWN" });
 
-  const never = bench(Array.from({ length: 100 }, BROKEN), { options: { timeoutMs: 700 } });
+  const never = setUp(Array.from({ length: 100 }, BROKEN), { options: { timeoutMs: 700 } });
   await assert.rejects(never.answer(), { code: "OUTCOME_UNKNOWN" });
   assert.ok(never.ids.length > 3 && never.ids.length < 20);
 });
 
 test("whether a change without an id is repeated depends on neither the message nor the hint", async () => {
   const outcomeAfter = (first: ClusterduckError): Promise<unknown> =>
-    bench([first, "done"], { hasRequestId: false })
+    setUp([first, "done"], { hasRequestId: false })
       .answer()
       .catch((thrown: ClusterduckError) => thrown.code);
 
@@ -154,12 +154,12 @@ test("whether a change without an id is repeated depends on neither the message 
   }
 });
 
-test("Ctrl-C ends it", async () => {
+test("Ctrl-C stops the retries", async () => {
   const stop = new AbortController();
-  const { ids, answer } = bench([BROKEN()], {
+  const { ids, answer } = setUp([BROKEN()], {
     options: { signal: stop.signal },
     next: () => stop.abort(),
-    knowsRequests: async () => {
+    supportsDeduplication: async () => {
       throw new ClusterduckError("STOPPING", "The call was cancelled");
     },
   });

@@ -4,116 +4,115 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { CallOptions } from "../../common/grpc/service.js";
 import { TransportError } from "../../common/grpc/transport-error.js";
 import { isUnsent } from "../../common/grpc/unsent.js";
-import { SILENT_AFTER_MS } from "./query.js";
-import { pause, saysNoLeader } from "./reconnect.js";
-import { timeLeft } from "./deadline.js";
+import { RESPONSE_GRACE_MS } from "./query.js";
+import { pause, isNoLeaderError } from "./reconnect.js";
+import { startCallDeadline } from "./deadline.js";
 
-/** Between two rounds of the servers: an election takes a second or two. Milliseconds. */
-const PAUSE_MS = 200;
+/** Delay after each round through all servers. An election takes a second or two. */
+const ROUND_DELAY_MS = 200;
 
-/** How a server finds its tier: somebody leads, a majority is there to elect somebody, or none is. */
-export type Outlook = "led" | "electing" | "no-majority";
+/** A server's view of the coordinators: there is a leader, a quorum that can elect one, or no quorum. */
+export type LeaderOutlook = "led" | "electing" | "no-majority";
 
-export type Change = {
-  /** Asks the server whose turn it is. */
+export type RetriedMutation = {
+  /** Sends the request to the current server. */
   readonly attempt: (
     request: { readonly requestId?: string },
     options: CallOptions | undefined,
   ) => Promise<unknown>;
-  /** Whether the call has a place for the id by which a coordinator recognises it. */
+  /** Whether the request has a `requestId` field, which the coordinators use to deduplicate retries. */
   readonly hasRequestId: boolean;
   readonly servers: number;
-  /** It is the next server's turn. */
+  /** Advances to the next server. */
   readonly next: () => void;
-  /** Whether the tier of the server whose turn it is recognises a change that it has made already. */
-  readonly knowsRequests: (options: CallOptions) => Promise<boolean>;
-  /** Of the server whose turn it is; asked once another one knew no leader. */
-  readonly outlook: (options: CallOptions) => Promise<Outlook>;
+  /** Whether the coordinators' feature level supports deduplication by request id. */
+  readonly supportsDeduplication: (options: CallOptions) => Promise<boolean>;
+  /** Queries the current server's leader status. Used after a server has reported that it has no leader. */
+  readonly outlook: (options: CallOptions) => Promise<LeaderOutlook>;
   readonly options: CallOptions | undefined;
 };
 
 /**
- * Makes a change, again and again until its outcome is known, within the call's time. All attempts have one id, by
- * which the tier makes it once and answers it every time; where it would not, a lost answer is an error at once.
- * A server without a leader has changed nothing: the next one is asked, unless it knows none either, for waiting
- * there would use up the time and leave the outcome open. None speaks for the others: it may be cut off from them.
- * @throws ClusterduckError OUTCOME_UNKNOWN; UNREACHABLE when no server is there, or none has a leader; and what the
- *   servers answer.
+ * Retries a mutating call until its outcome is known or the call times out. All attempts share one request id, which
+ * makes them idempotent. Without deduplication, a lost response is an error immediately.
+ * A server without a leader has changed nothing, so the next one is tried: the first may be partitioned. Further
+ * servers without a leader are skipped, because waiting there would use up the timeout and leave the outcome unknown.
+ * @throws ClusterduckError OUTCOME_UNKNOWN; UNREACHABLE if no server is reachable or has a leader; or a server's error.
  */
-export function repeatChange(change: Change): Promise<unknown> {
-  const { left, cancel } = timeLeft(change.options ?? {});
-  return repeat(change, left).finally(cancel);
+export function retryMutation(mutation: RetriedMutation): Promise<unknown> {
+  const { remaining, cancel } = startCallDeadline(mutation.options ?? {});
+  return retryLoop(mutation, remaining).finally(cancel);
 }
 
-async function repeat(change: Change, left: () => CallOptions): Promise<unknown> {
-  const { attempt, hasRequestId, servers, next, options = {} } = change;
+async function retryLoop(mutation: RetriedMutation, remaining: () => CallOptions): Promise<unknown> {
+  const { attempt, hasRequestId, servers, next, options = {} } = mutation;
   const { signal = new AbortController().signal } = options;
   const request = hasRequestId ? { requestId: ulid() } : {};
-  /** The first attempt that may have changed something. */
-  let lost: ClusterduckError | null = null;
-  /** The newest answer that nobody leads there. */
-  let leaderless: ClusterduckError | null = null;
-  let isKnown = false;
-  /** Servers in a row that were not there, or lack a majority. */
-  let absent = 0;
+  /** The error of the first attempt that may have been applied. */
+  let uncertainError: ClusterduckError | null = null;
+  /** The latest no-leader response. */
+  let noLeaderError: ClusterduckError | null = null;
+  let canDeduplicate = false;
+  /** Number of consecutive servers that were unreachable or had no quorum. */
+  let unavailableCount = 0;
   for (let tried = 1; ; tried++) {
-    let thrown: unknown = leaderless;
-    /** It may have happened, and may not be done again. */
+    let thrown: unknown = noLeaderError;
+    /** The change may have been applied, and a retry could apply it twice. */
     let isFinal = false;
-    let outlook: Outlook = "led";
+    let outlook: LeaderOutlook = "led";
     try {
-      if (lost !== null && !isKnown) {
-        isKnown = hasRequestId && (await isRecognised(change));
-        isFinal = !isKnown;
+      if (uncertainError !== null && !canDeduplicate) {
+        canDeduplicate = hasRequestId && (await checkDeduplication(mutation));
+        isFinal = !canDeduplicate;
       }
-      if (isFinal) thrown = lost;
+      if (isFinal) thrown = uncertainError;
       else {
-        if (leaderless !== null) outlook = await outlookOf(change, left());
-        if (outlook === "led") return await attempt(request, left());
+        if (noLeaderError !== null) outlook = await outlookOf(mutation, remaining());
+        if (outlook === "led") return await attempt(request, remaining());
       }
     } catch (error) {
       thrown = error;
     }
     if (!(thrown instanceof ClusterduckError) || signal.aborted) throw thrown;
-    const isWithoutLeader = saysNoLeader(thrown);
-    if (mayBeDone(thrown)) lost ??= thrown;
-    if (isWithoutLeader) leaderless = thrown;
+    const isWithoutLeader = isNoLeaderError(thrown);
+    if (mayBeApplied(thrown)) uncertainError ??= thrown;
+    if (isWithoutLeader) noLeaderError = thrown;
     const lacksMajority = isWithoutLeader && thrown.code === "UNREACHABLE" && outlook !== "electing";
-    absent = isUnsent(thrown) || lacksMajority ? absent + 1 : 0;
-    const isPassing = mayBeDone(thrown) || isUnsent(thrown) || isWithoutLeader;
-    const isNobodyThere = lost === null && absent >= servers;
-    const isOver = (left().timeoutMs ?? Infinity) <= PAUSE_MS;
-    if (!isPassing || isFinal || isNobodyThere || isOver) {
+    unavailableCount = isUnsent(thrown) || lacksMajority ? unavailableCount + 1 : 0;
+    const isRetryable = mayBeApplied(thrown) || isUnsent(thrown) || isWithoutLeader;
+    const areAllUnavailable = uncertainError === null && unavailableCount >= servers;
+    const isOutOfTime = (remaining().timeoutMs ?? Infinity) <= ROUND_DELAY_MS;
+    if (!isRetryable || isFinal || areAllUnavailable || isOutOfTime) {
       if (isRejection(thrown)) throw thrown;
-      throw lost === null ? (leaderless ?? thrown) : unknown(lost);
+      throw uncertainError === null ? (noLeaderError ?? thrown) : outcomeUnknownError(uncertainError);
     }
     next();
-    if (tried % servers === 0) await pause(PAUSE_MS, signal);
+    if (tried % servers === 0) await pause(ROUND_DELAY_MS, signal);
   }
 }
 
-/** @throws ClusterduckError STOPPING when it does not say so: the next one may. */
-async function isRecognised({ knowsRequests, options }: Change): Promise<boolean> {
+/** @throws ClusterduckError STOPPING if the query fails, so that the caller tries the next server. */
+async function checkDeduplication({ supportsDeduplication, options }: RetriedMutation): Promise<boolean> {
   try {
-    return await knowsRequests({ ...options, timeoutMs: SILENT_AFTER_MS });
+    return await supportsDeduplication({ ...options, timeoutMs: RESPONSE_GRACE_MS });
   } catch (cause) {
     throw new ClusterduckError("STOPPING", messageOf(cause), { cause });
   }
 }
 
-/** What cannot be asked counts as without a majority: nothing has been changed there. */
-async function outlookOf({ outlook }: Change, options: CallOptions): Promise<Outlook> {
+/** A server that does not respond counts as having no quorum. The query changes nothing, so that is safe. */
+async function outlookOf({ outlook }: RetriedMutation, options: CallOptions): Promise<LeaderOutlook> {
   try {
-    const { timeoutMs = SILENT_AFTER_MS } = options;
-    return await outlook({ ...options, timeoutMs: Math.min(SILENT_AFTER_MS, timeoutMs) });
+    const { timeoutMs = RESPONSE_GRACE_MS } = options;
+    return await outlook({ ...options, timeoutMs: Math.min(RESPONSE_GRACE_MS, timeoutMs) });
   } catch (thrown) {
     if (thrown instanceof ClusterduckError) return "no-majority";
     throw thrown;
   }
 }
 
-/** The connection broke, there was no answer in time, or the coordinator said itself that it does not know. */
-function mayBeDone(thrown: ClusterduckError): boolean {
+/** Whether the connection broke after sending, the call timed out, or the coordinator itself is unsure. */
+function mayBeApplied(thrown: ClusterduckError): boolean {
   if (thrown instanceof TransportError) return thrown.isSent;
   return thrown.code === "OUTCOME_UNKNOWN" || thrown.code === "STOPPING" || thrown.code === "TIMED_OUT";
 }
@@ -123,14 +122,14 @@ function isRejection({ code }: ClusterduckError): boolean {
   return !["OUTCOME_UNKNOWN", "STOPPING", "UNREACHABLE", "TIMED_OUT", "NOT_LEADER"].includes(code);
 }
 
-function unknown(lost: ClusterduckError): ClusterduckError {
-  if (lost.code === "OUTCOME_UNKNOWN") return lost;
+function outcomeUnknownError(uncertainError: ClusterduckError): ClusterduckError {
+  if (uncertainError.code === "OUTCOME_UNKNOWN") return uncertainError;
   const what =
-    lost.code === "TIMED_OUT"
-      ? messageOf(lost)
-      : `Lost contact with the coordinator during the request (${messageOf(lost)})`;
+    uncertainError.code === "TIMED_OUT"
+      ? messageOf(uncertainError)
+      : `Lost contact with the coordinator during the request (${messageOf(uncertainError)})`;
   return new ClusterduckError("OUTCOME_UNKNOWN", `${what}: the change may or may not have been applied`, {
-    cause: lost,
+    cause: uncertainError,
     hint: "Check `duckctl status` and `duckctl events` before you repeat the command; the change may still complete",
   });
 }

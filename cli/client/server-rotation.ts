@@ -2,30 +2,34 @@ import { createGrpcClient } from "../../common/grpc/client.js";
 import type { GrpcClient } from "../../common/grpc/client.js";
 import type { CallOptions } from "../../common/grpc/service.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import type { Connection } from "./connection.js";
+import type { ConnectionSettings } from "./connection.js";
 
-export type Init = Record<string, unknown>;
-type Unary = (request: Init, options?: CallOptions) => Promise<unknown>;
-type Streaming = (request: Init, options?: CallOptions) => AsyncIterable<unknown>;
+export type RequestFields = Record<string, unknown>;
+type Unary = (request: RequestFields, options?: CallOptions) => Promise<unknown>;
+type Streaming = (request: RequestFields, options?: CallOptions) => AsyncIterable<unknown>;
 
-/** One call's way through the servers: it asks the one whose turn it is. */
-export type Turns = {
-  /** @param name of the method in our code. */
-  readonly ask: (name: string, request: Init, options: CallOptions | undefined) => Promise<unknown>;
-  /** As `ask`, without a trace in who is asked first and what failed. */
-  readonly peek: (name: string, request: Init, options: CallOptions | undefined) => Promise<unknown>;
-  readonly stream: (name: string, request: Init, options: CallOptions | undefined) => AsyncIterable<unknown>;
+/** One call's position in the server list. Requests go to the current server until `next` is called. */
+export type ServerCursor = {
+  /** @param name The method's name in the generated client. */
+  readonly send: (name: string, request: RequestFields, options: CallOptions | undefined) => Promise<unknown>;
+  /** Like `send`, but does not update the preferred server or the recorded failures. */
+  readonly peek: (name: string, request: RequestFields, options: CallOptions | undefined) => Promise<unknown>;
+  readonly stream: (
+    name: string,
+    request: RequestFields,
+    options: CallOptions | undefined,
+  ) => AsyncIterable<unknown>;
   readonly next: () => void;
 };
 
-/** The servers of one tier, their connections, and who of them is asked first: whoever answered last. */
-export class Servers {
-  readonly #connection: Connection;
+/** The coordinators' addresses and gRPC clients. The server that responded last is tried first. */
+export class ServerRotation {
+  readonly #connection: ConnectionSettings;
   readonly #clients = new Map<string, GrpcClient<typeof ControlService>>();
   readonly #failures = new Map<string, unknown>();
-  #favourite = 0;
+  #preferred = 0;
 
-  constructor(connection: Connection) {
+  constructor(connection: ConnectionSettings) {
     this.#connection = connection;
   }
 
@@ -33,27 +37,28 @@ export class Servers {
     return this.#connection.servers.length;
   }
 
-  /** The place of the server that is asked first; the next ones follow, round and round. */
-  get favourite(): number {
-    return this.#favourite;
+  /** Index of the server to try first. Indexes wrap around the server list. */
+  get preferred(): number {
+    return this.#preferred;
   }
 
-  /** What the newest call that failed at each server met there, by address. */
+  /** The latest error from each server, by address. */
   get failures(): ReadonlyMap<string, unknown> {
     return this.#failures;
   }
 
-  /** Calls that are made at the same moment take their turns independently: none skips a server because of another. */
-  begin(place: number = this.#favourite): Turns {
-    let at = place;
-    const peek: Turns["peek"] = (name, request, options) => (this.#api(at)[name] as Unary)(request, options);
+  /** Each call gets its own cursor, so that concurrent calls do not make each other skip a server. */
+  begin(index: number = this.#preferred): ServerCursor {
+    let at = index;
+    const peek: ServerCursor["peek"] = (name, request, options) =>
+      (this.#api(at)[name] as Unary)(request, options);
     return {
       peek,
-      ask: async (name, request, options) => {
+      send: async (name, request, options) => {
         try {
-          const answer = await peek(name, request, options);
-          this.#answered(at);
-          return answer;
+          const response = await peek(name, request, options);
+          this.#recordSuccess(at);
+          return response;
         } catch (thrown) {
           this.#failures.set(this.#address(at), thrown);
           throw thrown;
@@ -64,22 +69,26 @@ export class Servers {
     };
   }
 
-  /** This one is asked first from now on. */
-  prefer(place: number): void {
-    this.#favourite = place;
+  prefer(index: number): void {
+    this.#preferred = index;
   }
 
   close(): void {
     for (const client of this.#clients.values()) client.close();
   }
 
-  async *#stream(at: number, name: string, request: Init, options?: CallOptions): AsyncIterable<unknown> {
+  async *#stream(
+    at: number,
+    name: string,
+    request: RequestFields,
+    options?: CallOptions,
+  ): AsyncIterable<unknown> {
     let hasBegun = false;
     try {
-      for await (const answer of (this.#api(at)[name] as Streaming)(request, options)) {
-        if (!hasBegun) this.#answered(at);
+      for await (const response of (this.#api(at)[name] as Streaming)(request, options)) {
+        if (!hasBegun) this.#recordSuccess(at);
         hasBegun = true;
-        yield answer;
+        yield response;
       }
     } catch (thrown) {
       this.#failures.set(this.#address(at), thrown);
@@ -87,8 +96,8 @@ export class Servers {
     }
   }
 
-  #answered(at: number): void {
-    this.#favourite = at;
+  #recordSuccess(at: number): void {
+    this.#preferred = at;
     this.#failures.delete(this.#address(at));
   }
 
@@ -97,10 +106,10 @@ export class Servers {
     return servers[at % servers.length] ?? "";
   }
 
-  #api(at: number): Init {
+  #api(at: number): RequestFields {
     const address = this.#address(at);
-    const known = this.#clients.get(address) ?? createGrpcClient(ControlService, address, this.#connection);
-    this.#clients.set(address, known);
-    return known.call;
+    const client = this.#clients.get(address) ?? createGrpcClient(ControlService, address, this.#connection);
+    this.#clients.set(address, client);
+    return client.call;
   }
 }

@@ -1,7 +1,7 @@
 import type { ConnectionFlags } from "./connection.js";
 import type { CliIo } from "../io.js";
 import type { Format } from "../output/format.js";
-import type { Control } from "./tier-client.js";
+import type { ControlClient } from "./tier-client.js";
 
 export type GlobalOptions = ConnectionFlags & {
   readonly output: Format;
@@ -9,11 +9,11 @@ export type GlobalOptions = ConnectionFlags & {
   readonly stale?: true;
 };
 
-/** What a command works with. */
-export type Session = {
+/** What a command needs to call the coordinators and print the result. */
+export type CliSession = {
   readonly io: CliIo;
   readonly format: Format;
-  readonly control: Control;
-  /** For calls that answer once. */
+  readonly control: ControlClient;
+  /** Call options for unary calls. */
   readonly call: { readonly signal: AbortSignal; readonly timeoutMs: number };
 };

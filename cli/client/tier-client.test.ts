@@ -145,10 +145,10 @@ test("who cannot be told that an answer is older gets none where nobody knows a 
       throw new ClusterduckError("UNREACHABLE", "No leader in term 3", { hint: "Start those" });
     },
   });
-  const ask = async (onOld?: () => void) => {
+  const ask = async (onStaleRead?: () => void) => {
     const client = createTierClient(
       { servers: [server], tls: null },
-      { isStale: false, ...(onOld && { onOld }) },
+      { isStale: false, ...(onStaleRead && { onStaleRead }) },
     );
     t.after(() => client.close());
     return client.control.listNodes({}, { timeoutMs: 2_000 });

@@ -7,168 +7,180 @@ import type {
   GetStatusResponse,
   ListCoordinatorsResponse,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { askQuestion } from "./query.js";
-import type { Connection } from "./connection.js";
-import { isPassing, saysNoLeader } from "./reconnect.js";
-import { repeatChange } from "./retry-mutation.js";
-import type { Outlook } from "./retry-mutation.js";
-import { Servers } from "./server-rotation.js";
-import type { Init, Turns } from "./server-rotation.js";
+import { hedgedQuery } from "./query.js";
+import type { ConnectionSettings } from "./connection.js";
+import { isTransientError, isNoLeaderError } from "./reconnect.js";
+import { retryMutation } from "./retry-mutation.js";
+import type { LeaderOutlook } from "./retry-mutation.js";
+import { ServerRotation } from "./server-rotation.js";
+import type { RequestFields, ServerCursor } from "./server-rotation.js";
 
-export type Control = ServiceClient<typeof ControlService>;
+export type ControlClient = ServiceClient<typeof ControlService>;
 
 export type TierClient = {
-  readonly control: Control;
-  /** What the newest call that failed at each server met there, by address. */
+  readonly control: ControlClient;
+  /** The latest error from each server, by address. */
   readonly failures: ReadonlyMap<string, unknown>;
   readonly close: () => void;
 };
 
 type Method = (typeof ControlService.methods)[number];
 
-/** Feature level of a tier that recognises a request by its id. */
+/** The first feature level at which the coordinators deduplicate requests by id. */
 const REQUEST_IDS_SINCE = 1;
-/** A status is known without asking anybody, and wanted most when some stand still. Milliseconds. */
-const STATUS_TURN_MS = 300;
-const FIND_MS = 3_000;
+/** Short, because a coordinator answers GetStatus locally, and operators need it most when some servers hang. */
+const STATUS_HEDGE_DELAY_MS = 300;
+const FIND_LEADER_TIMEOUT_MS = 3_000;
 
-export type OldAnswer = (status: GetStatusResponse, reason: string) => void;
+export type StaleReadListener = (status: GetStatusResponse, reason: string) => void;
 
 export type TierClientOptions = {
-  /** Answers may be older than what the leader would say. */
+  /** Allows reads that bypass the leader and may return stale data. */
   readonly isStale: boolean;
   /**
-   * Called before an answer that is older though that was not asked for: no server knows a leader, as `reason` says,
-   * and the one whose status this is tells what it has. Without it nobody would learn so, and the question fails.
+   * Enables the fallback to a stale read when no server has a leader, and is called before that read with the status of
+   * the server that serves it. Without this callback, the query fails instead.
    */
-  readonly onOld?: OldAnswer;
+  readonly onStaleRead?: StaleReadListener;
 };
 
-/** The coordinators of a tier as one: whoever answers is asked, and the next one when it goes away. */
-export function createTierClient(connection: Connection, { isStale, onOld }: TierClientOptions): TierClient {
-  const servers = new Servers(connection);
+/** A control client for all coordinators, which switches to the next server when one becomes unavailable. */
+export function createTierClient(
+  connection: ConnectionSettings,
+  { isStale, onStaleRead }: TierClientOptions,
+): TierClient {
+  const servers = new ServerRotation(connection);
   const callers = ControlService.methods.map((method) => {
-    const complete = (request: Init): Init =>
+    const withStaleFlag = (request: RequestFields): RequestFields =>
       isStale && hasField(method, "isStale") ? { ...request, isStale } : request;
-    const call = isChange(method) ? change : method.methodKind === "unary" ? question : stream;
-    const mayBeOld = hasField(method, "isStale") && !isStale;
+    const call = isMutation(method) ? mutate : method.methodKind === "unary" ? query : stream;
+    const canFallBack = hasField(method, "isStale") && !isStale;
     return [
       method.localName,
-      (request: Init, options?: CallOptions) =>
+      (request: RequestFields, options?: CallOptions) =>
         call(
-          { servers, method, onOld: mayBeOld && onOld !== undefined ? onOld : null },
-          complete(request),
+          { servers, method, onStaleRead: canFallBack && onStaleRead !== undefined ? onStaleRead : null },
+          withStaleFlag(request),
           options,
         ),
     ] as const;
   });
   return {
-    control: Object.fromEntries(callers) as unknown as Control,
+    control: Object.fromEntries(callers) as unknown as ControlClient,
     failures: servers.failures,
     close: () => servers.close(),
   };
 }
 
-type Asked = {
-  readonly servers: Servers;
+type CallTarget = {
+  readonly servers: ServerRotation;
   readonly method: Method;
-  /** Null: it gives no other answers than those that were asked for. */
-  readonly onOld: OldAnswer | null;
+  /** Null if the call must not fall back to a stale read. */
+  readonly onStaleRead: StaleReadListener | null;
 };
 
-async function change({ servers, method }: Asked, request: Init, options?: CallOptions): Promise<unknown> {
-  // One that stands still would take the change, and all the time there is.
+async function mutate(
+  { servers, method }: CallTarget,
+  request: RequestFields,
+  options?: CallOptions,
+): Promise<unknown> {
+  // Find a responsive server first: a hung one would accept the request and use up the whole timeout.
   await findLeader(servers, options);
-  const turns = servers.begin();
-  return repeatChange({
-    attempt: (named, call) => turns.ask(method.localName, { ...request, ...named }, call),
+  const cursor = servers.begin();
+  return retryMutation({
+    attempt: (named, call) => cursor.send(method.localName, { ...request, ...named }, call),
     hasRequestId: hasField(method, "requestId"),
     servers: servers.count,
-    next: turns.next,
-    knowsRequests: async (call) => (await coordinators(turns, call)).featureLevel >= REQUEST_IDS_SINCE,
-    outlook: async (call) => outlookIn(await coordinators(turns, call)),
+    next: cursor.next,
+    supportsDeduplication: async (call) =>
+      (await coordinators(cursor, call)).featureLevel >= REQUEST_IDS_SINCE,
+    outlook: async (call) => outlookIn(await coordinators(cursor, call)),
     options,
   });
 }
 
-function outlookIn({ leaderId, coordinators: members }: ListCoordinatorsResponse): Outlook {
+function outlookIn({ leaderId, coordinators: members }: ListCoordinatorsResponse): LeaderOutlook {
   if (leaderId !== "") return "led";
   const voters = members.filter(({ role }) => role !== "learner");
   const answering = voters.filter(({ state }) => state === "answers");
   return answering.length >= majorityOf(voters.length) ? "electing" : "no-majority";
 }
 
-/** What the server whose turn it is knows itself. */
-async function coordinators(turns: Turns, call: CallOptions): Promise<ListCoordinatorsResponse> {
-  const answer = await turns.peek("listCoordinators", { isStale: true }, call);
-  return answer as ListCoordinatorsResponse;
+/** The current server's local view of the coordinators. */
+async function coordinators(cursor: ServerCursor, call: CallOptions): Promise<ListCoordinatorsResponse> {
+  const response = await cursor.peek("listCoordinators", { isStale: true }, call);
+  return response as ListCoordinatorsResponse;
 }
 
-async function question(
-  { servers, method, onOld }: Asked,
-  request: Init,
+async function query(
+  { servers, method, onStaleRead }: CallTarget,
+  request: RequestFields,
   options?: CallOptions,
 ): Promise<unknown> {
   if (method.localName === "getStatus") return statusOf(servers, options);
-  const first = servers.favourite;
-  /** Place of a server that answers, and knows no leader. */
+  const first = servers.preferred;
+  /** Index of a server that responded but has no leader. */
   let leaderless: number | null = null;
-  const ask = async (turn: number, call: CallOptions): Promise<unknown> => {
+  const send = async (turn: number, call: CallOptions): Promise<unknown> => {
     try {
-      return await servers.begin(first + turn).ask(method.localName, request, call);
+      return await servers.begin(first + turn).send(method.localName, request, call);
     } catch (thrown) {
-      if (saysNoLeader(thrown)) leaderless = first + turn;
+      if (isNoLeaderError(thrown)) leaderless = first + turn;
       throw thrown;
     }
   };
   try {
-    return await askQuestion({ servers: servers.count, ask, options });
+    return await hedgedQuery({ servers: servers.count, send, options });
   } catch (thrown) {
-    if (leaderless === null || onOld === null || !saysNoLeader(thrown)) throw thrown;
-    const turns = servers.begin(leaderless);
-    if (!(await tellOld(turns, (status) => onOld(status, thrown.message), options))) throw thrown;
-    return turns.ask(method.localName, { ...request, isStale: true }, options);
+    if (leaderless === null || onStaleRead === null || !isNoLeaderError(thrown)) throw thrown;
+    const cursor = servers.begin(leaderless);
+    if (!(await announceStaleRead(cursor, (status) => onStaleRead(status, thrown.message), options)))
+      throw thrown;
+    return cursor.send(method.localName, { ...request, isStale: true }, options);
   }
 }
 
-/** Before the answer, which is then no older than this says. Returns whether the server is still there to give it. */
-async function tellOld(
-  turns: Turns,
-  onOld: (status: GetStatusResponse) => void,
+/** Reports the status before the stale read, so the data is at least that recent. False if the server fails. */
+async function announceStaleRead(
+  cursor: ServerCursor,
+  onStaleRead: (status: GetStatusResponse) => void,
   options?: CallOptions,
 ): Promise<boolean> {
   try {
-    onOld((await turns.peek("getStatus", {}, options)) as GetStatusResponse);
+    onStaleRead((await cursor.peek("getStatus", {}, options)) as GetStatusResponse);
     return true;
   } catch {
     return false;
   }
 }
 
-/** The next call goes to a server that answers, and knows a leader if one does. Never rejects: that call will tell. */
+/** Prefers a responsive server, with a leader if possible. Never rejects: the next call reports any error. */
 async function findLeader(
-  servers: Servers,
-  { signal, timeoutMs = FIND_MS }: CallOptions = {},
+  servers: ServerRotation,
+  { signal, timeoutMs = FIND_LEADER_TIMEOUT_MS }: CallOptions = {},
 ): Promise<void> {
   if (servers.count < 2) return;
-  const call = { ...(signal === undefined ? {} : { signal }), timeoutMs: Math.min(FIND_MS, timeoutMs) };
+  const call = {
+    ...(signal === undefined ? {} : { signal }),
+    timeoutMs: Math.min(FIND_LEADER_TIMEOUT_MS, timeoutMs),
+  };
   await statusOf(servers, call).catch(() => undefined);
 }
 
-/** Of a server that knows a leader, if there is one: what another one tells may be over. */
-async function statusOf(servers: Servers, options?: CallOptions): Promise<GetStatusResponse> {
-  const first = servers.favourite;
+/** Prefers the status of a server that has a leader, because the others' may be stale. */
+async function statusOf(servers: ServerRotation, options?: CallOptions): Promise<GetStatusResponse> {
+  const first = servers.preferred;
   let leaderless: { readonly status: GetStatusResponse; readonly place: number } | null = null;
-  const ask = async (turn: number, call: CallOptions): Promise<unknown> => {
-    const place = first + turn;
-    const status = (await servers.begin(place).ask("getStatus", {}, call)) as GetStatusResponse;
+  const send = async (turn: number, call: CallOptions): Promise<unknown> => {
+    const index = first + turn;
+    const status = (await servers.begin(index).send("getStatus", {}, call)) as GetStatusResponse;
     if (status.leaderId !== "") return status;
-    leaderless ??= { status, place };
+    leaderless ??= { status, place: index };
     throw new ClusterduckError("NOT_LEADER", `Coordinator ${status.coordinatorId} has no leader`);
   };
   try {
-    const turnMs = STATUS_TURN_MS;
-    return (await askQuestion({ servers: servers.count, ask, options, turnMs })) as GetStatusResponse;
+    const hedgeDelayMs = STATUS_HEDGE_DELAY_MS;
+    return (await hedgedQuery({ servers: servers.count, send, options, hedgeDelayMs })) as GetStatusResponse;
   } catch (thrown) {
     const known = leaderless as { readonly status: GetStatusResponse; readonly place: number } | null;
     if (known === null) throw thrown;
@@ -178,47 +190,46 @@ async function statusOf(servers: Servers, options?: CallOptions): Promise<GetSta
 }
 
 async function* stream(
-  { servers, method, onOld }: Asked,
-  request: Init,
+  { servers, method, onStaleRead }: CallTarget,
+  request: RequestFields,
   options?: CallOptions,
 ): AsyncIterable<unknown> {
-  // A stream may have nothing to say for long, and would not tell whether anybody is there.
+  // A stream can be idle for a long time, so it would not reveal a hung server.
   await findLeader(servers, options);
-  const turns = servers.begin();
+  const cursor = servers.begin();
   let wanted = request;
   for (let tried = 1; ; tried++) {
     let hasBegun = false;
     try {
-      for await (const answer of turns.stream(method.localName, wanted, options)) {
+      for await (const response of cursor.stream(method.localName, wanted, options)) {
         hasBegun = true;
-        yield answer;
+        yield response;
       }
       return;
     } catch (thrown) {
-      const mayBeOld = !hasBegun && wanted === request && saysNoLeader(thrown);
+      const canFallBack = !hasBegun && wanted === request && isNoLeaderError(thrown);
       if (
-        mayBeOld &&
-        onOld !== null &&
-        (await tellOld(turns, (status) => onOld(status, thrown.message), options))
+        canFallBack &&
+        onStaleRead !== null &&
+        (await announceStaleRead(cursor, (status) => onStaleRead(status, thrown.message), options))
       ) {
         wanted = { ...request, isStale: true };
         continue;
       }
-      if (hasBegun && isPassing(thrown)) servers.prefer(servers.favourite + 1);
-      // What came already must not come again: the caller knows where to go on.
-      if (hasBegun || !isPassing(thrown) || tried >= servers.count) throw thrown;
-      turns.next();
+      if (hasBegun && isTransientError(thrown)) servers.prefer(servers.preferred + 1);
+      // Restarting here would duplicate messages. Only the caller knows where to resume.
+      if (hasBegun || !isTransientError(thrown) || tried >= servers.count) throw thrown;
+      cursor.next();
     }
   }
 }
 
-function isChange(method: Method): boolean {
+function isMutation(method: Method): boolean {
   return (
     hasField(method, "requestId") || CHANGES_WITHOUT_REQUEST_ID.some((name) => name === method.localName)
   );
 }
 
-/** Whether the method's request has such a field. */
 function hasField({ input }: Method, name: string): boolean {
   return input.fields.some(({ localName }) => localName === name);
 }

@@ -10,8 +10,8 @@ import {
 import type { DrainedNode, HostDrain } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { durationOption } from "../input/options.js";
 import { printOne } from "../output/print.js";
-import { isPassing, pause } from "../client/reconnect.js";
-import type { Session } from "../client/session.js";
+import { isTransientError, pause } from "../client/reconnect.js";
+import type { CliSession } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
@@ -67,7 +67,7 @@ export function addDrainCommands(agents: Command, context: CommandContext): void
     );
 }
 
-async function drain(session: Session, host: string, options: DrainOptions): Promise<void> {
+async function drain(session: CliSession, host: string, options: DrainOptions): Promise<void> {
   const { control, call, io, format } = session;
   const isDryRun = options.dryRun === true;
   const request = {
@@ -100,7 +100,7 @@ function intentOf({ state, problem }: DrainedNode): string {
 
 /** Tells what changes. Whoever stops waiting stops nothing else. @throws ClusterduckError COMMAND_FAILED with what is left. */
 async function untilEmpty(
-  { control, call, io }: Session,
+  { control, call, io }: CliSession,
   id: string,
   withinMs: number,
 ): Promise<HostDrain["nodes"]> {
@@ -112,7 +112,7 @@ async function untilEmpty(
       (answer) => answer.agents,
       (thrown: unknown) => {
         // The host is emptied also while nobody can tell.
-        if (isOver || !isPassing(thrown)) throw thrown;
+        if (isOver || !isTransientError(thrown)) throw thrown;
         return null;
       },
     );

@@ -6,7 +6,7 @@ import { formatChange } from "../output/format-change.js";
 import type { CliIo } from "../io.js";
 import { paint } from "../output/paint.js";
 import { printOne } from "../output/print.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 
 /** A text, or the revision that had it. */
 type Wish = { readonly reason: string } & (
@@ -23,7 +23,7 @@ type Choices = {
 };
 
 /** Shows what a configuration changes and, unless it is a dry run, applies it. */
-export async function applyWish(session: Session, wish: Wish, options: Choices): Promise<void> {
+export async function applyWish(session: CliSession, wish: Wish, options: Choices): Promise<void> {
   const mustAsk = !options.isDryRun && !options.isAgreed;
   const ifRevision = mustAsk ? await confirm(session, wish, options) : options.ifRevision;
   const answer = await session.control.applyConfig(
@@ -53,7 +53,7 @@ export async function applyWish(session: Session, wish: Wish, options: Choices):
  * @throws ClusterduckError COMMAND_FAILED when the answer is not yes, INVALID_ARGUMENT where nobody can be asked.
  */
 async function confirm(
-  session: Session,
+  session: CliSession,
   wish: Wish,
   { ifRevision, isAlwaysAsked = false }: Choices,
 ): Promise<number | undefined> {
@@ -84,15 +84,15 @@ async function confirm(
   return Number(plan.revision);
 }
 
-export function isForPeople({ format }: Session): boolean {
+export function isForPeople({ format }: CliSession): boolean {
   return format === "table" || format === "wide";
 }
 
-export function printWarnings({ io }: Session, plan: ApplyConfigResponse): void {
+export function printWarnings({ io }: CliSession, plan: ApplyConfigResponse): void {
   for (const warning of plan.warnings) io.err(`warning: ${warning}\n`);
 }
 
-export function printPlan(session: Session, plan: ApplyConfigResponse): void {
+export function printPlan(session: CliSession, plan: ApplyConfigResponse): void {
   const { io } = session;
   if (plan.changes.length === 0 && isForPeople(session)) {
     io.err("No changes\n");

@@ -1,11 +1,11 @@
 import { createTwoFilesPatch } from "diff";
 
 import { readConfigArgument } from "../input/read-text.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 
 /** What proxies would be told otherwise with another configuration of the tier, as a unified diff. */
 export async function showDifference(
-  { control, call, io }: Session,
+  { control, call, io }: CliSession,
   name: string,
   file: string,
 ): Promise<void> {

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import type { GlobalOptions, Session } from "../client/session.js";
+import type { GlobalOptions, CliSession } from "../client/session.js";
 import type { CliIo } from "../io.js";
 
 /** What commands are built with. */
@@ -14,7 +14,7 @@ export type CommandContext = {
 export async function inSession(
   context: CommandContext,
   command: Command,
-  work: (session: Session) => Promise<void>,
+  work: (session: CliSession) => Promise<void>,
 ): Promise<void> {
   // Whoever asks for help or completion asks no coordinator.
   const { withSession } = await import("../client/open-session.js");

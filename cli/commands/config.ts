@@ -26,7 +26,7 @@ import { dateOf } from "./join-tokens.js";
 import { countOption } from "../input/options.js";
 import { printData, printList, printOne } from "../output/print.js";
 import type { Listing } from "../output/print.js";
-import type { GlobalOptions, Session } from "../client/session.js";
+import type { GlobalOptions, CliSession } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 import { readSince } from "./events.js";
@@ -181,7 +181,7 @@ function choicesOf({ dryRun, ifRevision, yes }: ApplyOptions) {
 }
 
 /** The seed's `edit`, which saved nothing; this one applies what was saved, or keeps the text when it is refused. */
-export async function editConfig(session: Session, reason = ""): Promise<void> {
+export async function editConfig(session: CliSession, reason = ""): Promise<void> {
   const before = await session.control.getConfig({}, session.call);
   await editText(session.io, before.yaml, async (yaml) => {
     const choices = { isDryRun: false, ifRevision: Number(before.revision), isAgreed: false };
@@ -189,7 +189,7 @@ export async function editConfig(session: Session, reason = ""): Promise<void> {
   });
 }
 
-async function planFile(session: Session, file: string): Promise<boolean> {
+async function planFile(session: CliSession, file: string): Promise<boolean> {
   const yaml = await readConfigArgument(file, session.io);
   const request = { yaml, fileName: nameOf(file), isDryRun: true };
   const plan = await session.control.applyConfig(request, session.call);
@@ -198,7 +198,7 @@ async function planFile(session: Session, file: string): Promise<boolean> {
   return plan.changes.length > 0;
 }
 
-async function compare(session: Session, from: When | undefined, to: When | undefined): Promise<boolean> {
+async function compare(session: CliSession, from: When | undefined, to: When | undefined): Promise<boolean> {
   const { control, call, io, format } = session;
   const request = {
     ...(from === undefined ? {} : { from: await revisionAt(session, from) }),
@@ -235,7 +235,7 @@ function whenOption(flags: string, description: string, io: CliIo): Option {
 }
 
 /** A revision is the index of its entry in the log. @throws ClusterduckError NOT_FOUND when nothing is known of that time. */
-async function revisionAt({ control, call }: Session, when: When): Promise<bigint> {
+async function revisionAt({ control, call }: CliSession, when: When): Promise<bigint> {
   if ("index" in when) return BigInt(when.index);
   const { revisions } = await control.listConfigs({}, call);
   const then = revisions.find(({ at }) => at !== undefined && timestampMs(at) <= when.atMs);

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { accessTokenOf, filesOf, serversOf, tlsOf } from "../client/connection.js";
+import { accessTokenOf, tlsFilesOf, serversOf, tlsOf } from "../client/connection.js";
 import { contextNamed, contextsFile, readContexts, writeContexts } from "../client/contexts.js";
 import { formatTable } from "../output/table.js";
 import { printData, tableWidth } from "../output/print.js";
@@ -52,7 +52,7 @@ export function addContextCommands(contexts: Command, { io }: CommandContext): v
       const before = known.contexts[name] ?? {};
       const token = accessTokenOf(flags, {}, before);
       if (token === undefined) tlsOf(flags, {}, before);
-      const { ca, cert, key } = filesOf(flags, {}, before);
+      const { ca, cert, key } = tlsFilesOf(flags, {}, before);
       const server = flags.server === undefined ? before.server : serversOf(flags, {}).join(",");
       const next = { server, cacert: ca, cert, key, token };
       const contexts = { ...known.contexts, [name]: next };

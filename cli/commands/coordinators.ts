@@ -12,7 +12,7 @@ import { joinCommand, makeToken, validOption } from "./join-tokens.js";
 import { paint, paintState } from "../output/paint.js";
 import { printData, printList, printStreamed } from "../output/print.js";
 import type { Listing } from "../output/print.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 import { inSession } from "./command.js";
 import { printNamed } from "./print-named.js";
 import type { CommandContext } from "./command.js";
@@ -150,7 +150,7 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
     );
 }
 
-function tell({ io, format }: Session, id: string, what: string): void {
+function tell({ io, format }: CliSession, id: string, what: string): void {
   if (format === "json" || format === "yaml") printData(io, format, { [what]: id });
   else io.out(format === "name" ? `${id}\n` : `coordinator ${id} ${what}\n`);
 }
@@ -161,7 +161,11 @@ function tell({ io, format }: Session, id: string, what: string): void {
  * @throws ClusterduckError COMMAND_FAILED when the answer is not the coordinator's id, INVALID_ARGUMENT where nobody
  *   can be asked.
  */
-async function confirmRemoval({ control, call, io }: Session, id: string, isAgreed: boolean): Promise<void> {
+async function confirmRemoval(
+  { control, call, io }: CliSession,
+  id: string,
+  isAgreed: boolean,
+): Promise<void> {
   if (isAgreed) return;
   const { coordinators } = await control.listCoordinators({}, call);
   const voters = coordinators.filter(({ role }) => role !== "learner");

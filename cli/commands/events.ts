@@ -16,8 +16,8 @@ import type { CliIo } from "../io.js";
 import { oneLine } from "../output/clean.js";
 import { paint } from "../output/paint.js";
 import { printData, printStreamed } from "../output/print.js";
-import { isPassing, untilReconnect } from "../client/reconnect.js";
-import type { Session } from "../client/session.js";
+import { isTransientError, waitBeforeReconnect } from "../client/reconnect.js";
+import type { CliSession } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
@@ -94,7 +94,7 @@ function sinceRequest(since: Since | null) {
   return { sinceIndex, sinceId: placeText(since) };
 }
 
-async function showEvents(session: Session, options: EventOptions): Promise<void> {
+async function showEvents(session: CliSession, options: EventOptions): Promise<void> {
   const { io, format } = session;
   const isFollowing = options.follow === true;
   const isData = format === "json" || format === "yaml";
@@ -128,7 +128,7 @@ function eventData(event: Event): PlainObject {
 }
 
 /** Follows over a coordinator's restart: it resumes after the last event that it has shown. */
-async function* follow(session: Session, options: EventOptions): AsyncGenerator<Event> {
+async function* follow(session: CliSession, options: EventOptions): AsyncGenerator<Event> {
   const { control, call } = session;
   const isFollowing = options.follow === true;
   // A stream without events does not tell whether anybody is there: from here on, whoever goes away comes back.
@@ -153,10 +153,10 @@ async function* follow(session: Session, options: EventOptions): AsyncGenerator<
       }
     } catch (thrown) {
       if (call.signal.aborted) return;
-      if (!isFollowing || !isPassing(thrown)) throw thrown;
+      if (!isFollowing || !isTransientError(thrown)) throw thrown;
     }
     if (!isFollowing) return;
-    await untilReconnect(call.signal);
+    await waitBeforeReconnect(call.signal);
   }
 }
 

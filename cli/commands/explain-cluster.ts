@@ -7,11 +7,11 @@ import type { CliIo } from "../io.js";
 import { age, stateWord } from "../output/listings.js";
 import { paint, paintState } from "../output/paint.js";
 import { printOne } from "../output/print.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 import { balancerLines } from "./balancer-lines.js";
 
 /** Who serves in a cluster, who does not, and why; what bends that, and what has changed lately. */
-export async function explainCluster({ io, format, control, call }: Session, name: string): Promise<void> {
+export async function explainCluster({ io, format, control, call }: CliSession, name: string): Promise<void> {
   const answer = await control.explainCluster({ name }, call);
   printOne(io, format, {
     schema: ExplainClusterResponseSchema,

@@ -16,7 +16,7 @@ import { age, NODES, outcomeWord, stateWord } from "../output/listings.js";
 import { resolveScope } from "../input/node-argument.js";
 import { paint, paintState } from "../output/paint.js";
 import { printOne } from "../output/print.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 import { balancerLines } from "./balancer-lines.js";
 import { inSession } from "./command.js";
 import { explainCluster } from "./explain-cluster.js";
@@ -63,7 +63,7 @@ function placeOf(addr: string, ip: string): string {
  * @throws ClusterduckError NOT_FOUND
  */
 async function findServer(
-  { control, call }: Session,
+  { control, call }: CliSession,
   name: string,
   word: string,
 ): Promise<{ readonly node: NodeRef; readonly line: string }> {

@@ -10,7 +10,7 @@ import { INCIDENTS } from "../output/listings.js";
 import { durationOption } from "../input/options.js";
 import { stateLabel } from "../output/paint.js";
 import { printList, printOne } from "../output/print.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
@@ -54,12 +54,12 @@ export function addIncidentCommands(incidents: Command, context: CommandContext)
     );
 }
 
-async function find({ control, call }: Session, id: string | undefined): Promise<Incident> {
+async function find({ control, call }: CliSession, id: string | undefined): Promise<Incident> {
   const { incidents } = await control.listIncidents({ cluster: "" }, call);
   return byId(incidents, id, { kind: "incident", none: "No incidents" });
 }
 
-async function findOpen({ control, call }: Session): Promise<string> {
+async function findOpen({ control, call }: CliSession): Promise<string> {
   const { incidents } = await control.listIncidents({ cluster: "" }, call);
   const [only, other] = incidents.filter(({ state }) => state !== "over");
   if (only !== undefined && other === undefined) return only.id;
@@ -68,7 +68,7 @@ async function findOpen({ control, call }: Session): Promise<string> {
   throw new ClusterduckError(code, message, { hint: "duckctl incidents list" });
 }
 
-function print({ io, format }: Session, incident: Incident): void {
+function print({ io, format }: CliSession, incident: Incident): void {
   printOne(io, format, {
     schema: IncidentSchema,
     message: incident,

@@ -4,7 +4,7 @@ import type { Option } from "commander";
 
 import { shellWord } from "../../common/text/shell-quote.js";
 import { durationOption } from "../input/options.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 
 /** Long enough to go to the other host and type it in. Milliseconds. */
 const VALID_MS = 3_600_000;
@@ -23,7 +23,7 @@ export function validOption(): Option {
 }
 
 export async function makeToken(
-  { control, call }: Pick<Session, "control" | "call">,
+  { control, call }: Pick<CliSession, "control" | "call">,
   coordinator: string,
   validMs: number,
 ): Promise<JoinToken> {
@@ -46,7 +46,7 @@ export function forShell(addresses: readonly string[]): string {
 
 /** For hosts that are to get an agent; `names` with `*` for any characters. */
 export async function makeAgentToken(
-  { control, call }: Pick<Session, "control" | "call">,
+  { control, call }: Pick<CliSession, "control" | "call">,
   { names, uses, validMs }: { readonly names: string; readonly uses: number; readonly validMs: number },
 ): Promise<Omit<JoinToken, "coordinator">> {
   const agents = { names, uses };

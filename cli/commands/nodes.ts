@@ -14,7 +14,7 @@ import { NODES, stateWord } from "../output/listings.js";
 import { NODE_HELP, resolveNode, resolveScope, splitNode } from "../input/node-argument.js";
 import { durationOption } from "../input/options.js";
 import { printData, printList, printOne } from "../output/print.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 import { addPrimaryCommands } from "./primary.js";
 import { watchNodes } from "./watch-nodes.js";
 import { inSession } from "./command.js";
@@ -166,7 +166,7 @@ function endWords({ for: durationMs = 0 }: IntentOptions, node: Node | undefined
 }
 
 /** `undrain` does not end a maintenance: whoever expects traffic now should know. */
-function warnOfOverlay(session: Session, node: Node | undefined): void {
+function warnOfOverlay(session: CliSession, node: Node | undefined): void {
   if (node === undefined || node.overlay === "") return;
   const reason = node.overlayReason === "" ? "" : ` (${node.overlayReason})`;
   session.io.err(
@@ -175,7 +175,11 @@ function warnOfOverlay(session: Session, node: Node | undefined): void {
   session.io.err(`  try: duckctl nodes enable ${NODES.name(node)}\n`);
 }
 
-export async function showNode(session: Session, first: string, second: string | undefined): Promise<void> {
+export async function showNode(
+  session: CliSession,
+  first: string,
+  second: string | undefined,
+): Promise<void> {
   const ref = await resolveNode(session, first, second);
   const { nodes } = await session.control.listNodes(ref, session.call);
   const [node] = nodes;
@@ -191,7 +195,7 @@ export async function showNode(session: Session, first: string, second: string |
 type RemoveOptions = { readonly yes?: true; readonly force?: true };
 
 export async function removeNode(
-  session: Session,
+  session: CliSession,
   first: string,
   second: string | undefined,
   options: RemoveOptions,
@@ -213,7 +217,7 @@ export async function removeNode(
 }
 
 export function printChanged(
-  session: Session,
+  session: CliSession,
   { node }: { readonly node?: Node | undefined },
   done: string,
 ): void {

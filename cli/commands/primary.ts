@@ -7,7 +7,7 @@ import { counted } from "../../common/text/plural.js";
 import { FailoverSchema, ResyncNodeResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { NODE_HELP, resolveNode } from "../input/node-argument.js";
 import { printOne } from "../output/print.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
@@ -49,7 +49,7 @@ export function addPrimaryCommands(nodes: Command, context: CommandContext): voi
 }
 
 async function promote(
-  { io, format, control, call }: Session,
+  { io, format, control, call }: CliSession,
   node: NodeRef,
   flags: PromoteFlags,
 ): Promise<void> {
@@ -83,7 +83,7 @@ async function promote(
   });
 }
 
-async function resync(session: Session, node: NodeRef, flags: ResyncFlags): Promise<void> {
+async function resync(session: CliSession, node: NodeRef, flags: ResyncFlags): Promise<void> {
   const { io, format, control, call } = session;
   let answer = await control.resyncNode({ node, isDryRun: true }, call);
   const stake = `${counted(Number(answer.keys), "key")} of ${node.addr}`;
@@ -105,7 +105,7 @@ async function resync(session: Session, node: NodeRef, flags: ResyncFlags): Prom
   if (flags.dryRun === true) io.err("Nothing was done (--dry-run)\n");
 }
 
-async function confirm({ io }: Session, { cluster }: NodeRef, stake: string): Promise<void> {
+async function confirm({ io }: CliSession, { cluster }: NodeRef, stake: string): Promise<void> {
   if (io.ask === null)
     throw new ClusterduckError("INVALID_ARGUMENT", `${stake}, and needs confirmation`, {
       hint: "repeat the command with --yes",

@@ -2,12 +2,12 @@ import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 
 import { printList, printOne } from "../output/print.js";
 import type { Listing } from "../output/print.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 import { notFound } from "./not-found.js";
 
 /** Prints one row of a list, with all columns. @throws ClusterduckError NOT_FOUND */
 export function printNamed<Desc extends DescMessage>(
-  { io, format }: Session,
+  { io, format }: CliSession,
   listing: Listing<Desc>,
   rows: readonly MessageShape<Desc>[],
   { kind, name }: { readonly kind: string; readonly name: string },

@@ -16,7 +16,7 @@ import { oneLine } from "../output/clean.js";
 import { paint, paintState } from "../output/paint.js";
 import { printOne, printStreamed, tableWidth } from "../output/print.js";
 import { formatTable } from "../output/table.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 import { watch } from "../output/watch.js";
 import { inSession } from "./command.js";
 import { COORDINATORS } from "./coordinators.js";
@@ -49,7 +49,7 @@ export function defineStatus(status: Command, context: CommandContext): void {
     );
 }
 
-function watchStatus(session: Session): Promise<void> {
+function watchStatus(session: CliSession): Promise<void> {
   const { io, format, call } = session;
   return watch(session, async () => {
     const status = await session.control.getStatus({}, call);

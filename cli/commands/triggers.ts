@@ -9,7 +9,7 @@ import { countOption } from "../input/options.js";
 import { paintState } from "../output/paint.js";
 import { printList, printOne } from "../output/print.js";
 import type { Listing } from "../output/print.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
@@ -104,7 +104,7 @@ function planOf({ actions, event }: RunTriggerResponse): string {
 
 /** @throws ClusterduckError NOT_FOUND, or INVALID_ARGUMENT where several clusters have one of that name. */
 async function findTrigger(
-  session: Session,
+  session: CliSession,
   written: string,
 ): Promise<{ readonly cluster: string; readonly trigger: string }> {
   const { triggers } = await session.control.listTriggers({}, session.call);

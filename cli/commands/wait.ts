@@ -7,7 +7,7 @@ import { formatDuration } from "../../common/text/duration.js";
 import { EXIT } from "../../common/exit-code.js";
 import { rotationLabel, stateWord } from "../output/listings.js";
 import { resolveScope } from "../input/node-argument.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
@@ -83,7 +83,7 @@ export function defineWait(wait: Command, context: CommandContext): void {
 }
 
 /** A tier that is still forming has yet to take its configuration; any other knows what there is. */
-async function notThereYet({ control, call }: Session, thrown: unknown): Promise<readonly string[]> {
+async function notThereYet({ control, call }: CliSession, thrown: unknown): Promise<readonly string[]> {
   if (!(thrown instanceof ClusterduckError) || thrown.code !== "NOT_FOUND") throw thrown;
   if ((await control.getStatus({}, call)).configRevision > 0n) throw thrown;
   return [thrown.message];
@@ -91,9 +91,9 @@ async function notThereYet({ control, call }: Session, thrown: unknown): Promise
 
 /** Asks until nothing is missing; when the time is up, tells what is and returns false. */
 async function untilNone(
-  session: Session,
+  session: CliSession,
   { exit }: CommandContext,
-  missing: (call: Session["call"]) => Promise<readonly string[]>,
+  missing: (call: CliSession["call"]) => Promise<readonly string[]>,
 ): Promise<boolean> {
   const { call, io } = session;
   const deadlineMs = performance.now() + call.timeoutMs;

@@ -5,14 +5,14 @@ import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { NODES } from "../output/listings.js";
 import { printStreamed, tableWidth } from "../output/print.js";
 import { displayWidth, formatTable } from "../output/table.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 import { watch } from "../output/watch.js";
 
 type Row = { readonly node: Node; readonly isRemoved: boolean };
 
 /** Prints the nodes, then a row whenever one is added, changes or is removed. A node that stops being wanted gets a last row. */
 export function watchNodes(
-  session: Session,
+  session: CliSession,
   scope: NodeRef,
   isWanted: (node: Node) => boolean,
 ): Promise<void> {
@@ -45,7 +45,7 @@ function signatureOf({ state, rotation, rotationRule, role, attributes }: Node):
   return JSON.stringify([state, rotation, rotationRule, role, attributes]);
 }
 
-function rowPrinter({ io, format }: Session): (rows: readonly Row[]) => void {
+function rowPrinter({ io, format }: CliSession): (rows: readonly Row[]) => void {
   if (format === "name") return (rows) => rows.forEach(({ node }) => io.out(`${NODES.name(node)}\n`));
   if (format === "json" || format === "yaml")
     return (rows) =>

@@ -1,7 +1,7 @@
 import type { LiveNames } from "./completion.js";
 import type { CliIo } from "../io.js";
-import { openConnection } from "../client/connection.js";
-import type { Connection } from "../client/connection.js";
+import { resolveConnection } from "../client/connection.js";
+import type { ConnectionSettings } from "../client/connection.js";
 import { createTierClient } from "../client/tier-client.js";
 
 /** A shell waits for us at every Tab: live names come at once or not at all. Milliseconds. */
@@ -10,13 +10,13 @@ const NAMES_TIMEOUT_MS = 700;
 /** Names of what lives, for completion; empty when no coordinator answers in time. */
 export async function liveNames(io: CliIo, server: string | undefined): Promise<LiveNames> {
   try {
-    return await askNames(await openConnection(server === undefined ? {} : { server }, io.env));
+    return await askNames(await resolveConnection(server === undefined ? {} : { server }, io.env));
   } catch {
     return { clusters: [], nodes: [], triggers: [], balancers: [] };
   }
 }
 
-async function askNames(connection: Connection): Promise<LiveNames> {
+async function askNames(connection: ConnectionSettings): Promise<LiveNames> {
   const client = createTierClient(connection, { isStale: true });
   const call = { timeoutMs: NAMES_TIMEOUT_MS };
   try {

@@ -1,7 +1,7 @@
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { counted } from "../../common/text/plural.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 
 /**
  * Asks before more than half of a cluster's active nodes would be out of rotation. Where nobody can
@@ -9,7 +9,7 @@ import type { Session } from "../client/session.js";
  * @throws ClusterduckError COMMAND_FAILED when the answer is not the cluster's name.
  */
 export async function confirmCapacity(
-  session: Session,
+  session: CliSession,
   node: NodeRef,
   request: { readonly verb: string; readonly isAgreed: boolean },
 ): Promise<void> {

@@ -1,7 +1,7 @@
 import { ClusterduckError } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 
 /**
  * A node as people write it: `web 10.0.0.1:80`, `web/10.0.0.1:80`, or the address alone where only one
@@ -9,7 +9,7 @@ import type { Session } from "../client/session.js";
  * @throws ClusterduckError INVALID_ARGUMENT or NOT_FOUND that says what would work.
  */
 export async function resolveNode(
-  session: Session,
+  session: CliSession,
   first: string,
   second: string | undefined,
 ): Promise<NodeRef> {
@@ -41,7 +41,7 @@ export async function resolveNode(
  * @throws ClusterduckError as `resolveNode`.
  */
 export async function resolveScope(
-  session: Session,
+  session: CliSession,
   first: string | undefined,
   second: string | undefined,
 ): Promise<NodeRef> {

@@ -3,10 +3,10 @@ import { ClusterduckError } from "../../common/errors.js";
 import { commaList } from "../../common/text/name-list.js";
 import type { Plain, PlainObject } from "../../common/wire/plain.js";
 import { stateWord } from "./listings.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 
 /** Everything that lives, as one tree: clusters with their nodes, checks, triggers and balancers, and agents. */
-export async function entityTree(session: Session): Promise<PlainObject> {
+export async function entityTree(session: CliSession): Promise<PlainObject> {
   const { control, call } = session;
   const [clusters, nodes, triggers, checks, agents] = await Promise.all([
     control.listClusters({}, call),

@@ -6,7 +6,7 @@ import { systemClock } from "../../common/async/clock.js";
 import { withDeadline } from "../../common/async/deadline.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { printReadiness } from "../output/print-readiness.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 import { policyIn, timeoutsFor, withClusters, withFailover } from "./clusters-yaml.js";
 import type { Found } from "./clusters-yaml.js";
 import { clustersOf, everySentinel } from "./discover.js";
@@ -33,7 +33,7 @@ export type AdoptOptions = {
 };
 
 /** @throws ClusterduckError, after it has undone its changes or has printed what it could not undo. */
-export async function adopt(session: Session, options: AdoptOptions): Promise<void> {
+export async function adopt(session: CliSession, options: AdoptOptions): Promise<void> {
   const { control, call, io } = session;
   const { addresses, logins, tls, file } = options;
   const sentinels = await everySentinel(addresses, logins, tls);
@@ -81,7 +81,7 @@ type Takeover = {
 };
 
 async function takeOver(
-  session: Session,
+  session: CliSession,
   { sentinels, saved, found, config, staged, final }: Takeover,
   { file, isForced }: AdoptOptions,
 ): Promise<void> {
@@ -141,7 +141,7 @@ function describe({ name, nodes, downAfterMs }: Found, yaml: string): string {
 
 /** @throws ClusterduckError COMMAND_FAILED */
 async function untilSeen(
-  { control, call }: Session,
+  { control, call }: CliSession,
   clusters: readonly Found[],
   expired: AbortSignal,
 ): Promise<void> {
@@ -169,7 +169,7 @@ async function untilSeen(
 
 /** Prints each cluster's checklist. @throws ClusterduckError CONFLICT if an item fails */
 async function requireReadiness(
-  session: Session,
+  session: CliSession,
   clusters: readonly Found[],
   isForced: boolean,
 ): Promise<void> {

@@ -1,6 +1,6 @@
 /** Gives Redis clusters back to the Sentinels that monitored them. */
 import { ClusterduckError } from "../../common/errors.js";
-import type { Session } from "../client/session.js";
+import type { CliSession } from "../client/session.js";
 import { withFailover } from "./clusters-yaml.js";
 import { readSaved } from "./saved.js";
 import type { Saved } from "./saved.js";
@@ -8,7 +8,7 @@ import { connectSentinel } from "./sentinel.js";
 import type { Monitored, Sentinel } from "./sentinel.js";
 
 /** @throws ClusterduckError */
-export async function restore(session: Session, file: string): Promise<void> {
+export async function restore(session: CliSession, file: string): Promise<void> {
   const { control, call, io } = session;
   const saved = await readSaved(file);
   const sentinels: Sentinel[] = [];
@@ -47,7 +47,7 @@ export async function monitorAgain(
 }
 
 /** Prefers the newest failover record, because health checks may not have seen the change yet. */
-async function primaryOf({ control, call }: Session, cluster: string): Promise<string> {
+async function primaryOf({ control, call }: CliSession, cluster: string): Promise<string> {
   const { failovers } = await control.listFailovers({ cluster }, call);
   const chosen = failovers.find(({ outcome }) => outcome === "done");
   if (chosen !== undefined) return chosen.to;

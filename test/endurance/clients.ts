@@ -1,7 +1,7 @@
 /** Concurrent clients of the control API. They record a history for the linearizability check. */
 import { randomBytes } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
-import type { Control, TierClient } from "../../cli/client/tier-client.js";
+import type { ControlClient, TierClient } from "../../cli/client/tier-client.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { isUnsent } from "../../common/grpc/unsent.js";
 import { seededRandom } from "../../common/async/random.js";
@@ -107,7 +107,7 @@ export class Clients {
   }
 
   /** Runs one random operation. Returns whether the connection should be reused. */
-  #operate(control: Control, client: string, number: number, random: Random): Promise<boolean> {
+  #operate(control: ControlClient, client: string, number: number, random: Random): Promise<boolean> {
     const value = `${client}.${number}`;
     const chance = random();
     if (chance < 0.08) return this.#addUniqueNode(control, client, number);
@@ -177,7 +177,7 @@ export class Clients {
     }
   }
 
-  async #addUniqueNode(control: Control, client: string, number: number): Promise<boolean> {
+  async #addUniqueNode(control: ControlClient, client: string, number: number): Promise<boolean> {
     const addr = `${client}-${number}.example:80`;
     try {
       await control.addNode({ node: { cluster: "growing", addr } }, { timeoutMs: CALL_TIMEOUT_MS });
@@ -191,7 +191,7 @@ export class Clients {
   }
 
   /** Grows the log by adding a large comment to the configuration and removing it again. */
-  async #writeBulk(control: Control): Promise<boolean> {
+  async #writeBulk(control: ControlClient): Promise<boolean> {
     try {
       const { yaml } = await control.getConfig({}, { timeoutMs: CALL_TIMEOUT_MS });
       const bare = yaml.replace(/^# bulk .*\n/gm, "");

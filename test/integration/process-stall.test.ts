@@ -14,7 +14,7 @@ import type { SessionOptions } from "../../agent/stream/stream-session.js";
 import { askEnvoy } from "../../appliers/envoy/admin.js";
 import { ask } from "../../appliers/haproxy/cli.js";
 import { lookOnce } from "../../checks/schedule/look-once.js";
-import { timeLeft } from "../../cli/client/deadline.js";
+import { startCallDeadline } from "../../cli/client/deadline.js";
 import { afterPendingInput } from "../../common/async/deadline.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { runCommand } from "../../common/process/run-command.js";
@@ -165,13 +165,13 @@ test("a stall does not expire a wait for the Raft log or a proposal to etcd", as
 
 test("a stall does not use up the timeout that duckctl shares between the attempts of a call", async (t) => {
   const clock = useVirtualTime(t);
-  const { left, cancel } = timeLeft({ timeoutMs: 1_000 });
+  const { remaining, cancel } = startCallDeadline({ timeoutMs: 1_000 });
   t.after(cancel);
 
   clock.stall(HOUR_MS);
   await clock.advance(500);
 
-  assert.equal(left().timeoutMs, 470);
+  assert.equal(remaining().timeoutMs, 470);
 });
 
 test("an agent gives up on a silent coordinator, also when each of its own heartbeats is late", async () => {
