@@ -10,18 +10,18 @@ import { openEtcdLog } from "../../coordinator/log/etcd/open-etcd-log.js";
 import type { LogEntry, ReplicatedLog } from "../../coordinator/log/replicated-log.js";
 import { createGrpcTransport } from "../../coordinator/log/transport/grpc-transport.js";
 import type { Membership } from "../../coordinator/log/raft/membership.js";
-import { encodeCommand, Machine } from "../simulation/raft/machine.js";
-import type { Command, Result } from "../simulation/raft/machine.js";
+import { encodeKeyValueCommand, KeyValueStore } from "../simulation/raft/machine.js";
+import type { KeyValueCommand, KeyValueResult } from "../simulation/raft/machine.js";
 import type { Value } from "./linearizability/history.js";
 import { whole } from "./snapshots.js";
 
 export type MemberRequest = { readonly id: number } & (
-  | { readonly command: Command }
+  | { readonly command: KeyValueCommand }
   | { readonly key: string }
 );
 export type MemberReply =
   | { readonly id: "ready" }
-  | { readonly id: number; readonly value: Result | Value }
+  | { readonly id: number; readonly value: KeyValueResult | Value }
   /** `hasNotHappened`: it never will, either. */
   | { readonly id: number; readonly code: string; readonly hasNotHappened: boolean };
 
@@ -30,10 +30,10 @@ const SNAPSHOT_ENTRIES = 200;
 
 /** `endpoints`: of an etcd that keeps the log; left out: the members do, by raft. */
 const [dir = "", memberId = "", port = "", members = "[]", endpoints] = process.argv.slice(2);
-const machine = new Machine();
+const machine = new KeyValueStore();
 const waiting: { readonly index: number; readonly resolve: () => void }[] = [];
 /** Results of the latest commands, by index. */
-const results = new Map<number, Result>();
+const results = new Map<number, KeyValueResult>();
 
 const log = endpoints === undefined ? await openOwn() : await openInEtcd(JSON.parse(endpoints) as string[]);
 void apply();
@@ -99,7 +99,7 @@ async function answer(request: MemberRequest): Promise<void> {
       send({ id, value: machine.read(request.key) });
       return;
     }
-    const { index } = await log.propose(encodeCommand(request.command));
+    const { index } = await log.propose(encodeKeyValueCommand(request.command));
     await appliedUpTo(index);
     const value = results.get(index);
     // A snapshot from the leader can hold the command: what it led to is then not known here.

@@ -10,9 +10,9 @@ import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { seededRandom } from "../../common/async/random.js";
 import type { Random } from "../../common/async/random.js";
-import { Client } from "../simulation/raft/client.js";
-import type { Attempt, Service } from "../simulation/raft/client.js";
-import type { Command, Result } from "../simulation/raft/machine.js";
+import { KeyValueClient } from "../simulation/raft/client.js";
+import type { AttemptOutcome, KeyValueService } from "../simulation/raft/client.js";
+import type { KeyValueCommand, KeyValueResult } from "../simulation/raft/machine.js";
 import { judge } from "./linearizability/checker.js";
 import { formatHistory } from "./linearizability/history.js";
 import type { Operation, Value } from "./linearizability/history.js";
@@ -66,7 +66,7 @@ export async function assertLinearizable(
   assert.fail(`${judgement.kind}: ${JSON.stringify(judgement).slice(0, 2_000)}\nthe history is in ${file}`);
 }
 
-function acknowledged(clients: readonly Client[]): number {
+function acknowledged(clients: readonly KeyValueClient[]): number {
   return clients.reduce((sum, client) => sum + client.acknowledged, 0);
 }
 
@@ -101,7 +101,7 @@ function startClients(
   members: readonly MemberProcess[],
   history: Operation[],
   random: Random,
-): readonly Client[] {
+): readonly KeyValueClient[] {
   const startedMs = performance.now();
   const timeline = {
     get nowMs(): number {
@@ -110,14 +110,15 @@ function startClients(
     in: (delayMs: number, run: () => void): void => void setTimeout(run, delayMs).unref(),
   };
   const byId = new Map(members.map((member) => [member.id, member]));
-  const service: Service = {
+  const service: KeyValueService = {
     memberIds: () => members.map(({ id }) => id),
     submit: (id, command, answer) =>
-      byId.get(id)?.ask({ command }, answer as (attempt: Attempt<unknown>) => void),
-    read: (id, key, answer) => byId.get(id)?.ask({ key }, answer as (attempt: Attempt<unknown>) => void),
+      byId.get(id)?.ask({ command }, answer as (attempt: AttemptOutcome<unknown>) => void),
+    read: (id, key, answer) =>
+      byId.get(id)?.ask({ key }, answer as (attempt: AttemptOutcome<unknown>) => void),
   };
   return Array.from({ length: CLIENTS }, (_, at) => {
-    const client = new Client({
+    const client = new KeyValueClient({
       id: `client${at + 1}`,
       timeline,
       random,
@@ -133,8 +134,8 @@ function startClients(
   });
 }
 
-type Answer = (attempt: Attempt<Result | Value>) => void;
-type Question = { readonly command: Command } | { readonly key: string };
+type Answer = (attempt: AttemptOutcome<KeyValueResult | Value>) => void;
+type Question = { readonly command: KeyValueCommand } | { readonly key: string };
 
 /** One member's process. A stopped or dead one does not answer. */
 export class MemberProcess implements Victim {
@@ -166,7 +167,7 @@ export class MemberProcess implements Victim {
     });
   }
 
-  ask(question: Question, answer: (attempt: Attempt<unknown>) => void): void {
+  ask(question: Question, answer: (attempt: AttemptOutcome<unknown>) => void): void {
     if (!this.isReady) return;
     const request: MemberRequest = { id: ++this.#questions, ...question };
     this.#waiting.set(request.id, answer);

@@ -13,7 +13,7 @@ import { Pipe } from "./network.js";
 import type { FailoverNetwork } from "./network.js";
 import type { SimulatedProcess } from "./process.js";
 import type { SimulatedRedis } from "./redis.js";
-import type { Member } from "./tier.js";
+import type { MemberModel } from "./tier.js";
 
 /** The stream between an agent and a coordinator. It lasts while both are alive and can reach each other. */
 type Stream = {
@@ -25,7 +25,7 @@ type Stream = {
 
 export type SimulatedCoordinatorOptions = {
   readonly network: FailoverNetwork;
-  readonly member: Member;
+  readonly member: MemberModel;
   readonly agents: readonly SimulatedAgent[];
   readonly servers: ReadonlyMap<string, SimulatedRedis>;
   readonly logger: Logger;
@@ -40,7 +40,7 @@ const STREAM_LOST_MS = 3_000;
 
 /** Runs the real failover code of one coordinator, with simplified health checks. It can be killed and restarted. */
 export class SimulatedCoordinator {
-  readonly member: Member;
+  readonly member: MemberModel;
   readonly #options: SimulatedCoordinatorOptions;
   readonly #streams = new Map<string, Stream>();
   #listeners = new Set<FleetListener>();

@@ -1,6 +1,6 @@
 import type { Random } from "../../../common/async/random.js";
 import type { SimulatedRedis } from "./redis.js";
-import type { World } from "./world.js";
+import type { FailoverWorld } from "./world.js";
 
 type RangeMs = readonly [from: number, to: number];
 
@@ -9,7 +9,12 @@ export function pick<T>(random: Random, items: readonly T[]): T {
 }
 
 /** Marks the server's host as disturbed until `end` has run. */
-export function disturbUntil(world: World, { host }: SimulatedRedis, range: RangeMs, end: () => void): void {
+export function disturbUntil(
+  world: FailoverWorld,
+  { host }: SimulatedRedis,
+  range: RangeMs,
+  end: () => void,
+): void {
   world.disturb(host, false);
   after(world, range, () => {
     end();
@@ -18,7 +23,7 @@ export function disturbUntil(world: World, { host }: SimulatedRedis, range: Rang
 }
 
 /** Runs the next step of a fault after a random delay. Short delays are more frequent. */
-export function after(world: World, [fromMs, toMs]: RangeMs, step: () => void): void {
+export function after(world: FailoverWorld, [fromMs, toMs]: RangeMs, step: () => void): void {
   const delayMs = fromMs + world.random() ** 2 * (toMs - fromMs);
   world.faultsEndMs = Math.max(world.faultsEndMs, world.clock.monotonicMs() + delayMs);
   world.clock.after(delayMs, step);

@@ -3,7 +3,7 @@ import { after, pick, disturbUntil } from "./fault-timing.js";
 import { TRANSFER_MS } from "./redis.js";
 import type { SimulatedRedis } from "./redis.js";
 import { restart, restartCoordinator, restartSeveral } from "./restarts.js";
-import type { World } from "./world.js";
+import type { FailoverWorld } from "./world.js";
 
 /** Each fault ends by itself, and returns a description for the trace. */
 export const FAULTS = {
@@ -158,12 +158,12 @@ export const FAULTS = {
     world.promote(addr);
     return addr;
   },
-} satisfies Record<string, (world: World) => string>;
+} satisfies Record<string, (world: FailoverWorld) => string>;
 
 export type FaultName = keyof typeof FAULTS;
 
 /** Resumes, restarts and reconnects everything. */
-export function heal(world: World): void {
+export function heal(world: FailoverWorld): void {
   world.network.heal();
   for (const redis of world.servers) {
     const agent = world.agentOf(redis);
@@ -182,16 +182,19 @@ export function heal(world: World): void {
   }
 }
 
-function primaryOf({ committedPrimary, random, servers }: World): SimulatedRedis {
+function primaryOf({ committedPrimary, random, servers }: FailoverWorld): SimulatedRedis {
   return committedPrimary ?? pick(random, servers);
 }
 
-function someReplicas({ random, servers }: World, primary: SimulatedRedis): readonly SimulatedRedis[] {
+function someReplicas(
+  { random, servers }: FailoverWorld,
+  primary: SimulatedRedis,
+): readonly SimulatedRedis[] {
   const replicas = servers.filter((redis) => redis !== primary);
   return random() < 0.6 ? replicas : [pick(random, replicas)];
 }
 
-function restartLater(world: World, redis: SimulatedRedis, delayMs: number): void {
+function restartLater(world: FailoverWorld, redis: SimulatedRedis, delayMs: number): void {
   after(world, [delayMs, delayMs], () => world.note("fault", "restart", restart(world, redis)));
 }
 
@@ -200,7 +203,7 @@ function addrsOf(servers: readonly SimulatedRedis[]): string {
 }
 
 /** Usually the leader. */
-function coordinator({ random, coordinators, tier }: World): SimulatedCoordinator {
+function coordinator({ random, coordinators, tier }: FailoverWorld): SimulatedCoordinator {
   const leader = coordinators.find(({ member }) => member === tier.leader);
   return leader !== undefined && random() < 0.7 ? leader : pick(random, coordinators);
 }

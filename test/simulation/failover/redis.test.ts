@@ -7,11 +7,11 @@ import type { Persistence } from "./redis-disk.js";
 import { infoReply } from "./redis-info.js";
 import { DETACHED } from "./redis.js";
 import type { SimulatedRedis } from "./redis.js";
-import { World } from "./world.js";
+import { FailoverWorld } from "./world.js";
 
 /** A primary and a replica with three writes. No coordinator or agent runs, and clients stop after one write. */
 async function startPair(persistence: Persistence) {
-  const world = new World(1);
+  const world = new FailoverWorld(1);
   const [primary, replica] = world.servers as readonly [SimulatedRedis, SimulatedRedis];
   for (const { process } of [...world.tier.members, ...world.agents]) process.kill();
   for (const redis of world.servers) redis.disk.persistence = persistence;
@@ -29,7 +29,11 @@ function fields(redis: SimulatedRedis, ...names: readonly string[]): readonly (s
   return names.map((name) => all.get(name));
 }
 
-async function restartBoth(world: World, primary: SimulatedRedis, replica: SimulatedRedis): Promise<void> {
+async function restartBoth(
+  world: FailoverWorld,
+  primary: SimulatedRedis,
+  replica: SimulatedRedis,
+): Promise<void> {
   replica.startsDetached = true;
   for (const redis of [primary, replica]) {
     redis.shutDown();

@@ -2,7 +2,7 @@
 import type { SimulatedCoordinator } from "./coordinator.js";
 import { after, pick, disturbUntil } from "./fault-timing.js";
 import type { SimulatedRedis } from "./redis.js";
-import type { World } from "./world.js";
+import type { FailoverWorld } from "./world.js";
 
 const KINDS = ["shutdown", "crash", "powerLoss"] as const;
 
@@ -14,7 +14,7 @@ type Restart = {
 };
 
 /** Stops a server and starts it again later. Returns a description for the trace. */
-export function restart(world: World, redis: SimulatedRedis, options: Restart = {}): string {
+export function restart(world: FailoverWorld, redis: SimulatedRedis, options: Restart = {}): string {
   const { random, network } = world;
   const { how = pick(random, KINDS), downMaxMs = 6_000 } = options;
   // Without persistence a server often runs in a container, whose files do not survive.
@@ -50,7 +50,7 @@ export function restart(world: World, redis: SimulatedRedis, options: Restart = 
 }
 
 /** Two or all servers restart, together or one after the other, sometimes with all coordinators. */
-export function restartSeveral(world: World): string {
+export function restartSeveral(world: FailoverWorld): string {
   const { random } = world;
   const spared = random() < 0.4 ? pick(random, world.servers) : null;
   const servers = world.servers.filter((redis) => redis !== spared);
@@ -65,7 +65,7 @@ export function restartSeveral(world: World): string {
   return `${servers.length} servers${withCoordinators ? " and all coordinators" : ""}`;
 }
 
-export function restartCoordinator(world: World, coordinator: SimulatedCoordinator): void {
+export function restartCoordinator(world: FailoverWorld, coordinator: SimulatedCoordinator): void {
   const { member } = coordinator;
   member.process.kill();
   after(world, [100, 3_000], () => {

@@ -2,7 +2,7 @@ import { must, Violation } from "../raft/violation.js";
 import { pick } from "./fault-timing.js";
 import { FAULTS, heal } from "./faults.js";
 import type { FaultName } from "./faults.js";
-import { World } from "./world.js";
+import { FailoverWorld } from "./world.js";
 
 const NAMES = Object.keys(FAULTS) as FaultName[];
 const FAULT_PHASE_MS = 20_000;
@@ -29,7 +29,7 @@ export class FailoverSimulationFailure extends Error {
   override readonly name = "SimulationFailure";
   readonly rule: string;
 
-  constructor(seed: number, cause: unknown, world: World) {
+  constructor(seed: number, cause: unknown, world: FailoverWorld) {
     const text = cause instanceof Error ? cause.message : String(cause);
     super(
       `${text}\nseed ${seed}, after ${Math.round(world.clock.monotonicMs())} ms\n` +
@@ -46,26 +46,26 @@ export async function runFailoverSeed(
   seed: number,
   echo?: (line: string) => void,
 ): Promise<FailoverSeedReport> {
-  const world = new World(seed, echo);
+  const world = new FailoverWorld(seed, echo);
   try {
     await runFaults(world);
   } catch (thrown) {
     throw new FailoverSimulationFailure(seed, thrown, world);
   }
-  const { ledger, observer, tier, backups, interventions } = world;
+  const { ledger, fencingRules, tier, backups, interventions } = world;
   const { acknowledged, exemptLosses } = ledger;
   const failovers = tier.leader?.state.failovers.size ?? 0;
-  return { acknowledged, failovers, backups, interventions, exemptLosses, bothMs: observer.bothMaxMs };
+  return { acknowledged, failovers, backups, interventions, exemptLosses, bothMs: fencingRules.bothMaxMs };
 }
 
 /** Makes the other servers replicas of the first, and waits until the coordinators have adopted it. */
-export async function setUpReplication(world: World): Promise<void> {
+export async function setUpReplication(world: FailoverWorld): Promise<void> {
   const [first, ...others] = world.servers;
   for (const each of others) world.asStranger(each, "REPLICAOF", ...(first?.addr.split(":") ?? []));
   await runUntilHealthy(world, "at the start");
 }
 
-async function runFaults(world: World): Promise<void> {
+async function runFaults(world: FailoverWorld): Promise<void> {
   const { random, network, clock } = world;
   configure(world);
   await setUpReplication(world);
@@ -94,7 +94,7 @@ async function runFaults(world: World): Promise<void> {
   await runUntilHealthy(world, "after the faults");
 }
 
-function configure(world: World): void {
+function configure(world: FailoverWorld): void {
   const { random } = world;
   const modes = ["aof-always", "aof-everysec", "rdb", "rdb", "none"] as const;
   const persistence = random() < 0.85 ? pick(random, modes) : null;
@@ -113,7 +113,7 @@ function configure(world: World): void {
 }
 
 /** One server or host is lost while coordinators fail and return. The cluster must recover without the operator. */
-async function loseOne(world: World): Promise<void> {
+async function loseOne(world: FailoverWorld): Promise<void> {
   const { random, network, servers } = world;
   const lost = pick(random, servers);
   const agent = world.agentOf(lost);
@@ -142,22 +142,22 @@ async function loseOne(world: World): Promise<void> {
 }
 
 /** Runs until the cluster is healthy. Failover may refuse to choose a primary, so an operator steps in after a delay. */
-export async function runUntilHealthy(world: World, when: string): Promise<void> {
+export async function runUntilHealthy(world: FailoverWorld, when: string): Promise<void> {
   const { clock } = world;
   const untilMs = clock.monotonicMs() + RECOVERY_TIMEOUT_MS;
   let waitingSinceMs = clock.monotonicMs();
   do {
     await world.run(200);
-    must(clock.monotonicMs() < untilMs, "the cluster recovers", () => `${when}: ${world.unrest}`);
+    must(clock.monotonicMs() < untilMs, "the cluster recovers", () => `${when}: ${world.unhealthyReason}`);
     if (clock.monotonicMs() - Math.max(waitingSinceMs, world.lastWriteMs) >= OPERATOR_DELAY_MS) {
       waitingSinceMs = clock.monotonicMs();
       intervene(world);
     }
-  } while (world.unrest !== "");
+  } while (world.unhealthyReason !== "");
 }
 
 /** Forces the promotion of the running server with the most writes. */
-function intervene(world: World): void {
+function intervene(world: FailoverWorld): void {
   const [best] = world.servers
     .filter(({ process }) => process.isRunning)
     .sort((left, right) => right.entries.length - left.entries.length);

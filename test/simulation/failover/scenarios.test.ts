@@ -1,4 +1,4 @@
-/** What chance has found once, step by step. */
+/** Deterministic regression scenarios, most of them for bugs that the random simulation found. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -11,22 +11,26 @@ import { primaryRecord } from "../../../coordinator/state/primary.js";
 import { effort } from "../../support/effort.js";
 import { setUpReplication, runUntilHealthy } from "./run.js";
 import type { SimulatedRedis } from "./redis.js";
-import type { Member } from "./tier.js";
-import { World } from "./world.js";
+import type { MemberModel } from "./tier.js";
+import { FailoverWorld } from "./world.js";
 
 const LIMIT_MS = 30_000;
 
-type Three = readonly [SimulatedRedis, SimulatedRedis, SimulatedRedis];
+type ThreeServers = readonly [SimulatedRedis, SimulatedRedis, SimulatedRedis];
 
-async function start(): Promise<{ readonly world: World; readonly servers: Three; readonly first: number }> {
-  const world = new World(1);
+async function start(): Promise<{
+  readonly world: FailoverWorld;
+  readonly servers: ThreeServers;
+  readonly first: number;
+}> {
+  const world = new FailoverWorld(1);
   await setUpReplication(world);
   await world.run(3_000);
-  const servers = world.servers as unknown as Three;
+  const servers = world.servers as unknown as ThreeServers;
   return { world, servers, first: servers[0].entries[0]?.write ?? 0 };
 }
 
-function mustHave(write: number, servers: readonly SimulatedRedis[]): void {
+function assertHasWrite(write: number, servers: readonly SimulatedRedis[]): void {
   for (const { addr, entries } of servers)
     assert.ok(
       entries.some((each) => each.write === write),
@@ -34,23 +38,23 @@ function mustHave(write: number, servers: readonly SimulatedRedis[]): void {
     );
 }
 
-async function until(world: World, everyMs: number, isSo: () => boolean): Promise<void> {
+async function runUntil(world: FailoverWorld, everyMs: number, condition: () => boolean): Promise<void> {
   const limitMs = world.clock.monotonicMs() + LIMIT_MS;
-  while (!isSo()) {
-    assert.ok(world.clock.monotonicMs() < limitMs, `nothing comes of it: ${String(isSo)}`);
+  while (!condition()) {
+    assert.ok(world.clock.monotonicMs() < limitMs, `timed out waiting for: ${String(condition)}`);
     await world.run(everyMs);
   }
 }
 
-/** From the coordinators alone. */
-function cutOff({ network, tier }: World, { host }: SimulatedRedis): void {
+/** Partitions the server's host from the coordinators, but not from the other servers. */
+function partitionFromCoordinators({ network, tier }: FailoverWorld, { host }: SimulatedRedis): void {
   for (const { id } of tier.members) {
     network.cut(id, host);
     network.cut(host, id);
   }
 }
 
-test("an empty primary that still loads when it is told to take no writes takes none afterwards", async () => {
+test("an empty primary that is fenced while still loading stays fenced afterwards", async () => {
   const { world, servers, first } = await start();
   const [old] = servers;
 
@@ -58,49 +62,49 @@ test("an empty primary that still loads when it is told to take no writes takes 
   old.start({ isWiped: true, loadMs: 250 });
   await runUntilHealthy(world, "after its start");
 
-  mustHave(first, servers);
+  assertHasWrite(first, servers);
 });
 
-test("replicas that have asked an empty primary for its data keep their own, whenever it starts", async () => {
-  // The agent beside it looks at it every 250 ms.
+test("replicas that request a sync from an empty primary keep their data, whenever it restarts", async () => {
+  // The local agent checks the server every 250 ms.
   for (const afterMs of [0, 50, 100, 150, 200]) {
     const { world, servers, first } = await start();
     const [old] = servers;
     await world.run(afterMs);
 
     old.crash();
-    // Before they ask whether it is back, and before a coordinator has them follow another one.
+    // Restart before the replicas reconnect, and before a coordinator points them to another primary.
     old.start({ isWiped: true, loadMs: 0 });
     for (const { process } of world.tier.members) process.freeze();
     await world.run(500);
     for (const { process } of world.tier.members) process.wake();
     await runUntilHealthy(world, "after its start");
 
-    mustHave(first, servers);
+    assertHasWrite(first, servers);
   }
 });
 
-test("a copy of an empty primary's data that has been asked for is not given once its agent has met it", async () => {
+test("a pending full sync from an empty primary is cancelled when its agent reconnects", async () => {
   const { world, servers, first } = await start();
   const [old] = servers;
-  const standing = [world.agentOf(old).process, ...world.tier.members.map(({ process }) => process)];
+  const frozen = [world.agentOf(old).process, ...world.tier.members.map(({ process }) => process)];
 
   old.syncDelayMs = 2_000;
   old.crash();
-  for (const process of standing) process.freeze();
+  for (const process of frozen) process.freeze();
   old.start({ isWiped: true, loadMs: 0 });
-  // Replicas ask every second.
+  // Replicas try to reconnect every second.
   await world.run(1_200);
   world.agentOf(old).wake();
   await world.run(3_000);
-  for (const process of standing) process.wake();
+  for (const process of frozen) process.wake();
   await runUntilHealthy(world, "after its start");
 
-  mustHave(first, servers);
+  assertHasWrite(first, servers);
 });
 
-test("an empty primary gives nothing to its replicas, though the agent beside it stands still", async () => {
-  for (const awayMs of [20, 500, 2_000, 10_000]) {
+test("an empty primary does not overwrite its replicas even if its local agent hangs", async () => {
+  for (const frozenMs of [20, 500, 2_000, 10_000]) {
     const { world, servers, first } = await start();
     const [old, ...others] = servers;
 
@@ -109,21 +113,21 @@ test("an empty primary gives nothing to its replicas, though the agent beside it
     old.crash();
     await world.run(20);
     old.start({ isWiped: true, loadMs: 0 });
-    await world.run(awayMs);
-    mustHave(first, others);
+    await world.run(frozenMs);
+    assertHasWrite(first, others);
     for (const { process } of world.tier.members) process.wake();
-    await world.run(awayMs);
-    mustHave(first, others);
+    await world.run(frozenMs);
+    assertHasWrite(first, others);
     // With an AOF, the writes that it has accepted since could pass for its old data, so the operator decides.
-    if (awayMs === 10_000) world.promote(others[0].addr, { force: true });
+    if (frozenMs === 10_000) world.promote(others[0].addr, { force: true });
     world.agentOf(old).wake();
     await runUntilHealthy(world, "after its start");
 
-    mustHave(first, servers);
+    assertHasWrite(first, servers);
   }
 });
 
-test("an empty primary is met as one that has just started, though its agent starts anew while it loads", async () => {
+test("an empty primary is recognized as restarted even if its agent restarts while it loads", async () => {
   const { world, servers, first } = await start();
   const [old] = servers;
   const agent = world.agentOf(old);
@@ -138,26 +142,26 @@ test("an empty primary is met as one that has just started, though its agent sta
   for (const { process } of world.tier.members) process.wake();
   await runUntilHealthy(world, "after its start");
 
-  mustHave(first, servers);
+  assertHasWrite(first, servers);
 });
 
-test("a new primary goes on leading when the old one is back and loads its data", async () => {
-  for (const awayMs of [100, 150, 200, 250, 300]) {
+test("the new primary keeps its role when the former primary restarts and loads its data", async () => {
+  for (const frozenMs of [100, 150, 200, 250, 300]) {
     const { world, servers, first } = await start();
     const [old] = servers;
 
     old.crash();
-    await world.run(awayMs);
+    await world.run(frozenMs);
     old.start({ loadMs: 5_000 });
     await runUntilHealthy(world, "after its start");
 
-    const { size } = (world.tier.leader as Member).state.failovers;
+    const { size } = (world.tier.leader as MemberModel).state.failovers;
     assert.equal(size, 2, "the first choice, and one in place of the old one");
-    mustHave(first, servers);
+    assertHasWrite(first, servers);
   }
 });
 
-test("a new primary that has lost its data before it led does not lead", async () => {
+test("a chosen replica that loses its data before the promotion does not become the primary", async () => {
   const { world, servers, first } = await start();
   const [old, next, other] = servers;
 
@@ -169,10 +173,10 @@ test("a new primary that has lost its data before it led does not lead", async (
   await runUntilHealthy(world, "without the old one");
 
   assert.equal(other.primary, null);
-  mustHave(first, [next, other]);
+  assertHasWrite(first, [next, other]);
 });
 
-test("one that was away while the primary changed twice is not promoted before one that has gone on", async () => {
+test("a server that missed two primary changes is not promoted over an up-to-date replica", async () => {
   const { world, servers } = await start();
   const [old, next, stale] = servers;
 
@@ -185,7 +189,7 @@ test("one that was away while the primary changed twice is not promoted before o
   await world.run(1_000);
   const late = old.entries.at(-1)?.write ?? 0;
   await world.run(100);
-  // It remains without the data of the others.
+  // Delay the full sync, so that the stale server does not get the newer data.
   old.syncDelayMs = 60_000;
   stale.start({ loadMs: 0 });
   await world.run(1_000);
@@ -196,10 +200,10 @@ test("one that was away while the primary changed twice is not promoted before o
   world.promote(next.addr);
   await runUntilHealthy(world, "without the old one");
 
-  mustHave(late, [next, stale]);
+  assertHasWrite(late, [next, stale]);
 });
 
-test("a change that a deposed coordinator has begun comes to its end", async () => {
+test("a switchover begun by a deposed leader is still brought to an end", async () => {
   const { world, servers } = await start();
   const [old, next] = servers;
 
@@ -209,7 +213,7 @@ test("a change that a deposed coordinator has begun comes to its end", async () 
   await runUntilHealthy(world, "with the change that nobody carries out");
 });
 
-test("a coordinator that could not carry out a change knows the primary when it leads", async () => {
+test("a coordinator that rejected a switchover as a follower keeps the current primary when it becomes the leader", async () => {
   const { world, servers } = await start();
   const [, next, other] = servers;
   const { leader } = world.tier;
@@ -228,24 +232,24 @@ test("a coordinator that could not carry out a change knows the primary when it 
   leader?.process.freeze();
   await world.run(8_000);
 
-  assert.equal(world.unrest, "");
+  assert.equal(world.unhealthyReason, "");
   assert.equal(world.tier.leader?.state.failovers.size, changes, "the primary went on");
 });
 
-test("two that follow each other are brought back to the primary", async () => {
+test("two servers that replicate from each other are pointed back to the primary", async () => {
   const { world, servers } = await start();
   const [old, next, other] = servers;
 
   for (const { host } of [old, other]) for (const { id } of world.tier.members) world.network.cut(id, host);
   world.asStranger(old, "REPLICAOF", ...other.addr.split(":"));
-  await until(world, 100, () => next.primary === null);
+  await runUntil(world, 100, () => next.primary === null);
   await world.run(1_000);
   world.network.heal();
 
   await runUntilHealthy(world, "after the stranger");
 });
 
-test("one who has more, and comes within reach while an old lease runs out, leads in place of who was chosen", async () => {
+test("a fresher replica that becomes reachable while the old lease expires is promoted instead of the first choice", async () => {
   const { world, servers } = await start();
   const [old, behind, ahead] = servers;
   const { network } = world;
@@ -258,30 +262,30 @@ test("one who has more, and comes within reach while an old lease runs out, lead
   await world.run(200);
   const late = old.entries.at(-1)?.write ?? 0;
   await world.run(100);
-  cutOff(world, ahead);
+  partitionFromCoordinators(world, ahead);
   network.power(old.host, false);
   world.agentOf(old).kill();
   old.crash();
-  await until(world, 20, () => behind.primary === FENCE_ADDR);
+  await runUntil(world, 20, () => behind.primary === FENCE_ADDR);
   network.heal();
   network.power(old.host, false);
   await runUntilHealthy(world, "without the old one");
 
-  mustHave(late, [behind, ahead]);
+  assertHasWrite(late, [behind, ahead]);
 });
 
-test("a lease of before a planned change counts for nothing when a stranger promotes its holder", async () => {
-  // The agent beside it looks at it every 250 ms, and asks for another lease every 300 ms.
+test("a lease from before a switchover is invalid when its holder is promoted manually", async () => {
+  // The local agent checks the server every 250 ms and renews its lease every 300 ms.
   for (const afterMs of [0, 50, 100, 150, 200]) {
     const { world, servers } = await start();
     const [old, next] = servers;
     await world.run(afterMs);
 
     world.promote(next.addr);
-    await until(world, 1, () => next.primary === null && !old.isPaused);
-    cutOff(world, old);
+    await runUntil(world, 1, () => next.primary === null && !old.isPaused);
+    partitionFromCoordinators(world, old);
     world.asStranger(old, "REPLICAOF", "NO", "ONE");
-    // Longer than any lease: the observer tells of two that take writes.
+    // Longer than any lease, so that the fencing rules would detect a split brain.
     await world.run(3_000);
     world.network.heal();
 
@@ -289,37 +293,37 @@ test("a lease of before a planned change counts for nothing when a stranger prom
   }
 });
 
-test("what a primary still takes that no coordinator reaches is not lost", async () => {
+test("writes that a primary accepts while partitioned from the coordinators are not lost", async () => {
   const { world, servers } = await start();
   const [old, ...others] = servers;
 
-  cutOff(world, old);
-  await until(world, 20, () => old.primary !== null);
+  partitionFromCoordinators(world, old);
+  await runUntil(world, 20, () => old.primary !== null);
   const last = old.entries.at(-1)?.write ?? 0;
-  await until(world, 20, () => others.some(({ primary }) => primary === null));
+  await runUntil(world, 20, () => others.some(({ primary }) => primary === null));
   world.network.heal();
   await runUntilHealthy(world, "with the old one again");
 
-  mustHave(last, servers);
+  assertHasWrite(last, servers);
 });
 
-test("one that was out of reach follows the new primary, though it has not noticed that the old one's host is gone", async () => {
+test("a replica that was unreachable is pointed to the new primary even if its link to the dead host looks up", async () => {
   const { world, servers } = await start();
   const [old, ...others] = servers;
 
-  cutOff(world, others[1]);
+  partitionFromCoordinators(world, others[1]);
   world.network.power(old.host, false);
   world.agentOf(old).kill();
   old.crash();
-  await until(world, 20, () => others[0].primary === null);
+  await runUntil(world, 20, () => others[0].primary === null);
   world.network.heal();
   world.network.power(old.host, false);
 
   await runUntilHealthy(world, "without the old one");
 });
 
-test("a primary that has just started is granted nothing while another one is about to lead", async () => {
-  // The leader decides about then.
+test("a restarted primary gets no lease while another server is about to be promoted", async () => {
+  // The leader chooses the new primary at about these times.
   for (const afterMs of [204, 222, 228, 234]) {
     const { world, servers } = await start();
     const [old] = servers;
@@ -329,10 +333,10 @@ test("a primary that has just started is granted nothing while another one is ab
     await world.run(afterMs);
     old.start({ loadMs: 300 });
     await world.run(90);
-    cutOff(world, old);
-    await until(world, 5, () => old.primary !== null);
+    partitionFromCoordinators(world, old);
+    await runUntil(world, 5, () => old.primary !== null);
     world.asStranger(old, "REPLICAOF", "NO", "ONE");
-    // Longer than any lease: the observer tells of two that take writes.
+    // Longer than any lease, so that the fencing rules would detect a split brain.
     await world.run(2_000);
     world.network.heal();
 
@@ -340,7 +344,7 @@ test("a primary that has just started is granted nothing while another one is ab
   }
 });
 
-test("a choice that a majority confirms only much later is made anew", async () => {
+test("the leader chooses again if its choice of primary is committed only after a long delay", async () => {
   const { world, servers } = await start();
   const [old, ...others] = servers;
   const { leader, members } = world.tier;
@@ -352,7 +356,7 @@ test("a choice that a majority confirms only much later is made anew", async () 
   await world.run(1_000);
   const late = old.entries.at(-1)?.write ?? 0;
   old.crash();
-  await until(
+  await runUntil(
     world,
     1,
     () => leader?.state.nodes.get(nodeKey({ cluster: "cache", addr: old.addr }))?.state === "down",
@@ -360,8 +364,8 @@ test("a choice that a majority confirms only much later is made anew", async () 
   for (const member of members) {
     if (member === leader) continue;
     member.process.freeze();
-    // So that the same one leads again.
-    member.patienceMs = Infinity;
+    // Prevent an election, so that the same coordinator is the leader afterwards.
+    member.electionTimeoutMs = Infinity;
   }
   await world.run(500);
   old.start({ loadMs: 0 });
@@ -370,21 +374,21 @@ test("a choice that a majority confirms only much later is made anew", async () 
   for (const { process } of members) process.wake();
   await runUntilHealthy(world, "after the choice");
 
-  mustHave(late, servers);
+  assertHasWrite(late, servers);
 });
 
-test("a primary that starts empty after it was replaced gives its data to nobody who still follows it", async () => {
+test("a former primary that restarts empty does not overwrite a replica that still points to it", async () => {
   const { world, servers, first } = await start();
   const [old, next, late] = servers;
   const { tier, clock } = world;
 
-  cutOff(world, late);
+  partitionFromCoordinators(world, late);
   old.crash();
-  await until(world, 20, () => next.primary === null);
+  await runUntil(world, 20, () => next.primary === null);
   await world.run(1_000);
   for (const { process } of tier.members) process.freeze();
   old.syncDelayMs = 2_000;
-  // Right before it is asked whether it is back, which happens every second.
+  // Restart just before the replica's next reconnection attempt, which happens every second.
   await world.run(1_999 - (clock.monotonicMs() % 1_000));
   old.start({ isWiped: true, loadMs: 0 });
   await world.run(4_000);
@@ -392,10 +396,10 @@ test("a primary that starts empty after it was replaced gives its data to nobody
   world.network.heal();
   await runUntilHealthy(world, "after its start");
 
-  mustHave(first, servers);
+  assertHasWrite(first, servers);
 });
 
-test("a primary that is back with its data takes no writes before it is granted them", async () => {
+test("a primary that restarts with its data accepts no writes until it gets a lease", async () => {
   const { world, servers } = await start();
   const [old] = servers;
   for (const { process } of world.tier.members) process.freeze();
@@ -411,7 +415,7 @@ test("a primary that is back with its data takes no writes before it is granted 
   assert.equal(old.entries.length, kept);
 });
 
-test("nobody leads in place of a primary that is cut off while the agent beside it hangs", async () => {
+test("no replica is promoted while the primary is partitioned and its local agent hangs", async () => {
   const { world, servers } = await start();
   const [old, ...others] = servers;
   const { process } = world.agentOf(old);
@@ -422,7 +426,7 @@ test("nobody leads in place of a primary that is cut off while the agent beside 
     world.network.cut(old.host, host);
     world.network.cut(host, old.host);
   }
-  cutOff(world, old);
+  partitionFromCoordinators(world, old);
   await world.run(10_000);
 
   assert.ok(old.takesWrites);
@@ -432,7 +436,7 @@ test("nobody leads in place of a primary that is cut off while the agent beside 
   await runUntilHealthy(world, "when all are back");
 });
 
-test("two that follow each other while both are out of sync are brought back to the primary", async () => {
+test("two out-of-sync replicas that replicate from each other are pointed back to the primary", async () => {
   const { world, servers } = await start();
   const [old, one, other] = servers;
 
@@ -449,7 +453,7 @@ test("two that follow each other while both are out of sync are brought back to 
   await runUntilHealthy(world, "after the stranger");
 });
 
-test("a change that is asked for while the next unattended one has to wait comes to its end all the same", async () => {
+test("a manual promotion completes while automatic failover is backing off", async () => {
   const { world, servers } = await start();
   const [old] = servers;
   old.crash();
@@ -457,44 +461,44 @@ test("a change that is asked for while the next unattended one has to wait comes
   old.start({ loadMs: 0 });
   await runUntilHealthy(world, "with the old one again");
 
-  // The second within a minute.
+  // The second failure within a minute.
   servers.find(({ primary }) => primary === null)?.crash();
   await world.run(3_000);
   const [silent, to] = servers.filter(({ process }) => process.isRunning);
   silent?.process.freeze();
-  // The leader is at it, and asks the silent one, when somebody else's change is committed.
+  // Another change is committed while the leader is waiting for the frozen server to respond.
   world.promote(to?.addr ?? "");
   await world.run(100);
   const command = { type: "beginFailover", cluster: "cache", from: null, to: to?.addr ?? "" } as const;
   world.tier.append(encodeCommand({ atMs: world.clock.wallMs(), by: "operator", command }));
-  await until(world, 20, () => to?.takesWrites === true);
+  await runUntil(world, 20, () => to?.takesWrites === true);
 });
 
-test("one that was promoted by a leader that died keeps its writes, whenever it hangs up on the next leader", async () => {
+test("a server promoted by a leader that died keeps its writes, whenever it closes the next leader's connection", async () => {
   for (let afterMs = 0; afterMs < 20; afterMs++) {
     const { world, servers } = await start();
     const [old, ...others] = servers;
 
     old.crash();
-    await until(world, 0.1, () => others.some(({ takesWrites }) => takesWrites));
+    await runUntil(world, 0.1, () => others.some(({ takesWrites }) => takesWrites));
     const next = others.find(({ takesWrites }) => takesWrites) as SimulatedRedis;
     next.write(-1);
     world.tier.leader?.process.kill();
-    await until(world, 1, () => world.tier.leader !== null);
+    await runUntil(world, 1, () => world.tier.leader !== null);
     await world.run(afterMs);
-    // As the agent beside it does when nobody confirms it.
+    // The local agent does this when no leader confirms the promotion.
     world.asStranger(next, "CLIENT", "KILL", "TYPE", "normal");
     await runUntilHealthy(world, `after a hang-up at ${afterMs} ms`);
 
-    mustHave(-1, others);
-    const givenUp = [...(world.tier.leader?.state.failovers.values() ?? [])].filter(
+    assertHasWrite(-1, others);
+    const abandoned = [...(world.tier.leader?.state.failovers.values() ?? [])].filter(
       ({ end }) => end?.isDone !== true,
     );
-    assert.deepEqual(givenUp, [], `after a hang-up at ${afterMs} ms`);
+    assert.deepEqual(abandoned, [], `after a hang-up at ${afterMs} ms`);
   }
 });
 
-test("the replica that has most is not passed over because it hangs up when it is asked", async () => {
+test("the freshest replica is not skipped because it closes the connection during the leader's query", async () => {
   for (let afterMs = 0; afterMs < 12; afterMs++) {
     const { world, servers } = await start();
     const [old, behind, ahead] = servers;
@@ -504,16 +508,16 @@ test("the replica that has most is not passed over because it hangs up when it i
 
     old.crash();
     const key = nodeKey({ cluster: "cache", addr: old.addr });
-    await until(world, 0.5, () => world.tier.leader?.state.nodes.get(key)?.state === "down");
+    await runUntil(world, 0.5, () => world.tier.leader?.state.nodes.get(key)?.state === "down");
     await world.run(afterMs / 2);
     world.asStranger(ahead, "CLIENT", "KILL", "TYPE", "normal");
     await runUntilHealthy(world, `after a hang-up at ${afterMs / 2} ms`);
 
-    mustHave(-1, [behind, ahead]);
+    assertHasWrite(-1, [behind, ahead]);
   }
 });
 
-test("an empty primary gives nothing to its replicas, though it is back before the agent beside it", async () => {
+test("an empty primary does not overwrite its replicas even if it restarts before its local agent", async () => {
   const { world, servers, first } = await start();
   const [old] = servers;
   world.agentOf(old).kill();
@@ -524,51 +528,51 @@ test("an empty primary gives nothing to its replicas, though it is back before t
   await world.run(3_000);
   await runUntilHealthy(world, "after its start");
 
-  mustHave(first, servers);
+  assertHasWrite(first, servers);
 });
 
-const CAUSES: Readonly<Record<string, (world: World, servers: Three) => void>> = {
-  "a primary that died": (_world, [old]) => old.crash(),
-  "a primary that stands still": (_world, [old]) => old.process.freeze(),
-  "a planned change": (world, [, next]) => world.promote(next.addr),
+const CHANGE_CAUSES: Readonly<Record<string, (world: FailoverWorld, servers: ThreeServers) => void>> = {
+  "primary crash": (_world, [old]) => old.crash(),
+  "primary hang": (_world, [old]) => old.process.freeze(),
+  "planned switchover": (world, [, next]) => world.promote(next.addr),
 };
-/** From the choice until the last of its steps is recorded. Milliseconds. */
+/** The time from choosing the new primary until the last step of the change is recorded. */
 const STEPS_MS = 60;
 
-for (const [name, cause] of Object.entries(CAUSES)) {
-  test(`${name}: at whichever step the leader dies, the next one ends it and no write is lost`, async () => {
+for (const [name, cause] of Object.entries(CHANGE_CAUSES)) {
+  test(`${name}: at whichever step the leader dies, the next leader finishes the change and no write is lost`, async () => {
     const rounds = effort("ROUNDS", { usual: 6, all: STEPS_MS });
     for (let afterMs = 0; afterMs < STEPS_MS; afterMs += STEPS_MS / rounds) {
       const { world, servers } = await start();
-      const leader = world.tier.leader as Member;
+      const leader = world.tier.leader as MemberModel;
       const last = servers[1].entries.at(-1)?.write ?? 0;
 
       cause(world, servers);
-      await until(world, 1, () => failoverUnderWay(leader.state, "cache") !== undefined);
+      await runUntil(world, 1, () => failoverUnderWay(leader.state, "cache") !== undefined);
       await world.run(afterMs);
       leader.process.kill();
-      const taking = servers.find(({ takesWrites }) => takesWrites);
-      taking?.write(-1);
+      const writable = servers.find(({ takesWrites }) => takesWrites);
+      writable?.write(-1);
       await world.run(6_000);
       servers[0].process.wake();
       await runUntilHealthy(world, `after ${afterMs} ms`);
 
       const living = servers.filter(({ process }) => !process.isDead);
-      mustHave(taking === undefined ? last : -1, living);
+      assertHasWrite(writable === undefined ? last : -1, living);
     }
   });
 }
 
-test("a replica that could not be told of a change does not go on following by way of the old primary", async () => {
+test("a replica that missed a switchover does not keep replicating through the former primary", async () => {
   const { world, servers } = await start();
   const [old, next, other] = servers;
-  const leader = world.tier.leader as Member;
+  const leader = world.tier.leader as MemberModel;
 
   world.promote(next.addr);
-  await until(world, 0.1, () => primaryRecord(leader.state, "cache")?.to === next.addr);
-  cutOff(world, other);
+  await runUntil(world, 0.1, () => primaryRecord(leader.state, "cache")?.to === next.addr);
+  partitionFromCoordinators(world, other);
   await world.run(100);
-  // With all that it has still to send.
+  // Killing the leader also drops the commands that it has not sent yet.
   leader.process.kill();
   await world.run(5_000);
   assert.deepEqual([other.primary, other.link], [old.addr, "connected"]);
@@ -577,32 +581,32 @@ test("a replica that could not be told of a change does not go on following by w
     world.network.restore(other.host, id);
   }
 
-  await until(world, 100, () => other.primary === next.addr);
+  await runUntil(world, 100, () => other.primary === next.addr);
 });
 
-test("a new leader does not stumble over a change that the one before has ended with its last entry", async () => {
+test("a new leader reports no error about a switchover that its predecessor finished with its last entry", async () => {
   const { world, servers } = await start();
   const [, next] = servers;
-  const leader = world.tier.leader as Member;
+  const leader = world.tier.leader as MemberModel;
 
   world.promote(next.addr);
-  await until(world, 0.1, () => primaryRecord(leader.state, "cache")?.to === next.addr);
+  await runUntil(world, 0.1, () => primaryRecord(leader.state, "cache")?.to === next.addr);
   leader.process.kill();
   await runUntilHealthy(world, "with the next leader");
 
   assert.doesNotMatch(world.trace.lines().join("\n"), /failover.not_aligned/);
 });
 
-test("a primary that is fenced before any replica has its data does not give way to an empty one", async () => {
-  const world = new World(1);
-  const [primary, ...others] = world.servers as unknown as Three;
-  // Without a replica Redis counts nothing.
+test("a primary that is fenced before any replica has synced is not replaced by an empty replica", async () => {
+  const world = new FailoverWorld(1);
+  const [primary, ...others] = world.servers as unknown as ThreeServers;
+  // Without a replica, Redis does not advance its replication offset.
   Object.assign(primary, { entries: [{ write: -1 }], write: () => undefined, syncDelayMs: 5_000 });
   for (const each of others) Object.assign(each, { write: () => undefined });
-  await until(world, 10, () => others.every((each) => each.primary === primary.addr));
+  await runUntil(world, 10, () => others.every((each) => each.primary === primary.addr));
 
   world.asStranger(primary, "REPLICAOF", ...FENCE_ADDR.split(":"));
   await runUntilHealthy(world, "after the fence");
 
-  mustHave(-1, world.servers);
+  assertHasWrite(-1, world.servers);
 });

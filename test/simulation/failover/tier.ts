@@ -13,21 +13,21 @@ const TICK_MS = 50;
 const TIMEOUT_MS = 10_000;
 const NO_PAYLOAD = new Uint8Array();
 
-/** One log that the members share, and who leads it: what Raft promises, and no more than that. */
-export class Tier {
-  readonly members: readonly Member[];
+/** An abstract model of the coordinators: one shared log and a leader, with only the guarantees that Raft gives. */
+export class TierModel {
+  readonly members: readonly MemberModel[];
   readonly #network: FailoverNetwork;
   readonly entries: { readonly term: number; readonly payload: Uint8Array }[] = [];
   #term = 0;
 
   constructor(ids: readonly string[], network: FailoverNetwork, note: (who: string, what: string) => void) {
     this.#network = network;
-    this.members = ids.map((id) => new Member(id, this, network, note));
+    this.members = ids.map((id) => new MemberModel(id, this, network, note));
     this.#tick();
   }
 
-  /** The one that a majority follows; there may be none, and others that have not noticed. */
-  get leader(): Member | null {
+  /** The leader of the current term if it reaches a quorum. Other members may still believe that they lead. */
+  get leader(): MemberModel | null {
     const leader = this.members.find(({ isLeader, term }) => isLeader && term === this.#term);
     return leader !== undefined && this.#hasMajority(leader) ? leader : null;
   }
@@ -43,12 +43,12 @@ export class Tier {
     return this.entries.length;
   }
 
-  #follows(member: Member): boolean {
+  #follows(member: MemberModel): boolean {
     const { leader } = this;
     return leader !== null && (leader === member || this.#network.connects(leader.id, member.id));
   }
 
-  #hasMajority(member: Member): boolean {
+  #hasMajority(member: MemberModel): boolean {
     if (!member.process.isRunning) return false;
     const reached = this.members.filter(
       (other) => other === member || (other.process.isRunning && this.#network.connects(member.id, other.id)),
@@ -63,11 +63,11 @@ export class Tier {
     for (const member of this.members) {
       if (!member.process.isRunning) continue;
       if (this.#follows(member) && leader !== null) {
-        member.heardMs = nowMs;
-        member.patienceMs = ELECTION_MS * (1 + random());
+        member.lastContactMs = nowMs;
+        member.electionTimeoutMs = ELECTION_MS * (1 + random());
         if (member !== leader) member.follow(leader.id, this.#term);
         member.catchUp();
-      } else if (member.isLeader && nowMs - member.heardMs > member.patienceMs) {
+      } else if (member.isLeader && nowMs - member.lastContactMs > member.electionTimeoutMs) {
         member.follow(null, member.term);
       }
     }
@@ -76,55 +76,60 @@ export class Tier {
   }
 
   #elect(nowMs: number): void {
-    const isFree = (member: Member): boolean => nowMs - member.heardMs >= ELECTION_MS;
+    const mayVote = (member: MemberModel): boolean => nowMs - member.lastContactMs >= ELECTION_MS;
     const candidate = this.members.find(
       (member) =>
         !member.isLeader &&
-        nowMs - member.heardMs >= member.patienceMs &&
+        nowMs - member.lastContactMs >= member.electionTimeoutMs &&
         this.#hasMajority(member) &&
         this.members.filter(
           (other) =>
             other === member ||
-            (isFree(other) && other.process.isRunning && this.#network.connects(member.id, other.id)),
+            (mayVote(other) && other.process.isRunning && this.#network.connects(member.id, other.id)),
         ).length *
           2 >
           this.members.length,
     );
     if (candidate === undefined) return;
-    candidate.heardMs = nowMs;
+    candidate.lastContactMs = nowMs;
     candidate.lead(++this.#term);
     const term = this.#term;
-    // What earlier leaders have committed, it may only know when an entry of its own is committed.
+    // A new leader learns what earlier leaders committed only when an entry of its own term commits.
     this.#network.clock.after(1 + this.#network.random() * 8, () => {
       if (this.leader?.term === term) this.append(NO_PAYLOAD);
     });
   }
 }
 
-/** A coordinator's part in it: its own copy of the state, and what it believes. */
-export class Member {
+/** One coordinator in the model, with its own copy of the state and its own view of who is the leader. */
+export class MemberModel {
   readonly id: string;
-  readonly #tier: Tier;
+  readonly #tier: TierModel;
   readonly #network: FailoverNetwork;
   readonly #machine = new StateMachine();
   readonly #note: (who: string, what: string) => void;
   readonly #results = new Map<number, CommandResult>();
   #waiting: { readonly index: number; readonly wake: () => void }[] = [];
-  #applied = new Set<(applied: AppliedEntry) => void>();
-  #leaderships = new Set<(leadership: Leadership) => void>();
+  #appliedListeners = new Set<(applied: AppliedEntry) => void>();
+  #leadershipListeners = new Set<(leadership: Leadership) => void>();
   process: SimulatedProcess;
   leadership: Leadership = { isLeader: false, leaderId: null, term: 0 };
-  heardMs: number;
-  patienceMs: number;
+  lastContactMs: number;
+  electionTimeoutMs: number;
 
-  constructor(id: string, tier: Tier, network: FailoverNetwork, note: (who: string, what: string) => void) {
+  constructor(
+    id: string,
+    tier: TierModel,
+    network: FailoverNetwork,
+    note: (who: string, what: string) => void,
+  ) {
     this.id = id;
     this.#tier = tier;
     this.#network = network;
     this.#note = note;
     this.process = new SimulatedProcess(network.clock, id);
-    this.heardMs = network.clock.monotonicMs();
-    this.patienceMs = ELECTION_MS * (1 + network.random());
+    this.lastContactMs = network.clock.monotonicMs();
+    this.electionTimeoutMs = ELECTION_MS * (1 + network.random());
   }
 
   get state(): Replica["state"] {
@@ -139,25 +144,25 @@ export class Member {
     return this.leadership.term;
   }
 
-  /** The program starts again: its disk is as it was. */
+  /** Restarts the process. The applied state is kept. */
   restart(): void {
     const { clock, random } = this.#network;
     this.process = new SimulatedProcess(clock, this.id, (random() - 0.5) * 400);
-    this.#applied = new Set();
-    this.#leaderships = new Set();
+    this.#appliedListeners = new Set();
+    this.#leadershipListeners = new Set();
     this.#waiting = [];
     this.leadership = { isLeader: false, leaderId: null, term: this.term };
-    this.heardMs = clock.monotonicMs();
+    this.lastContactMs = clock.monotonicMs();
   }
 
   lead(term: number): void {
     this.#note(this.id, `leads in term ${term}`);
-    this.#become({ isLeader: true, leaderId: this.id, term });
+    this.#setLeadership({ isLeader: true, leaderId: this.id, term });
   }
 
   follow(leaderId: string | null, term: number): void {
     if (this.leadership.leaderId !== leaderId || this.term !== term)
-      this.#become({ isLeader: false, leaderId, term });
+      this.#setLeadership({ isLeader: false, leaderId, term });
   }
 
   catchUp(): void {
@@ -167,7 +172,7 @@ export class Member {
       if (entry === undefined) return;
       const applied = this.#machine.apply({ index, ...entry });
       this.#results.set(index, applied.result);
-      for (const listener of this.#applied) listener(applied);
+      for (const listener of this.#appliedListeners) listener(applied);
     }
     const isDone = ({ index }: { readonly index: number }): boolean => index <= this.state.index;
     const done = this.#waiting.filter(isDone);
@@ -179,8 +184,8 @@ export class Member {
     return {
       leadership: (): Leadership => this.leadership,
       onLeadership: (listener: (leadership: Leadership) => void) => {
-        this.#leaderships.add(listener);
-        return () => void this.#leaderships.delete(listener);
+        this.#leadershipListeners.add(listener);
+        return () => void this.#leadershipListeners.delete(listener);
       },
     };
   }
@@ -189,19 +194,19 @@ export class Member {
     return {
       state: this.state,
       propose: async (command, by, requestId) => {
-        const index = await this.#ask("NOT_LEADER", () =>
+        const index = await this.#callLeader("NOT_LEADER", () =>
           this.#tier.append(this.#encode(command, by, requestId)),
         );
         const result = this.#results.get(index) as CommandResult;
         return { result, position: { index, term: this.#tier.entries[index - 1]?.term ?? 0 } };
       },
       onApplied: (listener) => {
-        this.#applied.add(listener);
-        return () => void this.#applied.delete(listener);
+        this.#appliedListeners.add(listener);
+        return () => void this.#appliedListeners.delete(listener);
       },
       onReplaced: () => () => undefined,
       readBarrier: async () => {
-        await this.#ask("UNREACHABLE", () => this.#tier.entries.length);
+        await this.#callLeader("UNREACHABLE", () => this.#tier.entries.length);
       },
     };
   }
@@ -211,8 +216,8 @@ export class Member {
     return encodeCommand(requestId === "" ? stamped : { ...stamped, requestId });
   }
 
-  /** Resolves with an index of the log when that is applied here. Whoever is no leader asks the one that is. */
-  #ask(code: "NOT_LEADER" | "UNREACHABLE", answer: () => number): Promise<number> {
+  /** Runs `onLeader` once a leader is reachable. Resolves with the index it returns, after this member applies it. */
+  #callLeader(code: "NOT_LEADER" | "UNREACHABLE", onLeader: () => number): Promise<number> {
     const { process } = this;
     const { random, maxDelayMs } = this.#network;
     const untilMs = process.monotonicMs() + TIMEOUT_MS;
@@ -220,13 +225,14 @@ export class Member {
       const fail = (): void => reject(new ClusterduckError(code, "no leader confirmed it in time"));
       const attempt = (): void => {
         const { leader } = this.#tier;
-        const isHeard = leader !== null && (leader === this || this.#network.connects(leader.id, this.id));
-        if (!isHeard) {
+        const isReachable =
+          leader !== null && (leader === this || this.#network.connects(leader.id, this.id));
+        if (!isReachable) {
           if (process.monotonicMs() >= untilMs) fail();
           else process.after(TICK_MS, attempt);
           return;
         }
-        const index = answer();
+        const index = onLeader();
         const cancel = process.after(untilMs - process.monotonicMs(), fail);
         const wake = (): void =>
           void process.after(0.1 + random() * maxDelayMs, () => {
@@ -240,8 +246,8 @@ export class Member {
     });
   }
 
-  #become(leadership: Leadership): void {
+  #setLeadership(leadership: Leadership): void {
     this.leadership = leadership;
-    for (const listener of this.#leaderships) queueMicrotask(() => listener(leadership));
+    for (const listener of this.#leadershipListeners) queueMicrotask(() => listener(leadership));
   }
 }

@@ -26,7 +26,7 @@ import type { ClientSession } from "./redis-commands.js";
 import { WRITE_BYTES } from "./redis-replication.js";
 import { SimulatedRedis } from "./redis.js";
 import type { RedisEvents } from "./redis.js";
-import { Tier } from "./tier.js";
+import { TierModel } from "./tier.js";
 import { WriteLedger } from "./write-ledger.js";
 
 const CLUSTER = "cache";
@@ -38,16 +38,16 @@ const SAMPLE_EVERY_MS = 250;
 const STEP_MS = 500;
 
 /** Three coordinators, three servers with a local agent each, and clients that write to any server that accepts it. */
-export class World {
+export class FailoverWorld {
   readonly clock = new VirtualClock({ turns: 0 });
   readonly random: Random;
   readonly network: FailoverNetwork;
   readonly trace: Trace;
   readonly servers: readonly SimulatedRedis[];
   readonly agents: readonly SimulatedAgent[];
-  readonly tier: Tier;
+  readonly tier: TierModel;
   readonly coordinators: readonly SimulatedCoordinator[];
-  readonly observer: FencingRules;
+  readonly fencingRules: FencingRules;
   readonly ledger: WriteLedger;
   readonly #exemptions = new Exemptions(this.clock, (redis) => this.agentOf(redis));
   readonly #promotions: PromotionRules;
@@ -73,7 +73,7 @@ export class World {
     this.network = new FailoverNetwork(this.clock, this.random);
     this.trace = new Trace(echo);
     const note = (who: string, what: string, detail?: unknown): void => this.note(who, what, detail);
-    this.observer = new FencingRules({
+    this.fencingRules = new FencingRules({
       nowMs: () => this.clock.monotonicMs(),
       servers: () => this.servers,
       agentOf: (redis) => this.agentOf(redis),
@@ -99,7 +99,7 @@ export class World {
     for (const addr of ADDRS)
       peers.set(addr, new SimulatedRedis(addr, this.network, peers, this.#redisEvents()));
     this.servers = [...peers.values()];
-    this.tier = new Tier(["c1", "c2", "c3"], this.network, note);
+    this.tier = new TierModel(["c1", "c2", "c3"], this.network, note);
     this.agents = this.servers.map(
       (redis) =>
         new SimulatedAgent({
@@ -113,8 +113,8 @@ export class World {
           ask: (agent) => {
             for (const coordinator of this.coordinators) coordinator.ask(agent);
           },
-          onLease: (_agent, word, askedTrueMs) =>
-            this.#check(() => this.observer.onLease(redis, word, askedTrueMs)),
+          onLease: (_agent, response, requestedAtWorldMs) =>
+            this.#check(() => this.fencingRules.onLease(redis, response, requestedAtWorldMs)),
         }),
     );
     this.coordinators = this.tier.members.map(
@@ -232,15 +232,15 @@ export class World {
     );
   }
 
-  /** Why the cluster is not healthy yet. Empty: it is healthy. */
-  get unrest(): string {
+  /** Why the cluster is not healthy yet. Empty if it is healthy. */
+  get unhealthyReason(): string {
     const state = this.tier.leader?.state;
     if (state === undefined) return "the coordinators have no leader";
     const open = failoverUnderWay(state, CLUSTER);
     if (open !== undefined) return `failover ${open.id} has not ended`;
-    const taking = this.servers.filter(({ takesWrites }) => takesWrites);
-    const [primary] = taking;
-    if (primary === undefined || taking.length > 1) return `${taking.length} servers take writes`;
+    const writable = this.servers.filter(({ takesWrites }) => takesWrites);
+    const [primary] = writable;
+    if (primary === undefined || writable.length > 1) return `${writable.length} servers take writes`;
     const chosen = this.committedPrimary?.addr;
     if (chosen !== primary.addr) return `${primary.addr} takes writes, and ${chosen} was chosen`;
     // Chained replication is accepted.
@@ -280,7 +280,7 @@ export class World {
 
   #redisEvents(): RedisEvents {
     const exemptions = this.#exemptions;
-    const onChange = (): void => this.#check(() => this.observer.onChange());
+    const onChange = (): void => this.#check(() => this.fencingRules.onChange());
     return {
       note: (who, what, detail) => this.note(who, what, detail),
       onChange,
@@ -304,7 +304,7 @@ export class World {
           onReceived: (entries) =>
             this.#check(() => {
               onReceived(entries);
-              if (from.run === run) this.observer.onFullSync(from, to);
+              if (from.run === run) this.fencingRules.onFullSync(from, to);
             }),
         };
       },
@@ -325,7 +325,7 @@ export class World {
     const isReached =
       leader !== null && primary !== undefined && this.network.connects(leader.id, primary.host);
     this.#promotions.sample(isReached ? leader.term : null);
-    if (primary !== undefined && this.unrest === "") this.#exemptions.onHealthy(primary);
+    if (primary !== undefined && this.unhealthyReason === "") this.#exemptions.onHealthy(primary);
     this.clock.after(SAMPLE_EVERY_MS, () => this.#sample());
   }
 

@@ -1,31 +1,31 @@
-/** An observer that checks services as the real schedule does: cadence with jitter, quick looks after a miss. */
+/** An observer that probes services like the real scheduler: a jittered interval, and fast retries after a failure. */
 import type { Random } from "../../../common/async/random.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../../common/model/observation.js";
 import { BAD_STATUS, PASSED, REFUSED, TIMED_OUT, aReport } from "../../support/decision-fixtures.js";
-import type { Timeline } from "./timeline.js";
+import type { EventQueue } from "./timeline.js";
 
-export type Service = {
+export type SimulatedService = {
   readonly node: NodeRef;
-  /** late: answers after up to three seconds. */
+  /** A `late` service responds after up to three seconds. */
   mode: "answers" | "late" | "errors" | "hangs" | "dead";
-  /** A supervisor tells its agent when it exits. */
+  /** A supervisor reports the exit of the process to the local agent. */
   readonly isSupervised: boolean;
-  /** When it last changed, for the invariants. */
+  /** When `mode` last changed. */
   changedAtMs: number;
 };
 
-export type ObserverOptions = {
-  readonly timeline: Timeline;
+export type SimulatedObserverOptions = {
+  readonly timeline: EventQueue;
   readonly random: Random;
-  /** Chance that one check of a live service times out. */
+  /** The probability that a check of a live service times out. */
   readonly lossRate: () => number;
-  /** Its self-doubt: it is this much more patient, and looks less often at what passes. */
+  /** The observer's overload level. It stretches timeouts, and the interval between checks of passing services. */
   readonly doubtLevel: () => number;
-  /** Nothing answers this observer: it is cut off. */
+  /** Whether the observer is partitioned, so that all its checks time out. */
   readonly isCutOff: () => boolean;
-  /** Milliseconds a report travels. */
+  /** The network delay of a report. */
   readonly delayMs: () => number;
   readonly deliver: (reports: readonly ObservationReport[]) => void;
 };
@@ -33,59 +33,59 @@ export type ObserverOptions = {
 const EVERY_MS = 1_000;
 const TIMEOUT_MS = 1_000;
 const LATE_MAX_MS = 3_000;
-const QUICK_MS = 250;
-const REFUSED_AGAIN_MS = 105;
+const FAST_RETRY_MS = 250;
+const REFUSED_RETRY_MS = 105;
 
 type Watch = {
-  readonly service: Service;
+  readonly service: SimulatedService;
   isAssigned: boolean;
   probedUntilMs: number;
   isPassing: boolean;
   consecutive: number;
   refusals: number;
   refusedAtMs: number;
-  /** Only the newest planned look counts. */
+  /** The number of the latest scheduled check. Timers with an older number do nothing. 0 if none is scheduled. */
   plan: number;
 };
 
 export class SimulatedObserver {
-  readonly #options: ObserverOptions;
+  readonly #options: SimulatedObserverOptions;
   readonly #watches = new Map<string, Watch>();
   #isStopped = false;
 
-  constructor(options: ObserverOptions) {
+  constructor(options: SimulatedObserverOptions) {
     this.#options = options;
   }
 
-  assign(services: readonly Service[]): void {
+  assign(services: readonly SimulatedService[]): void {
     const wanted = new Set(services.map((service) => nodeKey(service.node)));
     for (const [key, watch] of this.#watches) watch.isAssigned = wanted.has(key);
     for (const service of services) {
-      const watch = this.#watch(service);
+      const watch = this.#watchOf(service);
       watch.isAssigned = true;
-      if (watch.plan === 0) this.#plan(watch, this.#options.random() * EVERY_MS);
+      if (watch.plan === 0) this.#scheduleCheck(watch, this.#options.random() * EVERY_MS);
     }
   }
 
-  probe(service: Service, durationMs: number): void {
-    const watch = this.#watch(service);
+  probe(service: SimulatedService, durationMs: number): void {
+    const watch = this.#watchOf(service);
     watch.probedUntilMs = this.#options.timeline.nowMs + durationMs;
-    this.#plan(watch, 1);
+    this.#scheduleCheck(watch, 1);
   }
 
-  /** The connection broke: look at once. */
-  connectionLost(service: Service, hasExited: boolean): void {
+  /** Checks the service immediately, because its connection broke. */
+  connectionLost(service: SimulatedService, hasExited: boolean): void {
     const watch = this.#watches.get(nodeKey(service.node));
     if (watch === undefined || watch.plan === 0) return;
     const delayMs = 1 + this.#options.random() * 4;
-    this.#plan(watch, delayMs, hasExited);
+    this.#scheduleCheck(watch, delayMs, hasExited);
   }
 
   stop(): void {
     this.#isStopped = true;
   }
 
-  #watch(service: Service): Watch {
+  #watchOf(service: SimulatedService): Watch {
     const key = nodeKey(service.node);
     const known = this.#watches.get(key);
     if (known !== undefined) return known;
@@ -103,15 +103,15 @@ export class SimulatedObserver {
     return watch;
   }
 
-  #plan(watch: Watch, delayMs: number, hasExited = false): void {
+  #scheduleCheck(watch: Watch, delayMs: number, hasExited = false): void {
     const plan = (watch.plan += 1);
     this.#options.timeline.in(delayMs, () => {
       if (this.#isStopped || watch.plan !== plan) return;
-      this.#look(watch, plan, hasExited);
+      this.#check(watch, plan, hasExited);
     });
   }
 
-  #look(watch: Watch, plan: number, hasExited: boolean): void {
+  #check(watch: Watch, plan: number, hasExited: boolean): void {
     const { timeline, random } = this.#options;
     const isWanted = watch.isAssigned || watch.probedUntilMs > timeline.nowMs;
     if (!isWanted) {
@@ -121,9 +121,9 @@ export class SimulatedObserver {
     const startedAtMs = timeline.nowMs;
     const stretch = 1 + this.#options.doubtLevel();
     const timeoutMs = TIMEOUT_MS * stretch;
-    const answerMs = random() * (watch.service.mode === "late" ? LATE_MAX_MS : 3);
-    const outcome = answerMs > timeoutMs ? TIMED_OUT : this.#see(watch);
-    const durationMs = outcome === TIMED_OUT ? timeoutMs : answerMs;
+    const responseMs = random() * (watch.service.mode === "late" ? LATE_MAX_MS : 3);
+    const outcome = responseMs > timeoutMs ? TIMED_OUT : this.#observe(watch);
+    const durationMs = outcome === TIMED_OUT ? timeoutMs : responseMs;
     timeline.in(durationMs, () => {
       if (!this.#isStopped) this.#report(watch, outcome, hasExited && outcome === REFUSED);
     });
@@ -132,14 +132,14 @@ export class SimulatedObserver {
     const isQuick = (isMissed && watch.consecutive < 4) || watch.probedUntilMs > startedAtMs;
     const everyMs = EVERY_MS * (isMissed || watch.consecutive < 2 ? 1 : stretch);
     const nextMs = isRefused
-      ? REFUSED_AGAIN_MS
+      ? REFUSED_RETRY_MS
       : isQuick
-        ? QUICK_MS * stretch
+        ? FAST_RETRY_MS * stretch
         : everyMs * (0.9 + 0.2 * random());
-    if (watch.plan === plan) this.#plan(watch, nextMs);
+    if (watch.plan === plan) this.#scheduleCheck(watch, nextMs);
   }
 
-  #see(watch: Watch): Observation {
+  #observe(watch: Watch): Observation {
     if (this.#options.isCutOff()) return TIMED_OUT;
     if (watch.service.mode === "hangs") return TIMED_OUT;
     if (watch.service.mode === "dead") return REFUSED;

@@ -1,11 +1,11 @@
-/** Scenarios of the decision model, each with a seed. Replay one: SEED=7 node --import tsx --test FILE */
+/** Seeded scenarios for health decisions. Replay one seed: SEED=7 node --import tsx --test FILE */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ABSTAIN_LEVEL } from "../../../common/model/assignment.js";
 import { POLICY } from "../../support/decision-fixtures.js";
 import { effort } from "../../support/effort.js";
-import { Simulation } from "./simulation.js";
-import type { SimulationOptions } from "./simulation.js";
+import { HealthSimulation } from "./simulation.js";
+import type { HealthSimulationOptions } from "./simulation.js";
 
 const REPLAY = process.env["SEED"];
 const SEEDS = effort("SEEDS", { usual: 8, all: 20 });
@@ -18,9 +18,9 @@ function replay(seed: number): string {
   return `seed ${seed}; replay: SEED=${seed} node --import tsx --test test/simulation/health/scenarios.test.ts`;
 }
 
-/** Runs until every node is healthy and the coordinator has heard a full round. */
-function settled(options: SimulationOptions): Simulation {
-  const simulation = new Simulation(options).runUntil(10_000);
+/** Starts a simulation, runs it for 10 s, and asserts that every node is healthy. */
+function startHealthy(options: HealthSimulationOptions): HealthSimulation {
+  const simulation = new HealthSimulation(options).runUntil(10_000);
   for (const service of simulation.services) {
     assert.equal(
       simulation.stateOf(service),
@@ -36,10 +36,10 @@ function percentile(values: readonly number[], share: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? Number.NaN;
 }
 
-test("a killed service is down at once when its agent stands beside it", (context) => {
+test("a killed service with a local agent is marked down immediately", (context) => {
   const times: { supervised: number[]; refused: number[] } = { supervised: [], refused: [] };
   for (const seed of seeds(SEEDS)) {
-    const simulation = settled({ seed, nodes: 5, agents: 2 });
+    const simulation = startHealthy({ seed, nodes: 5, agents: 2 });
     const [victim] = simulation.services;
     assert.ok(victim);
 
@@ -50,7 +50,7 @@ test("a killed service is down at once when its agent stands beside it", (contex
     assert.equal(death?.to, "down", replay(seed));
     assert.equal(death?.isConclusive, true, replay(seed));
     (victim.isSupervised ? times.supervised : times.refused).push(death.atMs - 10_000);
-    assert.deepEqual(simulation.faults, [], replay(seed));
+    assert.deepEqual(simulation.violations, [], replay(seed));
   }
   for (const [kind, values] of Object.entries(times)) {
     context.diagnostic(
@@ -62,26 +62,26 @@ test("a killed service is down at once when its agent stands beside it", (contex
   assert.ok(percentile(times.refused, 0.99) < 300, `refused p99 ${percentile(times.refused, 0.99)}`);
 });
 
-test("ten services that die together are one cut", () => {
+test("ten services that die together are marked down in one decision", () => {
   for (const seed of seeds(SEEDS)) {
-    const simulation = settled({ seed, nodes: 50, agents: 5 });
-    const cutsBefore = simulation.cuts.length;
+    const simulation = startHealthy({ seed, nodes: 50, agents: 5 });
+    const decisionsBefore = simulation.decisions.length;
 
     for (const victim of simulation.services.slice(0, 10)) {
       simulation.timeline.in(simulation.random() * 10, () => simulation.kill(victim));
     }
     simulation.runUntil(14_000);
 
-    const cuts = simulation.cuts.slice(cutsBefore);
-    const sizes = cuts.map((cut) => cut.transitions.length);
+    const decisions = simulation.decisions.slice(decisionsBefore);
+    const sizes = decisions.map((decision) => decision.transitions.length);
     assert.deepEqual(sizes, [10], replay(seed));
-    assert.deepEqual(simulation.faults, [], replay(seed));
+    assert.deepEqual(simulation.violations, [], replay(seed));
   }
 });
 
-test("a service that hangs is down within ten seconds, though its port is open", () => {
+test("a service that hangs is marked down within ten seconds even though its port is open", () => {
   for (const seed of seeds(SEEDS)) {
-    const simulation = settled({ seed, nodes: 6, agents: seed % 2 === 0 ? 2 : 0 });
+    const simulation = startHealthy({ seed, nodes: 6, agents: seed % 2 === 0 ? 2 : 0 });
     const [victim] = simulation.services;
     assert.ok(victim);
 
@@ -94,10 +94,10 @@ test("a service that hangs is down within ten seconds, though its port is open",
   }
 });
 
-test("killing an agent changes no service's state, and neither does its return", () => {
+test("killing and restarting an agent changes no service's state", () => {
   for (const seed of seeds(SEEDS)) {
-    const simulation = settled({ seed, nodes: 8, agents: 2 });
-    const cutsBefore = simulation.cuts.length;
+    const simulation = startHealthy({ seed, nodes: 8, agents: 2 });
+    const decisionsBefore = simulation.decisions.length;
     simulation.lossRate = 0.005;
 
     simulation.killAgent("a0");
@@ -105,13 +105,13 @@ test("killing an agent changes no service's state, and neither does its return",
     simulation.startAgent("a0");
     simulation.runUntil(70_000);
 
-    assert.deepEqual(simulation.cuts.slice(cutsBefore), [], replay(seed));
+    assert.deepEqual(simulation.decisions.slice(decisionsBefore), [], replay(seed));
   }
 });
 
-test("a host that loses power takes its services with it, seen by the coordinator's own probe", () => {
+test("when a host loses power, the coordinator's own probe marks its service down", () => {
   for (const seed of seeds(SEEDS)) {
-    const simulation = settled({ seed, nodes: 12, agents: 12 });
+    const simulation = startHealthy({ seed, nodes: 12, agents: 12 });
     const [victim] = simulation.services;
     assert.ok(victim);
 
@@ -127,22 +127,22 @@ test("a host that loses power takes its services with it, seen by the coordinato
   }
 });
 
-test("lost packets alone remove nobody", () => {
+test("packet loss alone removes no node", () => {
   for (const seed of seeds(SEEDS)) {
-    const simulation = settled({ seed, nodes: 20, agents: 4, agentlessShare: 0.3 });
-    const cutsBefore = simulation.cuts.length;
+    const simulation = startHealthy({ seed, nodes: 20, agents: 4, agentlessShare: 0.3 });
+    const decisionsBefore = simulation.decisions.length;
     // One check in fifty fails: far above what 10 % packet loss does to a persistent connection (0.08 %).
     simulation.lossRate = 0.02;
 
     simulation.runUntil(130_000);
 
-    assert.deepEqual(simulation.cuts.slice(cutsBefore), [], replay(seed));
+    assert.deepEqual(simulation.decisions.slice(decisionsBefore), [], replay(seed));
   }
 });
 
-test("when everything vanishes at once, all are shown as down, and go on getting their traffic", () => {
+test("when all services hang together, they are marked down but panic mode keeps them in rotation", () => {
   for (const seed of seeds(SEEDS)) {
-    const simulation = settled({ seed, nodes: 20, agents: 4, agentlessShare: 0.5 });
+    const simulation = startHealthy({ seed, nodes: 20, agents: 4, agentlessShare: 0.5 });
 
     simulation.services.forEach((service) => simulation.hang(service));
     simulation.runUntil(60_000);
@@ -151,13 +151,13 @@ test("when everything vanishes at once, all are shown as down, and go on getting
       assert.equal(simulation.stateOf(service), "down", replay(seed));
       assert.equal(simulation.rotationOf(service), "in by panic", replay(seed));
     }
-    assert.deepEqual(simulation.faults, [], replay(seed));
+    assert.deepEqual(simulation.violations, [], replay(seed));
   }
 });
 
-test("of many that hang, the budget's share leaves, and the others serve on though they are down", () => {
+test("when many services hang, only as many as the removal budget allows leave rotation", () => {
   for (const seed of seeds(SEEDS)) {
-    const simulation = settled({ seed, nodes: 20, agents: 4, agentlessShare: 0.5 });
+    const simulation = startHealthy({ seed, nodes: 20, agents: 4, agentlessShare: 0.5 });
     const hung = simulation.services.slice(0, 9);
 
     hung.forEach((service) => simulation.hang(service));
@@ -173,17 +173,17 @@ test("of many that hang, the budget's share leaves, and the others serve on thou
       [...Array<string>(3).fill("in by budget"), ...Array<string>(6).fill("out")],
       replay(seed),
     );
-    assert.deepEqual(simulation.faults, [], replay(seed));
+    assert.deepEqual(simulation.violations, [], replay(seed));
   }
 });
 
-test("a coordinator that is cut off from everything and knows it becomes unsure, and removes nobody", () => {
+test("a partitioned coordinator that reports overload marks nodes unknown and removes none", () => {
   for (const seed of seeds(SEEDS)) {
-    const simulation = settled({ seed, nodes: 10, agents: 2, agentlessShare: 0.5 });
+    const simulation = startHealthy({ seed, nodes: 10, agents: 2, agentlessShare: 0.5 });
 
-    simulation.cutOff.add("own");
+    simulation.partitioned.add("own");
     simulation.agents.forEach((agent) => simulation.killAgent(agent));
-    simulation.doubt("own", ABSTAIN_LEVEL);
+    simulation.setOverload("own", ABSTAIN_LEVEL);
     simulation.runUntil(60_000);
 
     for (const record of simulation.state.nodes.values()) {
@@ -193,18 +193,18 @@ test("a coordinator that is cut off from everything and knows it becomes unsure,
   }
 });
 
-test("on a starved host errors and hung services are down, and nothing that answers is", () => {
+test("on overloaded hosts, failing and hung services are marked down and slow ones are not", () => {
   for (const seed of seeds(SEEDS)) {
-    // Who may be deaf waits with the hung one, and sees the others as they are.
-    const isDeaf = seed % 4 === 0;
-    const simulation = new Simulation({
+    // An observer at the abstain level does not mark the hung service down, but evaluates the others normally.
+    const isAbstaining = seed % 4 === 0;
+    const simulation = new HealthSimulation({
       seed,
       nodes: 10,
       agents: seed % 3,
       cluster: { policy: { ...POLICY, removalBudget: 1 } },
     });
     for (const observer of ["own", ...simulation.agents])
-      simulation.doubt(observer, isDeaf ? ABSTAIN_LEVEL : 3);
+      simulation.setOverload(observer, isAbstaining ? ABSTAIN_LEVEL : 3);
     const [broken, hung, ...others] = simulation.services;
     const [late] = others;
     assert.ok(broken && hung && late);
@@ -214,7 +214,11 @@ test("on a starved host errors and hung services are down, and nothing that answ
     simulation.runUntil(10_000);
     simulation.hang(hung);
     simulation.runUntil(25_000);
-    assert.equal(simulation.stateOf(hung) === "down", !isDeaf, `${simulation.holdOf(hung)}; ${replay(seed)}`);
+    assert.equal(
+      simulation.stateOf(hung) === "down",
+      !isAbstaining,
+      `${simulation.holdOf(hung)}; ${replay(seed)}`,
+    );
     simulation.runUntil(600_000);
 
     assert.equal(simulation.stateOf(broken), "down", `${simulation.holdOf(broken)}; ${replay(seed)}`);
@@ -227,34 +231,34 @@ test("on a starved host errors and hung services are down, and nothing that answ
   }
 });
 
-test("an agent that may be deaf abstains: the silence it hears removes nobody", () => {
+test("an overloaded agent abstains, so its timeouts remove no node", () => {
   for (const seed of seeds(SEEDS)) {
-    const simulation = settled({ seed, nodes: 6, agents: 1 });
-    const cutsBefore = simulation.cuts.length;
+    const simulation = startHealthy({ seed, nodes: 6, agents: 1 });
+    const decisionsBefore = simulation.decisions.length;
 
-    simulation.doubt("a0", ABSTAIN_LEVEL);
-    simulation.cutOff.add("a0");
+    simulation.setOverload("a0", ABSTAIN_LEVEL);
+    simulation.partitioned.add("a0");
     simulation.runUntil(60_000);
 
-    assert.deepEqual(simulation.cuts.slice(cutsBefore), [], replay(seed));
+    assert.deepEqual(simulation.decisions.slice(decisionsBefore), [], replay(seed));
   }
 });
 
-test("a coordinator that stands still for half a minute accuses nobody when it wakes", () => {
+test("a coordinator that stalls for 30 seconds marks no node down when it resumes", () => {
   for (const seed of seeds(SEEDS)) {
-    const simulation = settled({ seed, nodes: 10, agents: 2, agentlessShare: 0.3 });
-    const cutsBefore = simulation.cuts.length;
+    const simulation = startHealthy({ seed, nodes: 10, agents: 2, agentlessShare: 0.3 });
+    const decisionsBefore = simulation.decisions.length;
 
     simulation.stall(30_000);
     simulation.runUntil(60_000);
 
-    assert.deepEqual(simulation.cuts.slice(cutsBefore), [], replay(seed));
+    assert.deepEqual(simulation.decisions.slice(decisionsBefore), [], replay(seed));
   }
 });
 
-test("a flapping service is shown as it is, soon stays out of rotation, and returns after at most four half-lives", () => {
+test("a flapping service reports its true state, is kept out of rotation, and returns within four half-lives", () => {
   for (const seed of seeds(SEEDS)) {
-    const simulation = settled({ seed, nodes: 6, agents: 2 });
+    const simulation = startHealthy({ seed, nodes: 6, agents: 2 });
     const [victim] = simulation.services;
     assert.ok(victim);
 
@@ -274,16 +278,16 @@ test("a flapping service is shown as it is, soon stays out of rotation, and retu
   }
 });
 
-test("a wall clock that is set forward or back changes nothing", () => {
+test("a wall clock jump in either direction changes no decision", () => {
   for (const seed of seeds(SEEDS)) {
-    const simulation = settled({ seed, nodes: 6, agents: 2 });
+    const simulation = startHealthy({ seed, nodes: 6, agents: 2 });
     const [victim] = simulation.services;
     assert.ok(victim);
-    const cutsBefore = simulation.cuts.length;
+    const decisionsBefore = simulation.decisions.length;
 
     simulation.wallOffsetMs = seed % 2 === 0 ? 3_600_000 : -3_600_000;
     simulation.runUntil(40_000);
-    assert.deepEqual(simulation.cuts.slice(cutsBefore), [], replay(seed));
+    assert.deepEqual(simulation.decisions.slice(decisionsBefore), [], replay(seed));
 
     simulation.kill(victim);
     simulation.runUntil(41_000);
@@ -294,14 +298,14 @@ test("a wall clock that is set forward or back changes nothing", () => {
   }
 });
 
-test("a service that only the coordinator cannot reach is routed around, and comes back", () => {
+test("a service that only the coordinator cannot reach is never marked down, and is healthy afterwards", () => {
   for (const seed of seeds(SEEDS)) {
-    const simulation = settled({ seed, nodes: 4, agents: 4 });
+    const simulation = startHealthy({ seed, nodes: 4, agents: 4 });
     const [victim] = simulation.services;
     assert.ok(victim);
 
-    // The agent's doubt makes the coordinator look; it alone is cut off.
-    simulation.cutOff.add("own");
+    // The agent's failed check makes the coordinator probe the service. Only the coordinator is partitioned.
+    simulation.partitioned.add("own");
     simulation.hang(victim);
     simulation.runUntil(10_600);
     simulation.restore(victim);
@@ -312,15 +316,15 @@ test("a service that only the coordinator cannot reach is routed around, and com
       replay(seed),
     );
 
-    simulation.cutOff.delete("own");
+    simulation.partitioned.delete("own");
     simulation.runUntil(60_000);
     assert.equal(simulation.stateOf(victim), "healthy", replay(seed));
   }
 });
 
-test("whatever happens: no false deaths, no missed ones, budgets kept, unknown removes nobody", () => {
+test("under random faults there are no false or missed failures, no unknown nodes, and the removal budget holds", () => {
   for (const seed of seeds(effort("SEEDS", { usual: 20, all: 200 }))) {
-    const simulation = new Simulation({
+    const simulation = new HealthSimulation({
       seed,
       nodes: 4 + (seed % 9),
       agents: seed % 4,
@@ -335,72 +339,77 @@ test("whatever happens: no false deaths, no missed ones, budgets kept, unknown r
       },
     });
     simulation.lossRate = 0.002;
-    const faults = chaos(simulation, seed % 5 === 0 ? 270_000 : 30_000);
+    const violations = chaos(simulation, seed % 5 === 0 ? 270_000 : 30_000);
 
-    assert.deepEqual([...simulation.faults, ...faults], [], replay(seed));
+    assert.deepEqual([...simulation.violations, ...violations], [], replay(seed));
   }
 });
 
-/** A death is seen within this time, stalls of the coordinator included. Milliseconds. */
+/** A failure must be detected within this time, including stalls of the coordinator. */
 const DETECTED_MS = 12_000;
 const CHAOS_STEPS = 12;
 const CHAOS_STEP_MS = 5_000;
-/** Nothing that was true this long ago may still be believed. Milliseconds. */
-const MEMORY_MS = 12_000;
+/** A service that recovered longer ago than this must not be marked down. */
+const EVIDENCE_AGE_MAX_MS = 12_000;
 
-/** Random trouble, then peace; returns what went wrong. */
-function chaos(simulation: Simulation, peaceMs: number): readonly string[] {
+/** Injects random faults, then runs without faults for `recoveryMs`. Returns the violations. */
+function chaos(simulation: HealthSimulation, recoveryMs: number): readonly string[] {
   const { random, services } = simulation;
-  const troubledAtMs = new Map(services.map((service) => [service, Number.NEGATIVE_INFINITY]));
-  const away = new Set<string>();
-  const faults: string[] = [];
+  const failingUntilMs = new Map(services.map((service) => [service, Number.NEGATIVE_INFINITY]));
+  const killedAgents = new Set<string>();
+  const violations: string[] = [];
   simulation.runUntil(8_000);
   for (let step = 0; step < CHAOS_STEPS; step++) {
     const service = services[Math.floor(random() * services.length)];
     const agent = simulation.agents[Math.floor(random() * simulation.agents.length)];
-    const dice = random();
-    if (service !== undefined && dice < 0.25) simulation.kill(service);
-    else if (service !== undefined && dice < 0.4) simulation.hang(service);
-    else if (service !== undefined && dice < 0.6) simulation.restore(service);
-    else if (agent !== undefined && dice < 0.7 && !away.has(agent)) {
+    const roll = random();
+    if (service !== undefined && roll < 0.25) simulation.kill(service);
+    else if (service !== undefined && roll < 0.4) simulation.hang(service);
+    else if (service !== undefined && roll < 0.6) simulation.restore(service);
+    else if (agent !== undefined && roll < 0.7 && !killedAgents.has(agent)) {
       simulation.killAgent(agent);
-      away.add(agent);
-    } else if (agent !== undefined && dice < 0.8 && away.delete(agent)) simulation.startAgent(agent);
-    else if (dice < 0.9) simulation.stall(random() * 3_000);
+      killedAgents.add(agent);
+    } else if (agent !== undefined && roll < 0.8 && killedAgents.delete(agent)) simulation.startAgent(agent);
+    else if (roll < 0.9) simulation.stall(random() * 3_000);
     else simulation.wallOffsetMs += (random() - 0.5) * 1e7;
     for (const each of services) {
-      if (each.mode !== "answers") troubledAtMs.set(each, (step + 1) * CHAOS_STEP_MS + 8_000);
+      if (each.mode !== "answers") failingUntilMs.set(each, (step + 1) * CHAOS_STEP_MS + 8_000);
     }
     simulation.runUntil(8_000 + (step + 1) * CHAOS_STEP_MS);
-    faults.push(...missedDeaths(simulation));
+    violations.push(...missedFailures(simulation));
   }
-  faults.push(...falseDeaths(simulation, troubledAtMs));
+  violations.push(...falsePositives(simulation, failingUntilMs));
   const lastAtMs = simulation.timeline.nowMs;
-  const unsure = simulation.cuts.filter((cut) => cut.transitions.some((each) => each.to === "unknown"));
-  if (unsure.length > 0) faults.push(`nodes became unknown before ${lastAtMs} though somebody always looked`);
-  for (const agent of away) simulation.startAgent(agent);
+  const toUnknown = simulation.decisions.filter((decision) =>
+    decision.transitions.some((each) => each.to === "unknown"),
+  );
+  if (toUnknown.length > 0)
+    violations.push(`nodes became unknown before ${lastAtMs} though somebody always looked`);
+  for (const agent of killedAgents) simulation.startAgent(agent);
   simulation.services.forEach((each) => simulation.restore(each));
-  simulation.runUntil(8_000 + CHAOS_STEPS * CHAOS_STEP_MS + peaceMs);
+  simulation.runUntil(8_000 + CHAOS_STEPS * CHAOS_STEP_MS + recoveryMs);
   for (const each of services) {
     const [state, rotation] = [simulation.stateOf(each), simulation.rotationOf(each)];
     if (state !== "healthy" || rotation !== "in") {
-      faults.push(`${each.node.addr} stays ${state} and ${rotation}: ${simulation.holdOf(each)}`);
+      violations.push(`${each.node.addr} stays ${state} and ${rotation}: ${simulation.holdOf(each)}`);
     }
   }
-  return faults;
+  return violations;
 }
 
-function falseDeaths(simulation: Simulation, troubledAtMs: ReadonlyMap<object, number>): string[] {
+function falsePositives(simulation: HealthSimulation, failingUntilMs: ReadonlyMap<object, number>): string[] {
   return simulation.services.flatMap((service) =>
     simulation
       .history(service)
-      .filter((each) => each.to === "down" && (troubledAtMs.get(service) ?? 0) + MEMORY_MS < each.atMs)
+      .filter(
+        (each) => each.to === "down" && (failingUntilMs.get(service) ?? 0) + EVIDENCE_AGE_MAX_MS < each.atMs,
+      )
       .map((each) => `${service.node.addr} went down at ${each.atMs} though it answered`),
   );
 }
 
-/** Dead for long and still shown as healthy. */
-function missedDeaths(simulation: Simulation): string[] {
+/** Services that have been failing for longer than `DETECTED_MS` and are still marked healthy. */
+function missedFailures(simulation: HealthSimulation): string[] {
   return simulation.services
     .filter((each) => each.mode !== "answers" && simulation.timeline.nowMs - each.changedAtMs > DETECTED_MS)
     .filter((each) => simulation.stateOf(each) === "healthy")

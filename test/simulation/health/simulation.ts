@@ -1,5 +1,5 @@
 /**
- * One coordinator, its agents and their services in virtual time, around the real decider and the real state machine.
+ * Simulates one coordinator, its agents and their services in virtual time, with the real decider and state machine.
  * Commits take a few milliseconds.
  */
 import type { ClusterConfig } from "../../../common/config/model.js";
@@ -22,58 +22,58 @@ import { ownObserver } from "../../../coordinator/decide/world.js";
 import { nodeOf } from "../../support/cluster-config.js";
 import { aCluster, aNode } from "../../support/decision-fixtures.js";
 import { SimulatedObserver } from "./observer.js";
-import type { Service } from "./observer.js";
-import { Timeline } from "./timeline.js";
+import type { SimulatedService } from "./observer.js";
+import { EventQueue } from "./timeline.js";
 
-export type SimulationOptions = {
+export type HealthSimulationOptions = {
   readonly seed: number;
   readonly nodes: number;
-  /** Agents; the nodes are spread over them. 0: the coordinator is alone. */
+  /** The number of agents over which the nodes are spread. With 0, the coordinator runs all checks. */
   readonly agents: number;
-  /** Share of nodes beside which no agent stands. */
+  /** The share of nodes without a local agent. */
   readonly agentlessShare?: number;
   readonly supervisedShare?: number;
   readonly cluster?: Partial<ClusterConfig>;
 };
 
-export type SimulatedCut = { readonly atMs: number; readonly transitions: readonly Transition[] };
+export type SimulatedDecision = { readonly atMs: number; readonly transitions: readonly Transition[] };
 
-const OWN = "c1";
-/** Time to read what arrived during a stall. Milliseconds. */
+const COORDINATOR_ID = "c1";
+/** The time that the coordinator needs to read the input that arrived during a stall. */
 const BACKLOG_MS = 300;
 const WALL_START_MS = 1_800_000_000_000;
 
-export class Simulation {
-  readonly timeline = new Timeline();
+export class HealthSimulation {
+  readonly timeline = new EventQueue();
   readonly random: Random;
-  readonly services: readonly Service[];
-  readonly cuts: SimulatedCut[] = [];
-  /** Whatever must never happen, as it happened. */
-  readonly faults: string[] = [];
+  readonly services: readonly SimulatedService[];
+  readonly decisions: SimulatedDecision[] = [];
+  /** The invariant violations so far. */
+  readonly violations: string[] = [];
   readonly state: StateView;
   lossRate = 0;
-  /** Observers that nothing answers: agents, or `own` for the coordinator. */
-  readonly cutOff = new Set<string>();
+  /** Observers whose checks all time out: agent ids, or `own` for the coordinator. */
+  readonly partitioned = new Set<string>();
   wallOffsetMs = 0;
 
   readonly #machine = new StateMachine();
   readonly #decider: Decider;
   readonly #leaderNowMs: () => number;
-  readonly #own: SimulatedObserver;
+  readonly #coordinatorObserver: SimulatedObserver;
   readonly #agents = new Map<
     string,
     { observer: SimulatedObserver; isConnected: boolean; delayMs: number }
   >();
   readonly #agentOf = new Map<NodeKey, string>();
   readonly #proposed = new Set<NodeKey>();
-  readonly #doubts = new Map<string, number>();
+  readonly #overloadLevels = new Map<string, number>();
   #boots = 0;
   #wakeAtMs = Infinity;
   #isStalled = false;
-  #isDeaf = false;
+  #isInputHeld = false;
   #heldCalls: (() => void)[] = [];
 
-  constructor(options: SimulationOptions) {
+  constructor(options: HealthSimulationOptions) {
     this.random = seededRandom(options.seed);
     this.services = Array.from({ length: options.nodes }, (_, index) => ({
       node: aNode(index + 1),
@@ -96,9 +96,9 @@ export class Simulation {
     );
     this.#decider = new Decider(
       {
-        coordinatorId: OWN,
+        coordinatorId: COORDINATOR_ID,
         state: this.state,
-        members: () => [OWN],
+        members: () => [COORDINATOR_ID],
         agentBeside: (node) => this.#agentOf.get(nodeKey(node)) ?? null,
         zoneOf: () => "",
         mayProbe: () => true,
@@ -106,53 +106,54 @@ export class Simulation {
       0,
     );
     this.#decider.leadership(true, 0);
-    this.#own = new SimulatedObserver({
+    this.#coordinatorObserver = new SimulatedObserver({
       timeline: this.timeline,
       random: this.random,
       lossRate: () => this.lossRate,
-      doubtLevel: () => this.#doubts.get("own") ?? 0,
-      isCutOff: () => this.cutOff.has("own"),
+      doubtLevel: () => this.#overloadLevels.get("own") ?? 0,
+      isCutOff: () => this.partitioned.has("own"),
       delayMs: () => 0,
-      deliver: (reports) => this.#input(() => this.#decider.reports(ownObserver(OWN), reports, this.#nowMs)),
+      deliver: (reports) =>
+        this.#input(() => this.#decider.reports(ownObserver(COORDINATOR_ID), reports, this.#nowMs)),
     });
     for (const agent of new Set(this.#agentOf.values())) this.startAgent(agent);
     this.#assign();
-    this.#wake();
-    this.#keepHouse();
+    this.#scheduleTick();
+    this.#scheduleHousekeeping();
   }
 
-  /** Simulates until then and checks what must always hold. */
+  /** Advances virtual time to `untilMs`. Invariant violations are collected in `violations`. */
   runUntil(untilMs: number): this {
     this.timeline.runUntil(untilMs);
     return this;
   }
 
-  kill(service: Service): void {
-    this.#become(service, "dead");
+  kill(service: SimulatedService): void {
+    this.#setMode(service, "dead");
   }
 
-  fail(service: Service): void {
-    this.#become(service, "errors");
+  fail(service: SimulatedService): void {
+    this.#setMode(service, "errors");
   }
 
-  /** It answers, though after up to three seconds. */
-  slowDown(service: Service): void {
-    this.#become(service, "late");
+  /** The service still responds, but after up to three seconds. */
+  slowDown(service: SimulatedService): void {
+    this.#setMode(service, "late");
   }
 
-  hang(service: Service): void {
-    this.#become(service, "hangs");
+  hang(service: SimulatedService): void {
+    this.#setMode(service, "hangs");
   }
 
-  restore(service: Service): void {
-    this.#become(service, "answers");
+  restore(service: SimulatedService): void {
+    this.#setMode(service, "answers");
   }
 
   get agents(): readonly string[] {
     return [...new Set(this.#agentOf.values())].sort();
   }
 
-  agentOf(service: Service): string | null {
+  agentOf(service: SimulatedService): string | null {
     return this.#agentOf.get(nodeKey(service.node)) ?? null;
   }
 
@@ -162,8 +163,8 @@ export class Simulation {
       timeline: this.timeline,
       random: this.random,
       lossRate: () => 0,
-      doubtLevel: () => this.#doubts.get(id) ?? 0,
-      isCutOff: () => this.cutOff.has(id),
+      doubtLevel: () => this.#overloadLevels.get(id) ?? 0,
+      isCutOff: () => this.partitioned.has(id),
       delayMs: () => agent.delayMs + this.random() * 2,
       deliver: (reports) => this.#input(() => this.#decider.reports(id, reports, this.#nowMs)),
     });
@@ -183,54 +184,54 @@ export class Simulation {
     this.#assign();
   }
 
-  /** Host power loss: the agent falls silent, and the stream ends only after `noticedAfterMs`. */
+  /** Host power loss: the agent stops reporting, and its stream closes only after `noticedAfterMs`. */
   vanishAgent(id: string, noticedAfterMs: number): void {
     this.#agents.get(id)?.observer.stop();
     this.timeline.in(noticedAfterMs, () => this.killAgent(id));
   }
 
-  doubt(observer: string, level: number): void {
-    this.#doubts.set(observer, level);
-    const id = observer === "own" ? ownObserver(OWN) : observer;
+  setOverload(observer: string, level: number): void {
+    this.#overloadLevels.set(observer, level);
+    const id = observer === "own" ? ownObserver(COORDINATOR_ID) : observer;
     this.#input(() => this.#decider.heartbeat(id, { level, cause: "simulated" }));
   }
 
-  /** The coordinator's process stands still. Its timers run before it has read what arrived meanwhile. */
+  /** Stalls the coordinator's process. On resuming, its timers fire before it reads the queued input. */
   stall(durationMs: number): void {
     this.#isStalled = true;
-    this.#isDeaf = true;
+    this.#isInputHeld = true;
     this.timeline.in(durationMs, () => {
       this.#isStalled = false;
       this.#tick();
     });
     this.timeline.in(durationMs + BACKLOG_MS, () => {
       if (this.#isStalled) return;
-      this.#isDeaf = false;
+      this.#isInputHeld = false;
       for (const call of this.#heldCalls.splice(0)) call();
       this.#tick();
     });
   }
 
-  stateOf(service: Service): string {
+  stateOf(service: SimulatedService): string {
     return this.state.nodes.get(nodeKey(service.node))?.state ?? "gone";
   }
 
-  /** "in", "out by budget" and so on; nothing more than the place where the state says it. */
-  rotationOf(service: Service): string {
+  /** For example "in" or "out by damping". The rule is omitted if the node's state alone decides. */
+  rotationOf(service: SimulatedService): string {
     const rotation = this.state.nodes.get(nodeKey(service.node))?.rotation;
     if (rotation === undefined) return "gone";
     return rotation.rule === "state" ? rotation.place : `${rotation.place} by ${rotation.rule}`;
   }
 
   /** Transitions of one service, oldest first. */
-  history(service: Service): readonly (Transition & { readonly atMs: number })[] {
+  history(service: SimulatedService): readonly (Transition & { readonly atMs: number })[] {
     const key = nodeKey(service.node);
-    return this.cuts.flatMap(({ atMs, transitions }) =>
+    return this.decisions.flatMap(({ atMs, transitions }) =>
       transitions.filter((each) => nodeKey(each.node) === key).map((each) => ({ ...each, atMs })),
     );
   }
 
-  holdOf(service: Service): string {
+  holdOf(service: SimulatedService): string {
     return this.#decider.judgement(service.node, this.#now())?.hold ?? "";
   }
 
@@ -246,25 +247,25 @@ export class Simulation {
     return { nowMs: this.#nowMs, leaderNowMs: this.#leaderNowMs() };
   }
 
-  #become(service: Service, mode: Service["mode"]): void {
+  #setMode(service: SimulatedService, mode: SimulatedService["mode"]): void {
     service.mode = mode;
     service.changedAtMs = this.#nowMs;
     if (mode !== "dead") return;
     const agent = this.#agents.get(this.agentOf(service) ?? "");
     if (agent?.isConnected === true) agent.observer.connectionLost(service, service.isSupervised);
-    this.#own.connectionLost(service, false);
+    this.#coordinatorObserver.connectionLost(service, false);
   }
 
   #input(call: () => void): void {
-    if (this.#isDeaf) {
+    if (this.#isInputHeld) {
       this.#heldCalls.push(call);
       return;
     }
     call();
-    this.#wake();
+    this.#scheduleTick();
   }
 
-  #wake(atMs = this.#nowMs): void {
+  #scheduleTick(atMs = this.#nowMs): void {
     if (atMs >= this.#wakeAtMs) return;
     this.#wakeAtMs = atMs;
     this.timeline.at(atMs, () => {
@@ -278,15 +279,16 @@ export class Simulation {
     const step = this.#decider.tick(this.#now());
     for (const { node, durationMs } of step.probes) {
       const service = this.services.find((each) => nodeKey(each.node) === nodeKey(node.node));
-      if (service !== undefined) this.#own.probe(service, durationMs);
+      if (service !== undefined) this.#coordinatorObserver.probe(service, durationMs);
     }
     if (step.cut !== null) this.#propose(step.cut);
-    this.#wake(step.nextTickAtMs);
+    this.#scheduleTick(step.nextTickAtMs);
   }
 
   #propose(transitions: readonly Transition[]): void {
     for (const { node } of transitions) {
-      if (this.#proposed.has(nodeKey(node))) this.faults.push(`two proposals in flight for ${nodeKey(node)}`);
+      if (this.#proposed.has(nodeKey(node)))
+        this.violations.push(`two proposals in flight for ${nodeKey(node)}`);
       this.#proposed.add(nodeKey(node));
     }
     this.timeline.in(1 + this.random() * 6, () => this.#input(() => this.#apply(transitions)));
@@ -295,11 +297,11 @@ export class Simulation {
   #apply(transitions: readonly Transition[]): void {
     for (const { node, from } of transitions) {
       const state = this.state.nodes.get(nodeKey(node))?.state;
-      if (state !== from) this.faults.push(`${nodeKey(node)} went from ${from}, but was ${state}`);
+      if (state !== from) this.violations.push(`${nodeKey(node)} went from ${from}, but was ${state}`);
       this.#proposed.delete(nodeKey(node));
     }
     this.#execute({ type: "cut", transitions });
-    this.cuts.push({ atMs: this.#nowMs, transitions });
+    this.decisions.push({ atMs: this.#nowMs, transitions });
     this.#assign();
     this.#decider.committed({ type: "cut", transitions });
   }
@@ -307,18 +309,18 @@ export class Simulation {
   #execute(command: Command): void {
     const payload = encodeCommand({ atMs: Math.round(this.#wallMs()), by: "simulation", command });
     const { result } = this.#machine.apply({ index: this.state.index + 1, term: 1, payload });
-    if (!result.isAccepted) this.faults.push(`${command.type}: ${result.message}`);
+    if (!result.isAccepted) this.violations.push(`${command.type}: ${result.message}`);
     this.#checkBudget();
   }
 
-  /** What the leader does because time passes. */
-  #keepHouse(): void {
+  /** Runs the leader's time-based housekeeping every second. */
+  #scheduleHousekeeping(): void {
     this.timeline.in(1_000, () => {
       if (!this.#isStalled) {
         const { leaderNowMs } = this.#now();
         for (const { command } of nodeChores(this.state, leaderNowMs)) this.#execute(command);
       }
-      this.#keepHouse();
+      this.#scheduleHousekeeping();
     });
   }
 
@@ -330,7 +332,7 @@ export class Simulation {
     const share = this.state.config.value.clusters["web"]?.policy.removalBudget ?? 0;
     const allowed = Math.max(1, Math.floor(this.services.length * share));
     if (removed.length > allowed) {
-      this.faults.push(`${removed.length} nodes are out on doubtful evidence, ${allowed} allowed`);
+      this.violations.push(`${removed.length} nodes are out on doubtful evidence, ${allowed} allowed`);
     }
   }
 
@@ -340,6 +342,6 @@ export class Simulation {
       const agent = this.#agents.get(this.agentOf(service) ?? "");
       return record !== undefined && isOwnDuty(record, agent?.isConnected === true);
     });
-    this.#own.assign(mine);
+    this.#coordinatorObserver.assign(mine);
   }
 }

@@ -1,5 +1,5 @@
-/** Events in virtual time, in order; equal times run in the order they were set. */
-export class Timeline {
+/** An event queue in virtual time. Events with equal times run in the order in which they were scheduled. */
+export class EventQueue {
   #nowMs = 0;
   #order = 0;
   readonly #heap: { atMs: number; order: number; run: () => void }[] = [];

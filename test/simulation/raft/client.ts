@@ -1,29 +1,33 @@
 import type { Random } from "../../../common/async/random.js";
 import type { Action, Operation, Value } from "../../support/linearizability/history.js";
-import type { Timeline } from "../health/timeline.js";
-import type { Command, Result } from "./machine.js";
+import type { EventQueue } from "../health/timeline.js";
+import type { KeyValueCommand, KeyValueResult } from "./machine.js";
 
-/** How one attempt ended. `refused` and `lost`: it has not happened and never will. */
-export type Attempt<T> =
+/** The outcome of one attempt. `refused` and `lost` guarantee that the command never takes effect. */
+export type AttemptOutcome<T> =
   | { readonly kind: "done"; readonly value: T }
   | { readonly kind: "refused" | "lost" | "unknown"; readonly leaderId: string | null };
 
-/** The tier as its clients see it. An answer may never come. */
-export interface Service {
+/** The Raft group as its clients see it. A request may never get a response. */
+export interface KeyValueService {
   readonly memberIds: () => readonly string[];
-  submit(memberId: string, command: Command, answer: (attempt: Attempt<Result>) => void): void;
-  read(memberId: string, key: string, answer: (attempt: Attempt<Value>) => void): void;
+  submit(
+    memberId: string,
+    command: KeyValueCommand,
+    respond: (attempt: AttemptOutcome<KeyValueResult>) => void,
+  ): void;
+  read(memberId: string, key: string, respond: (attempt: AttemptOutcome<Value>) => void): void;
 }
 
-export type ClientOptions = {
+export type KeyValueClientOptions = {
   readonly id: string;
-  readonly timeline: Pick<Timeline, "nowMs" | "in">;
+  readonly timeline: Pick<EventQueue, "nowMs" | "in">;
   readonly random: Random;
-  readonly service: Service;
+  readonly service: KeyValueService;
   readonly history: Operation[];
   readonly keys: readonly string[];
   readonly thinkMs: number;
-  /** Waiting for one attempt, and for all of one operation. */
+  /** The timeouts of one attempt, and of an operation with all its retries. */
   readonly attemptMs: number;
   readonly operationMs: number;
 };
@@ -31,20 +35,20 @@ export type ClientOptions = {
 const RETRY_MS = 5;
 
 /**
- * One caller: one operation at a time, repeated under the same sequence number until it is answered or
- * given up. Keys that begin with "l" are lists.
+ * A client that runs one operation at a time, and retries it with the same sequence number until it gets a response or
+ * times out. Keys that begin with "l" are lists.
  */
-export class Client {
-  /** Operations that were acknowledged. */
+export class KeyValueClient {
+  /** The number of acknowledged operations. */
   acknowledged = 0;
-  readonly #options: ClientOptions;
+  readonly #options: KeyValueClientOptions;
   #sequence = 0;
   #values = 0;
   #target: string | null = null;
   #isStopped = false;
   #giveUp: (() => void) | null = null;
 
-  constructor(options: ClientOptions) {
+  constructor(options: KeyValueClientOptions) {
     this.#options = options;
   }
 
@@ -52,12 +56,12 @@ export class Client {
     this.#think();
   }
 
-  /** Begins nothing more. */
+  /** Starts no further operations. */
   stop(): void {
     this.#isStopped = true;
   }
 
-  /** The history ends here: what is under way may have happened or not. */
+  /** Ends the history. An operation in flight is recorded as `unknown` if it may have taken effect. */
   end(): void {
     this.stop();
     this.#giveUp?.();
@@ -84,12 +88,12 @@ export class Client {
 
   #begin({ key, action }: { readonly key: string; readonly action: Action }): void {
     const { timeline, history, id, attemptMs, operationMs } = this.#options;
-    const begunMs = timeline.nowMs;
+    const startedAtMs = timeline.nowMs;
     const sequence = ++this.#sequence;
     let mayHaveHappened = false;
-    let open = 0;
+    let currentAttempt = 0;
     const end = (outcome: Operation["outcome"], value: unknown = action.value): void => {
-      open = -1;
+      currentAttempt = -1;
       this.#giveUp = null;
       if (outcome === "ok") this.acknowledged++;
       history.push({
@@ -97,26 +101,26 @@ export class Client {
         key,
         ...action,
         value,
-        invoke_ns: Math.round(begunMs * 1e6),
+        invoke_ns: Math.round(startedAtMs * 1e6),
         return_ns: outcome === "unknown" ? null : Math.round(timeline.nowMs * 1e6),
         outcome,
       } as Operation);
       this.#think();
     };
     const attempt = (): void => {
-      if (open < 0) return;
-      if (timeline.nowMs - begunMs > operationMs || this.#isStopped) {
+      if (currentAttempt < 0) return;
+      if (timeline.nowMs - startedAtMs > operationMs || this.#isStopped) {
         end(mayHaveHappened ? "unknown" : "fail");
         return;
       }
-      const number = ++open;
+      const number = ++currentAttempt;
       const memberId = this.#pick();
-      const isCurrent = (): boolean => open === number;
-      const again = (delayMs: number): void => timeline.in(delayMs, () => isCurrent() && attempt());
-      const answer = (result: Attempt<Result | Value>): void => {
-        if (open < 0) return;
+      const isCurrent = (): boolean => currentAttempt === number;
+      const retry = (delayMs: number): void => timeline.in(delayMs, () => isCurrent() && attempt());
+      const respond = (result: AttemptOutcome<KeyValueResult | Value>): void => {
+        if (currentAttempt < 0) return;
         if (result.kind === "done") {
-          // A compare and set that found something else says nothing of which attempt found it.
+          // Retries are deduplicated, so a failed compare-and-set means that no attempt took effect.
           if (action.op === "cas" && result.value === false) end("fail");
           else end("ok", action.op === "read" ? result.value : action.value);
           return;
@@ -125,11 +129,11 @@ export class Client {
         if (!isCurrent()) return;
         this.#target = result.leaderId === memberId ? null : result.leaderId;
         mayHaveHappened = undecided > 0;
-        again(RETRY_MS);
+        retry(RETRY_MS);
       };
       undecided++;
       mayHaveHappened = true;
-      this.#send(memberId, key, action, sequence, answer);
+      this.#send(memberId, key, action, sequence, respond);
       timeline.in(attemptMs, () => {
         if (!isCurrent()) return;
         this.#target = null;
@@ -146,11 +150,11 @@ export class Client {
     key: string,
     action: Action,
     sequence: number,
-    answer: (attempt: Attempt<Result | Value>) => void,
+    respond: (attempt: AttemptOutcome<KeyValueResult | Value>) => void,
   ): void {
     const { service, id: client } = this.#options;
-    if (action.op === "read") service.read(memberId, key, answer);
-    else service.submit(memberId, { client, sequence, key, ...action }, answer);
+    if (action.op === "read") service.read(memberId, key, respond);
+    else service.submit(memberId, { client, sequence, key, ...action }, respond);
   }
 
   #pick(): string {

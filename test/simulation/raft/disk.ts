@@ -6,28 +6,28 @@ import type { RaftWrite } from "../../../coordinator/log/raft/ready.js";
 
 type Job = { readonly steps: (() => void)[]; readonly done: () => void };
 
-/** `hung`: nothing completes; `full`: writes wait for space; `slow`: a hundred times the usual latency. */
+/** `hung`: nothing completes. `full`: new writes wait for space. `slow`: a hundred times the usual latency. */
 export type DiskMode = "works" | "slow" | "hung" | "full";
 
 /**
- * A member's storage as its contract says: a write is one frame with a checksum, so after a crash it is
- * there whole or not at all; a snapshot becomes durable before the rest of its write. What survives a
- * crash before the completion was told is left to chance.
+ * A member's storage, with the guarantees of the real one. A write is one checksummed frame, so a crash keeps all of it
+ * or none. A snapshot becomes durable before the rest of its write. Whether a write in flight survives a crash is
+ * random.
  */
 export class MemberDisk {
   hardState: HardState = NO_HARD_STATE;
   base: SnapshotMeta = { last: ZERO_POSITION, membership: NO_MEMBERS };
   snapshot: Uint8Array | null = null;
-  /** They follow the base without a hole. */
+  /** The entries after `base`, without gaps. */
   entries: RaftEntry[] = [];
   mode: DiskMode = "works";
-  /** A bit has flipped: the checksum says so at the next start, which is refused. */
+  /** The disk is corrupted, so the checksum fails and the member refuses to start. */
   isDamaged = false;
   readonly #jobs = new Set<Job>();
   readonly #waiting: Job[] = [];
   readonly #schedule: (mode: "works" | "slow", run: () => void) => void;
 
-  /** @param schedule runs something after the time that a write and a sync take. */
+  /** @param schedule Runs a callback after the latency of a write and a sync. */
   constructor(schedule: (mode: "works" | "slow", run: () => void) => void) {
     this.#schedule = schedule;
   }
@@ -36,7 +36,7 @@ export class MemberDisk {
     return this.entries.at(-1) ?? this.base.last;
   }
 
-  /** Undefined where the log does not reach, or a snapshot has replaced it. */
+  /** Undefined if the index is beyond the log or has been compacted. */
   termAt(index: number): number | undefined {
     if (index === this.base.last.index) return this.base.last.term;
     return this.entries[index - this.base.last.index - 1]?.term;
@@ -46,7 +46,7 @@ export class MemberDisk {
     return position.index <= this.base.last.index || this.termAt(position.index) === position.term;
   }
 
-  /** @param data of the write's snapshot. */
+  /** @param data The content of the snapshot, if the write has one. */
   write(write: RaftWrite, data: Uint8Array | null, done: () => void): void {
     const steps: (() => void)[] = [];
     const { snapshot } = write;
@@ -69,7 +69,7 @@ export class MemberDisk {
     this.#begin({ steps, done });
   }
 
-  /** A snapshot of the member's own machine: replaces the entries up to its mark, and nothing when it is old. */
+  /** Saves a local snapshot and drops the entries that it covers. Does nothing if a newer snapshot exists. */
   saveSnapshot(mark: SnapshotMeta, data: Uint8Array, done: () => void): void {
     const step = (): void => {
       const dropped = mark.last.index - this.base.last.index;
@@ -81,7 +81,7 @@ export class MemberDisk {
     this.#begin({ steps: [step], done });
   }
 
-  /** Power or process is gone: of what was not completed, the first steps may be there. */
+  /** A crash or power loss. Of each write in flight, a random prefix of the steps survives. */
   crash(random: () => number): void {
     for (const job of this.#jobs) {
       const count = Math.floor(random() * (job.steps.length + 1));
@@ -91,7 +91,7 @@ export class MemberDisk {
     this.#waiting.length = 0;
   }
 
-  become(mode: DiskMode): void {
+  setMode(mode: DiskMode): void {
     this.mode = mode;
     if (mode === "hung" || mode === "full") return;
     for (const job of this.#waiting.splice(0)) this.#run(job, mode);

@@ -1,44 +1,44 @@
 import { voterIds } from "../../../coordinator/log/raft/membership.js";
 import type { MembershipChange } from "../../../coordinator/log/raft/membership.js";
 import type { Random } from "../../../common/async/random.js";
-import { encodeCommand } from "./machine.js";
-import type { Member } from "./member.js";
+import { encodeKeyValueCommand } from "./machine.js";
+import type { SimulatedRaftMember } from "./member.js";
 import type { Tier } from "./tier.js";
 
-export type FaultName = keyof typeof FAULTS;
+export type RaftFaultName = keyof typeof RAFT_FAULTS;
 
-/** Members beyond this are not added. */
+/** No new member is created once this many exist. */
 const MAX_MEMBERS = 8;
 
-/** What can go wrong, and what operators do meanwhile. Each strikes once; what it began it ends by itself. */
-export const FAULTS = {
+/** Faults and operator actions. Each schedules its own recovery. */
+export const RAFT_FAULTS = {
   split: (tier: Tier) => {
     const some = tier.ids.filter(() => tier.random() < 0.5);
     const others = tier.ids.filter((id) => !some.includes(id));
-    cutFor(tier, pairs(some, others));
+    cutTemporarily(tier, linksBetween(some, others));
   },
   isolateLeader: (tier: Tier) => {
-    const id = tier.leader()?.id ?? pick(tier.random, tier.ids);
+    const id = tier.leader()?.id ?? pickRandom(tier.random, tier.ids);
     const others = tier.ids.filter((other) => other !== id);
     const way = tier.random();
-    cutFor(
+    cutTemporarily(
       tier,
-      pairs([id], others).filter(([from]) => way < 0.6 || (way < 0.8 ? from === id : from !== id)),
+      linksBetween([id], others).filter(([from]) => way < 0.6 || (way < 0.8 ? from === id : from !== id)),
     );
     if (tier.random() < 0.7) burst(tier);
   },
   burst: (tier: Tier) => burst(tier),
-  /** Two halves that only one member connects. */
+  /** Two halves that are connected only through one member. */
   bridge: (tier: Tier) => {
-    const bridge = pick(tier.random, tier.ids);
+    const bridge = pickRandom(tier.random, tier.ids);
     const rest = tier.ids.filter((id) => id !== bridge);
     const left = rest.filter((_, at) => at % 2 === 0);
     const right = rest.filter((_, at) => at % 2 === 1);
-    cutFor(tier, pairs(left, right));
+    cutTemporarily(tier, linksBetween(left, right));
   },
   oneWay: (tier: Tier) => {
-    const links = pairs(tier.ids, tier.ids).filter(() => tier.random() < 0.25);
-    cutFor(tier, links);
+    const links = linksBetween(tier.ids, tier.ids).filter(() => tier.random() < 0.25);
+    cutTemporarily(tier, links);
   },
   loss: (tier: Tier) => {
     tier.network.dropRate = tier.random() * 0.4;
@@ -53,22 +53,22 @@ export const FAULTS = {
     member?.crash();
     after(tier, 6, () => member?.start());
   },
-  /** The power of the whole site. */
+  /** A power loss of the whole site. */
   crashAll: (tier: Tier) => {
     for (const member of tier.members.values()) {
       member.crash();
       after(tier, 3, () => member.start());
     }
   },
-  /** In the moment after something was sent. */
+  /** Crashes the leader within 10 ms, while its messages may be in flight. */
   crashLeaderSoon: (tier: Tier) => {
     const member = tier.leader();
     tier.timeline.in(tier.random() * 10, () => member?.crash());
     after(tier, 6, () => member?.start());
   },
-  /** Connections end although nobody does: a firewall's reset, a certificate that is exchanged. */
+  /** Connections close although no process exits, as after a firewall reset or a certificate rotation. */
   disconnect: (tier: Tier) => {
-    const id = tier.random() < 0.7 ? (tier.leader()?.id ?? "") : pick(tier.random, tier.ids);
+    const id = tier.random() < 0.7 ? (tier.leader()?.id ?? "") : pickRandom(tier.random, tier.ids);
     const share = tier.random();
     for (const member of tier.members.values()) {
       if (member.id === id || tier.random() > share) continue;
@@ -80,25 +80,25 @@ export const FAULTS = {
     member?.pause();
     after(tier, 6, () => member?.resume());
   },
-  slowDisk: (tier: Tier) => diskFor(tier, "slow"),
-  hungDisk: (tier: Tier) => diskFor(tier, "hung"),
-  fullDisk: (tier: Tier) => diskFor(tier, "full"),
-  /** A write fails: the process ends, for nobody knows what is on the disk. */
+  slowDisk: (tier: Tier) => degradeDisk(tier, "slow"),
+  hungDisk: (tier: Tier) => degradeDisk(tier, "hung"),
+  fullDisk: (tier: Tier) => degradeDisk(tier, "full"),
+  /** A write fails. The process exits, because the content of the disk is then unknown. */
   failedWrite: (tier: Tier) => {
     const member = victim(tier);
-    member?.disk.become("hung");
+    member?.disk.setMode("hung");
     tier.timeline.in(5, () => {
       member?.crash();
-      member?.disk.become("works");
+      member?.disk.setMode("works");
     });
     after(tier, 6, () => member?.start());
   },
   snapshot: (tier: Tier) => {
-    tier.members.get(pick(tier.random, tier.ids))?.snapshot();
+    tier.members.get(pickRandom(tier.random, tier.ids))?.snapshot();
   },
   transfer: (tier: Tier) => {
     const leader = tier.leader();
-    const to = tier.random() < 0.3 ? undefined : pick(tier.random, tier.ids);
+    const to = tier.random() < 0.3 ? undefined : pickRandom(tier.random, tier.ids);
     leader?.ask("transfers", (core) => core.transferLeadership(to));
   },
   membership: (tier: Tier) => {
@@ -106,10 +106,10 @@ export const FAULTS = {
     const change = chooseChange(tier);
     if (change !== null) propose(tier, change);
   },
-  /** One bit: the member refuses to start, and the operator puts another in its place. */
+  /** Disk corruption: the member refuses to start, and the operator replaces it. */
   bitFlip: (tier: Tier) => {
-    const member = pick(tier.random, [...tier.members.values()]);
-    if (hasDamage(tier) || !isRoomForDamage(tier)) return;
+    const member = pickRandom(tier.random, [...tier.members.values()]);
+    if (hasDamage(tier) || !canLoseMember(tier)) return;
     member.crash();
     member.disk.isDamaged = true;
     tier.trace.add(tier.timeline.nowMs, member.id, "is damaged");
@@ -117,30 +117,30 @@ export const FAULTS = {
   },
 } satisfies Record<string, (tier: Tier) => void>;
 
-export const FAULT_NAMES = Object.keys(FAULTS).sort() as readonly FaultName[];
+export const FAULT_NAMES = Object.keys(RAFT_FAULTS).sort() as readonly RaftFaultName[];
 
-/** Strikes now and then with one of the named faults, until the given time. */
-export function strikeUntil(
+/** Injects the named faults at random intervals until `untilMs`. */
+export function injectFaultsUntil(
   tier: Tier,
-  names: readonly FaultName[],
+  names: readonly RaftFaultName[],
   meanPauseMs: number,
   untilMs: number,
 ): void {
   tier.timeline.in(tier.random() * 2 * meanPauseMs, () => {
     if (tier.timeline.nowMs >= untilMs) return;
-    const name = pick(tier.random, names);
+    const name = pickRandom(tier.random, names);
     tier.trace.add(tier.timeline.nowMs, "fault", name);
-    FAULTS[name](tier);
-    strikeUntil(tier, names, meanPauseMs, untilMs);
+    RAFT_FAULTS[name](tier);
+    injectFaultsUntil(tier, names, meanPauseMs, untilMs);
   });
 }
 
-export function pick<T>(random: Random, from: readonly T[]): T {
+export function pickRandom<T>(random: Random, from: readonly T[]): T {
   return from[Math.floor(random() * from.length)] as T;
 }
 
-/** Each way between members of the one and of the other group. */
-export function pairs(
+/** The links between the two groups, in both directions. */
+export function linksBetween(
   some: readonly string[],
   others: readonly string[],
 ): readonly (readonly [string, string])[] {
@@ -150,40 +150,40 @@ export function pairs(
     .filter(([from, to]) => from !== to);
 }
 
-/** Whoever believes to lead gets some commands at once, which need not reach anybody else. */
+/** Proposes a burst of commands on every member that believes it is the leader. They may never be replicated. */
 export function burst(tier: Tier): void {
   const count = 1 + Math.floor(tier.random() * 8);
   for (const member of tier.members.values()) {
     if (!member.isLeader) continue;
     const payloads = Array.from({ length: count }, (_, at) => {
       const client = `burst ${member.id} ${tier.timeline.nowMs}`;
-      return encodeCommand({ client, sequence: at + 1, key: "burst", op: "write", value: `${at}` });
+      return encodeKeyValueCommand({ client, sequence: at + 1, key: "burst", op: "write", value: `${at}` });
     });
     member.ask(`is given ${count} commands`, (core) => core.propose(payloads));
   }
 }
 
-function cutFor(tier: Tier, links: readonly (readonly [string, string])[]): void {
+function cutTemporarily(tier: Tier, links: readonly (readonly [string, string])[]): void {
   for (const [from, to] of links) tier.network.cut(from, to);
   after(tier, 8, () => {
-    for (const [from, to] of links) tier.network.mend(from, to);
+    for (const [from, to] of links) tier.network.restore(from, to);
   });
 }
 
-/** Up to so many election timeouts later. */
+/** Runs `run` after a random delay of up to `elections` election timeouts. */
 function after(tier: Tier, elections: number, run: () => void): void {
   tier.timeline.in(tier.random() ** 2 * elections * tier.electionMs, run);
 }
 
-function diskFor(tier: Tier, mode: "slow" | "hung" | "full"): void {
+function degradeDisk(tier: Tier, mode: "slow" | "hung" | "full"): void {
   const disk = victim(tier)?.disk;
-  disk?.become(mode);
-  after(tier, 8, () => disk?.become("works"));
+  disk?.setMode(mode);
+  after(tier, 8, () => disk?.setMode("works"));
 }
 
-/** The leader more often than others. */
-function victim(tier: Tier): Member | undefined {
-  return tier.random() < 0.4 ? tier.leader() : tier.members.get(pick(tier.random, tier.ids));
+/** A random member, biased towards the leader. */
+function victim(tier: Tier): SimulatedRaftMember | undefined {
+  return tier.random() < 0.4 ? tier.leader() : tier.members.get(pickRandom(tier.random, tier.ids));
 }
 
 function propose(tier: Tier, change: MembershipChange): void {
@@ -195,12 +195,12 @@ function chooseChange(tier: Tier): MembershipChange | null {
   const { random } = tier;
   const membership = tier.leader()?.core?.membership;
   if (membership === undefined || membership.length === 0) return null;
-  const { id, role } = pick(random, membership);
+  const { id, role } = pickRandom(random, membership);
   const chance = random();
   if (chance < 0.35) {
-    // A removed member may come back with all that it remembers.
+    // A removed member may be added again with its old data.
     const removed = tier.ids.filter((each) => !membership.some((member) => member.id === each));
-    if (removed.length > 0 && random() < 0.5) return addition(pick(random, removed));
+    if (removed.length > 0 && random() < 0.5) return addition(pickRandom(random, removed));
     return tier.members.size < MAX_MEMBERS ? addition(`m${tier.members.size + 1}`) : null;
   }
   const learner = membership.find((member) => member.role === "learner");
@@ -218,17 +218,17 @@ function hasDamage(tier: Tier): boolean {
   return [...tier.members.values()].some(({ disk }) => disk.isDamaged);
 }
 
-/** Everybody knows the same three voters or more, so that a quorum of any membership is left. */
-function isRoomForDamage(tier: Tier): boolean {
+/** Whether all members agree on a membership of three or more voters, so that losing one leaves a quorum. */
+function canLoseMember(tier: Tier): boolean {
   const known = [...tier.members.values()].map(({ core }) => core?.membership);
   const texts = new Set(known.map((membership) => JSON.stringify(membership)));
   return texts.size === 1 && voterIds(known[0] ?? []).length >= 3;
 }
 
-/** What an operator does about a member that will not come back: step by step, as often as it takes. */
+/** Replaces a permanently failed member as an operator would: remove, add, promote, retrying each step. */
 function replace(tier: Tier, id: string): void {
   const fresh = `m${tier.members.size + 1}`;
-  const turn = (): void => {
+  const step = (): void => {
     const membership = tier.leader()?.core?.membership ?? [];
     const role = membership.find((member) => member.id === fresh)?.role;
     const isOld = membership.some((member) => member.id === id);
@@ -238,7 +238,7 @@ function replace(tier: Tier, id: string): void {
       else if (role === "learner") propose(tier, { kind: "promote", id: fresh });
       else return;
     }
-    tier.timeline.in(tier.electionMs / 2, turn);
+    tier.timeline.in(tier.electionMs / 2, step);
   };
-  turn();
+  step();
 }

@@ -1,6 +1,6 @@
 /**
- * Runs seeds until one breaks a rule: node --import tsx test/simulation/raft/hunt-program.ts MODE FROM TO
- * Prints one line of JSON: what was found, or the totals. Exit 1 when something was found.
+ * Runs seeds until one violates an invariant: node --import tsx test/simulation/raft/hunt-program.ts MODE FROM TO
+ * Prints one JSON line with the violation or the totals. Exits with 1 on a violation.
  */
 import { performance } from "node:perf_hooks";
 import { run, SimulationFailure } from "./run.js";

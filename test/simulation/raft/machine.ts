@@ -1,8 +1,8 @@
 import type { RaftEntry } from "../../../coordinator/log/raft/entry.js";
 import type { Value } from "../../support/linearizability/history.js";
 
-/** A change as it stands in the log. `client` and `sequence` make a repeated one recognisable. */
-export type Command = {
+/** A command in the log. `client` and `sequence` identify retries. */
+export type KeyValueCommand = {
   readonly client: string;
   readonly sequence: number;
   readonly key: string;
@@ -11,21 +11,21 @@ export type Command = {
   | { readonly op: "cas"; readonly value: readonly [string | null, string] }
 );
 
-/** False: a compare and set found something else. */
-export type Result = boolean;
+/** False if a compare-and-set found a different value. */
+export type KeyValueResult = boolean;
 
-type Session = { readonly sequence: number; readonly result: Result };
+type Session = { readonly sequence: number; readonly result: KeyValueResult };
 type Content = { values: Record<string, Value>; sessions: Record<string, Session> };
 
-/** A replicated store of registers and lists, which applies a repeated command of a client once. */
-export class Machine {
+/** A replicated state machine of registers and lists. It applies a retried command only once. */
+export class KeyValueStore {
   #content: Content = { values: {}, sessions: {} };
   appliedIndex = 0;
 
-  apply(entry: RaftEntry): Result {
+  apply(entry: RaftEntry): KeyValueResult {
     this.appliedIndex = entry.index;
     if (entry.kind !== "command") return true;
-    const command = decodeCommand(entry.payload);
+    const command = decodeKeyValueCommand(entry.payload);
     const session = this.#content.sessions[command.client];
     if (session !== undefined && session.sequence >= command.sequence) return session.result;
     const result = this.#run(command);
@@ -49,13 +49,13 @@ export class Machine {
     this.appliedIndex = index;
   }
 
-  /** Equal text: equal content. */
+  /** A canonical form of the content, for comparing members. */
   digest(): string {
     const sorted = (map: object): unknown => Object.entries(map).sort(([a], [b]) => (a < b ? -1 : 1));
     return JSON.stringify([sorted(this.#content.values), sorted(this.#content.sessions)]);
   }
 
-  #run(command: Command): Result {
+  #run(command: KeyValueCommand): KeyValueResult {
     const { values } = this.#content;
     const before = values[command.key] ?? null;
     switch (command.op) {
@@ -76,10 +76,10 @@ export class Machine {
   }
 }
 
-export function encodeCommand(command: Command): Uint8Array {
+export function encodeKeyValueCommand(command: KeyValueCommand): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(command));
 }
 
-export function decodeCommand(payload: Uint8Array): Command {
-  return JSON.parse(new TextDecoder().decode(payload)) as Command;
+export function decodeKeyValueCommand(payload: Uint8Array): KeyValueCommand {
+  return JSON.parse(new TextDecoder().decode(payload)) as KeyValueCommand;
 }

@@ -8,51 +8,54 @@ import { isIdle } from "../../../coordinator/log/raft/ready.js";
 import type { ForwardResult, ReadOutcome, Ready, RaftWrite } from "../../../coordinator/log/raft/ready.js";
 import type { Random } from "../../../common/async/random.js";
 import type { Value } from "../../support/linearizability/history.js";
-import type { Timeline } from "../health/timeline.js";
-import type { Attempt } from "./client.js";
+import type { EventQueue } from "../health/timeline.js";
+import type { AttemptOutcome } from "./client.js";
 import { MemberDisk } from "./disk.js";
-import { encodeCommand, Machine } from "./machine.js";
-import type { Command, Result } from "./machine.js";
-import type { Network } from "./network.js";
+import { encodeKeyValueCommand, KeyValueStore } from "./machine.js";
+import type { KeyValueCommand, KeyValueResult } from "./machine.js";
+import type { RaftNetwork } from "./network.js";
 import type { Observed, Observer } from "./observer.js";
 import { Violation } from "./violation.js";
 import type { Trace } from "./trace.js";
 
-export type MemberOptions = {
+export type SimulatedRaftMemberOptions = {
   readonly id: string;
   readonly config: Omit<RaftConfig, "id" | "random">;
-  readonly timeline: Timeline;
+  readonly timeline: EventQueue;
   readonly random: Random;
-  readonly network: Network;
+  readonly network: RaftNetwork;
   readonly observer: Observer;
   readonly trace: Trace;
-  /** One tick of this member's own clock. Milliseconds. */
+  /** The length of one tick of this member's clock. */
   readonly tickMs: number;
-  /** Longest pause between a call into the core and looking at what it wants, and before entries are applied. */
+  /** The longest delay between a call into the core and processing its `Ready`. Applying may wait four times this. */
   readonly lazyMs: number;
   /** Entries between two snapshots. */
   readonly snapshotEntries: number;
-  /** Ticks made up for at once after a stall. */
+  /** The maximum number of missed ticks that are replayed after a pause. */
   readonly catchUpTicks: number;
   readonly onCrash: (id: string) => void;
 };
 
-type Waiting = { readonly term: number; readonly answer: (attempt: Attempt<Result>) => void };
-type Read = {
+type PendingProposal = {
+  readonly term: number;
+  readonly answer: (attempt: AttemptOutcome<KeyValueResult>) => void;
+};
+type PendingRead = {
   readonly key: string;
   readonly commitBefore: number;
-  readonly answer: (attempt: Attempt<Value>) => void;
+  readonly answer: (attempt: AttemptOutcome<Value>) => void;
 };
 
-/** One member: the core, and a runner that keeps the contract of `Ready` in virtual time. */
-export class Member implements Observed {
+/** One simulated member: the real Raft core, and a runner that implements the `Ready` contract in virtual time. */
+export class SimulatedRaftMember implements Observed {
   readonly id: string;
   readonly disk: MemberDisk;
   core: RaftCore | null = null;
-  machine = new Machine();
-  readonly #options: MemberOptions;
-  /** Counts starts; what was scheduled in an earlier life does nothing. */
-  #life = 0;
+  machine = new KeyValueStore();
+  readonly #options: SimulatedRaftMemberOptions;
+  /** Increases with every start and crash. Callbacks scheduled by an earlier incarnation do nothing. */
+  #incarnation = 0;
   #isPaused = false;
   #inbox: (() => void)[] = [];
   #missedTicks = 0;
@@ -60,15 +63,15 @@ export class Member implements Observed {
   #isSnapshotting = false;
   #toApply: RaftEntry[] = [];
   #isApplying = false;
-  /** Data of snapshots by index, until they are written: what arrives meanwhile may be an older one. */
+  /** Received snapshot data by index, kept until it is written, because an older snapshot may arrive meanwhile. */
   readonly #received = new Map<number, Uint8Array>();
-  #waiting = new Map<number, Waiting[]>();
-  #forwarded = new Map<number, (attempt: Attempt<Result>) => void>();
-  #reads = new Map<number, Read>();
-  #readsAt: { readonly index: number; readonly read: Read }[] = [];
+  #waiting = new Map<number, PendingProposal[]>();
+  #forwarded = new Map<number, (attempt: AttemptOutcome<KeyValueResult>) => void>();
+  #reads = new Map<number, PendingRead>();
+  #readsAt: { readonly index: number; readonly read: PendingRead }[] = [];
   #requests = 0;
 
-  constructor(options: MemberOptions) {
+  constructor(options: SimulatedRaftMemberOptions) {
     this.id = options.id;
     this.#options = options;
     this.disk = new MemberDisk((mode, run) => {
@@ -89,22 +92,22 @@ export class Member implements Observed {
     return this.core?.role === "leader";
   }
 
-  /** Begins with what the disk holds; refuses where a checksum fails. */
+  /** Starts from the state on disk. Does nothing if the disk is corrupted. */
   start(): void {
     if (this.core !== null || this.disk.isDamaged) return;
     const { timeline, random, config, tickMs } = this.#options;
-    const life = ++this.#life;
+    const incarnation = ++this.#incarnation;
     const { hardState, base, entries } = this.disk;
     this.#log("starts", { hardState, base: base.last, last: this.disk.last });
-    this.machine = new Machine();
+    this.machine = new KeyValueStore();
     if (this.disk.snapshot !== null) this.machine.restore(this.disk.snapshot);
-    const core = this.#guarded(
+    const core = this.#catchInvariants(
       () => new RaftCore({ ...config, id: this.id, random }, { hardState, base, entries: [...entries] }),
     );
     this.core = core;
     this.#options.observer.stepped(this);
     const tick = (): void => {
-      if (life !== this.#life) return;
+      if (incarnation !== this.#incarnation) return;
       if (this.#isPaused) this.#missedTicks++;
       else this.#call((running) => running.tick());
       timeline.in(tickMs, tick);
@@ -113,11 +116,11 @@ export class Member implements Observed {
     this.#call(() => undefined);
   }
 
-  /** The process ends at once, or the power goes. */
+  /** A process crash or a power loss. */
   crash(): void {
     if (this.core === null) return;
     this.#log("crashes");
-    this.#life++;
+    this.#incarnation++;
     this.core = null;
     this.#isPaused = false;
     this.#inbox = [];
@@ -134,7 +137,7 @@ export class Member implements Observed {
     this.#options.onCrash(this.id);
   }
 
-  /** As SIGSTOP, or a long garbage collection: time passes, nothing runs, messages wait. */
+  /** Like SIGSTOP or a long garbage collection: time passes, nothing runs, and messages queue up. */
   pause(): void {
     if (this.core === null) return;
     this.#log("pauses");
@@ -168,7 +171,7 @@ export class Member implements Observed {
     });
   }
 
-  /** Its connection to that member ends. */
+  /** Reports that the connection to member `id` has closed. */
   disconnected(id: string): void {
     this.#whenAwake(() => {
       this.#log(`loses its connection to ${id}`);
@@ -176,9 +179,9 @@ export class Member implements Observed {
     });
   }
 
-  submit(command: Command, answer: (attempt: Attempt<Result>) => void): void {
+  submit(command: KeyValueCommand, answer: (attempt: AttemptOutcome<KeyValueResult>) => void): void {
     this.#whenAwake(() => {
-      const payload = encodeCommand(command);
+      const payload = encodeKeyValueCommand(command);
       const leaderId = this.core?.leaderId ?? null;
       if (this.isLeader || leaderId === null || this.#options.random() < 0.5) {
         this.#propose(payload, answer, leaderId);
@@ -190,7 +193,7 @@ export class Member implements Observed {
     });
   }
 
-  read(key: string, answer: (attempt: Attempt<Value>) => void): void {
+  read(key: string, answer: (attempt: AttemptOutcome<Value>) => void): void {
     this.#whenAwake(() => {
       const sequence = ++this.#requests;
       this.#reads.set(sequence, { key, answer, commitBefore: this.#options.observer.commit });
@@ -198,7 +201,7 @@ export class Member implements Observed {
     });
   }
 
-  /** Anything that an operator asks of a running core. */
+  /** Runs an operator's request on the core and traces its outcome. */
   ask(name: string, work: (core: RaftCore) => unknown): void {
     this.#whenAwake(() =>
       this.#call((core) => {
@@ -208,45 +211,49 @@ export class Member implements Observed {
     );
   }
 
-  /** Begins a snapshot of what is applied. */
+  /** Starts a snapshot of the applied state. */
   snapshot(): void {
     const { core, machine, disk } = this;
     if (core === null || this.#isSnapshotting || machine.appliedIndex <= disk.base.last.index) return;
     const index = machine.appliedIndex;
-    // A snapshot of the leader is on its way to the disk.
+    // A snapshot from the leader is still being written.
     if (index < core.base.index) return;
     const mark = core.snapshotMetaAt(index);
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     this.#isSnapshotting = true;
     this.#log("snapshots", mark.last);
     disk.saveSnapshot(mark, machine.save(), () => {
-      if (life !== this.#life) return;
+      if (incarnation !== this.#incarnation) return;
       this.#whenAwake(() => {
         this.#isSnapshotting = false;
-        // A snapshot of the leader may have come in between.
+        // A snapshot from the leader may have been installed meanwhile.
         if (disk.base.last.index !== mark.last.index) return;
-        const kept = Math.floor(this.#options.random() * 10);
-        this.#call((running) => running.compact(Math.max(0, index - kept), mark.last));
+        const retained = Math.floor(this.#options.random() * 10);
+        this.#call((running) => running.compact(Math.max(0, index - retained), mark.last));
       });
     });
   }
 
-  #propose(payload: Uint8Array, answer: (attempt: Attempt<Result>) => void, leaderId: string | null): void {
+  #propose(
+    payload: Uint8Array,
+    answer: (attempt: AttemptOutcome<KeyValueResult>) => void,
+    leaderId: string | null,
+  ): void {
     this.#call((core) => {
       const result = core.propose([payload]);
-      if (result.isAccepted) this.#await(result.first.index, { term: result.first.term, answer });
+      if (result.isAccepted) this.#awaitApplied(result.first.index, { term: result.first.term, answer });
       else answer({ kind: "refused", leaderId });
     });
   }
 
-  #await(index: number, waiting: Waiting): void {
-    // A forwarded command may be applied here before the leader's answer comes.
+  #awaitApplied(index: number, waiting: PendingProposal): void {
+    // A forwarded command may be applied locally before the leader's response arrives.
     if (index <= this.machine.appliedIndex) waiting.answer({ kind: "unknown", leaderId: null });
     else this.#waiting.set(index, [...(this.#waiting.get(index) ?? []), waiting]);
   }
 
   #request(sequence: number): RequestId {
-    return { client: `${this.id}#${this.#life}`, sequence };
+    return { client: `${this.id}#${this.#incarnation}`, sequence };
   }
 
   #whenAwake(handle: () => void): void {
@@ -258,7 +265,7 @@ export class Member implements Observed {
   #call(work: (core: RaftCore) => void): void {
     const { core } = this;
     if (core === null) return;
-    this.#guarded(() => work(core));
+    this.#catchInvariants(() => work(core));
     this.#options.observer.stepped(this);
     if (this.#isReadyDue) return;
     const { lazyMs, random, timeline } = this.#options;
@@ -266,10 +273,10 @@ export class Member implements Observed {
       this.#drain();
       return;
     }
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     this.#isReadyDue = true;
     timeline.in(random() * lazyMs, () => {
-      if (life !== this.#life) return;
+      if (incarnation !== this.#incarnation) return;
       this.#isReadyDue = false;
       this.#whenAwake(() => this.#drain());
     });
@@ -278,15 +285,15 @@ export class Member implements Observed {
   #drain(): void {
     for (let rounds = 0; this.core !== null; rounds++) {
       const { core } = this;
-      const ready = this.#guarded(() => core.ready());
+      const ready = this.#catchInvariants(() => core.ready());
       this.#options.observer.stepped(this);
       if (isIdle(ready)) return;
       if (rounds > 1000) throw new Violation("ready ends", `${this.id} always wants more`);
-      this.#do(ready);
+      this.#handleReady(ready);
     }
   }
 
-  #do(ready: Ready): void {
+  #handleReady(ready: Ready): void {
     const { observer } = this.#options;
     if (ready.leadership !== null) this.#log("becomes", ready.leadership);
     if (ready.write !== null) observer.writing(this, ready.write);
@@ -310,24 +317,24 @@ export class Member implements Observed {
     this.#snapshotSent(message.to);
   }
 
-  /** The runner learns whether its stream got through, which need not mean that the snapshot is installed. */
+  /** The runner learns whether the snapshot was transferred, which does not imply that it is installed. */
   #snapshotSent(to: string): void {
     const { timeline, network, random } = this.#options;
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     timeline.in(5 + random() * 50, () => {
-      if (life !== this.#life) return;
+      if (incarnation !== this.#incarnation) return;
       const isSent = network.isOpen(this.id, to) && random() > network.dropRate;
       this.#whenAwake(() => this.#call((core) => core.reportSnapshot(to, isSent)));
     });
   }
 
   #write(write: RaftWrite): void {
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     this.#log("writes", write);
     const data = write.snapshot === undefined ? null : this.#dataOf(write.snapshot);
     this.disk.write(write, data, () => {
       this.#options.observer.persisted(this);
-      if (life !== this.#life) return;
+      if (incarnation !== this.#incarnation) return;
       this.#whenAwake(() => {
         if (data !== null) this.#restore(data);
         for (const message of write.messages) this.#send(message);
@@ -357,7 +364,7 @@ export class Member implements Observed {
       for (const { answer } of waiting) answer({ kind: "unknown", leaderId: null });
     }
     this.#call((core) => core.applied(appliedIndex));
-    this.#answerReads();
+    this.#completeReads();
   }
 
   #scheduleApply(): void {
@@ -367,10 +374,10 @@ export class Member implements Observed {
       this.#applyAll();
       return;
     }
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     this.#isApplying = true;
     timeline.in(random() * lazyMs * 4, () => {
-      if (life !== this.#life) return;
+      if (incarnation !== this.#incarnation) return;
       this.#isApplying = false;
       this.#whenAwake(() => this.#applyAll());
     });
@@ -393,7 +400,7 @@ export class Member implements Observed {
     }
     const { appliedIndex } = this.machine;
     if (entries.length > 0) this.#call((core) => core.applied(appliedIndex));
-    this.#answerReads();
+    this.#completeReads();
     if (appliedIndex - this.disk.base.last.index >= snapshotEntries) this.snapshot();
   }
 
@@ -408,10 +415,10 @@ export class Member implements Observed {
     }
     this.#options.observer.reading(this.id, outcome.index, read.commitBefore);
     this.#readsAt.push({ index: outcome.index, read });
-    this.#answerReads();
+    this.#completeReads();
   }
 
-  #answerReads(): void {
+  #completeReads(): void {
     const { machine } = this;
     const due = this.#readsAt.filter(({ index }) => index <= machine.appliedIndex);
     if (due.length === 0) return;
@@ -424,11 +431,11 @@ export class Member implements Observed {
     this.#forwarded.delete(request.sequence);
     if (answer === undefined) return;
     if (outcome.kind === "appended")
-      this.#await(outcome.position.index, { term: outcome.position.term, answer });
+      this.#awaitApplied(outcome.position.index, { term: outcome.position.term, answer });
     else answer({ kind: outcome.kind, leaderId: null });
   }
 
-  #guarded<T>(work: () => T): T {
+  #catchInvariants<T>(work: () => T): T {
     try {
       return work();
     } catch (thrown) {
@@ -443,8 +450,8 @@ export class Member implements Observed {
   }
 }
 
-/** A founding member begins with the members of its tier, committed. */
-export function found(disk: MemberDisk, entries: readonly RaftEntry[]): void {
+/** Initializes a founding member's disk with the committed entries of the initial membership. */
+export function bootstrapDisk(disk: MemberDisk, entries: readonly RaftEntry[]): void {
   const last = entries.at(-1) ?? { ...ZERO_POSITION };
   disk.entries = [...entries];
   disk.hardState = { term: last.term, vote: null, commit: last.index };

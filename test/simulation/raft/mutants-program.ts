@@ -1,8 +1,8 @@
 /**
- * Shows that the simulation can see: puts known bugs into a copy of the core, one at a time, and runs seeds
- * until one notices. A line for each: `caught` with seed and rule, or `survived`.
- * Usage: npm run mutants [-- WORD ...]; a mutant whose name holds one of the words is run.
- * Exit 1 when one survives. MUTANT_SEEDS: seeds to try, default 400.
+ * Mutation testing of the Raft simulation. Injects known bugs into a copy of the core, one at a time, and runs seeds
+ * until one fails. Prints `caught` with the seed and the rule, or `survived`.
+ * Usage: npm run mutants [-- WORD ...] runs the mutants whose names contain one of the words.
+ * Exits with 1 if a mutant survives. MUTANT_SEEDS is the number of seeds to try (default 400).
  */
 import { availableParallelism } from "node:os";
 import { withMutatedTree, runNode, ROOT } from "../mutant-tree.js";
@@ -15,9 +15,11 @@ const SCENARIOS = ["elections.test.ts", "replication.test.ts", "members.test.ts"
 const HUNT = "test/simulation/raft/hunt-program.ts";
 const SEEDS = Number(process.env["MUTANT_SEEDS"] ?? "400");
 
-const words = process.argv.slice(2);
-const chosen = MUTANTS.filter(({ name }) => words.length === 0 || words.some((word) => name.includes(word)));
-/** Neither is a proof of anything, so both fail the run. */
+const filters = process.argv.slice(2);
+const chosen = MUTANTS.filter(
+  ({ name }) => filters.length === 0 || filters.some((filter) => name.includes(filter)),
+);
+/** Both surviving and stale mutants fail the run, because neither shows that the bug is detected. */
 const survivors: string[] = [];
 const stale: string[] = [];
 const queue = [...chosen];
@@ -35,26 +37,26 @@ async function work(): Promise<void> {
       process.stdout.write(`stale     ${name}: what it replaces is not in the core exactly once\n`);
       continue;
     }
-    const found = await hunt(mutant, source);
-    if (found === null) survivors.push(name);
+    const detection = await hunt(mutant, source);
+    if (detection === null) survivors.push(name);
     process.stdout.write(
-      found === null
+      detection === null
         ? `survived  ${name}  ${mutant.mode === "scenarios" ? "its scenario" : `${SEEDS} seeds`}\n`
-        : `caught    ${name}  ${found.where}  ${found.rule}\n`,
+        : `caught    ${name}  ${detection.where}  ${detection.rule}\n`,
     );
   }
 }
 
-type Found = { readonly where: string; readonly rule: string };
+type Detection = { readonly where: string; readonly rule: string };
 
-async function hunt({ mode, name }: Mutant, source: MutatedSource): Promise<Found | null> {
+async function hunt({ mode, name }: Mutant, source: MutatedSource): Promise<Detection | null> {
   if (mode !== "scenarios") return withMutatedTree(source, (folder) => simulate(folder, mode));
-  // A scenario that fails by itself notices nothing.
-  if ((await play(ROOT, name)) !== null) throw new Error(`The scenario of "${name}" fails by itself`);
-  return withMutatedTree(source, (folder) => play(folder, name));
+  // A scenario that also fails without the mutant proves nothing.
+  if ((await runScenario(ROOT, name)) !== null) throw new Error(`The scenario of "${name}" fails by itself`);
+  return withMutatedTree(source, (folder) => runScenario(folder, name));
 }
 
-async function simulate(folder: string, mode: Mode): Promise<Found | null> {
+async function simulate(folder: string, mode: Mode): Promise<Detection | null> {
   const line = JSON.parse(await runNode(folder, [HUNT, mode, "1", String(SEEDS)])) as {
     readonly found: string | null;
     readonly seed?: number;
@@ -62,8 +64,8 @@ async function simulate(folder: string, mode: Mode): Promise<Found | null> {
   return line.found === null ? null : { where: `${mode} seed ${line.seed}`, rule: line.found };
 }
 
-/** The scenario that bears the mutant's name has to fail. */
-async function play(folder: string, name: string): Promise<Found | null> {
+/** Runs the scenarios whose titles start with the mutant's bug id. One of them must fail. */
+async function runScenario(folder: string, name: string): Promise<Detection | null> {
   const [bug = ""] = name.split(":");
   const files = SCENARIOS.map((file) => `test/simulation/raft/scenarios/${file}`);
   const report = await runNode(folder, [

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { mutate, MUTANTS } from "./mutants.js";
 
-test("every mutant still finds what it replaces in the core", () => {
+test("the text that each mutant replaces occurs exactly once in the core", () => {
   const stale = MUTANTS.filter((mutant) => mutate(mutant) === null).map(({ name }) => name);
 
   assert.deepEqual(stale, []);
 });
 
-test("every mutant changes something, and is told apart by its name", () => {
+test("every mutant changes the code and has a unique name", () => {
   assert.deepEqual(
     MUTANTS.filter(({ from, to }) => from === to),
     [],

@@ -5,23 +5,23 @@ import type { MutatedSource } from "../mutant-tree.js";
 import type { Mode } from "./run.js";
 
 /**
- * A bug of some implementation, put into ours as a replacement of text. `from` must stand in one file
- * of coordinator/log/raft, once: where the core has changed, the mutant must be written anew.
+ * Known bugs of other Raft implementations, injected into ours by text replacement. `from` must occur exactly once in
+ * the core's files, so a mutant has to be updated when that code changes.
  */
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const CORE = "coordinator/log/raft";
-/** The core shares it with those who speak of majorities. */
+/** The quorum arithmetic, which the core shares with other code. */
 const MAJORITY = "common/model/majority.ts";
 
 export type Mutant = {
   readonly name: string;
   readonly from: string;
   readonly to: string;
-  /** What has to notice it. `scenarios`: too rare for chance, so the scenario of the same name must. */
+  /** The test that must catch it. `scenarios` means that random faults rarely trigger it, so a scripted one must. */
   readonly mode: Mode | "scenarios";
 };
 
-/** Null when the text to replace is not there exactly once: the core has changed, and the mutant must too. */
+/** Null if `from` does not occur exactly once, which means that the mutant is out of date. */
 export function mutate({ from, to }: Mutant): MutatedSource | null {
   const core = readdirSync(join(ROOT, CORE)).filter((file) => file.endsWith(".ts"));
   const sources = [...core.map((file) => join(CORE, file)), MAJORITY].map((file) => ({
@@ -83,7 +83,7 @@ export const MUTANTS: readonly Mutant[] = [
     mode: "safety",
   },
   {
-    name: "redisraft-18: no entry opens a term",
+    name: "redisraft-18: a new leader appends no no-op entry",
     from: `    this.#append("noop", [NO_PAYLOAD]);`,
     to: ``,
     mode: "safety",
@@ -107,19 +107,19 @@ export const MUTANTS: readonly Mutant[] = [
     mode: "safety",
   },
   {
-    name: "scylladb-9965: a follower commits a tail that nobody has verified",
+    name: "scylladb-9965: a follower commits an unverified log suffix",
     from: `log.commitTo(Math.min(append.commit, match));`,
     to: `log.commitTo(Math.min(append.commit, log.last.index));`,
     mode: "scenarios",
   },
   {
-    name: "ra-508: a follower acknowledges a tail that nobody has verified",
+    name: "ra-508: a follower acknowledges an unverified log suffix",
     from: `const match = previous.index + entries.length;`,
     to: `const match = log.last.index;`,
     mode: "scenarios",
   },
   {
-    name: "ccf-5674: an old append cuts off what a quorum holds",
+    name: "ccf-5674: a stale append truncates entries that a quorum holds",
     from: `    if (known === -1) return;`,
     to: `    if (known === -1) {
       const end = previous.index + entries.length;
@@ -129,7 +129,7 @@ export const MUTANTS: readonly Mutant[] = [
     mode: "safety",
   },
   {
-    name: "camunda-6092: an old snapshot takes the newer suffix with it",
+    name: "camunda-6092: a stale snapshot discards the newer log suffix",
     from: `if (log.has(last)) log.commitTo(last.index);
     else log.restore({ last, membership });`,
     to: `log.restore({ last, membership });`,
@@ -148,7 +148,7 @@ export const MUTANTS: readonly Mutant[] = [
     mode: "safety",
   },
   {
-    name: "hydro-3192: two membership changes at once",
+    name: "hydro-3192: two membership changes run concurrently",
     from: `  if (log.history.currentIndex > log.commit) return { isAccepted: false, reason: "changeInProgress" };`,
     to: ``,
     mode: "safety",
@@ -166,19 +166,19 @@ export const MUTANTS: readonly Mutant[] = [
     mode: "scenarios",
   },
   {
-    name: "openraft-2080: a leader that hears no quorum goes on",
+    name: "openraft-2080: a leader without a quorum does not step down",
     from: `    if (!this.#replication.hasQuorum) return false;`,
     to: ``,
     mode: "liveness",
   },
   {
-    name: "hashicorp-raft-503: a leader whose disk hangs goes on",
+    name: "hashicorp-raft-503: a leader whose disk hangs does not step down",
     from: `if (this.#self.isDiskStalled || !this.#state.leader.tick())`,
     to: `if (!this.#state.leader.tick())`,
     mode: "liveness",
   },
   {
-    name: "hashicorp-raft-503: a follower whose disk hangs counts as there",
+    name: "hashicorp-raft-503: a follower whose disk hangs counts as reachable",
     from: `      if (self.isDiskStalled) return;`,
     to: ``,
     mode: "scenarios",
@@ -190,20 +190,20 @@ export const MUTANTS: readonly Mutant[] = [
     mode: "liveness",
   },
   {
-    name: "etcd-8243: questions of a lower term get no answer",
+    name: "etcd-8243: vote requests of a lower term get no reply",
     from: `const candidate = { askedTerm: term, last, isLeaderHeard: roles.isLeaderHeard };`,
     to: `if (term < self.term) return;
   const candidate = { askedTerm: term, last, isLeaderHeard: roles.isLeaderHeard };`,
     mode: "scenarios",
   },
   {
-    name: "nebula-2419: a repeated question of the same candidate is refused",
+    name: "nebula-2419: a repeated vote request of the same candidate is refused",
     from: `voter.leaderId === null : voter.vote === candidate.id;`,
     to: `voter.leaderId === null : false;`,
     mode: "scenarios",
   },
   {
-    name: "dragonboat-256: a member that knows no tier gives votes",
+    name: "dragonboat-256: a member without a membership grants votes",
     from: `return this.membership.length > 0;`,
     to: `return this.membership.length >= 0;`,
     mode: "scenarios",

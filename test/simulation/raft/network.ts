@@ -1,60 +1,60 @@
 import type { RaftMessage } from "../../../coordinator/log/raft/message.js";
 import type { Random } from "../../../common/async/random.js";
-import type { Timeline } from "../health/timeline.js";
+import type { EventQueue } from "../health/timeline.js";
 
-export type NetworkOptions = {
-  readonly timeline: Timeline;
+export type RaftNetworkOptions = {
+  readonly timeline: EventQueue;
   readonly random: Random;
-  /** Encodes and decodes, so that nothing that is not on the wire gets through. */
+  /** Encodes and decodes a message, so that only what the wire format carries is delivered. */
   readonly carry: (message: RaftMessage) => RaftMessage;
   readonly deliver: (message: RaftMessage, attachment: Uint8Array | null) => void;
 };
 
-/** What lies between the members. Every pair has two links, one each way. */
-export class Network {
-  /** Share of the messages that get lost, that arrive twice. */
+/** The network between the members. Each pair has two links, one in each direction. */
+export class RaftNetwork {
+  /** The shares of messages that are dropped and duplicated. */
   dropRate = 0;
   duplicateRate = 0;
   minDelayMs = 0.2;
   maxDelayMs = 2;
-  /** Messages overtake each other; otherwise a link is a queue, as a stream is. */
+  /** Whether messages may overtake each other. Otherwise each link is FIFO, like a stream. */
   isReordering = false;
-  /** Share of the messages that take up to a second longer. */
+  /** The share of messages that are delayed by up to one more second. */
   stragglerRate = 0;
-  readonly #options: NetworkOptions;
-  readonly #cut = new Set<string>();
+  readonly #options: RaftNetworkOptions;
+  readonly #cutLinks = new Set<string>();
   readonly #lastArrivalMs = new Map<string, number>();
 
-  constructor(options: NetworkOptions) {
+  constructor(options: RaftNetworkOptions) {
     this.#options = options;
   }
 
   /** Cuts one direction. */
   cut(from: string, to: string): void {
-    this.#cut.add(`${from}>${to}`);
+    this.#cutLinks.add(`${from}>${to}`);
   }
 
-  mend(from: string, to: string): void {
-    this.#cut.delete(`${from}>${to}`);
+  restore(from: string, to: string): void {
+    this.#cutLinks.delete(`${from}>${to}`);
   }
 
   heal(): void {
-    this.#cut.clear();
+    this.#cutLinks.clear();
   }
 
   isOpen(from: string, to: string): boolean {
-    return !this.#cut.has(`${from}>${to}`);
+    return !this.#cutLinks.has(`${from}>${to}`);
   }
 
   send(message: RaftMessage, attachment: Uint8Array | null = null): void {
     const { random } = this.#options;
     if (!this.isOpen(message.from, message.to) || random() < this.dropRate) return;
     const carried = this.#options.carry(message);
-    this.#arrange(carried, attachment);
-    if (random() < this.duplicateRate) this.#arrange(carried, attachment);
+    this.#scheduleDelivery(carried, attachment);
+    if (random() < this.duplicateRate) this.#scheduleDelivery(carried, attachment);
   }
 
-  #arrange(message: RaftMessage, attachment: Uint8Array | null): void {
+  #scheduleDelivery(message: RaftMessage, attachment: Uint8Array | null): void {
     const { timeline, random, deliver } = this.#options;
     const link = `${message.from}>${message.to}`;
     const straggle = this.stragglerRate > 0 && random() < this.stragglerRate ? random() * 1000 : 0;

@@ -2,8 +2,8 @@ import type { Random } from "../../../common/async/random.js";
 import { seededRandom } from "../../../common/async/random.js";
 import { judge } from "../../support/linearizability/checker.js";
 import { formatHistory } from "../../support/linearizability/history.js";
-import { burst, FAULT_NAMES, pairs, pick, strikeUntil } from "./faults.js";
-import type { FaultName } from "./faults.js";
+import { burst, FAULT_NAMES, linksBetween, pickRandom, injectFaultsUntil } from "./faults.js";
+import type { RaftFaultName } from "./faults.js";
 import { Tier } from "./tier.js";
 import { must, Violation } from "./violation.js";
 
@@ -45,7 +45,7 @@ const RECOVERY_ELECTIONS = 60;
 /** Within this an operation must succeed as long as a quorum is connected. */
 const PROGRESS_ELECTIONS = 30;
 /** Faults that the liveness mode begins with. */
-const SHORT_FAULTS: readonly FaultName[] = [
+const SHORT_FAULTS: readonly RaftFaultName[] = [
   "split",
   "crash",
   "pause",
@@ -77,7 +77,7 @@ function runSafety(tier: Tier): void {
   network.isReordering = random() < 0.4;
   network.maxDelayMs = 1 + random() ** 3 * electionMs * 0.4;
   tier.startClients(1 + Math.floor(random() * 4), electionMs * (0.05 + random() * 0.3));
-  strikeUntil(tier, names, electionMs * (0.3 + random() * 3), electionMs * FAULTY_ELECTIONS);
+  injectFaultsUntil(tier, names, electionMs * (0.3 + random() * 3), electionMs * FAULTY_ELECTIONS);
   tier.run(electionMs * FAULTY_ELECTIONS);
   network.maxDelayMs = 2;
   // Whoever is about to crash does so.
@@ -92,9 +92,9 @@ function runSafety(tier: Tier): void {
 function runLiveness(tier: Tier): void {
   const { random, electionMs } = tier;
   tier.startClients(2, electionMs * 0.2);
-  strikeUntil(tier, SHORT_FAULTS, electionMs, electionMs * 10);
+  injectFaultsUntil(tier, SHORT_FAULTS, electionMs, electionMs * 10);
   tier.run(electionMs * (10 + random() * 4));
-  const quorum = strikeForGood(tier, random() < 0.7 ? divide(tier) : pick(random, tier.ids));
+  const quorum = strikeForGood(tier, random() < 0.7 ? divide(tier) : pickRandom(random, tier.ids));
   for (const client of tier.clients) client.stop();
   const probes = tier.clients.length;
   tier.startClients(1, electionMs * 0.1, () => quorum);
@@ -124,8 +124,8 @@ function divide(tier: Tier): string {
   const { random, network, electionMs } = tier;
   tier.heal();
   const before = tier.leader();
-  if (before?.core == null) return pick(random, tier.ids);
-  for (const [from, to] of pairs([before.id], tier.ids)) network.cut(from, to);
+  if (before?.core == null) return pickRandom(random, tier.ids);
+  for (const [from, to] of linksBetween([before.id], tier.ids)) network.cut(from, to);
   burst(tier);
   const untilMs = tier.timeline.nowMs + electionMs * 4;
   while (tier.leader() === before && tier.timeline.nowMs < untilMs) tier.run(0.5);
@@ -145,10 +145,10 @@ function strikeForGood(tier: Tier, last: string): readonly string[] {
   const note: string[] = [];
   const leader = tier.leader();
   if (random() < 0.3)
-    leader?.ask("transfers", (core) => core.transferLeadership(pick(random, ids.slice(size))));
+    leader?.ask("transfers", (core) => core.transferLeadership(pickRandom(random, ids.slice(size))));
   for (const id of ids.slice(size)) {
     const member = tier.member(id);
-    const fault = pick(random, [
+    const fault = pickRandom(random, [
       "down",
       "paused",
       "hung",
@@ -161,8 +161,8 @@ function strikeForGood(tier: Tier, last: string): readonly string[] {
       "none",
     ] as const);
     note.push(`${id} ${fault}`);
-    const links = pairs([id], tier.ids);
-    const bridge = pick(random, quorum);
+    const links = linksBetween([id], tier.ids);
+    const bridge = pickRandom(random, quorum);
     switch (fault) {
       case "down":
         member.crash();
@@ -172,7 +172,7 @@ function strikeForGood(tier: Tier, last: string): readonly string[] {
         break;
       case "hung":
       case "full":
-        member.disk.become(fault);
+        member.disk.setMode(fault);
         break;
       case "away":
         for (const [from, to] of links) network.cut(from, to);
@@ -223,14 +223,14 @@ function makeTier(mode: Mode, seed: number, echo?: (line: string) => void): Tier
     clockSkew: random() * 0.2,
     lazyMs: random() < 0.5 ? 0 : random() * 5,
     snapshotEntries: random() < 0.3 ? 1_000 : 5 + Math.floor(random() * 60),
-    catchUpTicks: pick(random, [1, 5, 1_000]),
+    catchUpTicks: pickRandom(random, [1, 5, 1_000]),
     config: {
       heartbeatTicks: 1 + Math.floor(random() * 2),
       electionTicks: 8 + Math.floor(random() * 8),
-      maxAppendBytes: pick(random, [1, 200, 1024 * 1024]),
-      maxInflightMessages: pick(random, [1, 4, 64]),
-      maxUncommittedBytes: pick(random, [1_000, 1024 * 1024]),
-      maxCommittedBytes: pick(random, [1, 1024 * 1024]),
+      maxAppendBytes: pickRandom(random, [1, 200, 1024 * 1024]),
+      maxInflightMessages: pickRandom(random, [1, 4, 64]),
+      maxUncommittedBytes: pickRandom(random, [1_000, 1024 * 1024]),
+      maxCommittedBytes: pickRandom(random, [1, 1024 * 1024]),
     },
     ...(echo === undefined ? {} : { echo }),
   });

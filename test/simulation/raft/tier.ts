@@ -5,12 +5,12 @@ import type { RaftConfig } from "../../../coordinator/log/raft/config.js";
 import { seededRandom } from "../../../common/async/random.js";
 import type { Random } from "../../../common/async/random.js";
 import type { Operation } from "../../support/linearizability/history.js";
-import { Timeline } from "../health/timeline.js";
-import { carry } from "./carry.js";
-import { Client } from "./client.js";
-import type { Service } from "./client.js";
-import { found, Member } from "./member.js";
-import { Network } from "./network.js";
+import { EventQueue } from "../health/timeline.js";
+import { wireRoundTrip } from "./carry.js";
+import { KeyValueClient } from "./client.js";
+import type { KeyValueService } from "./client.js";
+import { bootstrapDisk, SimulatedRaftMember } from "./member.js";
+import { RaftNetwork } from "./network.js";
 import { Observer } from "./observer.js";
 import { Trace } from "./trace.js";
 import { Violation } from "./violation.js";
@@ -34,13 +34,13 @@ const KEYS = ["r1", "r2", "l1"];
 
 /** A whole tier in virtual time: members, what lies between them, clients, and somebody who watches. */
 export class Tier {
-  readonly timeline = new Timeline();
+  readonly timeline = new EventQueue();
   readonly random: Random;
   readonly trace: Trace;
-  readonly network: Network;
+  readonly network: RaftNetwork;
   readonly observer: Observer;
-  readonly members = new Map<string, Member>();
-  readonly clients: Client[] = [];
+  readonly members = new Map<string, SimulatedRaftMember>();
+  readonly clients: KeyValueClient[] = [];
   readonly history: Operation[] = [];
   readonly options: TierOptions;
   readonly config: Omit<RaftConfig, "id" | "random">;
@@ -52,10 +52,10 @@ export class Tier {
     this.trace = new Trace(options.echo);
     this.config = { ...RAFT_DEFAULTS, heartbeatTicks: 2, electionTicks: 10, ...options.config };
     this.tickMs = options.tickMs ?? 10;
-    this.network = new Network({
+    this.network = new RaftNetwork({
       timeline: this.timeline,
       random: this.random,
-      carry,
+      carry: wireRoundTrip,
       deliver: (message, attachment) => this.members.get(message.to)?.receive(message, attachment),
     });
     this.observer = new Observer((id) => this.members.get(id));
@@ -66,7 +66,7 @@ export class Tier {
     }));
     const entries = [foundingEntry(membership)];
     this.observer.founded(entries);
-    for (const { id } of membership) found(this.add(id).disk, entries);
+    for (const { id } of membership) bootstrapDisk(this.add(id).disk, entries);
     for (const member of this.members.values()) member.start();
   }
 
@@ -79,18 +79,18 @@ export class Tier {
     return [...this.members.keys()].sort();
   }
 
-  member(id: string): Member {
+  member(id: string): SimulatedRaftMember {
     const member = this.members.get(id);
     if (member === undefined) throw new Error(`There is no member "${id}"`);
     return member;
   }
 
   /** Makes a member with an empty disk that is not started. */
-  add(id: string): Member {
+  add(id: string): SimulatedRaftMember {
     const { clockSkew = 0.05, lazyMs = 0, snapshotEntries = 50, catchUpTicks = 5 } = this.options;
     const { timeline, random, network, observer, trace, config } = this;
     const tickMs = this.tickMs * (1 + (random() * 2 - 1) * clockSkew);
-    const member = new Member({
+    const member = new SimulatedRaftMember({
       id,
       config,
       timeline,
@@ -117,7 +117,7 @@ export class Tier {
   }
 
   /** Whoever leads in the highest term; it may not know yet that it ceased to. */
-  leader(): Member | undefined {
+  leader(): SimulatedRaftMember | undefined {
     const leaders = [...this.members.values()].filter((member) => member.isLeader);
     return leaders.sort((a, b) => (b.core?.term ?? 0) - (a.core?.term ?? 0))[0];
   }
@@ -146,7 +146,7 @@ export class Tier {
   /** Adds clients that talk to these members, or to all. */
   startClients(count: number, thinkMs: number, memberIds: () => readonly string[] = () => this.ids): void {
     for (let at = 0; at < count; at++) {
-      const client = new Client({
+      const client = new KeyValueClient({
         id: `c${this.clients.length + 1}`,
         timeline: this.timeline,
         random: this.random,
@@ -173,7 +173,7 @@ export class Tier {
     network.heal();
     network.dropRate = network.duplicateRate = network.stragglerRate = 0;
     for (const member of this.members.values()) {
-      member.disk.become("works");
+      member.disk.setMode("works");
       member.resume();
       member.start();
     }
@@ -204,7 +204,7 @@ export class Tier {
       .join("; ");
   }
 
-  #service(memberIds: () => readonly string[]): Service {
+  #service(memberIds: () => readonly string[]): KeyValueService {
     const later = (run: () => void): void => this.timeline.in(this.random() * 2, run);
     return {
       memberIds,

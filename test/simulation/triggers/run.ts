@@ -12,8 +12,8 @@ import { startTriggerRunner } from "../../../coordinator/triggers/runner.js";
 import { clusterOf, triggerOf } from "../../support/cluster-config.js";
 import { pick } from "../failover/fault-timing.js";
 import { FailoverNetwork } from "../failover/network.js";
-import { Tier } from "../failover/tier.js";
-import type { Member } from "../failover/tier.js";
+import { TierModel } from "../failover/tier.js";
+import type { MemberModel } from "../failover/tier.js";
 import { must } from "../raft/violation.js";
 import { Trace } from "../raft/trace.js";
 import { COMMAND, SimulatedFleet } from "./fleet.js";
@@ -72,8 +72,8 @@ class World {
   readonly trace: Trace;
   readonly #random: () => number;
   readonly #network: FailoverNetwork;
-  readonly #tier: Tier;
-  readonly #hosts: ReadonlyMap<Member, SimulatedHost>;
+  readonly #tier: TierModel;
+  readonly #hosts: ReadonlyMap<MemberModel, SimulatedHost>;
   /** Indexes of the entries whose events call for a run, by lane; and of those whose command has begun. */
   readonly #wanted = new Map([...LANES, ...Object.keys(SPREAD)].map((lane) => [lane, [] as number[]]));
   readonly #begun = new Map(LANES.map((lane) => [lane, [] as number[]]));
@@ -87,7 +87,7 @@ class World {
     this.#random = seededRandom(seed);
     this.trace = new Trace(echo);
     this.#network = new FailoverNetwork(this.clock, this.#random);
-    this.#tier = new Tier(["c1", "c2", "c3"], this.#network, (who, what) => this.#note(who, what));
+    this.#tier = new TierModel(["c1", "c2", "c3"], this.#network, (who, what) => this.#note(who, what));
     const hostOf = (id: string): SimulatedHost =>
       new SimulatedHost(this.clock, this.#random, (input) => this.#onBegun(id, input));
     this.#hosts = new Map(this.#tier.members.map((member) => [member, hostOf(member.id)]));
@@ -148,7 +148,7 @@ class World {
   }
 
   /** A new life of a coordinator's program. */
-  #start(member: Member): void {
+  #start(member: MemberModel): void {
     const { process, log, replica, id } = member;
     const startedMs = process.monotonicMs();
     const heardMs = new Map<string, number>();
