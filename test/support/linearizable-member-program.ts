@@ -10,8 +10,8 @@ import { openEtcdLog } from "../../coordinator/log/etcd/open-etcd-log.js";
 import type { LogEntry, ReplicatedLog } from "../../coordinator/log/replicated-log.js";
 import { createGrpcTransport } from "../../coordinator/log/transport/grpc-transport.js";
 import type { Membership } from "../../coordinator/log/raft/membership.js";
-import { encodeKeyValueCommand, KeyValueStore } from "../simulation/raft/machine.js";
-import type { KeyValueCommand, KeyValueResult } from "../simulation/raft/machine.js";
+import { encodeKeyValueCommand, KeyValueStore } from "../simulation/raft/key-value-store.js";
+import type { KeyValueCommand, KeyValueResult } from "../simulation/raft/key-value-store.js";
 import type { Value } from "./linearizability/history.js";
 import { whole } from "./snapshots.js";
 

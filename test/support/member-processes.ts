@@ -12,7 +12,7 @@ import { seededRandom } from "../../common/async/random.js";
 import type { Random } from "../../common/async/random.js";
 import { KeyValueClient } from "../simulation/raft/client.js";
 import type { AttemptOutcome, KeyValueService } from "../simulation/raft/client.js";
-import type { KeyValueCommand, KeyValueResult } from "../simulation/raft/machine.js";
+import type { KeyValueCommand, KeyValueResult } from "../simulation/raft/key-value-store.js";
 import { judge } from "./linearizability/checker.js";
 import { formatHistory } from "./linearizability/history.js";
 import type { Operation, Value } from "./linearizability/history.js";

@@ -13,7 +13,7 @@ import { Pipe } from "./network.js";
 import type { FailoverNetwork } from "./network.js";
 import type { SimulatedProcess } from "./process.js";
 import type { SimulatedRedis } from "./redis.js";
-import type { MemberModel } from "./tier.js";
+import type { MemberModel } from "./tier-model.js";
 
 /** The stream between an agent and a coordinator. It lasts while both are alive and can reach each other. */
 type Stream = {

@@ -11,7 +11,7 @@ import { primaryRecord } from "../../../coordinator/state/primary.js";
 import { effort } from "../../support/effort.js";
 import { setUpReplication, runUntilHealthy } from "./run.js";
 import type { SimulatedRedis } from "./redis.js";
-import type { MemberModel } from "./tier.js";
+import type { MemberModel } from "./tier-model.js";
 import { FailoverWorld } from "./world.js";
 
 const LIMIT_MS = 30_000;

@@ -26,7 +26,7 @@ import type { ClientSession } from "./redis-commands.js";
 import { WRITE_BYTES } from "./redis-replication.js";
 import { SimulatedRedis } from "./redis.js";
 import type { RedisEvents } from "./redis.js";
-import { TierModel } from "./tier.js";
+import { TierModel } from "./tier-model.js";
 import { WriteLedger } from "./write-ledger.js";
 
 const CLUSTER = "cache";

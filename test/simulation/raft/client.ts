@@ -1,7 +1,7 @@
 import type { Random } from "../../../common/async/random.js";
 import type { Action, Operation, Value } from "../../support/linearizability/history.js";
 import type { EventQueue } from "../health/timeline.js";
-import type { KeyValueCommand, KeyValueResult } from "./machine.js";
+import type { KeyValueCommand, KeyValueResult } from "./key-value-store.js";
 
 /** The outcome of one attempt. `refused` and `lost` guarantee that the command never takes effect. */
 export type AttemptOutcome<T> =

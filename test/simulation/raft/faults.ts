@@ -1,7 +1,7 @@
 import { voterIds } from "../../../coordinator/log/raft/membership.js";
 import type { MembershipChange } from "../../../coordinator/log/raft/membership.js";
 import type { Random } from "../../../common/async/random.js";
-import { encodeKeyValueCommand } from "./machine.js";
+import { encodeKeyValueCommand } from "./key-value-store.js";
 import type { SimulatedRaftMember } from "./member.js";
 import type { Tier } from "./tier.js";
 

@@ -6,7 +6,7 @@ import { seededRandom } from "../../../common/async/random.js";
 import type { Random } from "../../../common/async/random.js";
 import type { Operation } from "../../support/linearizability/history.js";
 import { EventQueue } from "../health/timeline.js";
-import { wireRoundTrip } from "./carry.js";
+import { wireRoundTrip } from "./wire-round-trip.js";
 import { KeyValueClient } from "./client.js";
 import type { KeyValueService } from "./client.js";
 import { bootstrapDisk, SimulatedRaftMember } from "./member.js";
