@@ -24,8 +24,7 @@ export type Ready = {
 
 /**
  * One disk write with one fsync. Changes made meanwhile go into the next write (group commit), so a completion always
- * refers to known entries. After DISK_FULL the runner retries the same write. After any other failure the process
- * exits.
+ * refers to known entries. After DISK_FULL the runner retries the write. After any other failure the process exits.
  */
 export type RaftWrite = {
   readonly id: number;

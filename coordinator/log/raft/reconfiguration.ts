@@ -7,8 +7,8 @@ import type { LocalMember } from "./local-member.js";
 /**
  * Checks whether the leader may change the membership now, and returns the new one. Only one change may be uncommitted,
  * so that consecutive quorums overlap. The leader must first commit an entry of its own term, or two successive leaders
- * could make conflicting changes. Source: dissertation, section 4.1, and Ongaro's note "bug in single-server membership
- * changes" (2015).
+ * could make conflicting changes. Source: dissertation, section 4.1, and Ongaro's note
+ * "bug in single-server membership changes" (2015).
  */
 export function validateReconfiguration(
   self: LocalMember,

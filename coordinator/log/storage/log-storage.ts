@@ -38,8 +38,7 @@ export type PendingSnapshot = SnapshotMeta & { readonly file: PendingFile };
 /**
  * A member's durable storage: a segmented write-ahead log and snapshots. Entries after the latest snapshot are also
  * cached in memory. Once `append` resolves, the change survives any crash and may be acknowledged. Fail-stop: after a
- * failed write or sync the disk's content is unknown, so all later writes fail with DISK_FAILED and the process should
- * exit.
+ * failed write or sync the disk's content is unknown, so all later writes fail with DISK_FAILED and the process exits.
  */
 export class LogStorage {
   readonly #options: LogStorageOptions;
