@@ -20,7 +20,7 @@ import {
 } from "../proto/gen/clusterduck/v1/agent_pb.js";
 import { temporaryFolder } from "../test/support/at-end.js";
 import { startAgent } from "../test/support/fleet-harness.js";
-import type { HandAgent } from "../test/support/fleet-harness.js";
+import type { HarnessAgent } from "../test/support/fleet-harness.js";
 import { until } from "../test/support/until.js";
 import { Applies } from "./proxies/applies.js";
 import { StateStore } from "./state-store.js";
@@ -124,7 +124,7 @@ async function startWith(
   t: TestContext,
   stateDir: string,
   ...responses: readonly MessageInitShape<typeof ConnectResponseSchema>[]
-): Promise<HandAgent> {
+): Promise<HarnessAgent> {
   const stream = new PassThrough({ objectMode: true });
   for (const response of responses) stream.write(create(ConnectResponseSchema, response));
   const agent = await startAgent(t, {

@@ -9,7 +9,7 @@ import { Redis } from "ioredis";
 import { runDuckctl } from "../../test/support/duckctl.js";
 import { freePort } from "../../test/support/free-port.js";
 import { startHaproxy } from "../../test/support/haproxy.js";
-import { FAIR, createNetwork } from "../../test/support/netns.js";
+import { NO_NETWORK_FAULTS, createNetwork } from "../../test/support/netns.js";
 import { runProgram } from "../../test/support/program.js";
 import type { RunningProgram } from "../../test/support/program.js";
 import { createTlsTier } from "../../test/support/tls.js";
@@ -105,7 +105,7 @@ export async function startRedisHosts(context: CleanupContext, folder: string): 
       });
       return network.become({ cuts, lossPercent: 0 });
     },
-    heal: () => network.become(FAIR),
+    heal: () => network.become(NO_NETWORK_FAULTS),
   };
 }
 

@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { formatAddress } from "../../common/model/address.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { runDuckctl } from "../../test/support/duckctl.js";
-import { listening } from "../../test/support/listening.js";
+import { listenForTest } from "../../test/support/listening.js";
 import { runProgram } from "../../test/support/program.js";
 
 test("a snapshot takes no place of what is no regular file, whether or not a coordinator answers", async (t) => {
@@ -36,7 +36,7 @@ test("a snapshot takes no place of what is no regular file, whether or not a coo
 test("a snapshot that is ended on its way leaves no draft", async (t) => {
   const folder = await temporaryFolder(t);
   const silent = createServer((socket) => socket.resume());
-  const address = formatAddress((await listening(t, silent)).address);
+  const address = formatAddress((await listenForTest(t, silent)).address);
   const save = runProgram("duckctl", ["-s", address, "snapshot", "save", join(folder, "saved")]);
   await once(silent, "connection");
   assert.equal(readdirSync(folder).length, 1);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { openLines } from "../../test/support/lines.js";
+import { openSocketPairs } from "../../test/support/lines.js";
 import { blockEventLoop } from "../../test/support/stall.js";
 import { fc } from "../../test/support/properties.js";
 import { systemClock } from "./clock.js";
@@ -103,7 +103,7 @@ test("raceDeadline() and withDeadline() report the expiry, and leave no timer ot
 });
 
 test("a response and the end of its connection that arrive while the event loop is blocked are read first", async (t) => {
-  const { lines, close } = await openLines(1);
+  const { lines, close } = await openSocketPairs(1);
   t.after(close);
   const { near, far } = lines[0]!;
   const seen: string[] = [];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { changedCertificate } from "../../test/support/odd-certificate.js";
+import { alterCertificate } from "../../test/support/odd-certificate.js";
 import { isOwnMade, parseCertificates, validityAt } from "./certificate.js";
 import type { Certificate } from "./certificate.js";
 import { createOwnCertificate } from "./issue.js";
@@ -24,7 +24,7 @@ async function ownWith(before: Buffer, after: Buffer): Promise<Certificate> {
     { role: "agent", name: "a1", cluster: "test" },
     { wallMs: NOW_MS },
   );
-  const changed = changedCertificate(cert, (bytes) => {
+  const changed = alterCertificate(cert, (bytes) => {
     bytes.set(after, bytes.indexOf(before));
     return bytes;
   });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { parseConfigText } from "../../common/config/load.js";
 import { DAY_MS, EXPIRY_FACT } from "../../common/model/node-certificate.js";
 import type { Observation } from "../../common/model/observation.js";
-import { Tier } from "../../test/support/incident-tier.js";
+import { IncidentTier } from "../../test/support/incident-tier.js";
 import { NodeCertificateWatch } from "./certificate-watch.js";
 import { certificatesOf } from "./certificates.js";
 import type { NodeCertificates } from "./certificates.js";
@@ -127,7 +127,7 @@ clusters:
     "/duck.yaml",
     {},
   ).replicated;
-  const tier = new Tier(...Object.values(clusters));
+  const tier = new IncidentTier(...Object.values(clusters));
   const { view } = tier.machine;
   const startMs = tier.atMs;
   const shown = new Map<string, NodeCertificates>();

@@ -4,7 +4,7 @@ import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { seededRandom } from "../../common/async/random.js";
 import { aRecord } from "../../test/support/decision-fixtures.js";
-import { HandState, TCP_CHECK } from "../../test/support/fleet-harness.js";
+import { ManualState, TCP_CHECK } from "../../test/support/fleet-harness.js";
 import type { AgentRecord, MemberRecord } from "../state/model.js";
 import { Plan, diffAssignments } from "./assignment.js";
 import type { AgentPlace } from "./assignment.js";
@@ -23,7 +23,7 @@ function place(id: string, more: Partial<AgentPlace> = {}): AgentPlace {
 }
 
 /** All that a plan says. */
-function plan({ state }: Pick<HandState, "state">, agents: readonly AgentPlace[]) {
+function plan({ state }: Pick<ManualState, "state">, agents: readonly AgentPlace[]) {
   const made = new Plan({ state }, "net-here");
   for (const agent of agents) made.place(agent.id, agent);
   const nodes = [...state.nodes];
@@ -43,7 +43,7 @@ function plan({ state }: Pick<HandState, "state">, agents: readonly AgentPlace[]
 const ref = (addr: string): NodeRef => ({ cluster: "web", addr });
 
 test("an agent stands beside the nodes that it declared, and those on its addresses or its host's name", () => {
-  const state = new HandState();
+  const state = new ManualState();
   state.add(["10.0.0.1:80", "10.0.0.2:80", "[2001:db8::1]:80", "A2.example:80", "10.0.0.3:80"]);
   state.add(["10.0.0.9:80"], "a1");
 
@@ -63,7 +63,7 @@ test("an agent stands beside the nodes that it declared, and those on its addres
 });
 
 test("loopback and unix addresses belong to the agent in the coordinator's own network, whatever others claim", () => {
-  const state = new HandState();
+  const state = new ManualState();
   state.add(["127.0.0.1:80", "localhost:81", "[::1]:82", "unix:/run/x.sock"]);
   const elsewhere = place("a1", { addresses: ["127.0.0.1", "::1"] });
 
@@ -76,7 +76,7 @@ test("loopback and unix addresses belong to the agent in the coordinator's own n
 });
 
 test("of several agents the connected one is chosen, then the first by name, in whatever order they came", () => {
-  const state = new HandState();
+  const state = new ManualState();
   state.add(["10.0.0.1:80"]);
   const at = { addresses: ["10.0.0.1"] };
   const agents = [place("c", at), place("b", at), place("a", { ...at, isConnected: false })];
@@ -87,7 +87,7 @@ test("of several agents the connected one is chosen, then the first by name, in 
 });
 
 test("nodes of a cluster without checks, or that the configuration no longer has, are nobody's work", () => {
-  const state = new HandState();
+  const state = new ManualState();
   state.checks = [];
   state.add(["10.0.0.1:80"]);
 
@@ -98,7 +98,7 @@ test("nodes of a cluster without checks, or that the configuration no longer has
 });
 
 test("an agent is told of the nodes that it declared, though nothing has to be checked", () => {
-  const state = new HandState();
+  const state = new ManualState();
   state.checks = [];
   state.add(["10.0.0.1:80"]);
   state.add(["10.0.0.2:80"], "a");
@@ -113,7 +113,7 @@ test("an agent is told of the nodes that it declared, though nothing has to be c
 });
 
 test("a difference names what changed and what is gone, and nothing for equal checks in new objects", () => {
-  const state = new HandState();
+  const state = new ManualState();
   state.add(["10.0.0.1:80", "10.0.0.2:80"]);
   const agents = [place("a", { addresses: ["10.0.0.1", "10.0.0.2", "10.0.0.3"] })];
   const before = plan(state, agents).work.get("a") ?? new Map();
@@ -133,7 +133,7 @@ test("a difference names what changed and what is gone, and nothing for equal ch
 });
 
 test("a loopback address is at home where it was declared; that of the configuration nowhere once coordinators stand apart", () => {
-  const state = new HandState();
+  const state = new ManualState();
   state.add(["127.0.0.1:80", "10.0.0.1:80"]);
   state.add(["127.0.0.1:90"], "a1");
   const agents = [place("a1"), place("here", { networkIdentity: "net-here" })];
@@ -155,7 +155,7 @@ test("a loopback address is at home where it was declared; that of the configura
 test("as agents come, move and go, work is as if they had always been so, and just those whose work changes are told", () => {
   const hosts = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
   const ids = ["a", "b", "c", "d"];
-  const state = new HandState();
+  const state = new ManualState();
   state.add([...hosts.map((host) => `${host}:80`), "127.0.0.1:80"]);
   state.add(["10.0.0.1:81"], "b");
   const named = aRecord(ref("a.example:80"), { ip: "10.0.0.2" });
@@ -186,7 +186,7 @@ test("as agents come, move and go, work is as if they had always been so, and ju
 
 test("an agent that only the leader has lost hears when another one declares nodes, which may be its own", () => {
   const agents = new Map<string, AgentRecord>();
-  const living = new Plan({ state: { ...new HandState().state, agents } }, "net-here");
+  const living = new Plan({ state: { ...new ManualState().state, agents } }, "net-here");
   for (const id of ["a", "b", "c"]) living.place(id, place(id));
   agents.set("a", { state: "lost" } as AgentRecord);
   living.follow({ command: { type: "agentLost", agentId: "a", bootId: "", cause: "" }, events: [] });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { ClusterConfig, TriggerConfig } from "../../common/config/model.js";
 import type { NodeState } from "../../common/model/node.js";
 import { clusterOf, nodeOf } from "../../test/support/cluster-config.js";
-import { Tier } from "../../test/support/incident-tier.js";
+import { IncidentTier } from "../../test/support/incident-tier.js";
 import { restore, snapshotOf } from "../../test/support/snapshots.js";
 import { incidentView } from "../api/views/incident.js";
 import { FEATURE_LEVEL, SINCE } from "./features.js";
@@ -12,7 +12,7 @@ const MINUTE_MS = 60_000;
 const BEGAN = "The incident began at 03:07:00 UTC.";
 
 test("an outage of 200 nodes in a minute is three messages, and each can be read aloud", () => {
-  const tier = new Tier(cluster("web", 200));
+  const tier = new IncidentTier(cluster("web", 200));
 
   for (let second = 0; second < 60; second++) {
     const from = Math.round((second * 200) / 60);
@@ -31,7 +31,7 @@ test("an outage of 200 nodes in a minute is three messages, and each can be read
 });
 
 test("what passes by itself, and what operators do, wakes nobody and leaves nothing behind", () => {
-  const tier = new Tier(cluster("web", 3));
+  const tier = new IncidentTier(cluster("web", 3));
 
   tier.judge("web", "down", addrs(1));
   tier.pass(5_000);
@@ -46,7 +46,7 @@ test("what passes by itself, and what operators do, wakes nobody and leaves noth
 });
 
 test("what comes back and goes again is one incident, and told of at its next failure", () => {
-  const tier = new Tier(cluster("web", 3));
+  const tier = new IncidentTier(cluster("web", 3));
 
   for (let round = 0; round < 4; round++) {
     tier.judge("web", "down", addrs(1));
@@ -61,7 +61,7 @@ test("what comes back and goes again is one incident, and told of at its next fa
 });
 
 test("a death is told with its own time and cause, not with those of a moment's trouble before it", () => {
-  const tier = new Tier(cluster("web", 3));
+  const tier = new IncidentTier(cluster("web", 3));
   tier.judge("web", "degraded", ["10.0.0.2:80"]);
   tier.judge("web", "healthy", ["10.0.0.2:80"]);
   tier.pass(20_000);
@@ -80,7 +80,7 @@ test("a death is told with its own time and cause, not with those of a moment's 
 
 test("an incident does not begin with another node that had recovered, once all coordinators support that", () => {
   const message = (level: number, first: string): string => {
-    const tier = new Tier(cluster("web", 3), cluster("api", 3), level);
+    const tier = new IncidentTier(cluster("web", 3), cluster("api", 3), level);
     tier.judge(first, "down", ["10.0.0.2:80"]);
     tier.pass(3_000);
     tier.judge(first, "healthy", ["10.0.0.2:80"]);
@@ -96,7 +96,7 @@ test("an incident does not begin with another node that had recovered, once all 
 });
 
 test("nodes that take turns to fail briefly are reported", () => {
-  const tier = new Tier(cluster("web", 4));
+  const tier = new IncidentTier(cluster("web", 4));
 
   for (const addr of addrs(4)) {
     tier.judge("web", "down", [addr]);
@@ -109,7 +109,7 @@ test("nodes that take turns to fail briefly are reported", () => {
 });
 
 test("the start of panic mode does not claim that nodes are in rotation that never were", () => {
-  const tier = new Tier(cluster("web", 2));
+  const tier = new IncidentTier(cluster("web", 2));
 
   tier.judge("web", "down", addrs(2));
 
@@ -119,7 +119,7 @@ test("the start of panic mode does not claim that nodes are in rotation that nev
 
 test("clusters that fail together are one message to those who are told of all of them", () => {
   const others = [trigger("others")];
-  const tier = new Tier(
+  const tier = new IncidentTier(
     cluster("api", 2),
     cluster("shop", 2),
     cluster("web", 2),
@@ -138,7 +138,7 @@ test("clusters that fail together are one message to those who are told of all o
 });
 
 test("an old trouble hides no new one", () => {
-  const tier = new Tier(cluster("web", 5));
+  const tier = new IncidentTier(cluster("web", 5));
   tier.judge("web", "down", addrs(1));
   tier.pass(24 * 60 * MINUTE_MS);
 
@@ -153,7 +153,7 @@ test("an old trouble hides no new one", () => {
 
 test("a second node that fails later is named in an update, once all coordinators support that", () => {
   const messages = (level: number): readonly string[] => {
-    const tier = new Tier(cluster("web", 10), level);
+    const tier = new IncidentTier(cluster("web", 10), level);
     tier.judge("web", "down", addrs(1));
     tier.pass(2 * MINUTE_MS);
     tier.judge("web", "down", ["10.0.0.1:80"]);
@@ -168,7 +168,7 @@ test("a second node that fails later is named in an update, once all coordinator
 });
 
 test("a node that recovers sends no message, and another one that fails in its place does", () => {
-  const tier = new Tier(cluster("web", 10));
+  const tier = new IncidentTier(cluster("web", 10));
   tier.judge("web", "down", addrs(2));
   tier.pass(2 * MINUTE_MS);
   tier.judge("web", "healthy", addrs(1));
@@ -188,7 +188,7 @@ test("a node that recovers sends no message, and another one that fails in its p
 });
 
 test("with many failed nodes, an update needs twice as many as were reported or have remained", () => {
-  const tier = new Tier(cluster("web", 200));
+  const tier = new IncidentTier(cluster("web", 200));
   const messagesAfter = (to: NodeState, from: number, until: number): number => {
     tier.judge("web", to, addrs(until).slice(from));
     tier.pass(6 * MINUTE_MS);
@@ -204,7 +204,7 @@ test("with many failed nodes, an update needs twice as many as were reported or 
 
 test("whoever waits for an acknowledgement is told without one, and again when it has ended", () => {
   const chief = { ...trigger("chief"), escalateAfterMs: 15 * MINUTE_MS };
-  const tier = new Tier(cluster("web", 2, { triggers: [trigger("people"), chief] }));
+  const tier = new IncidentTier(cluster("web", 2, { triggers: [trigger("people"), chief] }));
   tier.judge("web", "down", addrs(1));
   tier.pass(14 * MINUTE_MS);
   assert.deepEqual([tier.told("people").length, tier.told("chief").length], [1, 0]);
@@ -231,7 +231,7 @@ test("whoever waits for an acknowledgement is told without one, and again when i
 
 test("an incident keeps its name when the cluster that it began with leaves the configuration", () => {
   const shop = cluster("shop", 2);
-  const tier = new Tier(cluster("api", 2), shop);
+  const tier = new IncidentTier(cluster("api", 2), shop);
   for (const name of ["api", "shop"]) tier.judge(name, "down", addrs(1));
   tier.pass(2 * MINUTE_MS);
 
@@ -251,7 +251,7 @@ test("an incident keeps its name when the cluster that it began with leaves the 
 });
 
 test("what operators set aside is not told as healthy again", () => {
-  const tier = new Tier(cluster("web", 2));
+  const tier = new IncidentTier(cluster("web", 2));
   tier.judge("web", "down", addrs(1));
   tier.pass(2 * MINUTE_MS);
 
@@ -265,7 +265,7 @@ test("what operators set aside is not told as healthy again", () => {
 });
 
 test("an incident that lasts writes nothing into the log", () => {
-  const tier = new Tier(cluster("web", 3));
+  const tier = new IncidentTier(cluster("web", 3));
   tier.judge("web", "down", addrs(2));
   tier.pass(10 * MINUTE_MS);
   const { index } = tier.machine.view;
@@ -276,21 +276,21 @@ test("an incident that lasts writes nothing into the log", () => {
 });
 
 test("a snapshot keeps incidents, and before all members know them there are none", () => {
-  const tier = new Tier(cluster("web", 3));
+  const tier = new IncidentTier(cluster("web", 3));
   tier.judge("web", "down", addrs(2));
   tier.pass(MINUTE_MS);
   const restored = restore(snapshotOf(tier.machine));
   assert.deepEqual([...restored.view.incidents], [...tier.machine.view.incidents]);
   assert.equal(restored.view.incidents.size, 1);
 
-  const older = new Tier(cluster("web", 3), SINCE.incidents - 1);
+  const older = new IncidentTier(cluster("web", 3), SINCE.incidents - 1);
   older.judge("web", "down", addrs(2));
   older.pass(MINUTE_MS);
   assert.equal(older.machine.view.incidents.size, 0);
 });
 
 test("who could not be told yet gets one message with the newest", () => {
-  const tier = new Tier(cluster("web", 3));
+  const tier = new IncidentTier(cluster("web", 3));
   tier.judge("web", "down", addrs(2));
   tier.wait(MINUTE_MS);
   tier.judge("web", "healthy", addrs(2));

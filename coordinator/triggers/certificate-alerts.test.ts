@@ -2,14 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfigText } from "../../common/config/load.js";
 import { DAY_MS } from "../../common/model/node-certificate.js";
-import { Tier } from "../../test/support/incident-tier.js";
+import { IncidentTier } from "../../test/support/incident-tier.js";
 import type { NodeCertificateCondition } from "../state/model.js";
 import { dueAlerts } from "./due-alerts.js";
 
 test("an expiring certificate is resent to Alertmanager until it is renewed, and its resolution for 5 minutes", () => {
   const yaml =
     "{notifications: {alerts: {via: alertmanager, url_file: /url}}, clusters: {web: {type: tcp, nodes: ['10.0.0.1:443']}}}";
-  const tier = new Tier(...Object.values(parseConfigText(yaml, "/duck.yaml", {}).replicated.clusters));
+  const tier = new IncidentTier(
+    ...Object.values(parseConfigText(yaml, "/duck.yaml", {}).replicated.clusters),
+  );
   const condition: NodeCertificateCondition = {
     kind: "nodeCertificate",
     coordinator: "",

@@ -12,7 +12,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.js";
 import { machineReplica } from "../../test/support/machine-replica.js";
-import { answer, startReceiver } from "../../test/support/receiver.js";
+import { respondWith, startReceiver } from "../../test/support/receiver.js";
 import { until } from "../../test/support/until.js";
 import { RunKeeper } from "../../triggers/keeper.js";
 import { leaderClock } from "../main/leader-clock.js";
@@ -235,7 +235,7 @@ test("events within the throttle share one run, which sees the last of them", as
 test("a receiver that fails gets the same event again, and what stands before it is done again only if it may be", async (t) => {
   const bed = await bench(t);
   const { replica, command, lines } = bed;
-  const { url, received } = await startReceiver(t, [answer(500), answer(500), answer(200)]);
+  const { url, received } = await startReceiver(t, [respondWith(500), respondWith(500), respondWith(200)]);
   const alone = { ...triggerOf("alone", ["active"]), actions: [webhookOf(url)] };
   const shell = shellOf(`${command} ran`);
   const after = { ...triggerOf("after", ["active"]), actions: [shell, webhookOf(`${url}/after`)] };

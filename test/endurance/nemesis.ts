@@ -1,8 +1,8 @@
 /** Injects network and host faults into the coordinator tier, chosen by a seed (a nemesis, as in Jepsen). */
 import { setTimeout as delay } from "node:timers/promises";
 import type { Random } from "../../common/async/random.js";
-import { FAIR } from "../support/netns.js";
-import type { Weather } from "../support/netns.js";
+import { NO_NETWORK_FAULTS } from "../support/netns.js";
+import type { NetworkFaults } from "../support/netns.js";
 import type { NamespaceMember, NamespaceTier } from "./namespace-tier.js";
 
 type FaultContext = {
@@ -16,7 +16,7 @@ type FaultContext = {
 /** Each fault undoes its effect before it resolves. */
 type Fault = (context: FaultContext) => Promise<void>;
 
-type Links = Weather["cuts"];
+type Links = NetworkFaults["cuts"];
 
 /** Network faults. Only one runs at a time, because each sets the state of the whole network. */
 const NETWORK_FAULTS = {
@@ -177,10 +177,10 @@ async function dropLinks(context: FaultContext, cuts: Links): Promise<void> {
   await degradeNetwork(context, { cuts, lossPercent: 0 });
 }
 
-async function degradeNetwork(context: FaultContext, conditions: Weather): Promise<void> {
+async function degradeNetwork(context: FaultContext, conditions: NetworkFaults): Promise<void> {
   await context.tier.network.become(conditions);
   await wait(context, context.lastsMs);
-  await context.tier.network.become(FAIR);
+  await context.tier.network.become(NO_NETWORK_FAULTS);
 }
 
 async function pause(context: FaultContext, member: NamespaceMember): Promise<void> {

@@ -5,7 +5,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { TLSSocket, createServer as createTlsServer } from "node:tls";
 import type { TlsOptions } from "node:tls";
 import type { TestContext } from "node:test";
-import { listening } from "../support/listening.js";
+import { listenForTest } from "../support/listening.js";
 import type { Chance } from "./chance.js";
 import { mangled } from "./mangle.js";
 
@@ -42,7 +42,7 @@ export async function startHostileService(
   };
   const server = tls === null ? createServer(serve) : createTlsServer(tls, serve);
   server.on("tlsClientError", () => undefined);
-  const { address } = await listening(t, server);
+  const { address } = await listenForTest(t, server);
   if (address.kind !== "tcp") throw new Error("it has no port");
   return address.port;
 }

@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 import { brotliCompressSync, deflateSync, gzipSync } from "node:zlib";
 import { WebSocketServer } from "ws";
 import { atEnd } from "../support/at-end.js";
-import { listening } from "../support/listening.js";
+import { listenForTest } from "../support/listening.js";
 import { mailServer } from "../support/mail-server.js";
 import { startRedis } from "../support/redis-server.js";
 import type { TestCertificate } from "../support/certificates.js";
@@ -134,6 +134,6 @@ async function startWebSockets(t: Cleanup): Promise<number> {
 
 async function listenOnFreePort(t: Cleanup, server: Server): Promise<number> {
   server.on("clientError", () => undefined);
-  const { address } = await listening(t, server);
+  const { address } = await listenForTest(t, server);
   return address.kind === "tcp" ? address.port : 0;
 }

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
-import { HandState, startCoordinator, until } from "../support/fleet-harness.js";
+import { ManualState, startCoordinator, until } from "../support/fleet-harness.js";
 import { runProgram } from "../support/program.js";
 
 test("a paused agent is lost after missed heartbeats, is found when it resumes, and reports its own shutdown", async (t) => {
@@ -14,7 +14,7 @@ test("a paused agent is lost after missed heartbeats, is found when it resumes, 
   await once(service, "listening");
   atEnd(t, () => service.close());
   const { port } = service.address() as AddressInfo;
-  const state = new HandState();
+  const state = new ManualState();
   state.checks = [{ id: "tcp", type: "tcp", options: {}, everyMs: 200, timeoutMs: 200, fall: 3, rise: 2 }];
   state.add([`127.0.0.1:${port}`]);
   // Long enough that only a paused agent misses heartbeats, and not one that is waiting for CPU time.

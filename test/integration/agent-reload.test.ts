@@ -5,14 +5,14 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { Observation } from "../../common/model/observation.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
-import { HandState, startCoordinator, until } from "../support/fleet-harness.js";
+import { ManualState, startCoordinator, until } from "../support/fleet-harness.js";
 import { runProgram } from "../support/program.js";
 import type { LoggedEvent } from "../support/program.js";
 
 const WAIT_MS = 60_000;
 
 test("SIGHUP reloads an agent's check commands and other settings, and an invalid file changes nothing", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   const options = { command: "probe" };
   state.checks = [{ id: "exec", type: "exec", options, everyMs: 100, timeoutMs: 20_000, fall: 1, rise: 1 }];
   state.add(["127.0.0.1:9"]);

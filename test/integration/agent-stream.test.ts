@@ -17,8 +17,8 @@ import type { AgentProxyConfig } from "../../common/config/model.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { ApplyOutcome, Bundle } from "../../common/model/delivery.js";
 import {
-  HandState,
-  Heard,
+  ManualState,
+  ReceivedMessages,
   TCP_CHECK,
   startAgent,
   startCoordinator,
@@ -35,7 +35,7 @@ function upTo(count: number): number[] {
 }
 
 test("an agent connects, receives its assignment, and reports observations with their facts", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   state.add([LOCAL_ADDR, "192.0.2.1:80"]);
   const { address, fleet, heard } = await startCoordinator(t, { state });
   const { schedule } = await startAgent(t, { coordinators: [address] });
@@ -59,7 +59,7 @@ test("an agent connects, receives its assignment, and reports observations with 
 });
 
 test("the agent check defers to the coordinators' decision while they have a leader", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   state.add([LOCAL_ADDR]);
   let isLed = true;
   const { address } = await startCoordinator(t, { state, isLed: () => isLed });
@@ -85,7 +85,7 @@ test("the agent check defers to the coordinators' decision while they have a lea
 });
 
 test("node and check changes reach the agent as deltas, and nothing is sent without a change", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   state.add([LOCAL_ADDR]);
   const { address } = await startCoordinator(t, { state });
   const { schedule } = await startAgent(t, { coordinators: [address] });
@@ -106,9 +106,9 @@ test("node and check changes reach the agent as deltas, and nothing is sent with
 });
 
 test("reports arrive exactly once and in order when a coordinator is killed and restarts", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   state.add([LOCAL_ADDR]);
-  const heard = new Heard();
+  const heard = new ReceivedMessages();
   const first = await startCoordinator(t, { state, heard });
   const { schedule } = await startAgent(t, { coordinators: [first.address] });
   await until(() => schedule.assigned.length === 1, "the assignment");
@@ -129,7 +129,7 @@ test("reports arrive exactly once and in order when a coordinator is killed and 
 });
 
 test("a restarted coordinator first receives the latest observation of each node", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   state.add([LOCAL_ADDR, "127.0.0.1:7002"]);
   const one = await startCoordinator(t, { state, id: "c1" });
   const two = await startCoordinator(t, { state, id: "c2" });
@@ -152,7 +152,7 @@ test("a restarted coordinator first receives the latest observation of each node
 });
 
 test("an agent that restarts without a reachable coordinator keeps checking its last assignment", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   state.add([LOCAL_ADDR]);
   const stateDir = await temporaryFolder(t);
   const coordinator = await startCoordinator(t, { state });
@@ -174,7 +174,7 @@ test("an agent that restarts without a reachable coordinator keeps checking its 
 });
 
 test("a thousand nodes are assigned together and reported without loss", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   const addrs = Array.from({ length: 1_000 }, (_, at) => `127.0.0.1:${10_000 + at}`);
   state.add(addrs);
   const { address, heard } = await startCoordinator(t, { state });
@@ -189,7 +189,7 @@ test("a thousand nodes are assigned together and reported without loss", async (
 });
 
 test("an agent announces its shutdown, and the coordinator reports it as lost", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   const { address, fleet, heard } = await startCoordinator(t, { state });
   const agent = await startAgent(t, { coordinators: [address] });
   await until(() => heard.events.length === 1, "found");
@@ -203,7 +203,7 @@ test("an agent announces its shutdown, and the coordinator reports it as lost", 
 });
 
 test("probe requests reach the agent, and the agent's observer overload reaches the coordinator", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   const { address, fleet, heard } = await startCoordinator(t, { state });
   const { schedule } = await startAgent(t, { coordinators: [address] });
   await until(() => heard.events.length === 1, "found");
@@ -227,7 +227,7 @@ test("probe requests reach the agent, and the agent's observer overload reaches 
 });
 
 test("bundles reach only declared proxies, and a bundle with an older fencing token is refused", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   const { address, fleet, heard } = await startCoordinator(t, { state });
   const applied: string[] = [];
   await startAgent(t, {
@@ -280,7 +280,7 @@ test("bundles reach only declared proxies, and a bundle with an older fencing to
 });
 
 test("the nodes that an agent declares in its hello reach the fleet's listener in canonical form", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   const { address, fleet, heard } = await startCoordinator(t, { state });
   const node = {
     cluster: "web",
@@ -299,9 +299,9 @@ test("the nodes that an agent declares in its hello reach the fleet's listener i
 });
 
 test("an agent of another installation is refused, is not reported as found or lost, and keeps its assignment", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   state.add([LOCAL_ADDR]);
-  const foreign = new HandState();
+  const foreign = new ManualState();
   foreign.clusterId = "cluster-2";
   const ours = await startCoordinator(t, { state });
   const theirs = await startCoordinator(t, { state: foreign, id: "x1" });
@@ -334,7 +334,7 @@ test("an agent of another installation is refused, is not reported as found or l
 });
 
 test("an invalid message ends its stream with an explanation and does not affect other agents", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   state.add([LOCAL_ADDR]);
   const { address, heard } = await startCoordinator(t, { state, tuning: { helloTimeoutMs: 300 } });
   const { schedule } = await startAgent(t, { coordinators: [address] });
@@ -364,7 +364,7 @@ test("an invalid message ends its stream with an explanation and does not affect
 });
 
 test("a second agent with the same ID is refused from another host, and takes over from the same host", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   // The agents that this test simulates send no heartbeats.
   const { address, heard } = await startCoordinator(t, { state, tuning: { heartbeatsMissed: 600 } });
   await startAgent(t, { coordinators: [address] });
@@ -393,7 +393,7 @@ test("a second agent with the same ID is refused from another host, and takes ov
 });
 
 test("an agent that does not read its stream neither grows the coordinator's heap nor delays other agents", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   const addrs = Array.from({ length: 1_000 }, (_, at) => `127.0.0.1:${10_000 + at}`);
   const { address, heard, fleet } = await startCoordinator(t, { state });
   const client = createGrpcClient(AgentService, address);
@@ -467,7 +467,7 @@ async function copyState(t: TestContext, from: string): Promise<string> {
 }
 
 test("an agent that stops sending heartbeats is lost, and no further error is logged", async (t) => {
-  const { heard, address } = await startCoordinator(t, { state: new HandState() });
+  const { heard, address } = await startCoordinator(t, { state: new ManualState() });
   const client = createGrpcClient(AgentService, address);
   atEnd(t, () => client.close());
   const answers = client.call.connect(sendThenIdle([hello("silent")]));
@@ -481,7 +481,7 @@ test("an agent that stops sending heartbeats is lost, and no further error is lo
 });
 
 test("a reconfigured agent opens a second stream without being lost, and its observation numbers continue", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   state.add([LOCAL_ADDR]);
   const { address, fleet, heard } = await startCoordinator(t, { state });
   const { config, schedule, running } = await startAgent(t, { coordinators: [address] });
@@ -508,7 +508,7 @@ test("a reconfigured agent opens a second stream without being lost, and its obs
 });
 
 test("a reconfigured agent connects to added coordinators and disconnects from removed ones", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   const one = await startCoordinator(t, { state, id: "c1" });
   const two = await startCoordinator(t, { state, id: "c2" });
   const { config, running } = await startAgent(t, { coordinators: [one.address] });
@@ -522,7 +522,7 @@ test("a reconfigured agent connects to added coordinators and disconnects from r
 });
 
 test("an agent that knows one coordinator discovers the others and opens one stream to each", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   const known: { id: string; agentAddress: string }[] = [];
   const members = (): typeof known => known;
   const one = await startCoordinator(t, { state, id: "c1", members });
@@ -538,7 +538,7 @@ test("an agent that knows one coordinator discovers the others and opens one str
 });
 
 test("an agent polls its proxies and reports configuration drift once", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   const { address, heard } = await startCoordinator(t, { state });
   let runs = "g1";
   let pollCount = 0;
@@ -566,7 +566,7 @@ test("an agent polls its proxies and reports configuration drift once", async (t
 });
 
 test("a coordinator that restores a snapshot forgets an agent that was removed in the meantime", async (t) => {
-  const state = new HandState();
+  const state = new ManualState();
   const { address, fleet, heard } = await startCoordinator(t, { state });
   const agent = await startAgent(t, { coordinators: [address] });
   await until(() => heard.events.includes("found a1"), "it is found");

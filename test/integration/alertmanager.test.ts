@@ -16,8 +16,8 @@ import { runNotify } from "../../triggers/actions/notify.js";
 import { startAlertmanager } from "../support/alertmanager.js";
 import { atEnd } from "../support/at-end.js";
 import { clusterOf, nodeOf, triggerOf } from "../support/cluster-config.js";
-import { Tier } from "../support/incident-tier.js";
-import { answer, startReceiver } from "../support/receiver.js";
+import { IncidentTier } from "../support/incident-tier.js";
+import { respondWith, startReceiver } from "../support/receiver.js";
 import { until } from "../support/until.js";
 
 const MINUTE_MS = 60_000;
@@ -151,9 +151,9 @@ test("an incident that is resolved during a resend is sent again as resolved", a
       tier.pass(2 * MINUTE_MS);
       response.end();
     },
-    answer(200),
+    respondWith(200),
   ]);
-  const tier: Tier = tierWithIncident([triggerTo("alerts", url)]);
+  const tier: IncidentTier = tierWithIncident([triggerTo("alerts", url)]);
   const { resender, leadership } = startResender(t, tier);
   leadership.isLeader = true;
 
@@ -163,7 +163,7 @@ test("an incident that is resolved during a resend is sent again as resolved", a
 });
 
 test("a new leader resends without waiting, also an incident that it had not yet applied", async (t) => {
-  const { url, received } = await startReceiver(t, [answer(200)]);
+  const { url, received } = await startReceiver(t, [respondWith(200)]);
   const replica = {
     state: tierWithIncident([]).machine.view,
     readBarrier: async (): Promise<void> => {
@@ -237,8 +237,8 @@ function triggerTo(id: string, url: string): TriggerConfig {
 function tierWithIncident(
   triggers: ClusterConfig["triggers"],
   { level = FEATURE_LEVEL, afterMs = 0 } = {},
-): Tier {
-  const tier = new Tier(
+): IncidentTier {
+  const tier = new IncidentTier(
     clusterOf({ name: "web", nodes: NODES.map((addr) => nodeOf(addr)), triggers }),
     level,
   );
@@ -248,7 +248,7 @@ function tierWithIncident(
   return tier;
 }
 
-function startResender(t: TestContext, tier: Tier) {
+function startResender(t: TestContext, tier: IncidentTier) {
   const leadership = { isLeader: false };
   let onInterval = (): void => undefined;
   const after: Clock["after"] = (_durationMs, callback) => {

@@ -20,7 +20,7 @@ import { longTest } from "../support/effort.js";
 import { createAuthority } from "../support/certificates.js";
 import { startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
 import { freePorts } from "../support/free-port.js";
-import { listening } from "../support/listening.js";
+import { listenForTest } from "../support/listening.js";
 import { runProgram } from "../support/program.js";
 import { startRedis } from "../support/redis-server.js";
 import { until } from "../support/until.js";
@@ -33,7 +33,7 @@ type CheckCase = readonly [options: string, service: Service];
 const serving =
   (make: () => Server): Service =>
   async (t) =>
-    formatAddress((await listening(t, make())).address);
+    formatAddress((await listenForTest(t, make())).address);
 const web = serving(() => createServer((_request, response) => void response.end("ok")));
 
 /** The options and test service for each check type. The type annotation requires an entry for every one. */
@@ -87,7 +87,7 @@ async function serveTls(t: TestContext): Promise<string> {
     { key, cert, allowHTTP1: true },
     (_request, response) => void response.end("ok"),
   );
-  return formatAddress((await listening(t, server)).address);
+  return formatAddress((await listenForTest(t, server)).address);
 }
 
 async function serveGrpc(t: TestContext): Promise<string> {

@@ -10,8 +10,8 @@ import { atEnd } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
 import { succeed } from "../support/duckctl.js";
 import { startExim } from "../support/exim.js";
-import { listening } from "../support/listening.js";
-import { answer, startReceiver } from "../support/receiver.js";
+import { listenForTest } from "../support/listening.js";
+import { respondWith, startReceiver } from "../support/receiver.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
@@ -27,9 +27,9 @@ test("every receiver gets one message before the expiry and one after the renewa
   const expiring = authority.issue(["IP:127.0.0.1"], { days: 5 });
   const day = new Date(new X509Certificate(expiring.cert).validTo).toISOString().slice(0, 10);
   const server = createServer(expiring, (_, response) => response.end());
-  const addr = formatAddress((await listening(t, server)).address);
+  const addr = formatAddress((await listenForTest(t, server)).address);
   const [alertmanager, exim] = await Promise.all([startAlertmanager(t), startExim(t)]);
-  const { url, received } = await startReceiver(t, [answer(200)]);
+  const { url, received } = await startReceiver(t, [respondWith(200)]);
   const bodiesOf = (via: string): readonly string[] =>
     received.filter((each) => each.url === `/${via}`).map(({ body }) => body);
   const tier = await startTestTier({

@@ -26,7 +26,7 @@ import type { Observation } from "../../common/model/observation.js";
 import { atEnd } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
 import { makeCheck, runOnce } from "../support/check-context.js";
-import { listening } from "../support/listening.js";
+import { listenForTest } from "../support/listening.js";
 import { startRedis } from "../support/redis-server.js";
 import { until } from "../support/until.js";
 
@@ -67,7 +67,7 @@ for (const [type, create, startBackend, options] of CASES) {
       socket.on("error", () => undefined).on("close", () => backend.destroy());
       socket.pipe(backend).pipe(socket);
     });
-    const { address } = await listening(t, front);
+    const { address } = await listenForTest(t, front);
     let skippedMs = 0;
     const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs };
     const check = makeCheck(t, (context) => create(context, clock), { type, address, options });
@@ -93,7 +93,7 @@ for (const [type, create, startBackend, options] of CASES) {
 async function startWeb(t: TestContext): Promise<number> {
   const server = createHttpServer((_, response) => response.end("done"));
   new WebSocketServer({ server });
-  const { address } = await listening(t, server);
+  const { address } = await listenForTest(t, server);
   return address.kind === "tcp" ? address.port : 0;
 }
 

@@ -15,7 +15,7 @@ import { envoyConfig } from "../support/envoy-golden.js";
 import { freePort } from "../support/free-port.js";
 import { clusterSlice, haproxyConfig, nodeSlice, viewOf } from "../support/haproxy-views.js";
 import { nginxConfig } from "../support/nginx-golden.js";
-import { startRendered, textOf, writeNginxFile } from "../support/rendered-proxy.js";
+import { startRendered, renderedText, writeNginxFile } from "../support/rendered-proxy.js";
 import { startWebServer } from "../support/web-server.js";
 
 const EVERY_SIZE = [...Array.from({ length: 300 }, (_, at) => at + 1), 512, 1_024, 2_048];
@@ -105,7 +105,7 @@ test("nginx gets weights that keep its consistent hash small, in the same propor
     nodeSlice(`127.0.0.1:${at + 1}`, { attributes: { weight: at === 0 ? 16_384 : 32_768 } }),
   );
 
-  const text = textOf(viewOf(nginxConfig({ algorithm: "source" }), [clusterSlice(nodes)]));
+  const text = renderedText(viewOf(nginxConfig({ algorithm: "source" }), [clusterSlice(nodes)]));
 
   assert.deepEqual(new Set(text.match(/weight=\d+/g)), new Set(["weight=32", "weight=64"]));
 });
@@ -139,7 +139,8 @@ test("HAProxy starts with the most words that a server line can have", (t) => {
   const cluster = clusterSlice([nodeSlice("127.0.0.1:1", { attributes, place: "out" })], { name: "wordy" });
 
   assert.equal(
-    /^server .*/m.exec(textOf(viewOf(haproxyConfig({ mode: "marker" }), [cluster])))?.[0].split(" ").length,
+    /^server .*/m.exec(renderedText(viewOf(haproxyConfig({ mode: "marker" }), [cluster])))?.[0].split(" ")
+      .length,
     64,
   );
   return assertServes(t, "haproxy", [cluster]);

@@ -18,7 +18,7 @@ import type { ServiceHandlers } from "../../common/grpc/service.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { emptyState } from "../../coordinator/state/state.js";
 import { parseExposition } from "../support/exposition.js";
-import type { Family } from "../support/exposition.js";
+import type { MetricFamily } from "../support/exposition.js";
 import { startTestTier } from "../support/test-tier.js";
 import type { TestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
@@ -52,12 +52,12 @@ after(() => tier.stop());
 
 const get = (path: string): Promise<Response> => fetch(`http://${tier.coordinator.httpAddress ?? ""}${path}`);
 
-async function scrape(): Promise<ReadonlyMap<string, Family>> {
+async function scrape(): Promise<ReadonlyMap<string, MetricFamily>> {
   return parseExposition(await (await get("/metrics")).text());
 }
 
 function valueOf(
-  families: ReadonlyMap<string, Family>,
+  families: ReadonlyMap<string, MetricFamily>,
   name: string,
   labels: Record<string, string>,
 ): number {

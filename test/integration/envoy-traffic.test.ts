@@ -16,7 +16,7 @@ import { sendRaw } from "../support/conformance/client.js";
 import { succeed } from "../support/duckctl.js";
 import { startEnvoy } from "../support/envoy.js";
 import { freePort } from "../support/free-port.js";
-import { ask, startGrpcServer, toBytes } from "../support/grpc-talk.js";
+import { callForPort, startGrpcServer, toBytes } from "../support/grpc-talk.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
@@ -71,7 +71,7 @@ test("gRPC: one client's calls are spread over the nodes, and none fails while a
   const answers: string[] = [];
   let isOver = false;
   const calling = (async () => {
-    while (!isOver) answers.push(await ask(client));
+    while (!isOver) answers.push(await callForPort(client));
   })();
   /** Collects the responses to the next `count` calls. Rejects if a call fails. */
   const answersOf = async (count: number): Promise<ReadonlySet<string>> => {

@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from "node:util";
 import { formatAddress } from "../../common/model/address.js";
 import { NodeState } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import { startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
-import { listening } from "../support/listening.js";
+import { listenForTest } from "../support/listening.js";
 import { longTest } from "../support/effort.js";
 import { until } from "../support/until.js";
 
@@ -27,14 +27,14 @@ longTest(
       ),
     );
     const addrs = await Promise.all(
-      caches.map(async (cache) => formatAddress((await listening(t, cache)).address)),
+      caches.map(async (cache) => formatAddress((await listenForTest(t, cache)).address)),
     );
     const received: string[] = [];
     const router = createHttpServer((request, response) => {
       request.setEncoding("utf8").on("data", (text: string) => received.push(text));
       request.on("end", () => response.end());
     });
-    const url = `http://${formatAddress((await listening(t, router)).address)}`;
+    const url = `http://${formatAddress((await listenForTest(t, router)).address)}`;
     const folder = temporaryFolder(t);
     const yaml = (options: string): string => `
 clusters:

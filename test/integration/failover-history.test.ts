@@ -10,7 +10,7 @@ import { formatAddress } from "../../common/model/address.js";
 import { atEnd } from "../support/at-end.js";
 import { openPage, startBrowser } from "../support/browser.js";
 import { succeed } from "../support/duckctl.js";
-import { listening } from "../support/listening.js";
+import { listenForTest } from "../support/listening.js";
 import { startRedis } from "../support/redis-server.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
@@ -28,7 +28,7 @@ test("a switchover loses no data, and a failover reports its data loss once the 
       response.end();
     });
   });
-  const { address } = await listening(t, receiver);
+  const { address } = await listenForTest(t, receiver);
   const tier = await startTestTier({
     yaml: `
 clusters:

@@ -18,7 +18,7 @@ import { envoyConfig } from "../support/envoy-golden.js";
 import { freePort } from "../support/free-port.js";
 import { clusterSlice, haproxyConfig, nodeSlice, viewOf } from "../support/haproxy-views.js";
 import { nginxConfig } from "../support/nginx-golden.js";
-import { startRendered, textOf, writeNginxFile } from "../support/rendered-proxy.js";
+import { startRendered, renderedText, writeNginxFile } from "../support/rendered-proxy.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
@@ -90,13 +90,13 @@ test("an HAProxy frontend is renamed only if another section has its name", () =
   const clusters = names.map((name) => clusterSlice([nodeSlice("127.0.0.1:1")], { name }));
   const view = viewOf(haproxyConfig({ frontends, defaultsOptions: ["listen stats-in"] }), clusters);
 
-  assert.deepEqual(textOf(view).match(/(?<=^frontend ).*/gm), [
+  assert.deepEqual(renderedText(view).match(/(?<=^frontend ).*/gm), [
     "web-in-2",
     "web-in-in",
     "stats-in-2",
     "api-in",
   ]);
-  assert.match(textOf({ ...view, hasLegacySettings: true }), /^frontend web-in$/m);
+  assert.match(renderedText({ ...view, hasLegacySettings: true }), /^frontend web-in$/m);
 });
 
 test("nginx keeps the user's zones, upstreams, variables and named locations apart from the generated ones", async (t) => {
@@ -130,7 +130,9 @@ test("nginx keeps the user's zones, upstreams, variables and named locations apa
 test("the zones of nginx include files do not collide with the user's, or between http and stream", async (t) => {
   const folder = await temporaryFolder(t);
   const included = (protocol: "http" | "tcp"): string =>
-    textOf(viewOf(nginxConfig({ mode: "include", protocol }), [clusterSlice([nodeSlice("127.0.0.1:1")])]));
+    renderedText(
+      viewOf(nginxConfig({ mode: "include", protocol }), [clusterSlice([nodeSlice("127.0.0.1:1")])]),
+    );
   const path = join(folder, "nginx.conf");
   await writeFile(
     path,

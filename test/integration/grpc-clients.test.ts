@@ -10,7 +10,7 @@ import { parseAddress } from "../../common/model/address.js";
 import { socketInsteadOf } from "../../common/net/local-socket.js";
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
-import { ask, startGrpcServer } from "../support/grpc-talk.js";
+import { callForPort, startGrpcServer } from "../support/grpc-talk.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
@@ -48,7 +48,7 @@ clusters:
   atEnd(t, () => client.close());
   const answers = async (): Promise<string> => {
     const seen = new Set<string>();
-    for (let call = 0; call < 12; call++) seen.add(await ask(client));
+    for (let call = 0; call < 12; call++) seen.add(await callForPort(client));
     return [...seen].sort().join();
   };
   const portsOf = (...servers: readonly { readonly port: number }[]): string =>
@@ -76,7 +76,7 @@ clusters:
   client.close();
   const next = new Client("xds:///rpc", credentials.createInsecure());
   atEnd(t, () => next.close());
-  assert.match(await ask(next), new RegExp(`^(${first.port}|${third.port})$`));
+  assert.match(await callForPort(next), new RegExp(`^(${first.port}|${third.port})$`));
   const without = join(tier.folder, "without.yaml");
   await writeFile(
     without,
@@ -84,7 +84,7 @@ clusters:
   );
   await duckctl("config", "apply", without, "--yes");
   await until(async () => {
-    const error = await ask(next).then(
+    const error = await callForPort(next).then(
       () => null,
       (thrown: { readonly code: number }) => thrown.code,
     );

@@ -19,7 +19,7 @@ import { longTest } from "../support/effort.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePorts } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
-import { serving } from "../support/haproxy-serving.js";
+import { startHaproxyFixture } from "../support/haproxy-serving.js";
 import { nodeSlice } from "../support/haproxy-views.js";
 import { runProgram } from "../support/program.js";
 import { until } from "../support/until.js";
@@ -113,7 +113,7 @@ test("an agent check result is not drift, and the coordinators' decision overrid
     return verdict;
   });
   atEnd(t, () => agent.close());
-  const { applier, front, webs, masterSocket } = await serving(t, { webs: 1 });
+  const { applier, front, webs, masterSocket } = await startHaproxyFixture(t, { webs: 1 });
   const [addr = ""] = webs.map((web) => web.addr);
   const bundleWith = (place: "in" | "out" | "draining") =>
     front([nodeSlice(addr, { place, attributes: { agent_inter: "50ms" } })], { agentCheckPort: agent.port });

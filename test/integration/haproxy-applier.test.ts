@@ -16,14 +16,20 @@ import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
-import { answers, bundleOf, fetchText, serving, workerOf } from "../support/haproxy-serving.js";
+import {
+  distinctResponses,
+  bundleOf,
+  fetchText,
+  startHaproxyFixture,
+  workerOf,
+} from "../support/haproxy-serving.js";
 import { haproxyConfig, nodeSlice, proxyTarget } from "../support/haproxy-views.js";
 import { startWebServer, type WebServer } from "../support/web-server.js";
 
 const signal = new AbortController().signal;
 
 test("a state change reaches HAProxy without a reload, and is also written to the file", async (t) => {
-  const { applier, front, webs, haproxy, path } = await serving(t, { webs: 2 });
+  const { applier, front, webs, haproxy, path } = await startHaproxyFixture(t, { webs: 2 });
   const [first, second] = webs as [WebServer, WebServer];
   const worker = await workerOf(haproxy);
 
@@ -36,7 +42,7 @@ test("a state change reaches HAProxy without a reload, and is also written to th
   assert.equal(outcome.method, "runtime");
   assert.equal(outcome.observedGeneration, outcome.wantedGeneration);
   assert.equal(await workerOf(haproxy), worker);
-  assert.deepEqual(await answers(front.port, 6), new Set([String(second.port)]));
+  assert.deepEqual(await distinctResponses(front.port, 6), new Set([String(second.port)]));
   assert.match(await readFile(path, "utf8"), new RegExp(`server ${first.addr} ${first.addr} disabled`));
   assert.deepEqual(await applier.observe(), {
     appliedGeneration: outcome.wantedGeneration,
@@ -46,7 +52,7 @@ test("a state change reaches HAProxy without a reload, and is also written to th
 });
 
 test("mustReload forces a reload even if nothing has changed", async (t) => {
-  const { applier, front, webs, haproxy } = await serving(t, { webs: 1 });
+  const { applier, front, webs, haproxy } = await startHaproxyFixture(t, { webs: 1 });
   const worker = await workerOf(haproxy);
 
   const outcome = await applier.apply(
@@ -59,7 +65,7 @@ test("mustReload forces a reload even if nothing has changed", async (t) => {
 });
 
 test("a structural change reloads HAProxy and is verified by its generation marker", async (t) => {
-  const { applier, front, webs, haproxy } = await serving(t, { webs: 2 });
+  const { applier, front, webs, haproxy } = await startHaproxyFixture(t, { webs: 2 });
   const worker = await workerOf(haproxy);
   const third = await startWebServer();
   atEnd(t, () => third.stop());
@@ -70,11 +76,11 @@ test("a structural change reloads HAProxy and is verified by its generation mark
   assert.equal(outcome.method, "reload");
   assert.equal(outcome.observedGeneration, outcome.wantedGeneration);
   assert.notEqual(await workerOf(haproxy), worker);
-  assert.equal((await answers(front.port, 9)).size, 3);
+  assert.equal((await distinctResponses(front.port, 9)).size, 3);
 });
 
 test("the same bundle again changes nothing, also after the applier's restart", async (t) => {
-  const { front, webs, haproxy, make } = await serving(t, { webs: 1 });
+  const { front, webs, haproxy, make } = await startHaproxyFixture(t, { webs: 1 });
   const worker = await workerOf(haproxy);
 
   const outcome = await make().apply(front(webs.map((web) => nodeSlice(web.addr))), signal);
@@ -85,7 +91,7 @@ test("the same bundle again changes nothing, also after the applier's restart", 
 });
 
 test("a bundle with an older fencing token is refused, also after a restart", async (t) => {
-  const { front, make, path } = await serving(t, { webs: 1 });
+  const { front, make, path } = await startHaproxyFixture(t, { webs: 1 });
   const before = await readFile(path, "utf8");
   const old = { ...front([nodeSlice("127.0.0.1:9")]), fencing: { term: 0, index: 1 } };
 
@@ -97,7 +103,7 @@ test("a bundle with an older fencing token is refused, also after a restart", as
 });
 
 longTest("no request fails during 20 reloads under load", async (t) => {
-  const { applier, front, webs } = await serving(t, { webs: 2 });
+  const { applier, front, webs } = await startHaproxyFixture(t, { webs: 2 });
   const load = startLoad(front.port);
   const times: number[] = [];
 
@@ -126,7 +132,7 @@ longTest("no request fails during 20 reloads under load", async (t) => {
 });
 
 test("a port in use is detected before the reload, and the old file stays", async (t) => {
-  const { applier, front, webs, path, haproxy } = await serving(t, { webs: 1 });
+  const { applier, front, webs, path, haproxy } = await startHaproxyFixture(t, { webs: 1 });
   const before = await readFile(path, "utf8");
   const worker = await workerOf(haproxy);
   const taken = createServer().listen(0, "127.0.0.1");
@@ -152,7 +158,7 @@ test("a port in use is detected before the reload, and the old file stays", asyn
 });
 
 test("a port moves from one address to the wildcard and back, although HAProxy itself holds it", async (t) => {
-  const { applier, front, webs } = await serving(t, { webs: 1 });
+  const { applier, front, webs } = await startHaproxyFixture(t, { webs: 1 });
   const nodes = webs.map((web) => nodeSlice(web.addr));
 
   for (const bind of [`*:${front.port}`, `127.0.0.1:${front.port}`]) {
@@ -162,12 +168,12 @@ test("a port moves from one address to the wildcard and back, although HAProxy i
     );
 
     assert.deepEqual([outcome.error, outcome.method], ["", "reload"]);
-    assert.equal((await answers(front.port, 1)).size, 1);
+    assert.equal((await distinctResponses(front.port, 1)).size, 1);
   }
 });
 
 test("a file that HAProxy rejects never replaces the old one, but states and servers are still updated", async (t) => {
-  const { applier, front, webs, path } = await serving(t, { webs: 2 });
+  const { applier, front, webs, path } = await startHaproxyFixture(t, { webs: 2 });
   const [first, second] = webs as [WebServer, WebServer];
   const before = await readFile(path, "utf8");
 
@@ -181,7 +187,7 @@ test("a file that HAProxy rejects never replaces the old one, but states and ser
   assert.match(outcome.error, /HAProxy rejected the configuration: .*nonsense/);
   assert.equal(outcome.method, "refused");
   assert.equal(withoutMarker(await readFile(path, "utf8")), withoutMarker(withServerDisabled(before, first)));
-  assert.deepEqual(await answers(front.port, 6), new Set([String(second.port)]));
+  assert.deepEqual(await distinctResponses(front.port, 6), new Set([String(second.port)]));
 
   const third = await startWebServer();
   atEnd(t, () => third.stop());
@@ -191,11 +197,11 @@ test("a file that HAProxy rejects never replaces the old one, but states and ser
   );
 
   assert.match(added.error, /nonsense.*; until this is fixed, .* only its servers are updated/);
-  assert.deepEqual(await answers(front.port, 6), new Set([String(third.port)]));
+  assert.deepEqual(await distinctResponses(front.port, 6), new Set([String(third.port)]));
 });
 
 test("a failed reload restores the last good file, and node states still apply", async (t) => {
-  const { front, webs, path, haproxy, make } = await serving(t, { webs: 2 });
+  const { front, webs, path, haproxy, make } = await startHaproxyFixture(t, { webs: 2 });
   const [first, second] = webs as [WebServer, WebServer];
   const before = await readFile(path, "utf8");
   // /bin/true as the validator accepts the file, so the failure happens in the reload.
@@ -211,12 +217,12 @@ test("a failed reload restores the last good file, and node states still apply",
   assert.equal(outcome.method, "restored");
   assert.match(outcome.error, /failed to reload.* was restored/);
   assert.equal(withoutMarker(await readFile(path, "utf8")), withoutMarker(withServerDisabled(before, first)));
-  assert.deepEqual(await answers(front.port, 6), new Set([String(second.port)]));
+  assert.deepEqual(await distinctResponses(front.port, 6), new Set([String(second.port)]));
   assert.notEqual(await workerOf(haproxy), "none", "the master waits for a good file");
 });
 
 test("when HAProxy is killed, the new file is written and takes effect at its next start", async (t) => {
-  const { applier, front, webs, path, haproxy, masterSocket } = await serving(t, { webs: 2 });
+  const { applier, front, webs, path, haproxy, masterSocket } = await startHaproxyFixture(t, { webs: 2 });
   const [first, second] = webs as [WebServer, WebServer];
   await haproxy.crash();
   const bundle = front([nodeSlice(first.addr, { place: "out" }), nodeSlice(second.addr)]);
@@ -232,11 +238,11 @@ test("when HAProxy is killed, the new file is written and takes effect at its ne
   assert.equal(back.error, "");
   assert.equal(back.method, "unchanged");
   assert.equal(back.observedGeneration, bundle.generation);
-  assert.deepEqual(await answers(front.port, 6), new Set([String(second.port)]));
+  assert.deepEqual(await distinctResponses(front.port, 6), new Set([String(second.port)]));
 });
 
 test("a killed HAProxy is detected through its pid file alone", async (t) => {
-  const { front, webs, path, haproxy, masterSocket, make } = await serving(t, { webs: 2 });
+  const { front, webs, path, haproxy, masterSocket, make } = await startHaproxyFixture(t, { webs: 2 });
   const pidFile = `${path}.pid`;
   await writeFile(pidFile, `${haproxy.pid}\n`);
   const applier = make({ reload: { kind: "pidFile", path: pidFile } });
@@ -261,7 +267,7 @@ test("a killed HAProxy is detected through its pid file alone", async (t) => {
 });
 
 test("a manual command to HAProxy is detected as drift and reconciled", async (t) => {
-  const { applier, front, webs, haproxy } = await serving(t, { webs: 2 });
+  const { applier, front, webs, haproxy } = await startHaproxyFixture(t, { webs: 2 });
   const [first] = webs as [WebServer, WebServer];
   await ask(haproxy.masterSocket, `@1 set server web/${first.addr} state maint`);
 
@@ -271,11 +277,11 @@ test("a manual command to HAProxy is detected as drift and reconciled", async (t
   assert.notEqual(drifted.observedGeneration, drifted.appliedGeneration);
   assert.match(drifted.error, /state ready/);
   assert.equal(reconciled.method, "runtime");
-  assert.equal((await answers(front.port, 6)).size, 2);
+  assert.equal((await distinctResponses(front.port, 6)).size, 2);
 });
 
 test("the file keeps its permissions", async (t) => {
-  const { applier, front, webs, path } = await serving(t, { webs: 1 });
+  const { applier, front, webs, path } = await startHaproxyFixture(t, { webs: 1 });
   await chmod(path, 0o604);
 
   const outcome = await applier.apply(
@@ -331,7 +337,7 @@ test("a marker block in the user's own file is applied through the stats socket 
   assert.equal(taken.error, "");
   assert.equal(taken.method, "reload");
   assert.equal(taken.observedGeneration, taken.wantedGeneration);
-  assert.equal((await answers(port, 6)).size, 2);
+  assert.equal((await distinctResponses(port, 6)).size, 2);
 
   const removed = await applier.apply(
     bundle([nodeSlice(first.addr, { place: "out" }), nodeSlice(second.addr)]),
@@ -339,7 +345,7 @@ test("a marker block in the user's own file is applied through the stats socket 
   );
   assert.equal(removed.method, "runtime");
   assert.equal(removed.observedGeneration, removed.wantedGeneration);
-  assert.deepEqual(await answers(port, 6), new Set([String(second.port)]));
+  assert.deepEqual(await distinctResponses(port, 6), new Set([String(second.port)]));
   const text = await readFile(path, "utf8");
   const [before, after] = original.split(/ {4}#<servers>\n[^]* {4}#<\/servers>\n/);
   assert.ok(
@@ -356,7 +362,7 @@ test("a marker block in the user's own file is applied through the stats socket 
   );
   assert.match(kept.error, /HAProxy rejected the configuration: .*nonsense/);
   assert.equal(await readFile(path, "utf8"), broken);
-  assert.deepEqual(await answers(port, 6), new Set([String(first.port)]));
+  assert.deepEqual(await distinctResponses(port, 6), new Set([String(first.port)]));
 
   // The user edits inside the block.
   const edited = text.replace(" disabled", "");
@@ -407,7 +413,7 @@ test("a file rendered for many hosts gets this host's stats socket, so that stat
 });
 
 test("with reload: none, the error asks for a manual reload until HAProxy has loaded the file", async (t) => {
-  const { front, webs, haproxy, make } = await serving(t, { webs: 1 });
+  const { front, webs, haproxy, make } = await startHaproxyFixture(t, { webs: 1 });
   const applier = make({
     reload: { kind: "none" },
     statsSocket: haproxy.masterSocket.replace("m.sock", "s.sock"),
@@ -485,7 +491,7 @@ test("an include file is loaded with the user's own file, and reloaded with SIGU
   assert.equal(outcome.error, "");
   assert.equal(outcome.method, "reload");
   assert.equal(outcome.observedGeneration, outcome.wantedGeneration);
-  assert.deepEqual(await answers(port, 2), new Set([String(web.port)]));
+  assert.deepEqual(await distinctResponses(port, 2), new Set([String(web.port)]));
 });
 
 function withServerDisabled(text: string, { addr }: WebServer): string {

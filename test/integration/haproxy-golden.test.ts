@@ -9,7 +9,7 @@ import { RefusedServers } from "../../appliers/haproxy/refused-servers.js";
 import { validateConfiguration } from "../../appliers/haproxy/validate.js";
 import { temporaryFolder } from "../support/at-end.js";
 import { isOlderThanTwo } from "../support/haproxy.js";
-import { GOLDEN_DIRECTORY, goldenViews } from "../support/haproxy-golden.js";
+import { HAPROXY_GOLDEN_DIRECTORY, haproxyGoldenViews } from "../support/haproxy-golden.js";
 
 /** The user's own configuration, which an include file or a marker block needs. */
 const MAIN = [
@@ -23,12 +23,12 @@ const MAIN = [
   "",
 ].join("\n");
 
-for (const name of Object.keys(goldenViews)) {
+for (const name of Object.keys(haproxyGoldenViews)) {
   const skip =
     name === "http-attributes" && isOlderThanTwo(6) ? "HAProxy before 2.6 has no @system-ca" : false;
   test(`HAProxy accepts ${name}.cfg`, { skip }, async (t) => {
     const dir = await temporaryFolder(t, "duck-golden-");
-    const text = await readFile(join(GOLDEN_DIRECTORY, `${name}.cfg`), "utf8");
+    const text = await readFile(join(HAPROXY_GOLDEN_DIRECTORY, `${name}.cfg`), "utf8");
     const hasListener = text.includes("  bind ");
     const main = join(dir, "main.cfg");
     const path = join(dir, "golden.cfg");
@@ -58,11 +58,11 @@ for (const name of Object.keys(goldenViews)) {
 }
 
 test("every golden file has a view", async () => {
-  const files = await readdir(GOLDEN_DIRECTORY);
+  const files = await readdir(HAPROXY_GOLDEN_DIRECTORY);
 
   assert.deepEqual(
     files.sort(),
-    Object.keys(goldenViews)
+    Object.keys(haproxyGoldenViews)
       .map((name) => `${name}.cfg`)
       .sort(),
   );

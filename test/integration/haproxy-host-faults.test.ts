@@ -10,14 +10,14 @@ import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
 import { systemClock } from "../../common/async/clock.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { nodeSlice, proxyTarget } from "../support/haproxy-views.js";
-import { answers, serving } from "../support/haproxy-serving.js";
+import { distinctResponses, startHaproxyFixture } from "../support/haproxy-serving.js";
 import { SmallDisk } from "../support/small-disk.js";
 import { until } from "../support/until.js";
 
 const signal = new AbortController().signal;
 
 test("a directory at the file's path is reported, and a dead server is still taken out", async (t) => {
-  const { applier, front, webs, path } = await serving(t, { webs: 2 });
+  const { applier, front, webs, path } = await startHaproxyFixture(t, { webs: 2 });
   const [dead = "", alive = ""] = webs.map((web) => web.addr);
   await rm(path);
   await mkdir(path);
@@ -29,7 +29,7 @@ test("a directory at the file's path is reported, and a dead server is still tak
     refused.error,
     /Cannot read ".*haproxy\.cfg": .*the path is a directory, give the path of a file/,
   );
-  assert.deepEqual(await answers(front.port, 4), new Set([String(webs[1]?.port)]));
+  assert.deepEqual(await distinctResponses(front.port, 4), new Set([String(webs[1]?.port)]));
   await rmdir(path);
   const recovered = await applier.apply(bundle, signal);
   assert.deepEqual([recovered.error, recovered.observedGeneration], ["", bundle.generation]);
@@ -43,7 +43,7 @@ test("a dead server is taken out although the disk is full, and the file is upda
   const disk = new SmallDisk(await temporaryFolder(t), 1);
   disk.mount();
   atEnd(t, () => disk.unmount());
-  const { applier, front, webs, path } = await serving(t, { webs: 2, home: disk.path });
+  const { applier, front, webs, path } = await startHaproxyFixture(t, { webs: 2, home: disk.path });
   const [dead = "", alive = ""] = webs.map((web) => web.addr);
   const before = await readFile(path, "utf8");
 
@@ -51,7 +51,7 @@ test("a dead server is taken out although the disk is full, and the file is upda
   const bundle = front([nodeSlice(dead, { place: "out" }), nodeSlice(alive)]);
   const refused = await applier.apply(bundle, signal);
   const whileFull = await readFile(path, "utf8");
-  const answered = await answers(front.port, 4);
+  const answered = await distinctResponses(front.port, 4);
   disk.free();
   const recovered = await applier.apply(bundle, signal);
 
@@ -62,7 +62,7 @@ test("a dead server is taken out although the disk is full, and the file is upda
 });
 
 test("only the servers with an attribute that HAProxy rejects are omitted", async (t) => {
-  const { applier, front, webs, path } = await serving(t, { webs: 2 });
+  const { applier, front, webs, path } = await startHaproxyFixture(t, { webs: 2 });
   const [good = "", other = ""] = webs.map((web) => web.addr);
   const missing = join(dirname(path), "missing.pem");
   const wrong = [
@@ -80,18 +80,18 @@ test("only the servers with an attribute that HAProxy rejects are omitted", asyn
     outcome.warnings.join("\n"),
     /server 10\.0\.0\.1:80 is omitted because HAProxy rejected it: .*missing\.pem/,
   );
-  assert.deepEqual(await answers(front.port, 4), new Set([String(webs[0]?.port)]));
+  assert.deepEqual(await distinctResponses(front.port, 4), new Set([String(webs[0]?.port)]));
   const seen = await applier.observe();
   assert.deepEqual([seen.appliedGeneration, seen.error], [bundle.generation, ""]);
 
   const next = front([nodeSlice(other), ...wrong]);
   const again = await applier.apply(next, signal);
   assert.deepEqual([again.error, again.observedGeneration], ["", next.generation]);
-  assert.deepEqual(await answers(front.port, 4), new Set([String(webs[1]?.port)]));
+  assert.deepEqual(await distinctResponses(front.port, 4), new Set([String(webs[1]?.port)]));
 });
 
 test("a program that is not HAProxy is reported with its output, and the old file stays", async (t) => {
-  const { front, webs, path, make } = await serving(t, { webs: 1 });
+  const { front, webs, path, make } = await startHaproxyFixture(t, { webs: 1 });
   const before = await readFile(path, "utf8");
   const program = join(dirname(path), "other");
   await writeFile(program, "#!/bin/sh\necho what is this\nexit 127\n");
@@ -113,7 +113,7 @@ test("a program that is not HAProxy is reported with its output, and the old fil
 });
 
 test("a second applier for the same file is refused until the first one's claim has expired", async (t) => {
-  const { front, webs, path, make } = await serving(t, { webs: 1 });
+  const { front, webs, path, make } = await startHaproxyFixture(t, { webs: 1 });
   const before = await readFile(path, "utf8");
   let wallMs = Date.now();
   const rival = createHaproxyApplier({
@@ -143,11 +143,11 @@ test("a second applier for the same file is refused until the first one's claim 
   assert.deepEqual([still.error, still.method], ["", "unchanged"]);
   assert.equal(takenOver.error, "");
   assert.notEqual(await readFile(path, "utf8"), before);
-  assert.deepEqual(await answers(front.port, 2), new Set([String(webs[0]?.port)]));
+  assert.deepEqual(await distinctResponses(front.port, 2), new Set([String(webs[0]?.port)]));
 });
 
 test("a hung validator does not block a later update that takes a dead server out", async (t) => {
-  const { front, webs, path, make } = await serving(t, { webs: 2 });
+  const { front, webs, path, make } = await startHaproxyFixture(t, { webs: 2 });
   const [dead = "", alive = ""] = webs.map((web) => web.addr);
   const program = join(dirname(path), "hanging");
   await writeFile(program, `#!/bin/sh\n: > ${program}.began\nexec sleep 1000\n`);
@@ -163,7 +163,7 @@ test("a hung validator does not block a later update that takes a dead server ou
   const startedMs = performance.now();
   const later = applier.apply(front([nodeSlice(dead, { place: "out" }), nodeSlice(alive)]), stop.signal);
   const refused = await hanging;
-  await until(async () => (await answers(front.port, 4)).size === 1, "one server answers");
+  await until(async () => (await distinctResponses(front.port, 4)).size === 1, "one server answers");
   const tookMs = performance.now() - startedMs;
   stop.abort();
   await later;
@@ -177,7 +177,7 @@ test("a bind-mounted file, as used in containers, is written, restored and repai
     t.skip("to mount a file needs root");
     return;
   }
-  const { applier, front, webs, path, make } = await serving(t, { webs: 1 });
+  const { applier, front, webs, path, make } = await startHaproxyFixture(t, { webs: 1 });
   const outside = join(dirname(path), "outside.cfg");
   await copyFile(path, outside);
   execFileSync("mount", ["--bind", outside, path]);
@@ -205,5 +205,5 @@ test("a bind-mounted file, as used in containers, is written, restored and repai
   assert.notEqual(torn.appliedGeneration, longer.wantedGeneration);
   assert.deepEqual([recovered.error, recovered.observedGeneration], ["", longer.wantedGeneration]);
   assert.equal(await readFile(outside, "utf8"), good);
-  assert.deepEqual(await answers(front.port, 2), new Set([String(webs[0]?.port)]));
+  assert.deepEqual(await distinctResponses(front.port, 2), new Set([String(webs[0]?.port)]));
 });

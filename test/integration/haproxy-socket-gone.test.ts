@@ -12,7 +12,7 @@ import type { ProxyTargetConfig, ReloadConfig } from "../../common/config/model.
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePort } from "../support/free-port.js";
 import { isOlderThanTwo, startHaproxy, type HaproxyServer } from "../support/haproxy.js";
-import { answers, bundleOf, workerOf } from "../support/haproxy-serving.js";
+import { distinctResponses, bundleOf, workerOf } from "../support/haproxy-serving.js";
 import { haproxyConfig, nodeSlice, proxyTarget } from "../support/haproxy-views.js";
 import { until } from "../support/until.js";
 import { startWebServer, type WebServer } from "../support/web-server.js";
@@ -185,7 +185,7 @@ async function withStatsSocket(
     path,
     socket,
     webs,
-    answering: () => answers(port, 6),
+    answering: () => distinctResponses(port, 6),
   };
 }
 

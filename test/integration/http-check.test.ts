@@ -19,22 +19,28 @@ import { createAuthority } from "../support/certificates.js";
 import { withoutLatency, makeCheck as checkMade, runOnce } from "../support/check-context.js";
 import { startFakeServer } from "../support/fake-server.js";
 import { freePort } from "../support/free-port.js";
-import { listening, type Listening } from "../support/listening.js";
+import { listenForTest, type ListeningServer } from "../support/listening.js";
 import { until } from "../support/until.js";
 
 const authority = createAuthority();
 const leaf = authority.issue(["DNS:duck.test", "IP:127.0.0.1"]);
 after(() => authority.remove());
 
-function serve(context: TestContext, handler: RequestListener): Promise<Listening & { server: Server }> {
+function serve(
+  context: TestContext,
+  handler: RequestListener,
+): Promise<ListeningServer & { server: Server }> {
   const server = createServer(handler);
-  return listening(context, server).then((listening) => ({ ...listening, server }));
+  return listenForTest(context, server).then((listening) => ({ ...listening, server }));
 }
 
 /** A TCP server that reacts to the first bytes of each connection. */
-function serveRaw(context: TestContext, onData: (socket: Socket, data: Buffer) => void): Promise<Listening> {
+function serveRaw(
+  context: TestContext,
+  onData: (socket: Socket, data: Buffer) => void,
+): Promise<ListeningServer> {
   const server = createTcpServer((socket) => socket.on("data", (data: Buffer) => onData(socket, data)));
-  return listening(context, server);
+  return listenForTest(context, server);
 }
 
 function makeCheck(
@@ -489,7 +495,7 @@ test("a service that handles one connection at a time gets a warning, and the ch
 test("a request over a Unix socket uses localhost as Host", async (context) => {
   const directory = await temporaryFolder(context, "duck-http-");
   const server = createServer((request, response) => void response.end(request.headers.host));
-  const { address } = await listening(context, server, join(directory, "s"));
+  const { address } = await listenForTest(context, server, join(directory, "s"));
 
   const observation = await runOnce(makeCheck(context, address, { expect_body: { equals: "localhost" } }));
 
@@ -502,7 +508,7 @@ test("over TLS the certificate must be for the URL's host, whatever the node's a
     { cert: leaf.cert, key: leaf.key, SNICallback: (name, done) => (names.push(name), done(null)) },
     ok,
   );
-  const { address } = await listening(context, server);
+  const { address } = await listenForTest(context, server);
   const tls = { ca_file: authority.caFile };
   const run = async (options: JsonObject) =>
     withoutLatency(await runOnce(makeCheck(context, address, options)));
@@ -528,7 +534,7 @@ test("a client certificate is presented to a server that requests one", async (c
     { cert: leaf.cert, key: leaf.key, ca: authority.ca, requestCert: true },
     ok,
   );
-  const { address } = await listening(context, server);
+  const { address } = await listenForTest(context, server);
   const tls = { ca_file: authority.caFile };
 
   const without = await runOnce(makeCheck(context, address, { tls }));
@@ -542,7 +548,10 @@ test("a client certificate is presented to a server that requests one", async (c
 
 test("a certificate that expires soon is a warning, or degrades the node if configured", async (context) => {
   const ending = authority.issue(["IP:127.0.0.1"], { days: 5 });
-  const { address } = await listening(context, createHttpsServer({ cert: ending.cert, key: ending.key }, ok));
+  const { address } = await listenForTest(
+    context,
+    createHttpsServer({ cert: ending.cert, key: ending.key }, ok),
+  );
   const tls = { ca_file: authority.caFile };
   const run = (options: JsonObject) => runOnce(makeCheck(context, address, { tls, ...options }));
 
@@ -569,8 +578,8 @@ test("HTTP/2 works over TLS, over plain TCP with prior knowledge, and by negotia
     note(request);
     response.end("ok");
   });
-  const secureAt = await listening(context, secure);
-  const plainAt = await listening(context, plain);
+  const secureAt = await listenForTest(context, secure);
+  const plainAt = await listenForTest(context, plain);
   const tls = { ca_file: authority.caFile };
   const runs: readonly [Address, JsonObject][] = [
     [secureAt.address, { tls, http_version: 2 }],
@@ -591,7 +600,7 @@ test("HTTP/2 works over TLS, over plain TCP with prior knowledge, and by negotia
 
 test("requiring HTTP/2 from a server without it is a protocol failure", async (context) => {
   const plain = await serve(context, ok);
-  const secure = await listening(
+  const secure = await listenForTest(
     context,
     createHttpsServer({ cert: leaf.cert, key: leaf.key, ALPNProtocols: [] }, ok),
   );

@@ -9,7 +9,7 @@ import { verifyLog } from "../../coordinator/log/storage/verify.js";
 import { temporaryFolder } from "../support/at-end.js";
 import { effort } from "../support/effort.js";
 import { killRounds } from "../support/kill-rounds.js";
-import type { NodeChange, RunningSubject, Subject } from "../support/kill-rounds.js";
+import type { NodeChange, RunningSystem, KillableSystem } from "../support/kill-rounds.js";
 import type { ChildReply, ChildRequest } from "../support/replica-program.js";
 import { testProgram } from "../support/test-program.js";
 
@@ -33,11 +33,11 @@ test(`every acknowledged change survives ${ROUNDS} kills, and none is half appli
   assert.deepEqual((await verifyLog(directory)).damages, []);
 });
 
-function replicaIn(directory: string): Subject {
+function replicaIn(directory: string): KillableSystem {
   return { start: () => start(directory) };
 }
 
-async function start(directory: string): Promise<RunningSubject> {
+async function start(directory: string): Promise<RunningSystem> {
   const child = spawn(process.execPath, [...CHILD, directory], {
     stdio: ["pipe", "pipe", "inherit"],
   });

@@ -14,7 +14,7 @@ import { verifyLog } from "../../coordinator/log/storage/verify.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { effort } from "../support/effort.js";
 import { killRounds } from "../support/kill-rounds.js";
-import type { RunningSubject, Subject } from "../support/kill-rounds.js";
+import type { RunningSystem, KillableSystem } from "../support/kill-rounds.js";
 import { runProgram } from "../support/program.js";
 
 const ROUNDS = effort("ROUNDS", { usual: 2, all: 5 });
@@ -43,7 +43,9 @@ test(`every change that duck-coordinator acknowledged survives ${ROUNDS} kills`,
   assert.deepEqual((await verifyLog(join(folder, "data"))).damages, []);
 });
 
-async function coordinatorIn(folder: string): Promise<Subject & { readonly end: () => Promise<void> }> {
+async function coordinatorIn(
+  folder: string,
+): Promise<KillableSystem & { readonly end: () => Promise<void> }> {
   const file = join(folder, "clusterduck.yaml");
   await writeFile(
     file,
@@ -51,14 +53,14 @@ async function coordinatorIn(folder: string): Promise<Subject & { readonly end: 
 coordinator: {id: c1, data_dir: data, listen: "127.0.0.1:0", http: "127.0.0.1:0", snapshot_entries: 200}
 `,
   );
-  let last: RunningSubject | null = null;
+  let last: RunningSystem | null = null;
   return {
     start: async () => (last = await start(file)),
     end: async () => last?.kill(),
   };
 }
 
-async function start(file: string): Promise<RunningSubject> {
+async function start(file: string): Promise<RunningSystem> {
   const program = runProgram("duck-coordinator", ["-c", file]);
   const { grpc } = await program.event((line) => line.event === "coordinator.started");
   const client = createGrpcClient(ControlService, String(grpc));

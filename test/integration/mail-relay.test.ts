@@ -13,7 +13,7 @@ import { runNotify } from "../../triggers/actions/notify.js";
 import { heloName } from "../../triggers/notices/smtp.js";
 import { atEnd } from "../support/at-end.js";
 import { EXIM_PASSWORD, startExim } from "../support/exim.js";
-import { listening } from "../support/listening.js";
+import { listenForTest } from "../support/listening.js";
 import { createTlsTier } from "../support/tls.js";
 import { until } from "../support/until.js";
 
@@ -187,7 +187,7 @@ test("a password that the server echoes is not recorded", async (t) => {
 });
 
 test("only the receiver's timeout limits the wait for a greeting", async (t) => {
-  const { address, sockets } = await listening(t, createServer());
+  const { address, sockets } = await listenForTest(t, createServer());
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const sent = send({ server: `smtp://${formatAddress(address)}`, timeout: "5m" });
   const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
@@ -237,5 +237,5 @@ async function scriptedServer(t: TestContext, script: Readonly<Record<string, st
       else socket.write(`${reply}\r\n`);
     });
   });
-  return `smtp://${formatAddress((await listening(t, server)).address)}`;
+  return `smtp://${formatAddress((await listenForTest(t, server)).address)}`;
 }

@@ -15,7 +15,7 @@ import type { BalancerConfig, ProxyTargetConfig } from "../../common/config/mode
 import type { NodeSlice } from "../../coordinator/render/balancer-view.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePort } from "../support/free-port.js";
-import { answers, bundleOf } from "../support/haproxy-serving.js";
+import { distinctResponses, bundleOf } from "../support/haproxy-serving.js";
 import { nodeSlice, proxyTarget } from "../support/haproxy-views.js";
 import { SmallDisk } from "../support/small-disk.js";
 import { startNginx } from "../support/nginx.js";
@@ -485,7 +485,7 @@ async function createFixture(t: TestContext, home?: string): Promise<Fixture> {
     answering: async () => {
       // A reload counts as verified when the first old worker exits. The other one may take a moment longer.
       await until(async () => ((await running?.workers())?.length ?? 0) <= 2, "the old workers take no more");
-      return answers(port, 12);
+      return distinctResponses(port, 12);
     },
   };
 }

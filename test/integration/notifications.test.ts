@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { startAlertmanager } from "../support/alertmanager.js";
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
-import { answer, startReceiver } from "../support/receiver.js";
+import { respondWith, startReceiver } from "../support/receiver.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
@@ -73,7 +73,10 @@ clusters:
 });
 
 test("a shared receiver gets one message for all affected clusters, also those added later", async (t) => {
-  const [chat, team] = [await startReceiver(t, [answer(200)]), await startReceiver(t, [answer(200)])];
+  const [chat, team] = [
+    await startReceiver(t, [respondWith(200)]),
+    await startReceiver(t, [respondWith(200)]),
+  ];
   const texts = ({ received }: typeof chat): readonly string[] =>
     received.map(({ body }) => (JSON.parse(body) as { text: string }).text);
   const server = await startWebServer();

@@ -21,7 +21,7 @@ import { startCoordinatorProgram } from "../support/coordinator-program.js";
 import { runDuckctl } from "../support/duckctl.js";
 import { freePort } from "../support/free-port.js";
 import { isOlderThanTwo, startHaproxy } from "../support/haproxy.js";
-import { bundleOf, fetchText, serving, workerOf } from "../support/haproxy-serving.js";
+import { bundleOf, fetchText, startHaproxyFixture, workerOf } from "../support/haproxy-serving.js";
 import { haproxyConfig, nodeSlice, proxyTarget } from "../support/haproxy-views.js";
 import { startNginx } from "../support/nginx.js";
 import { nginxConfig } from "../support/nginx-golden.js";
@@ -166,7 +166,7 @@ coordinator: {id: c1, data_dir: data, listen: "127.0.0.1:0", http: "127.0.0.1:0"
 );
 
 longTest("a server that does not respond to HAProxy is reported until it responds", async (t) => {
-  const { applier, front, webs } = await serving(t, { webs: 1 });
+  const { applier, front, webs } = await startHaproxyFixture(t, { webs: 1 });
   const [web] = webs;
   assert.ok(web !== undefined);
   assert.deepEqual((await applier.health()).unanswered, []);
@@ -275,7 +275,7 @@ backend web
 );
 
 test("a missing chroot directory, which HAProxy's own check ignores, is detected before the reload", async (t) => {
-  const { applier, front, webs } = await serving(t, { webs: 1 });
+  const { applier, front, webs } = await startHaproxyFixture(t, { webs: 1 });
   const nodes = webs.map((web) => nodeSlice(web.addr));
 
   const outcome = await applier.apply(front(nodes, { globalOptions: ["chroot /nowhere"] }), signal);

@@ -7,7 +7,7 @@ import { bundleProgram } from "../../bench/support/bundle-program.js";
 import type { MembershipChange } from "../../coordinator/log/raft/membership.js";
 import { longTest } from "../support/effort.js";
 import { RaftTier } from "../support/raft-tier.js";
-import type { TierMember } from "../support/raft-tier.js";
+import type { RaftTierMember } from "../support/raft-tier.js";
 import { until } from "../support/until.js";
 
 const TIMING = { heartbeatMs: 50, electionMs: 500 };
@@ -163,7 +163,7 @@ async function startTier(
   return tier;
 }
 
-function statusOf(member: TierMember) {
+function statusOf(member: RaftTierMember) {
   return until(() => member.status(), `${member.id} tells its status`);
 }
 
@@ -220,7 +220,7 @@ class Load {
   }
 
   /** A write whose response was lost may have been applied, so a value may be ahead but never behind. */
-  async check(member: TierMember): Promise<void> {
+  async check(member: RaftTierMember): Promise<void> {
     const values = await member.values();
     for (const [key, number] of this.#acknowledged) {
       const found = Number(values.get(key) ?? "0");

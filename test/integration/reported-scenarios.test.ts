@@ -24,7 +24,7 @@ import { succeed } from "../support/duckctl.js";
 import { startFakeServer } from "../support/fake-server.js";
 import { freePort } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
-import { answers, bundleOf, fetchText } from "../support/haproxy-serving.js";
+import { distinctResponses, bundleOf, fetchText } from "../support/haproxy-serving.js";
 import { haproxyConfig, nodeSlice, proxyTarget } from "../support/haproxy-views.js";
 import { startNginx } from "../support/nginx.js";
 import { startRedis } from "../support/redis-server.js";
@@ -81,7 +81,7 @@ test(
     const outcome = await applier.apply(bundleOf(config, nodes), signal);
 
     assert.equal(outcome.error, "");
-    assert.equal((await answers(port, 4)).size, 2);
+    assert.equal((await distinctResponses(port, 4)).size, 2);
   },
 );
 
@@ -113,7 +113,7 @@ longTest(
     const outcome = await applier.apply(bundleOf(haproxyConfig({ mode: "marker" }), nodes), signal);
 
     assert.equal(outcome.error, "");
-    assert.equal((await answers(port, 4)).size, 2);
+    assert.equal((await distinctResponses(port, 4)).size, 2);
     assert.ok((await readFile(path, "utf8")).startsWith(before));
   },
 );
@@ -146,7 +146,7 @@ balancers:
     await tier.duckctl("nodes", "add", "web", String(webs[1]?.addr));
 
     await until(
-      async () => (await answers(port, 4)).size === 2,
+      async () => (await distinctResponses(port, 4)).size === 2,
       "nginx has the new server of the other service",
     );
     await assert.rejects(fetchText(other), /50[0-9]/);

@@ -19,7 +19,7 @@ import { fakeCheckConfig } from "../support/fake-service.js";
 import { freePort } from "../support/free-port.js";
 import { blockEventLoop } from "../support/stall.js";
 import { until } from "../support/until.js";
-import { lineCheck, openLines, type Line } from "../support/lines.js";
+import { socketPairCheck, openSocketPairs, type SocketPair } from "../support/lines.js";
 
 const cleanups: (() => void)[] = [];
 afterEach(() => {
@@ -301,12 +301,12 @@ test("an observer that stalls while 300 replies are waiting reports no timeout",
   const checks = Array.from({ length: 300 }, (_, index) =>
     fakeCheckConfig({ id: String(index), everyMs: 300, timeoutMs: 50, fall: 1 }),
   );
-  const { lines, close } = await openLines(checks.length);
+  const { lines, close } = await openSocketPairs(checks.length);
   cleanups.push(close);
-  const requests: Line[] = [];
+  const requests: SocketPair[] = [];
   const probes = {
     aborted: 0,
-    onAsked: (line: Line) => {
+    onAsked: (line: SocketPair) => {
       // Timers run after an immediate and before any I/O, so they find every timeout expired and every reply unread.
       if (requests.push(line) === 1)
         setImmediate(() => {
@@ -317,7 +317,7 @@ test("an observer that stalls while 300 replies are waiting reports no timeout",
   };
   const seen = watch([{ ...nodeAt("127.0.0.1:1"), checks }], {
     ...UNSTRETCHED,
-    createCheck: ({ config }) => lineCheck(lines[Number(config.id)] as Line, "data", probes),
+    createCheck: ({ config }) => socketPairCheck(lines[Number(config.id)] as SocketPair, "data", probes),
   });
 
   const passed = (): Observed[] => seen.filter(({ report }) => report.observation.outcome === "passed");
@@ -331,7 +331,7 @@ test("an observer that stalls while 300 replies are waiting reports no timeout",
 
 test("a timeout that expires while another is being evaluated gets the same time to read its reply", async () => {
   const timeoutsMs = [50, 300];
-  const { lines, close } = await openLines(timeoutsMs.length);
+  const { lines, close } = await openSocketPairs(timeoutsMs.length);
   cleanups.push(close);
   let requests = 0;
   const probes = {
@@ -358,7 +358,7 @@ test("a timeout that expires while another is being evaluated gets the same time
     ...UNSTRETCHED,
     // Freeze the clock during the assignment, so that both checks start at the same time.
     clock: { ...systemClock, monotonicMs: () => assignedMs ?? performance.now() },
-    createCheck: ({ config }) => lineCheck(lines[Number(config.id)] as Line, "end", probes),
+    createCheck: ({ config }) => socketPairCheck(lines[Number(config.id)] as SocketPair, "end", probes),
   });
   assignedMs = null;
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { answer, startReceiver } from "../support/receiver.js";
+import { respondWith, startReceiver } from "../support/receiver.js";
 import { startTestTier } from "../support/test-tier.js";
 
 const SECRET = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
@@ -13,7 +13,10 @@ type Plan = {
 };
 
 test("a webhook is retried until it succeeds, and no output reveals its URL path or secret", async (t) => {
-  const { url, received } = await startReceiver(t, [answer(503), answer(200, "thanks for /hooks/T0K3N")]);
+  const { url, received } = await startReceiver(t, [
+    respondWith(503),
+    respondWith(200, "thanks for /hooks/T0K3N"),
+  ]);
   const tier = await startTestTier({
     yaml: `
 clusters:
@@ -52,7 +55,7 @@ clusters:
 });
 
 test("a trigger can be tried as a dry run, as a test, and as a real run", async (t) => {
-  const { url, received } = await startReceiver(t, [answer(204)]);
+  const { url, received } = await startReceiver(t, [respondWith(204)]);
   const tier = await startTestTier({
     yaml: `
 clusters:

@@ -17,21 +17,21 @@ import { atEnd } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
 import { withoutLatency, makeCheck as checkMade, runOnce } from "../support/check-context.js";
 import { freePort } from "../support/free-port.js";
-import { listening, type Listening } from "../support/listening.js";
+import { listenForTest, type ListeningServer } from "../support/listening.js";
 import { until } from "../support/until.js";
 
 async function serve(
   context: TestContext,
   onSession: (socket: WebSocket, request: IncomingMessage) => void,
   options: { readonly server?: Server; readonly ws?: ServerOptions } = {},
-): Promise<Listening> {
+): Promise<ListeningServer> {
   const server = options.server ?? createServer();
   const sessions = new WebSocketServer({ server, ...options.ws });
   sessions.on("connection", (socket, request) => {
     socket.on("error", () => undefined);
     onSession(socket, request);
   });
-  return listening(context, server);
+  return listenForTest(context, server);
 }
 
 function makeCheck(
@@ -138,7 +138,7 @@ test("a handshake with bare LF line endings or folded headers is accepted", asyn
         socket.write(`${head}Sec-WebSocket-Accept: ${accept}\n\n\x81\x02hi`, "latin1");
       });
   });
-  const { address } = await listening(context, server);
+  const { address } = await listenForTest(context, server);
 
   const observation = await runOnce(makeCheck(context, address, { flow: [{ expect: "hi" }] }));
 

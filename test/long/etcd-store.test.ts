@@ -11,8 +11,8 @@ import { atEnd } from "../support/at-end.js";
 import { openClient, openLog, startEtcd } from "../support/etcd-fixture.js";
 import { EtcdTier } from "../support/etcd-tier.js";
 import { assertLinearizable, MemberProcess } from "../support/member-processes.js";
-import type { Victim } from "../support/member-processes.js";
-import { createNetwork, FAIR, namespacesProblem } from "../support/netns.js";
+import type { FaultTarget } from "../support/member-processes.js";
+import { createNetwork, NO_NETWORK_FAULTS, namespacesProblem } from "../support/netns.js";
 import type { Network } from "../support/netns.js";
 
 const SECONDS = Number(process.env["SECONDS"] ?? "30");
@@ -73,11 +73,11 @@ async function runWithFaults(
 }
 
 /** Returns one victim per host, whose fault partitions it from all other hosts. */
-function linksOf(network: Network, hosts: readonly string[]): readonly Victim[] {
+function linksOf(network: Network, hosts: readonly string[]): readonly FaultTarget[] {
   const partitioned = new Set<string>();
   const applyPartitions = (): Promise<void> =>
     network.become({
-      ...FAIR,
+      ...NO_NETWORK_FAULTS,
       cuts: [...partitioned].flatMap((host) =>
         hosts
           .filter((other) => other !== host)

@@ -15,8 +15,8 @@ import { startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
 import { effort } from "../support/effort.js";
 import { runProgram } from "../support/program.js";
-import { answer, startReceiver } from "../support/receiver.js";
-import type { Received } from "../support/receiver.js";
+import { respondWith, startReceiver } from "../support/receiver.js";
+import type { ReceivedRequest } from "../support/receiver.js";
 import { until } from "../support/until.js";
 
 /** `ROUNDS=100` gives 10,000 events and 100 killed coordinators. */
@@ -49,7 +49,7 @@ export const action = { run: ({ cluster, index }) => appendFileSync("begun", \`\
 `;
 
 test("each event's action starts exactly once and in order while coordinators are killed", async (t) => {
-  const { url, received } = await startReceiver(t, [answer(204)]);
+  const { url, received } = await startReceiver(t, [respondWith(204)]);
   const lanes = { ...ONCE, ...ON_HOSTS };
   const tier = await startCoordinatorTier(t, {
     yaml: `clusters:\n${Object.entries(lanes)
@@ -131,13 +131,13 @@ test("each event's action starts exactly once and in order while coordinators ar
 /** Tracks the indexes of the events whose actions have started, in starting order. */
 class StartedActions {
   readonly #path: string;
-  readonly #received: readonly Received[];
+  readonly #received: readonly ReceivedRequest[];
   readonly #indexes = new Map<string, string[]>();
   /** How much of the file and of the received requests has been processed. */
   #bytes = 0;
   #posted = 0;
 
-  constructor(path: string, received: readonly Received[]) {
+  constructor(path: string, received: readonly ReceivedRequest[]) {
     this.#path = path;
     this.#received = received;
     closeSync(openSync(path, "a"));

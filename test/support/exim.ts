@@ -9,7 +9,7 @@ import { until } from "./until.js";
 export const EXIM_PASSWORD = "hunter2";
 
 export type EximOptions = {
-  /** Absent: the server does not offer STARTTLS. */
+  /** If omitted, the server does not offer STARTTLS. */
   readonly tls?: { readonly cert: string; readonly key: string };
   /** Statements of the ACL for RCPT. A recipient that none of them refuses is accepted. */
   readonly acl?: string;
@@ -84,22 +84,22 @@ ${AUTHENTICATORS[mechanism]}
     stdio: "ignore",
   });
   atEnd(t, () => void child.kill("SIGKILL"));
-  const log = (): string => textOf(join(folder, "mainlog"));
+  const log = (): string => readOrEmpty(join(folder, "mainlog"));
   await until(
     () => log().includes("daemon started"),
-    () => `exim4 listens: ${textOf(join(folder, "paniclog"))}`,
+    () => `exim4 listens: ${readOrEmpty(join(folder, "paniclog"))}`,
   );
   const mails = (): readonly QueuedMail[] =>
     [...log().matchAll(/ (\S+) (<= .*) for (.*)$/gm)].map(([, id, arrival = "", recipients = ""]) => ({
       arrival,
       recipients: recipients.split(" "),
-      headers: textOf(join(folder, "spool", "input", `${id}-H`)),
-      body: textOf(join(folder, "spool", "input", `${id}-D`)),
+      headers: readOrEmpty(join(folder, "spool", "input", `${id}-H`)),
+      body: readOrEmpty(join(folder, "spool", "input", `${id}-D`)),
     }));
   return { port, securePort, log, mails };
 }
 
-function textOf(path: string): string {
+function readOrEmpty(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch {

@@ -1,11 +1,15 @@
 import assert from "node:assert/strict";
 
-export type Sample = {
+export type MetricSample = {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number;
 };
-export type Family = { readonly type: string; readonly help: string; readonly samples: readonly Sample[] };
+export type MetricFamily = {
+  readonly type: string;
+  readonly help: string;
+  readonly samples: readonly MetricSample[];
+};
 
 const NAME = "[a-zA-Z_:][a-zA-Z0-9_:]*";
 const LABEL = String.raw`[a-zA-Z_][a-zA-Z0-9_]*="(?:[^"\\\n]|\\["\\n])*"`;
@@ -16,12 +20,12 @@ const SUFFIXES: Readonly<Record<string, RegExp>> = {
 };
 
 /**
- * Reads Prometheus' text format, version 0.0.4, and fails for whatever a scraper would refuse: a line it
- * cannot read, a sample without its family's TYPE, a family or a sample that is there twice.
+ * Parses the Prometheus text format, version 0.0.4. Fails on anything that a scraper would reject: a malformed line, a
+ * sample without a TYPE for its family, or a duplicate family or sample.
  */
-export function parseExposition(text: string): ReadonlyMap<string, Family> {
+export function parseExposition(text: string): ReadonlyMap<string, MetricFamily> {
   assert.ok(text.endsWith("\n"), "the last line must end");
-  const families = new Map<string, { type: string; help: string; samples: Sample[] }>();
+  const families = new Map<string, { type: string; help: string; samples: MetricSample[] }>();
   const seen = new Set<string>();
   for (const line of text.split("\n").filter((each) => each !== "")) {
     const comment = /^# (HELP|TYPE) (\S+) (.*)$/.exec(line);

@@ -44,7 +44,7 @@ export function anAgent(changes: Partial<AgentView> = {}): AgentView {
   };
 }
 
-/** @param status Null: the server has not responded for ten seconds. */
+/** @param status Null for a server that has not responded for ten seconds. */
 export function aServer(
   addr: string,
   status: Partial<ServerStatus> | null,

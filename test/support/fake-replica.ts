@@ -4,14 +4,14 @@ import type { AppliedEntry, Replica } from "../../coordinator/replica/replica.js
 import type { Command } from "../../coordinator/state/commands.js";
 import type { DeliveryRecord, NodeRecord, PanicRecord, StateView } from "../../coordinator/state/model.js";
 
-/** A replica whose state a test sets by hand. */
+/** A fake of the replicated state, which a test modifies directly. */
 export type FakeReplica = Replica & {
   readonly nodes: Map<string, NodeRecord>;
   readonly panics: Map<string, PanicRecord>;
   /** Commands that were proposed, in order. */
   readonly proposed: Command[];
   setBalancers(balancers: readonly BalancerConfig[]): void;
-  /** Lets the state be one entry further, and tells the listeners of the command that made it. */
+  /** Advances the log index by one and notifies the listeners of the command, without applying it. */
   entry(command: Command): void;
 };
 

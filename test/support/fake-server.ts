@@ -10,7 +10,7 @@ export type FakeServer = {
   stop(): Promise<void>;
 };
 
-/** A server on loopback that does with each connection what the test says. */
+/** Starts a TCP server on loopback that passes each connection to `onConnection`. */
 export async function startFakeServer(onConnection: (socket: Socket) => void): Promise<FakeServer> {
   const sockets = new Set<Socket>();
   let accepted = 0;
@@ -18,7 +18,7 @@ export async function startFakeServer(onConnection: (socket: Socket) => void): P
     accepted++;
     sockets.add(socket);
     socket.on("close", () => sockets.delete(socket));
-    // Checks cut connections short; that is what is being tested.
+    // Health checks are expected to reset connections.
     socket.on("error", () => undefined);
     onConnection(socket);
   });

@@ -4,21 +4,24 @@ import type { CheckConfig } from "../../common/config/model.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { Observation, Reason } from "../../common/model/observation.js";
 
-/** silent: takes requests and answers once it is no longer silent, like a stopped process. lost: never. */
+/**
+ * How the service responds. `silent` holds requests until `resume()`, like a stopped process. `lost` holds them until
+ * `answerLost()`. A `Reason` fails the check with that reason.
+ */
 export type FakeMode = "passing" | "silent" | "lost" | Reason;
 
-/** A service in virtual time, and the checks that look at it. */
+/** A simulated service on a virtual clock, with a factory for its health checks. */
 export class FakeService {
   mode: FakeMode = "passing";
   latencyMs = 1;
-  /** When each run began. */
+  /** The start time of each check run. */
   readonly startedMs: number[] = [];
   readonly contexts: CheckContext[] = [];
   closed = 0;
   aborted = 0;
   outstanding = 0;
   mostOutstanding = 0;
-  /** Thrown by the factory while set. */
+  /** While set, `createCheck` throws this error. */
   broken: Error | null = null;
   readonly #clock: Clock;
   readonly #waiting = new Set<() => void>();
@@ -34,15 +37,15 @@ export class FakeService {
     return { run: (signal) => this.#run(signal), close: () => (this.closed += 1) };
   };
 
-  /** The stopped process goes on: everything that waited is answered. */
+  /** Simulates SIGCONT: responds to all requests that were held in `silent` mode. */
   resume(): void {
     this.mode = "passing";
-    for (const answer of [...this.#waiting]) answer();
+    for (const respond of [...this.#waiting]) respond();
   }
 
-  /** Requests that were lost are answered after all. */
+  /** Responds to all requests that were held in `lost` mode. */
   answerLost(): void {
-    for (const answer of [...this.#lost]) answer();
+    for (const respond of [...this.#lost]) respond();
   }
 
   #run(signal: AbortSignal): Promise<Observation> {
@@ -52,26 +55,26 @@ export class FakeService {
     this.mostOutstanding = Math.max(this.mostOutstanding, this.outstanding);
     const mode = this.mode;
     return new Promise((resolve) => {
-      let isOver = false;
+      let isFinished = false;
       const finish = (observation: Observation): void => {
-        if (isOver) return;
-        isOver = true;
-        this.#waiting.delete(answer);
-        this.#lost.delete(answer);
+        if (isFinished) return;
+        isFinished = true;
+        this.#waiting.delete(respond);
+        this.#lost.delete(respond);
         this.outstanding -= 1;
         signal.removeEventListener("abort", onAbort);
         resolve(observation);
       };
-      const answer = (): void =>
+      const respond = (): void =>
         finish({ outcome: "passed", latencyMs: this.#clock.monotonicMs() - startedMs });
       const onAbort = (): void => {
         this.aborted += 1;
         finish({ outcome: "failed", reason: "closed", detail: "given up", latencyMs: 0 });
       };
       signal.addEventListener("abort", onAbort);
-      if (mode === "passing") this.#clock.after(this.latencyMs, answer);
-      else if (mode === "silent") this.#waiting.add(answer);
-      else if (mode === "lost") this.#lost.add(answer);
+      if (mode === "passing") this.#clock.after(this.latencyMs, respond);
+      else if (mode === "silent") this.#waiting.add(respond);
+      else if (mode === "lost") this.#lost.add(respond);
       else {
         this.#clock.after(this.latencyMs, () => {
           finish({ outcome: "failed", reason: mode, detail: mode, latencyMs: this.latencyMs });
@@ -81,7 +84,7 @@ export class FakeService {
   }
 }
 
-export function fakeCheckConfig(over: Partial<CheckConfig> = {}): CheckConfig {
+export function fakeCheckConfig(overrides: Partial<CheckConfig> = {}): CheckConfig {
   return {
     id: "basic",
     type: "basic",
@@ -90,11 +93,11 @@ export function fakeCheckConfig(over: Partial<CheckConfig> = {}): CheckConfig {
     timeoutMs: 1_000,
     fall: 3,
     rise: 2,
-    ...over,
+    ...overrides,
   };
 }
 
-export function fakeNode(addr = "10.0.0.1:6379", over: Partial<ScheduledNode> = {}): ScheduledNode {
+export function fakeNode(addr = "10.0.0.1:6379", overrides: Partial<ScheduledNode> = {}): ScheduledNode {
   const node = { cluster: "cache", addr };
-  return { node, epoch: 1, clusterType: "redis", checks: [fakeCheckConfig()], ...over };
+  return { node, epoch: 1, clusterType: "redis", checks: [fakeCheckConfig()], ...overrides };
 }

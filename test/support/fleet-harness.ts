@@ -1,3 +1,4 @@
+/** Connects a real agent to a real FleetServer on loopback, with a fake state and a fake check schedule. */
 import type { TestContext } from "node:test";
 import type { Connect } from "../../agent/stream/stream.js";
 import { connectGrpc } from "../../agent/stream/stream.js";
@@ -36,16 +37,16 @@ export const TCP_CHECK: CheckConfig = {
   rise: 2,
 };
 
-/** A replicated state that a test writes by hand. */
-export class HandState {
-  readonly #callbacks = new Set<(applied: AppliedEntry) => void>();
-  readonly #replaced = new Set<() => void>();
+/** A fake of the replicated state, which a test modifies directly. */
+export class ManualState {
+  readonly #appliedListeners = new Set<(applied: AppliedEntry) => void>();
+  readonly #replacedListeners = new Set<() => void>();
   readonly nodes = new Map<NodeKey, NodeRecord>();
   checks: readonly CheckConfig[] = [TCP_CHECK];
   clusterId = "cluster-1";
   index = 1;
 
-  /** Adds nodes of cluster "web" and tells whoever listens. */
+  /** Adds nodes to the cluster "web" and notifies the listeners. */
   add(addrs: readonly string[], declaredBy: string | null = null): void {
     this.index += 1;
     for (const addr of addrs) this.nodes.set(`web/${addr}`, nodeRecord(addr, this.index, declaredBy));
@@ -65,7 +66,7 @@ export class HandState {
       result: { isAccepted: true },
       events: [],
     };
-    for (const callback of this.#callbacks) callback(applied as AppliedEntry);
+    for (const callback of this.#appliedListeners) callback(applied as AppliedEntry);
   }
 
   get state(): StateView {
@@ -82,19 +83,19 @@ export class HandState {
     } as unknown as StateView;
   }
 
-  /** As when a coordinator was away for long and takes a snapshot: it hears of no entry. */
+  /** Simulates installing a snapshot: the state is replaced, and no applied entries are announced. */
   replace(): void {
-    for (const callback of this.#replaced) callback();
+    for (const callback of this.#replacedListeners) callback();
   }
 
   onReplaced(callback: () => void): () => void {
-    this.#replaced.add(callback);
-    return () => void this.#replaced.delete(callback);
+    this.#replacedListeners.add(callback);
+    return () => void this.#replacedListeners.delete(callback);
   }
 
   onApplied(callback: (applied: AppliedEntry) => void): () => void {
-    this.#callbacks.add(callback);
-    return () => void this.#callbacks.delete(callback);
+    this.#appliedListeners.add(callback);
+    return () => void this.#appliedListeners.delete(callback);
   }
 }
 
@@ -121,49 +122,49 @@ function nodeRecord(addr: string, epoch: number, declaredBy: string | null): Nod
   };
 }
 
-/** Everything a coordinator heard, in order. */
-export class Heard {
+/** Records everything that a coordinator received from its agents, in order. */
+export class ReceivedMessages {
   readonly reports: ObservationReport[] = [];
   readonly events: string[] = [];
   readonly declared: { readonly agentId: string; readonly nodes: readonly DeclaredNode[] }[] = [];
   heartbeats = 0;
-  /** Lines of the log for which somebody would be woken. */
+  /** Log lines at level error. */
   readonly errors: string[] = [];
 
-  /** `consecutive` of the reports about one node: the tests number them. */
+  /** The `consecutive` values of one node's reports, which tests use as sequence numbers. */
   numbers(addr: string): readonly number[] {
     return this.reports.filter(({ node }) => node.addr === addr).map(({ consecutive }) => consecutive);
   }
 }
 
-export type HandCoordinator = {
+export type HarnessCoordinator = {
   readonly address: string;
   readonly port: number;
   readonly fleet: FleetServer;
-  readonly heard: Heard;
-  /** Without a word to anybody, as when the process is killed. */
+  readonly heard: ReceivedMessages;
+  /** Closes all connections abruptly, as if the process were killed. */
   kill(): Promise<void>;
 };
 
-export const QUICK: Partial<FleetTuning> = { heartbeatMinMs: 100, heartbeatPerAgentMs: 0 };
+export const FAST_HEARTBEATS: Partial<FleetTuning> = { heartbeatMinMs: 100, heartbeatPerAgentMs: 0 };
 
-/** The agent side of a coordinator on loopback. `heard` goes on where an earlier one of the same name was killed. */
+/** Starts a coordinator's agent-facing server on loopback. Pass `heard` to continue the record of a killed one. */
 export async function startCoordinator(
   t: TestContext,
   options: {
-    readonly state: HandState;
+    readonly state: ManualState;
     readonly id?: string;
     readonly port?: number;
-    readonly heard?: Heard;
+    readonly heard?: ReceivedMessages;
     readonly tuning?: Partial<FleetTuning>;
     readonly networkIdentity?: string;
-    /** Left out: this coordinator alone. */
+    /** Default: only this coordinator. */
     readonly members?: FleetOptions["members"];
-    /** Left out: always. */
+    /** Whether the coordinators have a leader. Default: always true. */
     readonly isLed?: FleetOptions["isLed"];
   },
-): Promise<HandCoordinator> {
-  const { state, id = "c1", port = 0, heard = new Heard() } = options;
+): Promise<HarnessCoordinator> {
+  const { state, id = "c1", port = 0, heard = new ReceivedMessages() } = options;
   const fleet = new FleetServer({
     coordinatorId: id,
     version: "1.0.0",
@@ -176,7 +177,7 @@ export async function startCoordinator(
     onDeclared: ({ id: agentId }, nodes) => heard.declared.push({ agentId, nodes }),
     clock: systemClock,
     logger: createLogger({ program: "test", level: "error", write: (line) => heard.errors.push(line) }),
-    tuning: { ...QUICK, ...options.tuning },
+    tuning: { ...FAST_HEARTBEATS, ...options.tuning },
   });
   fleet.listen({
     onReports: (_agentId, reports) => heard.reports.push(...reports),
@@ -204,8 +205,8 @@ export async function startCoordinator(
   return { address: server.address, port: server.port, fleet, heard, kill };
 }
 
-/** A schedule that looks at nothing: the test says what it saw. */
-export class HandSchedule implements Schedule {
+/** A schedule that runs no checks. The test supplies the results. */
+export class ManualSchedule implements Schedule {
   readonly #onReports: (reports: readonly ObservationReport[]) => void;
   assigned: readonly ScheduledNode[] = [];
   readonly assignments: (readonly ScheduledNode[])[] = [];
@@ -218,7 +219,7 @@ export class HandSchedule implements Schedule {
     this.#onReports = onReports;
   }
 
-  /** One more pass of each node, numbered by `consecutive`. */
+  /** Reports one more passed check for each node, numbered by `consecutive`. */
   pass(addrs: readonly string[]): void {
     const reports = addrs.map((addr): ObservationReport => {
       const node = { cluster: "web", addr };
@@ -269,9 +270,9 @@ export class HandSchedule implements Schedule {
   }
 }
 
-export type HandAgent = {
+export type HarnessAgent = {
   readonly config: AgentConfig;
-  readonly schedule: HandSchedule;
+  readonly schedule: ManualSchedule;
   readonly running: RunningAgent;
   stop(): Promise<void>;
 };
@@ -286,7 +287,7 @@ export async function startAgent(
     readonly clock?: Clock;
     readonly observeEveryMs?: number;
   },
-): Promise<HandAgent> {
+): Promise<HarnessAgent> {
   const stateDir = options.config?.stateDir ?? (await temporaryFolder(t));
   const config: AgentConfig = {
     id: "a1",
@@ -311,17 +312,17 @@ export async function startAgent(
     stateDir,
   };
   const stopping = new AbortController();
-  let schedule: HandSchedule | null = null;
+  let schedule: ManualSchedule | null = null;
   let onStarted = (_agent: RunningAgent): void => undefined;
   const started = new Promise<RunningAgent>((resolve) => (onStarted = resolve));
   const run = runAgentOf({
     config,
     clock: options.clock ?? systemClock,
-    // Reconnects at once: the tests are about what happens then, not when.
+    // Shortens the reconnect backoff, because these tests do not measure its timing.
     random: () => systemRandom() / 10,
     logger: silentLogger,
     signal: stopping.signal,
-    createSchedule: (onReports) => (schedule = new HandSchedule(onReports)),
+    createSchedule: (onReports) => (schedule = new ManualSchedule(onReports)),
     createApplier:
       options.createApplier ??
       (() => {

@@ -7,10 +7,10 @@ import { promisify } from "node:util";
 
 import { canListen, freePorts } from "./free-port.js";
 
-const MANY = 700;
+const PORT_COUNT = 700;
 const PROGRAM = `
   import { freePorts } from ${JSON.stringify(new URL("./free-port.ts", import.meta.url).href)};
-  process.stdout.write(JSON.stringify(await freePorts(${MANY})));
+  process.stdout.write(JSON.stringify(await freePorts(${PORT_COUNT})));
   await new Promise((resolve) => process.stdin.once("end", resolve).resume());
 `;
 
@@ -22,22 +22,22 @@ test("no two processes get the same port while both run, and no port is handed o
     return { running, printed: once(stdout, "data").then(([text]) => JSON.parse(String(text)) as number[]) };
   });
   const theirs = await Promise.all(children.map(({ printed }) => printed));
-  const own = [await freePorts(MANY), await freePorts(MANY)];
+  const own = [await freePorts(PORT_COUNT), await freePorts(PORT_COUNT)];
   const all = [...theirs, ...own].flat();
-  assert.equal(new Set(all).size, 5 * MANY);
+  assert.equal(new Set(all).size, 5 * PORT_COUNT);
 
   for (const { running } of children) running.child.stdin?.end();
   await Promise.all(children.map(({ running }) => running));
 });
 
-test("the end of a process frees its ports", async () => {
+test("a process releases its ports when it exits", async () => {
   const running = anotherProcess();
   running.child.stdin?.end();
   const { stdout } = await running;
   const ports = JSON.parse(stdout) as number[];
   const free = await Promise.all(ports.map(async (port) => (await canBind(port)) && (await canListen(port))));
-  // A test beside this one may have been given some of them by now.
-  assert.ok(free.filter(Boolean).length > 0.8 * MANY);
+  // A concurrent test may have reserved some of them by now.
+  assert.ok(free.filter(Boolean).length > 0.8 * PORT_COUNT);
 });
 
 function anotherProcess() {

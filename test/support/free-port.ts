@@ -2,31 +2,30 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
 
-/** Below the range from which the system takes ports for outgoing connections (Linux: 32768 and up). */
+/** The range is below the ephemeral ports that the system uses for outgoing connections (Linux: 32768 and up). */
 const LOWEST = 20_000;
 const HIGHEST = 31_999;
 
-/** A TCP port of 127.0.0.1 for this process alone: see `freePorts`. */
+/** Reserves one TCP port on 127.0.0.1: see `freePorts`. */
 export async function freePort(): Promise<number> {
   const [port = 0] = await freePorts(1);
   return port;
 }
 
 /**
- * Several TCP ports of 127.0.0.1 that nobody listens on, in rising order. No outgoing connection takes them, and
- * until this process ends no other caller of this function gets them, whichever test it belongs to: programs may
- * take them late, or again and again.
+ * Reserves free TCP ports on 127.0.0.1 and returns them in ascending order. Until this process exits, no caller in any
+ * test process gets them again and no outgoing connection uses them, so a program may bind them late or repeatedly.
  */
 export async function freePorts(count: number): Promise<readonly number[]> {
-  const found: number[] = [];
-  while (found.length < count) {
+  const ports: number[] = [];
+  while (ports.length < count) {
     const port = LOWEST + Math.floor(Math.random() * (HIGHEST - LOWEST + 1));
-    if ((await reserve(port)) && (await canListen(port))) found.push(port);
+    if ((await reserve(port)) && (await canListen(port))) ports.push(port);
   }
-  return found.sort((left, right) => left - right);
+  return ports.sort((left, right) => left - right);
 }
 
-/** As `freePort`, with the port after it. */
+/** Like `freePort`, but also reserves the next port. */
 export async function freePortPair(): Promise<number> {
   for (;;) {
     const port = await freePort();
@@ -35,8 +34,8 @@ export async function freePortPair(): Promise<number> {
 }
 
 /**
- * The UDP port of the same number stands for the TCP port: the system gives it to one process only, and takes it
- * back whichever way that process ends.
+ * Binds the UDP port of the same number as a lock on the TCP port. The system grants it to only one process, and
+ * releases it however that process exits.
  */
 async function reserve(port: number): Promise<boolean> {
   const socket = createSocket("udp4");
@@ -51,7 +50,10 @@ async function reserve(port: number): Promise<boolean> {
   return true;
 }
 
-/** A port that is free for UDP as well, for who answers DNS. Below those that others get here, and held for nobody. */
+/**
+ * Finds a port that is free for both TCP and UDP, for a DNS server. It is below the range of `freePorts` and is not
+ * reserved.
+ */
 export async function freeDnsPort(): Promise<number> {
   for (;;) {
     const port = LOWEST / 2 + Math.floor(Math.random() * (LOWEST / 2));

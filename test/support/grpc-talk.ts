@@ -1,3 +1,4 @@
+/** A gRPC server that responds with its own port, so that tests can see where a proxy routed a call. */
 import type { TestContext } from "node:test";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import type {
@@ -26,8 +27,8 @@ export async function startGrpcServer(
 ): Promise<{ readonly server: Server; readonly port: number }> {
   const server = new Server();
   server.addService(SERVICE, {
-    ask: (_call: ServerUnaryCall<Buffer, Buffer>, answer: sendUnaryData<Buffer>) =>
-      answer(null, Buffer.from(String(port))),
+    ask: (_call: ServerUnaryCall<Buffer, Buffer>, respond: sendUnaryData<Buffer>) =>
+      respond(null, Buffer.from(String(port))),
     talk: (stream: ServerDuplexStream<Buffer, Buffer>) =>
       void stream.on("data", (data: Buffer) => stream.write(Buffer.from(`${port} ${data.toString()}`))),
   });
@@ -40,14 +41,14 @@ export async function startGrpcServer(
   return { server, port };
 }
 
-const ANSWER_MS = 10_000;
+const CALL_TIMEOUT_MS = 10_000;
 
-/** Which server answers one call: its port. */
-export function ask(client: Client): Promise<string> {
-  const deadline = Date.now() + ANSWER_MS;
+/** Makes one unary call and returns the port of the server that handled it. */
+export function callForPort(client: Client): Promise<string> {
+  const deadline = Date.now() + CALL_TIMEOUT_MS;
   return new Promise((resolve, reject) => {
-    client.makeUnaryRequest("/test.Talk/Ask", toBytes, String, "", { deadline }, (error, answer) =>
-      error === null ? resolve(answer ?? "") : reject(error),
+    client.makeUnaryRequest("/test.Talk/Ask", toBytes, String, "", { deadline }, (error, response) =>
+      error === null ? resolve(response ?? "") : reject(error),
     );
   });
 }

@@ -1,3 +1,4 @@
+/** The inputs for the golden files in test/golden/haproxy. */
 import { fileURLToPath } from "node:url";
 
 import type { BalancerView } from "../../coordinator/render/balancer-view.js";
@@ -10,16 +11,16 @@ import {
   viewOf,
 } from "./haproxy-views.js";
 
-export const GOLDEN_DIRECTORY = fileURLToPath(new URL("../golden/haproxy", import.meta.url));
+export const HAPROXY_GOLDEN_DIRECTORY = fileURLToPath(new URL("../golden/haproxy", import.meta.url));
 
-const places = [
+const nodesInEachPlace = [
   nodeSlice("10.0.0.1:8080"),
   nodeSlice("10.0.0.2:8080", { place: "out" }),
   nodeSlice("10.0.0.3:8080", { place: "draining", attributes: { weight: 20 } }),
 ];
 
-/** What the golden files show. Key: file name. */
-export const goldenViews: Readonly<Record<string, BalancerView>> = {
+/** The view that each golden file is rendered from, by file name. */
+export const haproxyGoldenViews: Readonly<Record<string, BalancerView>> = {
   ...algorithmViews(haproxyConfig),
   "http-places": viewOf(
     haproxyConfig({
@@ -30,7 +31,7 @@ export const goldenViews: Readonly<Record<string, BalancerView>> = {
       backendOptions: ["option httpchk GET /health", "cookie node insert indirect nocache"],
       algorithm: "leastconn",
     }),
-    [clusterSlice(places)],
+    [clusterSlice(nodesInEachPlace)],
   ),
   "http-attributes": viewOf(haproxyConfig({ isCheckedByProxy: true, slowStartMs: 30_000 }), [
     clusterSlice([

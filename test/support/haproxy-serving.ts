@@ -18,29 +18,33 @@ import { startHaproxy, type HaproxyServer } from "./haproxy.js";
 import { clusterSlice, haproxyConfig, nodeSlice, proxyTarget, viewOf } from "./haproxy-views.js";
 import { startWebServer, type WebServer } from "./web-server.js";
 
-export type Front = ((nodes: readonly NodeSlice[], changes?: Partial<BalancerConfig>) => Bundle) & {
+/** Builds a bundle for these nodes. `port` is the port of HAProxy's frontend. */
+export type BundleBuilder = ((nodes: readonly NodeSlice[], changes?: Partial<BalancerConfig>) => Bundle) & {
   readonly port: number;
 };
 
-export type Serving = {
+export type HaproxyFixture = {
   readonly applier: Applier;
-  readonly front: Front;
+  readonly front: BundleBuilder;
   readonly webs: readonly WebServer[];
   readonly haproxy: HaproxyServer;
   readonly path: string;
   readonly masterSocket: string;
-  /** Another applier over the same state, as after a restart. */
+  /** Creates another applier on the same state directory, as after a restart. */
   readonly make: (target?: Partial<ProxyTargetConfig>) => Applier;
 };
 
 const signal = new AbortController().signal;
 let index = 0;
 
-/** A HAProxy that serves a whole file of ours, with some web servers behind it. `home`: where we write, if not beside its sockets. */
-export async function serving(
+/**
+ * Starts web servers and an HAProxy in front of them, with a configuration file that an applier manages.
+ * @param options.home The folder for that file and the applier's state. Default: the folder with the master socket.
+ */
+export async function startHaproxyFixture(
   t: TestContext,
   options: { readonly webs: number; readonly home?: string },
-): Promise<Serving> {
+): Promise<HaproxyFixture> {
   const dir = await temporaryFolder(t, "duck-ha-");
   const webs = await Promise.all(Array.from({ length: options.webs }, startWebServer));
   atEnd(t, () => Promise.all(webs.map((web) => web.stop())));
@@ -48,7 +52,7 @@ export async function serving(
   const { home = dir } = options;
   const path = join(home, "haproxy.cfg");
   const masterSocket = join(dir, "m.sock");
-  const make: Serving["make"] = (changes) =>
+  const make: HaproxyFixture["make"] = (changes) =>
     createHaproxyApplier({
       balancer: "front",
       mode: "file",
@@ -62,7 +66,7 @@ export async function serving(
       bundleOf(haproxyConfig({ frontends: bind, ...changes }), nodes),
     { port },
   );
-  // HAProxy is not there yet: the file is written, and the first start reads it.
+  // HAProxy is not running yet. The apply fails, but writes the file that HAProxy needs to start.
   const first = front(webs.map((web) => nodeSlice(web.addr)));
   const early = await make().apply(first, signal);
   assert.match(early.error, /check that HAProxy is running/);
@@ -74,7 +78,7 @@ export async function serving(
   return { applier, front, webs, haproxy, path, masterSocket, make };
 }
 
-/** An order of these nodes, newer than all before it in this process. */
+/** Renders a bundle for these nodes. Its fencing token is higher than that of all earlier bundles from here. */
 export function bundleOf(config: BalancerConfig, nodes: readonly NodeSlice[]): Bundle {
   const sorted = [...nodes].sort((a, b) => (a.addr < b.addr ? -1 : 1));
   const render = config.type === "nginx" ? renderNginx : renderHaproxy;
@@ -97,14 +101,14 @@ export async function workerOf(haproxy: HaproxyServer): Promise<string> {
   return String(newestWorker ?? "none");
 }
 
-/** The different answers to some requests. */
-export async function answers(port: number, count: number): Promise<ReadonlySet<string>> {
+/** Sends `count` requests and returns the distinct response bodies. */
+export async function distinctResponses(port: number, count: number): Promise<ReadonlySet<string>> {
   const bodies = new Set<string>();
   for (let round = 0; round < count; round++) bodies.add(await fetchText(port));
   return bodies;
 }
 
-/** The body of the answer to one request. @throws Error unless its status is 200. */
+/** Sends one request and returns the response body. @throws Error unless the status is 200. */
 export function fetchText(port: number, agent?: Agent): Promise<string> {
   return new Promise((resolve, reject) => {
     const request = get(

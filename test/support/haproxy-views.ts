@@ -1,7 +1,8 @@
+/** Builders for the input of the load balancer renderers. */
 import type { BalancerConfig, ProxyTargetConfig } from "../../common/config/model.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../../coordinator/render/balancer-view.js";
 
-/** A balancer of one cluster "web", as the schema would fill it in. */
+/** An HAProxy load balancer for the cluster "web", with the schema's defaults. */
 export function haproxyConfig(changes: Partial<BalancerConfig> = {}): BalancerConfig {
   return {
     type: "haproxy",
@@ -53,7 +54,7 @@ export function viewOf(balancer: BalancerConfig, clusters: readonly ClusterSlice
   return { balancer, clusters, missing: [] };
 }
 
-/** Of those that all proxies have, the ones that look at something; by what they are called in golden files. */
+/** The algorithms that all proxy types support, except round robin and least connections, by golden file name. */
 const ALGORITHMS = {
   random: "random",
   source: "source",

@@ -8,11 +8,11 @@ export type HaproxyServer = {
   /** The master's process id. */
   readonly pid: number;
   readonly masterSocket: string;
-  /** What it has written so far, the end of it. */
+  /** The last 8,000 characters of HAProxy's stdout and stderr. */
   output(): string;
-  /** Kills the master and its workers at once, as a crash would. */
+  /** Kills the master and its workers with SIGKILL, like a crash. */
   crash(): Promise<void>;
-  /** Ends it whatever its state. Idempotent. */
+  /** Kills HAProxy if it is still running. Idempotent. */
   stop(): Promise<void>;
 };
 
@@ -28,20 +28,20 @@ export function isOlderThan(major: number, minor: number): boolean {
   return (Number(version?.[1]) - major || Number(version?.[2]) - minor) < 0;
 }
 
-/** Starts HAProxy in master-worker mode with a master socket, and waits until a worker serves. */
+/** Starts HAProxy in master-worker mode with a master socket, and waits until a worker responds. */
 export async function startHaproxy(options: {
   readonly files: readonly string[];
-  /** Path of the socket to make. Short: the system allows 107 bytes. */
+  /** The path of the socket to create. The system limits it to 107 bytes. */
   readonly masterSocket: string;
   readonly pidFile?: string;
-  /** Where it is started. */
+  /** The working directory. */
   readonly folder?: string;
-  /** Beside our own variables. */
+  /** Added to the environment of the test process. */
   readonly environment?: Readonly<Record<string, string>>;
 }): Promise<HaproxyServer> {
   const { files, masterSocket, pidFile, folder, environment = {} } = options;
   const args = ["-W", "-db", "-S", masterSocket, ...(pidFile === undefined ? [] : ["-p", pidFile])];
-  // A process group of its own, so that the crash reaches the workers and nothing else.
+  // Use a separate process group, so that `crash` kills the workers and nothing else.
   const child = spawn("haproxy", [...args, ...files.flatMap((file) => ["-f", file])], {
     stdio: ["ignore", "pipe", "pipe"],
     detached: true,
@@ -49,12 +49,12 @@ export async function startHaproxy(options: {
     ...(folder === undefined ? {} : { cwd: folder }),
   });
   let text = "";
-  const keep = (chunk: Buffer): void => {
+  const appendOutput = (chunk: Buffer): void => {
     text = (text + chunk.toString()).slice(-8_000);
   };
-  child.stdout.on("data", keep);
-  child.stderr.on("data", keep);
-  child.on("error", (error) => keep(Buffer.from(error.message)));
+  child.stdout.on("data", appendOutput);
+  child.stderr.on("data", appendOutput);
+  child.on("error", (error) => appendOutput(Buffer.from(error.message)));
 
   const crash = async (): Promise<void> => {
     if (hasExited(child) || child.pid === undefined) return;
@@ -72,9 +72,9 @@ export async function startHaproxy(options: {
 async function isServing(child: ChildProcess, masterSocket: string): Promise<boolean> {
   const deadline = performance.now() + START_TIMEOUT_MS;
   while (performance.now() < deadline && !hasExited(child)) {
-    // From 3.1 on a worker is listed before it has read its file.
-    const answer = await ask(masterSocket, "@1 show info").catch(() => "");
-    if (/^Pid: /m.test(answer)) return true;
+    // Since HAProxy 3.1, a worker is listed before it has read its configuration, so query the worker itself.
+    const response = await ask(masterSocket, "@1 show info").catch(() => "");
+    if (/^Pid: /m.test(response)) return true;
     await delay(10);
   }
   return false;

@@ -1,8 +1,7 @@
 /**
- * Talks HTTP/2 with somebody who sends headers without an end, and goes; with a collection as soon as it is over
- * (`--expose-gc`). Source of the frames: RFC 9113, sections 3.4, 4.1 and 6.
- *
- * Arguments: `client` or `server`, which it is itself.
+ * Exchanges HTTP/2 frames with a peer that sends an unterminated header block and disconnects, and forces a garbage
+ * collection after each connection (`--expose-gc`). The frames follow RFC 9113, sections 3.4, 4.1 and 6.
+ * The argument, `client` or `server`, is the side that uses Node's HTTP/2 implementation.
  */
 import { once } from "node:events";
 import { connect, createServer } from "node:http2";
@@ -13,8 +12,8 @@ import { setImmediate as turn } from "node:timers/promises";
 import { keepHttp2Handles } from "../../common/net/http2-handles.js";
 
 const CONNECTIONS = 50;
-/** More than a connection takes whose other end does not read. */
-const MUCH = Buffer.alloc(16 * 1024 * 1024);
+/** More than the socket buffers hold when the peer does not read. */
+const LARGE_BODY = Buffer.alloc(16 * 1024 * 1024);
 
 const [DATA, HEADERS, SETTINGS, WINDOW_UPDATE] = [0, 1, 4, 8];
 const END_HEADERS = 4;
@@ -31,18 +30,18 @@ const header = Buffer.concat([Buffer.from([0x40, name.length]), name, Buffer.fro
 const settings = frame(SETTINGS, 0, 0, Buffer.alloc(0));
 
 keepHttp2Handles();
-const talks = { client: talkAsClient, server: talkAsServer };
-const talk = await talks[process.argv[2] as keyof typeof talks]();
+const exchanges = { client: prepareClient, server: prepareServer };
+const exchange = await exchanges[process.argv[2] as keyof typeof exchanges]();
 for (let at = 0; at < CONNECTIONS; at++) {
-  await talk();
+  await exchange();
   globalThis.gc?.();
 }
 process.exit(0);
 
-/** Ends as a check does that has waited for long enough. */
-async function talkAsClient(): Promise<() => Promise<void>> {
+/** The client destroys its session, as a health check does after a timeout. */
+async function prepareClient(): Promise<() => Promise<void>> {
   const status200 = Buffer.from([0x88]);
-  const answer = [
+  const responseFrames = [
     settings,
     frame(HEADERS, 0, 1, Buffer.concat([status200, header])),
     frame(DATA, 0, 1, value),
@@ -50,7 +49,7 @@ async function talkAsClient(): Promise<() => Promise<void>> {
   const server = createSocketServer((socket) => {
     socket.on("error", () => undefined);
     socket.once("data", () =>
-      socket.write(Buffer.concat(answer), () => setTimeout(() => socket.destroy(), 3)),
+      socket.write(Buffer.concat(responseFrames), () => setTimeout(() => socket.destroy(), 3)),
     );
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -69,15 +68,15 @@ async function talkAsClient(): Promise<() => Promise<void>> {
     });
 }
 
-/** Gives up an answer that is not read. */
-async function talkAsServer(): Promise<() => Promise<void>> {
+/** The server abandons a response that the peer does not read. */
+async function prepareServer(): Promise<() => Promise<void>> {
   const window = Buffer.from([0x7f, 0, 0, 0]);
   const largestWindows = [
     frame(SETTINGS, 0, 0, Buffer.concat([Buffer.from([0, 4]), window])),
     frame(WINDOW_UPDATE, 0, 0, window),
   ];
   const [post, http, root, authority] = [0x83, 0x86, 0x84, 0x41];
-  const question = Buffer.concat([
+  const requestFrames = Buffer.concat([
     Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
     ...largestWindows,
     frame(HEADERS, END_HEADERS, 1, Buffer.from([post, http, root, authority, 1, 0x78])),
@@ -89,14 +88,14 @@ async function talkAsServer(): Promise<() => Promise<void>> {
     const socket = connectSocket((server.address() as AddressInfo).port, "127.0.0.1");
     socket.on("error", () => undefined).pause();
     const connected = once(server, "session") as Promise<[ServerHttp2Session]>;
-    const asked = once(server, "stream") as Promise<[ServerHttp2Stream]>;
-    socket.write(question);
-    const [[session], [stream]] = await Promise.all([connected, asked]);
+    const requested = once(server, "stream") as Promise<[ServerHttp2Stream]>;
+    socket.write(requestFrames);
+    const [[session], [stream]] = await Promise.all([connected, requested]);
     session.on("error", () => undefined);
     stream.on("error", () => undefined);
     stream.respond({ ":status": 200 });
     await turn();
-    stream.write(MUCH);
+    stream.write(LARGE_BODY);
     await turn();
     stream.destroy();
     await turn();

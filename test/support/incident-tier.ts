@@ -10,8 +10,11 @@ import { StateMachine } from "../../coordinator/state/machine.js";
 
 const START_MS = Date.UTC(2026, 0, 1, 3, 7);
 
-/** The state machine with the leader's housekeeping, on a clock that the test advances. A number is the feature level. */
-export class Tier {
+/**
+ * The state machine with the leader's housekeeping, on a clock that the test advances. A number among the constructor's
+ * arguments sets the feature level.
+ */
+export class IncidentTier {
   readonly machine = new StateMachine();
   atMs = START_MS;
 
@@ -34,6 +37,7 @@ export class Tier {
     return this.machine.apply({ index: this.machine.view.index + 1, term: 1, payload });
   }
 
+  /** Commits a decision that moves these nodes to a state. */
   judge(cluster: string, to: NodeState, nodes: readonly string[]): void {
     const transitions = nodes.flatMap((addr) => {
       const node = this.machine.view.nodes.get(`${cluster}/${addr}`);
@@ -48,7 +52,7 @@ export class Tier {
     for (const addr of nodes) this.propose({ type: "setOverlay", node: { cluster, addr }, overlay });
   }
 
-  /** Second by second; whoever is told has got it at once. */
+  /** Advances the clock second by second. Every pending run, such as a notification, succeeds immediately. */
   pass(spanMs: number): void {
     for (let passedMs = 0; passedMs < spanMs; passedMs += 1_000) {
       this.wait(1_000);
@@ -61,7 +65,7 @@ export class Tier {
     }
   }
 
-  /** The same where nobody can be told. */
+  /** Advances the clock like `pass`, but leaves runs pending, as if no receiver were reachable. */
   wait(spanMs: number): void {
     for (let passedMs = 0; passedMs < spanMs; passedMs += 1_000) {
       this.atMs += 1_000;
@@ -69,6 +73,7 @@ export class Tier {
     }
   }
 
+  /** The texts of the incident notifications for one trigger. */
   told(id: string): readonly string[] {
     const { runs } = this.machine.view;
     return [...runs.values()]

@@ -13,19 +13,20 @@ import { createTlsTier } from "./tls.js";
 const DUCKCTL = fileURLToPath(new URL("../../bin/duckctl.js", import.meta.url));
 
 /**
- * One coordinator with TLS and agents for it, all built programs that end with the test.
- * @param settings More of the section `coordinator`, in YAML's flow style: `, http: off`.
+ * Starts one coordinator with TLS, and returns functions that start agents and duckctl. All are processes of the built
+ * programs, and are killed when the test ends.
+ * @param settings Extra keys for the `coordinator` section, in YAML flow style: `, http: off`.
  */
 export async function startInstallation(t: TestContext, yaml: string, settings = "") {
   const tls = await createTlsTier();
   atEnd(t, () => tls.remove());
   const tier = await startCoordinatorTier(t, { size: 1, tls, yaml, coordinator: () => settings });
   const member = tier.of("c1");
-  /** Resolves when it is connected. @param more Of the section `agent`. */
-  const startAgent = async (id: string, more: object = {}): Promise<RunningProgram> => {
+  /** Resolves when the agent is connected. @param extra Extra keys for the `agent` section. */
+  const startAgent = async (id: string, extra: object = {}): Promise<RunningProgram> => {
     const file = join(tier.folder, `${id}.yaml`);
-    const own = { id, state_dir: id, coordinators: member.grpc, tls: await tls.issue("agent", id) };
-    writeFileSync(file, JSON.stringify({ agent: { ...own, dns: false, http: false, ...more } }));
+    const base = { id, state_dir: id, coordinators: member.grpc, tls: await tls.issue("agent", id) };
+    writeFileSync(file, JSON.stringify({ agent: { ...base, dns: false, http: false, ...extra } }));
     const agent = runProgram("duck-agent", ["-c", file]);
     atEnd(t, () => agent.kill());
     await agent.event(({ event }) => event === "stream.connected");

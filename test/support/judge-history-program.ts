@@ -1,6 +1,7 @@
 /**
- * Judges a history of client operations: node --import tsx test/support/judge-history-program.ts FILE
- * Exit 0: linearizable; 1: not, or too hard to say; 2: the file is no history.
+ * Checks a history of client operations for linearizability.
+ * Usage: node --import tsx test/support/judge-history-program.ts FILE
+ * Exit code 0: linearizable; 1: not linearizable, or the search gave up; 2: the file is not a valid history.
  */
 import { readFileSync } from "node:fs";
 import { judge } from "./linearizability/checker.js";
@@ -24,19 +25,19 @@ function run(path: string): number {
     );
     return 2;
   }
-  const judgement = judge(history);
-  switch (judgement.kind) {
+  const result = judge(history);
+  switch (result.kind) {
     case "linearizable":
       process.stdout.write(`linearizable: ${history.length} operations\n`);
       return 0;
     case "notLinearizable":
       process.stdout.write(
-        `not linearizable: key "${judgement.key}"; no order holds\n${formatHistory([judgement.stuckAt])}` +
-          `after these ${judgement.order.length}, of which the last:\n${formatHistory(judgement.order.slice(-10))}`,
+        `not linearizable: key "${result.key}"; no order holds\n${formatHistory([result.stuckAt])}` +
+          `after these ${result.order.length}, of which the last:\n${formatHistory(result.order.slice(-10))}`,
       );
       return 1;
     case "tooHard":
-      process.stdout.write(`too hard: key "${judgement.key}", gave up after ${judgement.steps} steps\n`);
+      process.stdout.write(`too hard: key "${result.key}", gave up after ${result.steps} steps\n`);
       return 1;
   }
 }

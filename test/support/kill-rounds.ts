@@ -4,46 +4,46 @@ import type { NodeAttributes } from "../../common/model/node.js";
 import type { Random } from "../../common/async/random.js";
 import { until } from "./until.js";
 
-/** A change of one node; no two that are under way at once concern the same node. */
+/** A change to one node. Concurrent changes never affect the same node. */
 export type NodeChange =
   | { readonly kind: "add"; readonly addr: string; readonly attributes: NodeAttributes }
   | { readonly kind: "remove"; readonly addr: string };
 
-/** Something that keeps nodes and can be killed: a bare replica in a child process, or the whole product. */
-export interface Subject {
-  /** Starts it, or starts it again; resolves when it takes changes. */
-  start(): Promise<RunningSubject>;
+/** The system under test, which stores nodes: a bare replica in a child process, or the whole product. */
+export interface KillableSystem {
+  /** Starts or restarts the system, and resolves when it accepts changes. */
+  start(): Promise<RunningSystem>;
 }
 
-export interface RunningSubject {
-  /** Resolves when the change is acknowledged; may never settle once killed. */
+export interface RunningSystem {
+  /** Resolves when the change is acknowledged. May never settle if the process is killed. */
   apply(change: NodeChange): Promise<void>;
   /** Attributes by address. */
   nodes(): Promise<ReadonlyMap<string, NodeAttributes>>;
-  /** SIGKILL; resolves when the process is gone. */
+  /** Sends SIGKILL and resolves when the process has exited. */
   kill(): Promise<void>;
 }
 
 export type KillRoundsOptions = {
-  readonly subject: Subject;
+  readonly subject: KillableSystem;
   readonly rounds: number;
   readonly random: Random;
-  /** Changes under way at the same time. */
+  /** The number of concurrent changes. */
   readonly inFlight: number;
-  /** A round's kill comes 0 to this long after its first acknowledged change, milliseconds. */
+  /** The longest random delay between a round's first acknowledged change and its kill. */
   readonly longestRoundMs: number;
 };
 
 export type KillRoundsReport = {
   readonly acknowledged: number;
-  /** Changes under way when the kill came, and how many of them had happened nevertheless. */
+  /** The number of changes in flight at a kill. `happenedUnanswered` counts those that were applied anyway. */
   readonly unanswered: number;
   readonly happenedUnanswered: number;
 };
 
 /**
- * Kills the subject again and again under a stream of changes. After every restart each acknowledged
- * change must be there and each unanswered one wholly there or not at all.
+ * Repeatedly kills the system under a stream of changes. After each restart, every acknowledged change must be present,
+ * and every unacknowledged one must be applied completely or not at all.
  */
 export async function killRounds(options: KillRoundsOptions): Promise<KillRoundsReport> {
   const { subject, rounds, random } = options;
@@ -51,30 +51,30 @@ export async function killRounds(options: KillRoundsOptions): Promise<KillRounds
   const report = { acknowledged: 0, unanswered: 0, happenedUnanswered: 0 };
   const counter = { next: 0 };
   let running = await subject.start();
-  check(expected, await running.nodes(), new Map(), 0);
+  assertRecovered(expected, await running.nodes(), new Map(), 0);
   for (let round = 1; round <= rounds; round++) {
-    const open = new Map<string, NodeChange>();
+    const pending = new Map<string, NodeChange>();
     const problems: unknown[] = [];
     const before = report.acknowledged;
     let isKilled = false;
-    const stream = async (target: RunningSubject): Promise<void> => {
+    const stream = async (target: RunningSystem): Promise<void> => {
       while (!isKilled) {
-        const change = chooseChange(expected, open, random, counter);
-        open.set(change.addr, change);
+        const change = chooseChange(expected, pending, random, counter);
+        pending.set(change.addr, change);
         await target.apply(change);
-        // An answer that arrives after the kill was given before it.
+        // A response that arrives after the kill was sent before it, so it counts as an acknowledgement.
         accept(expected, change);
-        open.delete(change.addr);
+        pending.delete(change.addr);
         report.acknowledged++;
       }
     };
     for (let at = 0; at < options.inFlight; at++) {
-      // Streams that the kill leaves hanging or failing are what this is about; others are problems.
+      // Requests are expected to hang or fail after the kill, but not before it.
       stream(running).catch((thrown: unknown) => {
         if (!isKilled) problems.push(thrown);
       });
     }
-    // However slow the machine is: a kill that meets no change shows nothing.
+    // Wait for progress even on a slow machine, because a kill without any change proves nothing.
     await until(
       () => report.acknowledged > before || problems.length > 0,
       "a change is acknowledged",
@@ -86,8 +86,8 @@ export async function killRounds(options: KillRoundsOptions): Promise<KillRounds
     assert.deepEqual(problems, [], `round ${round}: changes failed before the kill`);
     running = await subject.start();
     const actual = await running.nodes();
-    report.unanswered += open.size;
-    report.happenedUnanswered += check(expected, actual, open, round);
+    report.unanswered += pending.size;
+    report.happenedUnanswered += assertRecovered(expected, actual, pending, round);
     expected.clear();
     for (const [addr, attributes] of actual) expected.set(addr, attributes);
   }
@@ -97,12 +97,12 @@ export async function killRounds(options: KillRoundsOptions): Promise<KillRounds
 
 function chooseChange(
   expected: ReadonlyMap<string, NodeAttributes>,
-  open: ReadonlyMap<string, NodeChange>,
+  pending: ReadonlyMap<string, NodeChange>,
   random: Random,
   counter: { next: number },
 ): NodeChange {
   if (expected.size > 50 && random() < 0.6) {
-    for (const addr of expected.keys()) if (!open.has(addr)) return { kind: "remove", addr };
+    for (const addr of expected.keys()) if (!pending.has(addr)) return { kind: "remove", addr };
   }
   const number = counter.next++;
   const addr = `10.${(number >> 16) & 255}.${(number >> 8) & 255}.${number & 255}:6379`;
@@ -115,16 +115,16 @@ function accept(expected: Map<string, NodeAttributes>, change: NodeChange): void
   else expected.delete(change.addr);
 }
 
-/** Returns how many of the open changes have happened. */
-function check(
+/** Asserts that the recovered nodes are as expected. Returns how many of the pending changes were applied. */
+function assertRecovered(
   expected: ReadonlyMap<string, NodeAttributes>,
   actual: ReadonlyMap<string, NodeAttributes>,
-  open: ReadonlyMap<string, NodeChange>,
+  pending: ReadonlyMap<string, NodeChange>,
   round: number,
 ): number {
-  let happened = 0;
-  for (const addr of new Set([...expected.keys(), ...actual.keys(), ...open.keys()])) {
-    const change = open.get(addr);
+  let applied = 0;
+  for (const addr of new Set([...expected.keys(), ...actual.keys(), ...pending.keys()])) {
+    const change = pending.get(addr);
     const now = actual.get(addr);
     if (change === undefined) {
       assert.deepEqual(
@@ -135,9 +135,9 @@ function check(
     } else if (change.kind === "add") {
       if (now === undefined) continue;
       assert.deepEqual(now, change.attributes, `round ${round}: node ${addr} is there, but not whole`);
-      happened++;
+      applied++;
     } else if (now === undefined) {
-      happened++;
+      applied++;
     } else {
       assert.deepEqual(
         now,
@@ -146,5 +146,5 @@ function check(
       );
     }
   }
-  return happened;
+  return applied;
 }

@@ -1,4 +1,4 @@
-/** A member of a tier in a process of its own, with a store of registers and lists. Lines of JSON in and out. */
+/** One member of a replicated log, with a store of registers and lists. Uses JSON lines on stdin and stdout. */
 import { createInterface } from "node:readline";
 import { systemClock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
@@ -22,28 +22,29 @@ export type MemberRequest = { readonly id: number } & (
 export type MemberReply =
   | { readonly id: "ready" }
   | { readonly id: number; readonly value: KeyValueResult | Value }
-  /** `hasNotHappened`: it never will, either. */
+  /** `hasNotHappened` means that the operation has not taken effect and never will. */
   | { readonly id: number; readonly code: string; readonly hasNotHappened: boolean };
 
 const TIMING = { heartbeatMs: 50, electionMs: 500 };
 const SNAPSHOT_ENTRIES = 200;
 
-/** `endpoints`: of an etcd that keeps the log; left out: the members do, by raft. */
+/** With `endpoints`, the log is stored in that etcd cluster. Otherwise the members replicate it with Raft. */
 const [dir = "", memberId = "", port = "", members = "[]", endpoints] = process.argv.slice(2);
 const machine = new KeyValueStore();
 const waiting: { readonly index: number; readonly resolve: () => void }[] = [];
 /** Results of the latest commands, by index. */
 const results = new Map<number, KeyValueResult>();
 
-const log = endpoints === undefined ? await openOwn() : await openInEtcd(JSON.parse(endpoints) as string[]);
+const log =
+  endpoints === undefined ? await openWithRaft() : await openInEtcd(JSON.parse(endpoints) as string[]);
 void apply();
 send({ id: "ready" });
 createInterface({ input: process.stdin }).on(
   "line",
-  (line) => void answer(JSON.parse(line) as MemberRequest),
+  (line) => void handleRequest(JSON.parse(line) as MemberRequest),
 );
 
-async function openOwn(): Promise<ReplicatedLog> {
+async function openWithRaft(): Promise<ReplicatedLog> {
   const transport = createGrpcTransport({
     memberId,
     clusterId: "t",
@@ -74,12 +75,12 @@ async function openOwn(): Promise<ReplicatedLog> {
   });
 }
 
-async function openInEtcd(known: readonly string[]): Promise<ReplicatedLog> {
+async function openInEtcd(etcdEndpoints: readonly string[]): Promise<ReplicatedLog> {
   const { log } = await openEtcdLog({
-    etcd: { endpoints: known, tls: null, user: null, prefix: "/duck-test" },
+    etcd: { endpoints: etcdEndpoints, tls: null, user: null, prefix: "/duck-test" },
     memberId,
     address: "",
-    // It comes back in the same place, so that its former life is not waited for.
+    // The same disk ID after a restart, so that the member does not wait for its previous lease to expire.
     diskId: memberId,
     host: "",
     lifeMs: 2_000,
@@ -91,7 +92,7 @@ async function openInEtcd(known: readonly string[]): Promise<ReplicatedLog> {
   return log;
 }
 
-async function answer(request: MemberRequest): Promise<void> {
+async function handleRequest(request: MemberRequest): Promise<void> {
   const { id } = request;
   try {
     if ("key" in request) {
@@ -102,7 +103,7 @@ async function answer(request: MemberRequest): Promise<void> {
     const { index } = await log.propose(encodeKeyValueCommand(request.command));
     await appliedUpTo(index);
     const value = results.get(index);
-    // A snapshot from the leader can hold the command: what it led to is then not known here.
+    // The command may have arrived in a snapshot from the leader. Its result is then unknown here.
     if (value === undefined) send({ id, code: "UNKNOWN", hasNotHappened: false });
     else send({ id, value });
   } catch (thrown) {
@@ -111,7 +112,7 @@ async function answer(request: MemberRequest): Promise<void> {
   }
 }
 
-/** Applies what is committed, from the newest snapshot on; begins anew where one has replaced the entries. */
+/** Applies committed entries after the newest snapshot. Starts over if a snapshot has replaced the next entries. */
 async function apply(): Promise<void> {
   for (;;) {
     const snapshot = await log.loadSnapshot();

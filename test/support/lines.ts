@@ -5,18 +5,20 @@ import { join } from "node:path";
 import type { Check } from "../../checks/check.js";
 import type { Observation } from "../../common/model/observation.js";
 
-/** Both ends of a unix socket, in this process. */
-export type Line = { readonly near: Socket; readonly far: Socket };
+/** Both ends of a Unix socket connection in this process. The check reads `near`, and the test writes to `far`. */
+export type SocketPair = { readonly near: Socket; readonly far: Socket };
 
 /**
- * Lines whose service is the test itself: what it writes to the far end lies in the near one's socket when the
- * write returns. A service in another process answers late whenever the machine is busy, and then rightly fails.
+ * Opens connections on which the test itself acts as the service: data written to `far` is in the buffer of `near` when
+ * the write returns. A service in another process would respond late on a busy machine, and really fail its check.
  */
-export async function openLines(count: number): Promise<{ lines: readonly Line[]; close: () => void }> {
+export async function openSocketPairs(
+  count: number,
+): Promise<{ lines: readonly SocketPair[]; close: () => void }> {
   const server = createServer({ allowHalfOpen: true });
   server.listen(join(tmpdir(), `clusterduck-lines-${process.pid}.sock`));
   await once(server, "listening");
-  const lines: Line[] = [];
+  const lines: SocketPair[] = [];
   const close = (): void => {
     for (const { near, far } of lines) for (const end of [near, far]) end.destroy();
     server.close();
@@ -30,47 +32,47 @@ export async function openLines(count: number): Promise<{ lines: readonly Line[]
   return { lines, close };
 }
 
-/** What became of the looks over some lines. */
-export type LineLooks = {
-  /** A look over the line has begun. */
-  readonly onAsked: (line: Line) => void;
-  /** How many were given up before their reply was read. */
+/** Observes the check runs on a set of socket pairs. */
+export type SocketCheckSpy = {
+  /** Called when a check starts waiting for a reply. */
+  readonly onAsked: (pair: SocketPair) => void;
+  /** The number of runs that were aborted before their reply was read. */
   aborted: number;
 };
 
 /**
- * A check that waits for the reply on its line: its bytes, or its end. A second look while the reply is
- * overdue says nothing: an answer to it would excuse a timeout that was wrongly believed.
+ * A check that waits for data or end-of-stream on its socket. A second run while the reply is overdue is inconclusive,
+ * because its success would hide a false timeout of the first.
  */
-export function lineCheck(line: Line, answer: "data" | "end", looks: LineLooks): Check {
-  let isAsked = false;
+export function socketPairCheck(pair: SocketPair, replyEvent: "data" | "end", spy: SocketCheckSpy): Check {
+  let isWaiting = false;
   return {
     run: (signal) => {
-      if (isAsked) return Promise.resolve(NO_WORD);
-      isAsked = true;
+      if (isWaiting) return Promise.resolve(BUSY);
+      isWaiting = true;
       return new Promise<Observation>((resolve) => {
         const startedMs = performance.now();
         const finish = (observation: Observation): void => {
-          isAsked = false;
-          line.near.off(answer, onAnswer);
+          isWaiting = false;
+          pair.near.off(replyEvent, onReply);
           signal.removeEventListener("abort", onAbort);
           resolve(observation);
         };
-        const onAnswer = (): void => finish({ outcome: "passed", latencyMs: performance.now() - startedMs });
+        const onReply = (): void => finish({ outcome: "passed", latencyMs: performance.now() - startedMs });
         const onAbort = (): void => {
-          looks.aborted += 1;
+          spy.aborted += 1;
           finish({ outcome: "failed", reason: "closed", detail: "given up", latencyMs: 0 });
         };
-        line.near.once(answer, onAnswer);
+        pair.near.once(replyEvent, onReply);
         signal.addEventListener("abort", onAbort);
-        looks.onAsked(line);
+        spy.onAsked(pair);
       });
     },
-    close: () => void line.near.destroy(),
+    close: () => void pair.near.destroy(),
   };
 }
 
-const NO_WORD: Observation = {
+const BUSY: Observation = {
   outcome: "inconclusive",
   reason: "slow",
   detail: "the line is in use",

@@ -5,8 +5,8 @@ import type { TestContext } from "node:test";
 import type { Address } from "../../common/model/address.js";
 import { atEnd } from "./at-end.js";
 
-/** A server of a test's own making that listens on loopback, or on a unix socket, until the test ends. */
-export type Listening = {
+/** A test's own server, which listens on loopback or on a Unix socket until the test ends. */
+export type ListeningServer = {
   readonly address: Address;
   /** Connections open now. */
   readonly sockets: ReadonlySet<Socket>;
@@ -14,22 +14,22 @@ export type Listening = {
   readonly connections: () => number;
 };
 
-/** Makes a server listen on a port (0: any) or at a path, and cuts its connections when the test ends. */
-export async function listening(
+/** Makes a server listen on a port (0 for any) or a socket path, and destroys its connections when the test ends. */
+export async function listenForTest(
   t: Pick<TestContext, "after">,
   server: Server,
-  where: number | string = 0,
-): Promise<Listening> {
+  portOrPath: number | string = 0,
+): Promise<ListeningServer> {
   const sockets = new Set<Socket>();
   let connections = 0;
   server.on("connection", (socket: Socket) => {
     connections++;
     sockets.add(socket);
-    // Checks cut connections short; that is what is being tested.
+    // Health checks are expected to reset connections.
     socket.on("error", () => undefined).on("close", () => sockets.delete(socket));
   });
-  if (typeof where === "string") server.listen(where);
-  else server.listen(where, "127.0.0.1");
+  if (typeof portOrPath === "string") server.listen(portOrPath);
+  else server.listen(portOrPath, "127.0.0.1");
   await once(server, "listening");
   atEnd(t, () => {
     server.close();

@@ -3,7 +3,7 @@ import type { AppliedEntry, Replica } from "../../coordinator/replica/replica.js
 import { encodeCommand } from "../../coordinator/state/codec.js";
 import { StateMachine } from "../../coordinator/state/machine.js";
 
-/** The real state machine behind the port that its users know, without a log: what is proposed is committed. */
+/** A `Replica` backed by the real state machine but no log: every proposal is committed immediately. */
 export function machineReplica(clock: Clock): Replica {
   const machine = new StateMachine();
   const listeners = new Set<(applied: AppliedEntry) => void>();

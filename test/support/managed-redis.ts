@@ -16,7 +16,7 @@ import { until } from "./until.js";
 type Config = Readonly<Record<string, string>>;
 
 type Options = {
-  /** Of both servers. */
+  /** Redis directives for both servers. */
   readonly config?: Config;
   /** YAML in flow style: the `failover_policy`, more keys of the check, and more keys of the cluster. */
   readonly policy?: string;
@@ -77,7 +77,7 @@ agent: {id: a1, state_dir: agent, coordinators: ["${listen}"], dns: false, http:
       assert.equal(code, 0, err);
       return out;
     },
-    /** The replica cannot authenticate any more, while both servers stay reachable. */
+    /** Breaks replication by giving the replica wrong credentials. Both servers stay reachable. */
     breakLink: async (): Promise<void> => {
       await primary.call("WAIT", "1", "0");
       await replica.call("CONFIG", "SET", "masteruser", "gone", "masterauth", "gone");
@@ -91,7 +91,7 @@ agent: {id: a1, state_dir: agent, coordinators: ["${listen}"], dns: false, http:
         await runProgram("duck-coordinator", ["snapshot", "restore", snapshot, "--yes", "-c", file]).ended;
       coordinator = runProgram("duck-coordinator", ["-c", file]);
     },
-    /** A server outside the cluster. */
+    /** Starts a server that is not part of the cluster. */
     startOther: (dir: string) => restartable(t, dir, {}),
   };
 }

@@ -1,4 +1,4 @@
-/** Members in processes of their own that clients write to and read from, whatever strikes them. */
+/** A linearizability test for member processes: clients read and write while members are killed and paused. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -25,19 +25,19 @@ const HISTORY = process.env["HISTORY"];
 const CHILD = testProgram("linearizable-member-program");
 const CLIENTS = 5;
 
-/** What members are, as far as faults go. */
-export type Victim = Readonly<Record<"kill" | "stop" | "heal", () => Promise<void> | void>>;
+/** A process that faults can be injected into. `stop` pauses it, and `heal` resumes or restarts it. */
+export type FaultTarget = Readonly<Record<"kill" | "stop" | "heal", () => Promise<void> | void>>;
 
 /**
- * Has clients write to the members and read from them while faults strike, and fails unless what they saw is
- * linearizable. SEED draws others; HISTORY=FILE keeps the history, as lines of JSON for other checkers.
- * @param options.others what may be struck as well.
+ * Runs clients against the members while injecting faults, and fails unless the history is linearizable. SEED selects
+ * other faults and operations. HISTORY=FILE saves the history as JSON lines for other checkers.
+ * @param options.others Further groups of processes to inject faults into.
  */
 export async function assertLinearizable(
   context: Pick<TestContext, "diagnostic">,
   options: {
     readonly members: readonly MemberProcess[];
-    readonly others?: readonly (readonly Victim[])[];
+    readonly others?: readonly (readonly FaultTarget[])[];
     readonly seconds: number;
   },
 ): Promise<void> {
@@ -50,7 +50,7 @@ export async function assertLinearizable(
   const clients = startClients(members, history, random);
   await until(() => acknowledged(clients) > 20, "operations are acknowledged", 60_000);
   const groups = [members, ...others];
-  const faults = await strike(groups, random, seconds * 1000);
+  const faults = await injectFaults(groups, random, seconds * 1000);
   const before = acknowledged(clients);
   await until(() => acknowledged(clients) > before + 20, "operations go on in the end", 60_000);
   for (const client of clients) client.end();
@@ -59,20 +59,20 @@ export async function assertLinearizable(
   context.diagnostic(
     JSON.stringify({ operations: history.length, acknowledged: acknowledged(clients), ...faults }),
   );
-  const judgement = judge(history);
-  if (judgement.kind === "linearizable") return;
+  const result = judge(history);
+  if (result.kind === "linearizable") return;
   const file = join(tmpdir(), `duck-history-${SEED}.jsonl`);
   writeFileSync(file, formatHistory(history));
-  assert.fail(`${judgement.kind}: ${JSON.stringify(judgement).slice(0, 2_000)}\nthe history is in ${file}`);
+  assert.fail(`${result.kind}: ${JSON.stringify(result).slice(0, 2_000)}\nthe history is in ${file}`);
 }
 
 function acknowledged(clients: readonly KeyValueClient[]): number {
   return clients.reduce((sum, client) => sum + client.acknowledged, 0);
 }
 
-/** Kills and stops them, at times two of a group at once, so that nothing can be decided for a while. */
-async function strike(
-  groups: readonly (readonly Victim[])[],
+/** Kills and pauses random processes, sometimes two of a group together so that it temporarily loses its quorum. */
+async function injectFaults(
+  groups: readonly (readonly FaultTarget[])[],
   random: Random,
   durationMs: number,
 ): Promise<{ readonly kills: number; readonly stops: number }> {
@@ -80,18 +80,18 @@ async function strike(
   const untilMs = performance.now() + durationMs;
   while (performance.now() < untilMs) {
     const group = groups[Math.floor(random() * groups.length)] ?? [];
-    const victims = group.filter(() => random() < 0.5).slice(0, 2);
-    for (const victim of victims) {
+    const targets = group.filter(() => random() < 0.5).slice(0, 2);
+    for (const target of targets) {
       if (random() < 0.5) {
-        await victim.kill();
+        await target.kill();
         count.kills++;
       } else {
-        await victim.stop();
+        await target.stop();
         count.stops++;
       }
     }
     await delay(200 + random() * 1_500);
-    for (const victim of victims) await victim.heal();
+    for (const target of targets) await target.heal();
     await delay(random() * 2_000);
   }
   return count;
@@ -112,10 +112,10 @@ function startClients(
   const byId = new Map(members.map((member) => [member.id, member]));
   const service: KeyValueService = {
     memberIds: () => members.map(({ id }) => id),
-    submit: (id, command, answer) =>
-      byId.get(id)?.ask({ command }, answer as (attempt: AttemptOutcome<unknown>) => void),
-    read: (id, key, answer) =>
-      byId.get(id)?.ask({ key }, answer as (attempt: AttemptOutcome<unknown>) => void),
+    submit: (id, command, onResponse) =>
+      byId.get(id)?.ask({ command }, onResponse as (attempt: AttemptOutcome<unknown>) => void),
+    read: (id, key, onResponse) =>
+      byId.get(id)?.ask({ key }, onResponse as (attempt: AttemptOutcome<unknown>) => void),
   };
   return Array.from({ length: CLIENTS }, (_, at) => {
     const client = new KeyValueClient({
@@ -134,43 +134,43 @@ function startClients(
   });
 }
 
-type Answer = (attempt: AttemptOutcome<KeyValueResult | Value>) => void;
-type Question = { readonly command: KeyValueCommand } | { readonly key: string };
+type OnResponse = (attempt: AttemptOutcome<KeyValueResult | Value>) => void;
+type RequestBody = { readonly command: KeyValueCommand } | { readonly key: string };
 
-/** One member's process. A stopped or dead one does not answer. */
-export class MemberProcess implements Victim {
+/** One member's process. Requests get no response while it is paused or dead. */
+export class MemberProcess implements FaultTarget {
   readonly id: string;
   isReady = false;
   readonly #args: readonly string[];
-  readonly #before: readonly string[];
+  readonly #wrapper: readonly string[];
   #child: ChildProcess | null = null;
-  #questions = 0;
-  #waiting = new Map<number, Answer>();
+  #lastRequestId = 0;
+  #waiting = new Map<number, OnResponse>();
 
-  /** @param before a command that becomes the program, such as one that changes the network namespace. */
-  constructor(id: string, args: readonly string[], before: readonly string[] = []) {
+  /** @param wrapper A command prefix that execs the program, such as `ip netns exec NAME`. */
+  constructor(id: string, args: readonly string[], wrapper: readonly string[] = []) {
     this.id = id;
     this.#args = args;
-    this.#before = before;
+    this.#wrapper = wrapper;
   }
 
   start(): void {
-    const [command = "", ...rest] = [...this.#before, process.execPath, ...CHILD, ...this.#args];
+    const [command = "", ...rest] = [...this.#wrapper, process.execPath, ...CHILD, ...this.#args];
     const child = spawn(command, rest, {
       stdio: ["pipe", "pipe", "inherit"],
     });
     this.#child = child;
-    // Writing to a killed child fails; the kill is what the test is about.
+    // Writes are expected to fail after the child is killed.
     child.stdin?.on("error", () => undefined);
     createInterface({ input: child.stdout }).on("line", (line) => {
       if (this.#child === child) this.#onReply(JSON.parse(line) as MemberReply);
     });
   }
 
-  ask(question: Question, answer: (attempt: AttemptOutcome<unknown>) => void): void {
+  ask(body: RequestBody, onResponse: (attempt: AttemptOutcome<unknown>) => void): void {
     if (!this.isReady) return;
-    const request: MemberRequest = { id: ++this.#questions, ...question };
-    this.#waiting.set(request.id, answer);
+    const request: MemberRequest = { id: ++this.#lastRequestId, ...body };
+    this.#waiting.set(request.id, onResponse);
     this.#child?.stdin?.write(`${JSON.stringify(request)}\n`);
   }
 
@@ -195,9 +195,9 @@ export class MemberProcess implements Victim {
       this.isReady = true;
       return;
     }
-    const answer = this.#waiting.get(reply.id);
+    const onResponse = this.#waiting.get(reply.id);
     this.#waiting.delete(reply.id);
-    if ("value" in reply) answer?.({ kind: "done", value: reply.value });
-    else answer?.({ kind: reply.hasNotHappened ? "refused" : "unknown", leaderId: null });
+    if ("value" in reply) onResponse?.({ kind: "done", value: reply.value });
+    else onResponse?.({ kind: reply.hasNotHappened ? "refused" : "unknown", leaderId: null });
   }
 }

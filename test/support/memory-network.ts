@@ -3,19 +3,19 @@ import { decodeEnvelopeBytes, encodeEnvelopeBytes } from "../../coordinator/log/
 import type { PeerTransport, TransportHandler } from "../../coordinator/log/transport/peer-transport.js";
 
 /**
- * A network inside one process: everything goes through the codec, arrives in order and at once,
- * or, where a member is cut off, not at all.
+ * An in-process Raft network. Messages pass through the codec and arrive in order without delay, unless the sender or
+ * the receiver is partitioned.
  */
 export class MemoryNetwork {
   readonly #handlers = new Map<string, TransportHandler>();
-  readonly #cutOff = new Set<string>();
+  readonly #partitioned = new Set<string>();
 
   join(id: string): PeerTransport {
     return {
       start: (handler) => this.#handlers.set(id, handler),
       setPeers: () => undefined,
       send: (messages) => {
-        for (const message of messages) this.#carry(message);
+        for (const message of messages) this.#deliver(message);
       },
       sendSnapshot: async (message, { data }) => {
         const { to } = message;
@@ -49,16 +49,16 @@ export class MemoryNetwork {
     };
   }
 
-  /** Nothing reaches or leaves this member. */
+  /** Partitions this member from all others. */
   cutOff(id: string): void {
-    this.#cutOff.add(id);
+    this.#partitioned.add(id);
   }
 
   heal(id: string): void {
-    this.#cutOff.delete(id);
+    this.#partitioned.delete(id);
   }
 
-  #carry(message: RaftMessage): void {
+  #deliver(message: RaftMessage): void {
     const { from, to } = message;
     const bytes = encodeEnvelopeBytes({ clusterId: "memory", from, to, messages: [message] });
     setImmediate(() => {
@@ -68,6 +68,6 @@ export class MemoryNetwork {
   }
 
   #isLinked(from: string, to: string): boolean {
-    return this.#handlers.has(to) && !this.#cutOff.has(from) && !this.#cutOff.has(to);
+    return this.#handlers.has(to) && !this.#partitioned.has(from) && !this.#partitioned.has(to);
   }
 }

@@ -1,29 +1,29 @@
 /**
- * Hosts of their own for programs under test: a network namespace each, all on one bridge, and what can happen
- * between them. Needs root, iproute2 and nftables (Linux).
+ * Simulated hosts for programs under test: one network namespace each on a shared bridge, with partitions and packet
+ * loss between them. Requires Linux, root, iproute2 and nftables.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 
-/** What arrives nowhere. Everything else arrives. */
-export type Weather = {
-  /** Directed: nothing goes from the first to the second. */
+/** The packets to drop. All others are delivered. */
+export type NetworkFaults = {
+  /** One-way partitions: packets from the first host to the second are dropped. */
   readonly cuts: readonly (readonly [from: string, to: string])[];
-  /** Of the packets between hosts, by chance, 0 to 100. */
+  /** Random packet loss between hosts, from 0 to 100. */
   readonly lossPercent: number;
 };
 
-export const FAIR: Weather = { cuts: [], lossPercent: 0 };
+export const NO_NETWORK_FAULTS: NetworkFaults = { cuts: [], lossPercent: 0 };
 
 export type Network = {
-  /** The address of a host; programs in the test itself reach it, whatever the weather. */
+  /** The IP address of a host. The test process can reach it regardless of partitions and packet loss. */
   readonly addressOf: (host: string) => string;
-  /** Put before a command, it runs on that host. The process is the command itself, so its pid takes signals. */
+  /** A command prefix that runs a program on that host. It execs the program, so signals to the pid reach it. */
   readonly on: (host: string) => readonly string[];
-  /** Resolves when it is so. */
-  readonly become: (weather: Weather) => Promise<void>;
-  /** Takes the host's link down for good, so that the host sends nothing more, not even a TCP reset. */
+  /** Replaces the current faults, and resolves when the new ones are in effect. */
+  readonly become: (faults: NetworkFaults) => Promise<void>;
+  /** Takes the host's link down permanently, so that the host sends nothing more, not even a TCP reset. */
   readonly unplug: (host: string) => Promise<void>;
   /** Removes everything. Idempotent. */
   readonly close: () => Promise<void>;
@@ -31,10 +31,10 @@ export type Network = {
 
 const PREFIX = "duck-";
 const NAMESPACES = "/var/run/netns";
-/** For tests of networks, so that nobody's real network is in it (RFC 2544). */
+/** Reserved for network benchmarks (RFC 2544), so it does not overlap a real network. */
 const SUBNETS = "198.18";
 
-/** Why there can be no namespaces here, in words for a test that is left out; null: there can. */
+/** The reason to skip tests that need network namespaces, or null if they work on this machine. */
 export async function namespacesProblem(): Promise<string | null> {
   if (process.platform !== "linux") return "network namespaces need Linux";
   if (process.getuid?.() !== 0) return "network namespaces need root";
@@ -42,13 +42,13 @@ export async function namespacesProblem(): Promise<string | null> {
   try {
     await run(["ip", "netns", "add", name]);
   } catch (thrown) {
-    return `no network namespaces here (iproute2): ${wordsOf(thrown)}`;
+    return `no network namespaces here (iproute2): ${errorMessage(thrown)}`;
   }
   try {
     await run(["ip", "netns", "exec", name, "nft", "-f", "-"], rulesFor(["192.0.2.1"], [], 1));
     return null;
   } catch (thrown) {
-    return `no packet filter here (nftables): ${wordsOf(thrown)}`;
+    return `no packet filter here (nftables): ${errorMessage(thrown)}`;
   } finally {
     await run(["ip", "netns", "del", name]);
   }
@@ -59,43 +59,43 @@ let networkCount = 0;
 
 /**
  * A process may have several networks, but must create them one at a time.
- * @throws Error with the words of the command that failed; nothing is left behind then.
+ * @throws Error with the output of the command that failed, after cleaning up.
  */
 export async function createNetwork(hosts: readonly string[]): Promise<Network> {
   await removeOrphans();
   const id = `${process.pid}-${networkCount++}`;
-  const mine = `${PREFIX}${id}-`;
-  const namespaceOf = (host: string): string => `${mine}${host}`;
+  const namePrefix = `${PREFIX}${id}-`;
+  const namespaceOf = (host: string): string => `${namePrefix}${host}`;
   const hub = namespaceOf("hub");
-  const outside = `dk${id}`;
+  const hostLink = `dk${id}`;
   const subnet = freeSubnet();
   const addressOf = (host: string): string => `${subnet}.${hosts.indexOf(host) + 11}`;
-  const inside = (name: string, ...command: readonly string[]): Promise<void> =>
+  const ipIn = (name: string, ...command: readonly string[]): Promise<void> =>
     run(["ip", "-n", name, ...command]);
   let isClosed = false;
   const close = async (): Promise<void> => {
     if (isClosed) return;
     isClosed = true;
-    // The kernel takes its time with a namespace, and the name is wanted by the next network.
-    await run(["ip", "link", "delete", outside]).catch(() => undefined);
-    await removeNamespaces((name) => name.startsWith(mine));
+    // Delete the link explicitly: the kernel removes namespaces asynchronously, and the next network needs it gone.
+    await run(["ip", "link", "delete", hostLink]).catch(() => undefined);
+    await removeNamespaces((name) => name.startsWith(namePrefix));
   };
   try {
     await run(["ip", "netns", "add", hub]);
-    await inside(hub, "link", "add", "bridge", "type", "bridge");
-    await inside(hub, "link", "set", "bridge", "up");
-    await run(["ip", "link", "add", outside, "type", "veth", "peer", "name", "test", "netns", hub]);
-    await run(["ip", "address", "add", `${subnet}.1/24`, "dev", outside]);
-    await run(["ip", "link", "set", outside, "up"]);
-    await inside(hub, "link", "set", "test", "master", "bridge", "up");
+    await ipIn(hub, "link", "add", "bridge", "type", "bridge");
+    await ipIn(hub, "link", "set", "bridge", "up");
+    await run(["ip", "link", "add", hostLink, "type", "veth", "peer", "name", "test", "netns", hub]);
+    await run(["ip", "address", "add", `${subnet}.1/24`, "dev", hostLink]);
+    await run(["ip", "link", "set", hostLink, "up"]);
+    await ipIn(hub, "link", "set", "test", "master", "bridge", "up");
     for (const host of hosts) {
       const name = namespaceOf(host);
       await run(["ip", "netns", "add", name]);
-      await inside(hub, "link", "add", host, "type", "veth", "peer", "name", "eth0", "netns", name);
-      await inside(hub, "link", "set", host, "master", "bridge", "up");
-      await inside(name, "address", "add", `${addressOf(host)}/24`, "dev", "eth0");
-      await inside(name, "link", "set", "eth0", "up");
-      await inside(name, "link", "set", "lo", "up");
+      await ipIn(hub, "link", "add", host, "type", "veth", "peer", "name", "eth0", "netns", name);
+      await ipIn(hub, "link", "set", host, "master", "bridge", "up");
+      await ipIn(name, "address", "add", `${addressOf(host)}/24`, "dev", "eth0");
+      await ipIn(name, "link", "set", "eth0", "up");
+      await ipIn(name, "link", "set", "lo", "up");
     }
   } catch (thrown) {
     await close();
@@ -108,23 +108,23 @@ export async function createNetwork(hosts: readonly string[]): Promise<Network> 
       await Promise.all(
         hosts.map((host) => {
           const peers = hosts.filter((other) => other !== host).map(addressOf);
-          const silent = cuts.filter(([, to]) => to === host).map(([from]) => addressOf(from));
+          const blocked = cuts.filter(([, to]) => to === host).map(([from]) => addressOf(from));
           return run(
             [...["ip", "netns", "exec", namespaceOf(host)], "nft", "-f", "-"],
-            rulesFor(peers, silent, lossPercent),
+            rulesFor(peers, blocked, lossPercent),
           );
         }),
       );
     },
-    unplug: (host) => inside(hub, "link", "set", host, "down"),
+    unplug: (host) => ipIn(hub, "link", "set", host, "down"),
     close,
   };
 }
 
-/** One transaction: there is no moment without rules. */
-function rulesFor(peers: readonly string[], silent: readonly string[], lossPercent: number): string {
+/** The nftables rules for one host. They replace the old ones in one transaction, so no packet slips through. */
+function rulesFor(peers: readonly string[], blocked: readonly string[], lossPercent: number): string {
   const drops = [
-    ...silent.map((address) => `ip saddr ${address} drop`),
+    ...blocked.map((address) => `ip saddr ${address} drop`),
     ...(lossPercent > 0
       ? [`ip saddr { ${peers.join(", ")} } numgen random mod 1000 < ${Math.round(lossPercent * 10)} drop`]
       : []),
@@ -151,7 +151,7 @@ function freeSubnet(): string {
   throw new Error(`All of ${SUBNETS}.0.0/16 is in use on this host`);
 }
 
-/** Those of tests that were killed before they could clean up, with the programs that still run there. */
+/** Removes the namespaces of tests that were killed before they could clean up, and the programs running in them. */
 async function removeOrphans(): Promise<void> {
   const isOrphan = (name: string): boolean => {
     const pid = /^duck-(\d+)-/.exec(name)?.[1];
@@ -159,16 +159,16 @@ async function removeOrphans(): Promise<void> {
   };
   for (const name of namespaces().filter(isOrphan)) {
     const { stdout } = spawnSync("ip", ["netns", "pids", name], { encoding: "utf8" });
-    for (const pid of stdout.split("\n").filter((line) => line !== "")) killIfThere(Number(pid));
+    for (const pid of stdout.split("\n").filter((line) => line !== "")) killIfRunning(Number(pid));
   }
   await removeNamespaces(isOrphan);
 }
 
-function killIfThere(pid: number): void {
+function killIfRunning(pid: number): void {
   try {
     process.kill(pid, "SIGKILL");
   } catch {
-    // It has ended meanwhile.
+    // The process has already exited.
   }
 }
 
@@ -176,11 +176,11 @@ function namespaces(): readonly string[] {
   return existsSync(NAMESPACES) ? readdirSync(NAMESPACES) : [];
 }
 
-async function removeNamespaces(isMine: (name: string) => boolean): Promise<void> {
-  // The other end of a pair goes with its namespace.
+async function removeNamespaces(matches: (name: string) => boolean): Promise<void> {
+  // Deleting a namespace also deletes the other end of its veth pairs.
   await Promise.all(
     namespaces()
-      .filter(isMine)
+      .filter(matches)
       .map((name) => run(["ip", "netns", "del", name])),
   );
 }
@@ -189,19 +189,19 @@ function run(command: readonly string[], input = ""): Promise<void> {
   const [program = "", ...args] = command;
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, { stdio: ["pipe", "ignore", "pipe"] });
-    let words = "";
-    child.stderr.on("data", (chunk: Buffer) => (words += chunk.toString()));
+    let stderr = "";
+    child.stderr.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
     child.once("error", reject);
     child.once("close", (code) => {
       if (code === 0) resolve();
-      else reject(new Error(`${command.join(" ")}: ${words.trim() || `exit code ${code}`}`));
+      else reject(new Error(`${command.join(" ")}: ${stderr.trim() || `exit code ${code}`}`));
     });
-    // A program that does not exist takes no input.
+    // The write fails if the program does not exist.
     child.stdin.on("error", () => undefined);
     child.stdin.end(input);
   });
 }
 
-function wordsOf(thrown: unknown): string {
+function errorMessage(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown);
 }

@@ -1,3 +1,4 @@
+/** The inputs for the golden files in test/golden/nginx. */
 import { fileURLToPath } from "node:url";
 
 import type { BalancerConfig } from "../../common/config/model.js";
@@ -6,12 +7,12 @@ import { algorithmViews, clusterSlice, haproxyConfig, nodeSlice, viewOf } from "
 
 export const NGINX_GOLDEN_DIRECTORY = fileURLToPath(new URL("../golden/nginx", import.meta.url));
 
-/** A balancer of one cluster "web", as the schema would fill it in. */
+/** An nginx load balancer for the cluster "web", with the schema's defaults. */
 export function nginxConfig(changes: Partial<BalancerConfig> = {}): BalancerConfig {
   return haproxyConfig({ type: "nginx", ...changes });
 }
 
-const places = [
+const nodesInEachPlace = [
   nodeSlice("10.0.0.1:8080"),
   nodeSlice("10.0.0.2:8080", { place: "out" }),
   nodeSlice("10.0.0.3:8080", { place: "draining", attributes: { weight: 20 } }),
@@ -21,7 +22,7 @@ const cache = clusterSlice(
   { name: "cache", type: "redis" },
 );
 
-/** What the golden files show. Key: file name. */
+/** The view that each golden file is rendered from, by file name. */
 export const nginxGoldenViews: Readonly<Record<string, BalancerView>> = {
   "tls-nodes": viewOf(nginxConfig({ frontends: { web: { bind: ["127.0.0.1:18080"], options: [] } } }), [
     clusterSlice([
@@ -41,7 +42,7 @@ export const nginxGoldenViews: Readonly<Record<string, BalancerView>> = {
       backendOptions: ["keepalive 64;"],
       algorithm: "leastconn",
     }),
-    [clusterSlice(places)],
+    [clusterSlice(nodesInEachPlace)],
   ),
   "http-attributes": viewOf(nginxConfig({ frontends: { web: { bind: [":18080"], options: [] } } }), [
     clusterSlice([
@@ -88,10 +89,12 @@ export const nginxGoldenViews: Readonly<Record<string, BalancerView>> = {
     }),
     [cache, clusterSlice([nodeSlice("10.0.0.3:9090")], { name: "rpc", type: "grpc" })],
   ),
-  "include-http": viewOf(nginxConfig({ mode: "include", algorithm: "source" }), [clusterSlice(places)]),
+  "include-http": viewOf(nginxConfig({ mode: "include", algorithm: "source" }), [
+    clusterSlice(nodesInEachPlace),
+  ]),
   "include-stream": viewOf(nginxConfig({ mode: "include", clusters: ["cache"] }), [cache]),
   marker: viewOf(nginxConfig({ mode: "marker", clusters: ["web", "empty"], mayBeEmpty: true }), [
-    clusterSlice(places),
+    clusterSlice(nodesInEachPlace),
     clusterSlice([], { name: "empty" }),
   ]),
 };

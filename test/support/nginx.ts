@@ -8,33 +8,33 @@ import { until } from "./until.js";
 export type NginxServer = {
   /** The master's process id. */
   readonly pid: number;
-  /** What it has written so far, the end of it. */
+  /** The last 8,000 characters of nginx's stderr. */
   output(): string;
-  /** Process ids of the workers that take new connections. */
+  /** The pids of the workers that accept new connections. */
   workers(): Promise<readonly number[]>;
-  /** Kills the master and its workers at once, as a crash would. */
+  /** Kills the master and its workers with SIGKILL, like a crash. */
   crash(): Promise<void>;
-  /** Ends it whatever its state. Idempotent. */
+  /** Kills nginx if it is still running. Idempotent. */
   stop(): Promise<void>;
 };
 
-/** Starts nginx with a file that names its pid file, and waits until it has written that and has workers. */
+/** Starts nginx and waits until it has workers and has written `pidFile`, which its configuration must name. */
 export async function startNginx(options: {
   readonly file: string;
   readonly pidFile: string;
-  /** Where its relative paths begin. */
+  /** The base directory for relative paths. */
   readonly prefix?: string;
 }): Promise<NginxServer> {
   const prefix = options.prefix === undefined ? [] : ["-p", options.prefix];
-  // A process group of its own, so that the crash reaches the workers and nothing else.
+  // Use a separate process group, so that `crash` kills the workers and nothing else.
   const child = spawn("nginx", [...prefix, "-c", options.file, "-g", "daemon off;"], {
     stdio: ["ignore", "ignore", "pipe"],
     detached: true,
   });
   let text = "";
-  const keep = (chunk: Buffer): void => void (text = (text + chunk.toString()).slice(-8_000));
-  child.stderr.on("data", keep);
-  child.on("error", (error) => keep(Buffer.from(error.message)));
+  const appendOutput = (chunk: Buffer): void => void (text = (text + chunk.toString()).slice(-8_000));
+  child.stderr.on("data", appendOutput);
+  child.on("error", (error) => appendOutput(Buffer.from(error.message)));
   const hasExited = (): boolean => child.exitCode !== null || child.signalCode !== null;
   const pid = child.pid ?? 0;
   const workers = async (): Promise<readonly number[]> => {
@@ -49,9 +49,9 @@ export async function startNginx(options: {
     process.kill(-child.pid, "SIGKILL");
     await exit;
   };
-  const serves = async (): Promise<boolean> =>
+  const isReady = async (): Promise<boolean> =>
     Number(await readFile(options.pidFile, "utf8").catch(() => "")) === pid && (await workers()).length > 0;
-  await until(async () => hasExited() || (await serves()), "nginx started");
+  await until(async () => hasExited() || (await isReady()), "nginx started");
   if (hasExited()) throw new Error(`nginx did not start:\n${text}`);
   return { pid, output: () => text, workers, crash, stop: crash };
 }

@@ -1,11 +1,11 @@
-/** The programs as if they were of an older version: built from these sources with another version and feature level. */
+/** Simulates an older release by building the current sources with another version and feature level. */
 import { readFile } from "node:fs/promises";
 import type { TestContext } from "node:test";
 import type { Plugin } from "esbuild";
 
 import { buildPatchedPrograms } from "./patched-programs.js";
 
-/** As `changedPrograms`. */
+/** Returns the folder with the programs: see `buildPatchedPrograms`. */
 export async function olderPrograms(
   context: TestContext,
   { version, featureLevel }: { readonly version: string; readonly featureLevel: number },
@@ -14,17 +14,17 @@ export async function olderPrograms(
     name: "older",
     setup: (build) => {
       build.onLoad({ filter: /coordinator\/state\/features\.ts$/ }, ({ path }) =>
-        replaced(path, /(export const FEATURE_LEVEL: number = )\d+;/, `$1${featureLevel};`),
+        patchSource(path, /(export const FEATURE_LEVEL: number = )\d+;/, `$1${featureLevel};`),
       );
       build.onLoad({ filter: /common\/version\.ts$/ }, ({ path }) =>
-        replaced(path, /(export const VERSION: string = )[^;]+;/, `$1${JSON.stringify(version)};`),
+        patchSource(path, /(export const VERSION: string = )[^;]+;/, `$1${JSON.stringify(version)};`),
       );
     },
   };
   return buildPatchedPrograms(context, plugin);
 }
 
-async function replaced(
+async function patchSource(
   path: string,
   pattern: RegExp,
   replacement: string,

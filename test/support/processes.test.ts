@@ -6,7 +6,7 @@ import { test } from "node:test";
 
 import { endProcessesOf, processesOf, RUN_VARIABLE } from "./processes.js";
 
-test("endProcessesOf() ends a descendant that no longer shows the mark", async () => {
+test("endProcessesOf() kills a descendant that lacks the mark", async () => {
   const run = `unmarked-${process.pid}`;
   const parent = spawn("sh", ["-c", `env -i sleep 600 & echo $!; wait`], {
     env: { PATH: process.env["PATH"], [RUN_VARIABLE]: run },
@@ -22,7 +22,7 @@ test("endProcessesOf() ends a descendant that no longer shows the mark", async (
   assert.ok(hasEnded(child), "it runs on");
 });
 
-/** Whoever adopts an orphan may take its time to reap it. */
+/** A zombie counts as exited, because the process that adopts an orphan may be slow to reap it. */
 function hasEnded(pid: number): boolean {
   if (!existsSync(`/proc/${pid}/stat`)) return true;
   return / Z /.test(readFileSync(`/proc/${pid}/stat`, "utf8"));

@@ -1,15 +1,16 @@
+/** Finds and kills the processes that a test run left behind. */
 import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 
-/** Environment variable that marks everything a test run started, daemons and their children too. */
+/** The environment variable that marks every process of a test run, including daemons and their children. */
 export const RUN_VARIABLE = "DUCK_TEST_RUN";
 
-/** A mark for a part of this run: who carries it belongs to the whole run as well. */
+/** A mark for one part of this run. It starts with the run's mark, so its processes also belong to the whole run. */
 export function markOf(part: string): string {
   return `${process.env[RUN_VARIABLE] ?? ""}:${part}`;
 }
 
-/** Ends every process that carries this run's mark, by its pid, and waits until none is left. */
+/** Kills every process with this run's mark, by pid, and waits until none is left. */
 export async function endProcessesOf(run: string): Promise<void> {
   for (;;) {
     const pids = processesOf(run);
@@ -18,14 +19,14 @@ export async function endProcessesOf(run: string): Promise<void> {
       try {
         process.kill(pid, "SIGKILL");
       } catch {
-        // It ended by itself.
+        // The process has already exited.
       }
     }
     await delay(20);
   }
 }
 
-/** Those that carry the mark, and their descendants: Redis writes its title over its environment. */
+/** The processes with the mark, and their descendants, because Redis overwrites its environment with its title. */
 export function processesOf(run: string): readonly number[] {
   const all = readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name) && Number(name) !== process.pid)
@@ -41,7 +42,7 @@ export function processesOf(run: string): readonly number[] {
   return [...found];
 }
 
-/** Null for one that has ended, zombies included. */
+/** Null if the process has exited or is a zombie. */
 function parentOf(pid: number): number | null {
   try {
     const [state, parent] = readFileSync(`/proc/${pid}/stat`, "utf8")
@@ -58,7 +59,7 @@ function markIn(environment: readonly string[]): string | undefined {
   return environment.find((each) => each.startsWith(start))?.slice(start.length);
 }
 
-/** A zombie's is empty: it is as good as gone. */
+/** Empty for a zombie, which therefore counts as exited. */
 function environmentOf(pid: number): readonly string[] {
   try {
     return readFileSync(`/proc/${pid}/environ`, "utf8").split("\0");

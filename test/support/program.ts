@@ -14,58 +14,61 @@ export type RunningProgram = {
   readonly pid: number;
   /** Everything logged so far, oldest first. */
   readonly events: readonly LoggedEvent[];
-  /** What it wrote to standard error that is no log line. */
+  /** The stderr output that is not a JSON log line. */
   readonly text: () => string;
-  /** Waits for a line, among those that are there and those to come. @throws Error with its words after a minute or when it ends. */
-  readonly event: (isIt: (line: LoggedEvent) => boolean) => Promise<LoggedEvent>;
+  /**
+   * Returns the first matching log line, waiting for it if necessary.
+   * @throws Error with the program's output if the program exits first, or after a minute.
+   */
+  readonly event: (matches: (line: LoggedEvent) => boolean) => Promise<LoggedEvent>;
   readonly signal: (signal: NodeJS.Signals) => void;
-  /** Resolves when it has ended, with its exit code; null when a signal ended it. */
+  /** Resolves with the exit code, or with null if a signal killed the program. */
   readonly ended: Promise<number | null>;
-  /** SIGKILL whatever its state; resolves when it is gone. Idempotent. */
+  /** Sends SIGKILL and resolves when the program has exited. Idempotent. */
   readonly kill: () => Promise<void>;
 };
 
-/** The machine that tests is busy: three programs that start at once have taken 20 s there. */
+/** Starting three programs concurrently can take 20 s on a busy test machine. */
 const EVENT_TIMEOUT_MS = 60_000;
-/** A folder that keeps what each program has logged, for whoever looks into a test that fails now and then. */
+/** An optional folder for a copy of each program's log, for debugging flaky tests. */
 const LOGS = process.env["DUCK_TESTS_LOGS"];
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
 /**
- * Runs one of the programs in bin/ as a user would; `npm test` has built them.
- * @param before a command that becomes the program, such as one that changes the network namespace.
- * @param root the folder with bin/, where it is not this package.
+ * Runs one of the programs in bin/ as a user would. `npm test` builds them first.
+ * @param wrapper A command prefix that execs the program, such as `ip netns exec NAME`.
+ * @param root The folder that contains bin/. Default: this package.
  */
 export function runProgram(
   name: "duck-agent" | "duck-coordinator" | "duckctl",
   args: readonly string[],
   env: Readonly<Record<string, string | undefined>> = process.env,
-  before: readonly string[] = [],
+  wrapper: readonly string[] = [],
   root = ROOT,
 ): RunningProgram {
-  const [command = "", ...rest] = [...before, process.execPath, join(root, "bin", `${name}.js`), ...args];
+  const [command = "", ...rest] = [...wrapper, process.execPath, join(root, "bin", `${name}.js`), ...args];
   const child = spawn(command, rest, { stdio: ["ignore", "ignore", "pipe"], env });
   const events: LoggedEvent[] = [];
-  let words = "";
+  let plainOutput = "";
   const copy = LOGS === undefined ? null : createWriteStream(join(LOGS, `${name}-${child.pid}.log`));
   createInterface({ input: child.stderr }).on("line", (line) => {
     copy?.write(`${line}\n`);
     const logged = parseLine(line);
-    if (logged === null) words += `${line}\n`;
+    if (logged === null) plainOutput += `${line}\n`;
     else events.push(logged);
   });
   return {
     pid: child.pid ?? 0,
     events,
-    text: () => words,
-    event: async (isIt) => {
+    text: () => plainOutput,
+    event: async (matches) => {
       const deadlineMs = performance.now() + EVENT_TIMEOUT_MS;
       for (;;) {
-        const found = events.find(isIt);
+        const found = events.find(matches);
         if (found !== undefined) return found;
         if (hasEnded(child) || performance.now() > deadlineMs) {
           const last = events.slice(-5).map((line) => JSON.stringify(line));
-          throw new Error(`${name} never logged what was awaited:\n${words}${last.join("\n")}`);
+          throw new Error(`${name} never logged what was awaited:\n${plainOutput}${last.join("\n")}`);
         }
         await delay(5);
       }

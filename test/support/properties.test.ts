@@ -10,7 +10,7 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "duck-properties-"));
 after(() => rmSync(folder, { recursive: true, force: true }));
 
-/** A property that fails for half of all numbers, and says which ones it was asked about. */
+/** Runs a passing property that prints its inputs, then one that fails for about half of all numbers. */
 function runFailing(env: Readonly<Record<string, string>> = {}): { text: string; seen: string } {
   const file = join(folder, "failing.mts");
   writeFileSync(
@@ -30,7 +30,7 @@ try {
   return { text: String(result.stderr), seen: String(result.stdout).trim() };
 }
 
-test("a property meets the same values in every run, and others with SEED and RUNS", () => {
+test("a property gets the same values in every run, unless SEED or RUNS is set", () => {
   const one = runFailing();
   const again = runFailing();
   const other = runFailing({ SEED: "7", RUNS: "50" });
@@ -41,18 +41,18 @@ test("a property meets the same values in every run, and others with SEED and RU
   assert.ok(!other.seen.startsWith(one.seen));
 });
 
-test("a property that fails says which command repeats it", () => {
+test("a failing property prints the command that reproduces the failure", () => {
   const { text } = runFailing({ SEED: "7", RUNS: "200" });
 
   assert.match(text, /Counterexample: \[1000000000\]/);
   assert.match(text, /repeat: SEED=7 RUNS=200 node --import tsx --test \S+failing\.mts/);
 });
 
-test("a seed that is no number is refused", () => {
+test("a seed that is not a number is rejected", () => {
   assert.match(runFailing({ SEED: "x" }).text, /Cannot use SEED=x: expected a whole number from 0/);
 });
 
-test("no property test goes round the common seed", () => {
+test("no test bypasses the shared seed by importing fast-check directly", () => {
   const folders = ["agent", "appliers", "checks", "cli", "common", "coordinator", "test"];
   const files = folders.flatMap((folder) =>
     readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" }).map((file) => join(folder, file)),

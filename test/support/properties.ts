@@ -1,6 +1,6 @@
 /**
- * fast-check as all property tests use it: the same values in every run, so that a red build is red again,
- * and others on demand: SEED=7 chooses other values, RUNS=10000 tries more of them.
+ * The fast-check configuration for all property tests. The seed is fixed, so that failures are reproducible. SEED=7
+ * selects other values, and RUNS=10000 tries more of them.
  */
 import { relative } from "node:path";
 import fc from "fast-check";
@@ -12,24 +12,24 @@ const SEED = fromEnvironment("SEED", 0) ?? DEFAULT_SEED;
 
 fc.configureGlobal({ seed: SEED, reporter: throwWithCommand, ...runs(100) });
 
-/** How often to try where 100 times, the default, are too few or take too long. */
+/** Sets the number of runs for a property where the default of 100 is too few or too slow. RUNS overrides it. */
 export function runs(count: number): { readonly numRuns: number } {
   return { numRuns: RUNS ?? count };
 }
 
 function throwWithCommand(details: RunDetails<unknown>): void {
   if (!details.failed) return;
-  // Tests of many files share a process in `npm test`, so its first argument need not be this one.
-  const place = /[^\s(]+\.test\.ts(?=:\d)/.exec(new Error().stack ?? "")?.[0].replace("file://", "");
-  const file = relative(process.cwd(), place ?? process.argv[1] ?? "FILE");
-  const wanted = RUNS === null ? "" : `RUNS=${RUNS} `;
+  // In `npm test`, many test files share a process, so take the file from the stack rather than from argv.
+  const testFile = /[^\s(]+\.test\.ts(?=:\d)/.exec(new Error().stack ?? "")?.[0].replace("file://", "");
+  const file = relative(process.cwd(), testFile ?? process.argv[1] ?? "FILE");
+  const runsPrefix = RUNS === null ? "" : `RUNS=${RUNS} `;
   throw new Error(
-    `${fc.defaultReportMessage(details)}\n\nrepeat: SEED=${details.seed} ${wanted}node --import tsx --test ${file}`,
+    `${fc.defaultReportMessage(details)}\n\nrepeat: SEED=${details.seed} ${runsPrefix}node --import tsx --test ${file}`,
     { cause: details.errorInstance },
   );
 }
 
-/** Null: not set. @throws Error for what is no whole number of at least `min`, or beyond 32 bits. */
+/** Null if the variable is not set. @throws Error unless it is an integer from `min` to 2^31 - 1. */
 function fromEnvironment(name: string, min: number): number | null {
   const text = process.env[name] ?? "";
   if (text === "") return null;

@@ -1,4 +1,4 @@
-/** The small service of `raft-member-program.ts`, from both sides. */
+/** The protocol and the client of the key-value service in `raft-member-program.ts`. */
 import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import type { RaftLogStatus } from "../../coordinator/log/embedded/raft-log-status.js";
 
@@ -9,11 +9,11 @@ export const KV_PATHS = {
   load: "/duck.test.Kv/Load",
 } as const;
 
-/** Callers inside of a member that propose one value after the other. */
+/** Starts concurrent callers inside a member, each of which proposes values sequentially. */
 export type LoadRequest = { readonly callers: number; readonly seconds: number; readonly valueBytes: number };
-export type LoadAnswer = { readonly writes: number; readonly latenciesMs: readonly number[] };
+export type LoadResponse = { readonly writes: number; readonly latenciesMs: readonly number[] };
 
-export type MemberAnswer = {
+export type KvQueryResponse = {
   readonly status?: RaftLogStatus;
   readonly members?: readonly string[];
   readonly values?: readonly (readonly [string, string])[];
@@ -30,7 +30,7 @@ export function decodePut(payload: Uint8Array): { readonly key: string; readonly
   return { key: text.slice(0, at), value: text.slice(at + 1) };
 }
 
-/** A client for unary calls with bytes in and out; also for etcd, so that both are called alike. */
+/** A gRPC client for unary calls with raw bytes. It is also used for etcd, so that benchmarks are comparable. */
 export class RawClient {
   readonly #client: Client;
 
@@ -53,19 +53,24 @@ export class RawClient {
         request,
         metadata,
         { deadline: Date.now() + timeoutMs },
-        (error, answer) => {
+        (error, response) => {
           if (error !== null) reject(error);
-          else resolve(answer ?? Buffer.alloc(0));
+          else resolve(response ?? Buffer.alloc(0));
         },
       );
     });
   }
 
-  async ask(want: "status" | "values", timeoutMs = 60_000): Promise<MemberAnswer> {
-    // A member that was only just started again is not taken for dead because it was.
+  async ask(want: "status" | "values", timeoutMs = 60_000): Promise<KvQueryResponse> {
+    // Wait for the connection: after a member's restart, the channel may still be in its failed state.
     const metadata = new Metadata({ waitForReady: true });
-    const answer = await this.call(KV_PATHS.ask, Buffer.from(JSON.stringify({ want })), timeoutMs, metadata);
-    return JSON.parse(answer.toString()) as MemberAnswer;
+    const response = await this.call(
+      KV_PATHS.ask,
+      Buffer.from(JSON.stringify({ want })),
+      timeoutMs,
+      metadata,
+    );
+    return JSON.parse(response.toString()) as KvQueryResponse;
   }
 
   close(): void {

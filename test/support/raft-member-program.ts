@@ -1,6 +1,6 @@
 /**
- * One member of a raft tier in a process of its own, for tests that kill it and for benches: a log, a map that
- * it fills, and a gRPC service that puts values. `node --import tsx … '{"id":"c1", …}'`. Prints `ready`.
+ * One Raft member as a separate process, for kill tests and benchmarks: a log, a key-value map built from it, and a
+ * gRPC service. Takes `MemberOptions` as a JSON argument, and prints `ready` once it is listening.
  */
 import { Server, ServerCredentials, status } from "@grpc/grpc-js";
 import type { sendUnaryData, ServerUnaryCall } from "@grpc/grpc-js";
@@ -14,7 +14,7 @@ import { MAX_FRAME_BYTES } from "../../coordinator/log/transport/codec.js";
 import { createGrpcTransport } from "../../coordinator/log/transport/grpc-transport.js";
 import type { Membership, MembershipChange } from "../../coordinator/log/raft/membership.js";
 import { decodePut, encodePut, KV_PATHS } from "./raft-kv.js";
-import type { LoadAnswer, LoadRequest, MemberAnswer } from "./raft-kv.js";
+import type { LoadResponse, LoadRequest, KvQueryResponse } from "./raft-kv.js";
 import { whole } from "./snapshots.js";
 
 export type MemberOptions = {
@@ -22,11 +22,11 @@ export type MemberOptions = {
   readonly dir: string;
   readonly port: number;
   readonly clientPort: number;
-  /** Null: waits to be added. */
+  /** The initial membership. If null, the member waits to be added. */
   readonly founding: Membership | null;
   readonly heartbeatMs: number;
   readonly electionMs: number;
-  /** Entries before a snapshot is taken; 0: none. */
+  /** The number of entries between snapshots. 0 disables snapshots. */
   readonly snapshotEntries: number;
   readonly segmentBytes: number;
 };
@@ -67,7 +67,6 @@ const log = await openRaftLog({
   reserveBytes: 0,
 });
 
-/** Key → value, of all entries applied. */
 let values = new Map<string, string>();
 let applied = 0;
 let sinceSnapshot = 0;
@@ -90,7 +89,7 @@ server.addService(
     change: { path: KV_PATHS.change, ...raw },
     load: { path: KV_PATHS.load, ...raw },
   },
-  { put: answering(put), ask: answering(ask), change: answering(change), load: answering(load) },
+  { put: unaryHandler(put), ask: unaryHandler(ask), change: unaryHandler(change), load: unaryHandler(load) },
 );
 await new Promise<void>((resolve, reject) => {
   server.bindAsync(`127.0.0.1:${options.clientPort}`, ServerCredentials.createInsecure(), (error) =>
@@ -123,11 +122,11 @@ async function load(request: Buffer): Promise<Buffer> {
   await Promise.all(Array.from({ length: callers }, (_, id) => call(id)));
   // A sample is enough for quantiles, and short enough to send.
   const step = Math.max(1, Math.floor(latenciesMs.length / 1_000));
-  const answer: LoadAnswer = {
+  const response: LoadResponse = {
     writes: latenciesMs.length,
     latenciesMs: latenciesMs.filter((_, at) => at % step === 0),
   };
-  return Buffer.from(JSON.stringify(answer));
+  return Buffer.from(JSON.stringify(response));
 }
 
 async function change(request: Buffer): Promise<Buffer> {
@@ -136,20 +135,20 @@ async function change(request: Buffer): Promise<Buffer> {
 }
 
 async function ask(request: Buffer): Promise<Buffer> {
-  const question = JSON.parse(request.toString()) as { readonly want: "status" | "values" };
-  if (question.want === "values") {
+  const query = JSON.parse(request.toString()) as { readonly want: "status" | "values" };
+  if (query.want === "values") {
     const index = await log.readBarrier();
     while (applied < index) await new Promise<void>((resolve) => setTimeout(resolve, 2));
   }
-  const answer: MemberAnswer =
-    question.want === "values" ? { values: [...values] } : { status: log.status(), members: log.members() };
-  return Buffer.from(JSON.stringify(answer));
+  const response: KvQueryResponse =
+    query.want === "values" ? { values: [...values] } : { status: log.status(), members: log.members() };
+  return Buffer.from(JSON.stringify(response));
 }
 
-function answering(work: (request: Buffer) => Promise<Buffer>) {
+function unaryHandler(work: (request: Buffer) => Promise<Buffer>) {
   return (call: ServerUnaryCall<Buffer, Buffer>, callback: sendUnaryData<Buffer>): void => {
     work(call.request).then(
-      (answer) => callback(null, answer),
+      (response) => callback(null, response),
       (thrown: unknown) => {
         const code = thrown instanceof ClusterduckError ? thrown.code : "UNKNOWN";
         callback({ code: status.UNAVAILABLE, details: `${code}: ${messageOf(thrown)}` });

@@ -1,4 +1,4 @@
-/** A raft tier whose members are processes of their own, on loopback and real disks. */
+/** A Raft group of separate processes, on loopback and real disks. */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -10,31 +10,31 @@ import type { RaftLogStatus } from "../../coordinator/log/embedded/raft-log-stat
 import type { Membership, MembershipChange } from "../../coordinator/log/raft/membership.js";
 import { freePorts } from "./free-port.js";
 import { encodePut, KV_PATHS, RawClient } from "./raft-kv.js";
-import type { LoadAnswer, LoadRequest } from "./raft-kv.js";
+import type { LoadResponse, LoadRequest } from "./raft-kv.js";
 import type { MemberOptions } from "./raft-member-program.js";
 import { testProgram } from "./test-program.js";
 
 const PROGRAM = testProgram("raft-member-program");
 
-export type TierOptions = {
+export type RaftTierOptions = {
   readonly size: number;
   readonly heartbeatMs?: number;
   readonly electionMs?: number;
   readonly snapshotEntries?: number;
   readonly segmentBytes?: number;
-  /** What `node` is to run for a member. Default: raft-member-program. */
+  /** The arguments to `node` that run a member. Default: raft-member-program. */
   readonly program?: readonly string[];
-  /** Where the data directories are made. Default: the system's folder for temporary files. */
+  /** The parent of the data directories. Default: the system's temporary folder. */
   readonly parent?: string;
 };
 
-export class TierMember {
+export class RaftTierMember {
   readonly id: string;
   readonly options: MemberOptions;
   readonly client: RawClient;
   #child: ChildProcess | null = null;
   #exited: Promise<unknown> = Promise.resolve();
-  /** What it has written to its standard error since its last start. */
+  /** The member's stderr since its last start. */
   errors = "";
 
   readonly #program: readonly string[];
@@ -46,7 +46,7 @@ export class TierMember {
     this.client = new RawClient(`127.0.0.1:${options.clientPort}`);
   }
 
-  /** Null while it does not run. */
+  /** Null while the member is stopped. */
   get pid(): number | null {
     return this.#child?.pid ?? null;
   }
@@ -55,7 +55,7 @@ export class TierMember {
     return this.#child !== null;
   }
 
-  /** @throws Error with what it wrote when it ends before it is ready. */
+  /** @throws Error with the member's stderr if it exits before it is ready. */
   async start(founding: Membership | null = this.options.founding): Promise<void> {
     const options: MemberOptions = { ...this.options, founding };
     const child = spawn(process.execPath, [...this.#program, JSON.stringify(options)], {
@@ -85,7 +85,7 @@ export class TierMember {
     return this.client.call(KV_PATHS.put, encodePut(key, value), timeoutMs);
   }
 
-  /** Null when it does not answer. */
+  /** Null if the member does not respond. */
   async status(): Promise<RaftLogStatus | null> {
     try {
       return (await this.client.ask("status", 1_000)).status ?? null;
@@ -94,7 +94,7 @@ export class TierMember {
     }
   }
 
-  /** Changes the members by one step, asking again for as long as it cannot be yet. */
+  /** Makes one membership change, retrying for up to `limitMs`. */
   async change(change: MembershipChange, limitMs = 20_000): Promise<void> {
     const deadlineMs = performance.now() + limitMs;
     for (;;) {
@@ -108,11 +108,11 @@ export class TierMember {
     }
   }
 
-  /** Load from inside the member's own process, as its own decisions are. */
-  async load(request: LoadRequest): Promise<LoadAnswer> {
+  /** Generates load inside the member's process, which is where a coordinator proposes its decisions. */
+  async load(request: LoadRequest): Promise<LoadResponse> {
     const timeoutMs = request.seconds * 1_000 + 30_000;
-    const answer = await this.client.call(KV_PATHS.load, Buffer.from(JSON.stringify(request)), timeoutMs);
-    return JSON.parse(answer.toString()) as LoadAnswer;
+    const response = await this.client.call(KV_PATHS.load, Buffer.from(JSON.stringify(request)), timeoutMs);
+    return JSON.parse(response.toString()) as LoadResponse;
   }
 
   async values(): Promise<ReadonlyMap<string, string>> {
@@ -122,14 +122,14 @@ export class TierMember {
 
 export class RaftTier {
   readonly directory: string;
-  readonly members: TierMember[];
+  readonly members: RaftTierMember[];
 
-  private constructor(directory: string, members: TierMember[]) {
+  private constructor(directory: string, members: RaftTierMember[]) {
     this.directory = directory;
     this.members = members;
   }
 
-  static async start(options: TierOptions): Promise<RaftTier> {
+  static async start(options: RaftTierOptions): Promise<RaftTier> {
     const directory = await mkdtemp(join(options.parent ?? tmpdir(), "duck-tier-"));
     const ports = await freePorts(options.size * 2 + 2);
     const founding = Array.from({ length: options.size }, (_, at) => ({
@@ -139,7 +139,7 @@ export class RaftTier {
     }));
     const members = Array.from({ length: options.size + 1 }, (_, at) => {
       const id = `c${at + 1}`;
-      return new TierMember(
+      return new RaftTierMember(
         {
           id,
           dir: join(directory, id),
@@ -154,20 +154,22 @@ export class RaftTier {
         options.program ?? PROGRAM,
       );
     });
-    // The last one is no member yet.
+    // The last member is not started, so that a test can add it later.
     const tier = new RaftTier(directory, members);
     await Promise.all(members.slice(0, options.size).map((member) => member.start()));
     return tier;
   }
 
-  member(id: string): TierMember {
+  member(id: string): RaftTierMember {
     const found = this.members.find((member) => member.id === id);
     if (found === undefined) throw new Error(`There is no member ${id}`);
     return found;
   }
 
-  /** The member that leads in the latest term, as it says itself. @throws Error when nobody does for long. */
-  async leader(limitMs = 15_000): Promise<TierMember> {
+  /**
+   * The member that reports itself as leader with the highest term. @throws Error if there is none within `limitMs`.
+   */
+  async leader(limitMs = 15_000): Promise<RaftTierMember> {
     const deadlineMs = performance.now() + limitMs;
     for (;;) {
       const statuses = await Promise.all(
@@ -175,10 +177,10 @@ export class RaftTier {
           .filter(({ isRunning }) => isRunning)
           .map(async (member) => ({ member, status: await member.status() })),
       );
-      const leading = statuses
+      const leaders = statuses
         .filter(({ status }) => status?.role === "leader")
         .sort((left, right) => (right.status?.term ?? 0) - (left.status?.term ?? 0));
-      if (leading[0] !== undefined) return leading[0].member;
+      if (leaders[0] !== undefined) return leaders[0].member;
       if (performance.now() > deadlineMs) throw new Error(`Nobody leads: ${JSON.stringify(statuses)}`);
       await new Promise((resolve) => setTimeout(resolve, 10));
     }

@@ -7,21 +7,27 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 
-export type Received = { readonly url: string; readonly headers: IncomingHttpHeaders; readonly body: string };
+export type ReceivedRequest = {
+  readonly url: string;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: string;
+};
 
-/** Somebody whom events are posted to. Answers as the last of `answers` says once the others are used up. */
+/**
+ * Starts an HTTP server that records webhook requests. Each request uses the next responder, and the last one repeats.
+ */
 export async function startReceiver(
   t: TestContext,
-  answers: readonly ((response: ServerResponse, request: IncomingMessage) => void)[],
+  responders: readonly ((response: ServerResponse, request: IncomingMessage) => void)[],
   tls?: ServerOptions,
-): Promise<{ readonly url: string; readonly received: readonly Received[] }> {
-  const received: Received[] = [];
-  const take = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+): Promise<{ readonly url: string; readonly received: readonly ReceivedRequest[] }> {
+  const received: ReceivedRequest[] = [];
+  const handle = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const body = await text(request).catch(() => "");
     received.push({ url: request.url ?? "", headers: request.headers, body });
-    answers[Math.min(received.length, answers.length) - 1]?.(response, request);
+    responders[Math.min(received.length, responders.length) - 1]?.(response, request);
   };
-  const listener: RequestListener = (request, response) => void take(request, response);
+  const listener: RequestListener = (request, response) => void handle(request, response);
   const server = tls === undefined ? createServer(listener) : createSecureServer(tls, listener);
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -33,6 +39,6 @@ export async function startReceiver(
   return { url: `http${tls === undefined ? "" : "s"}://127.0.0.1:${port}`, received };
 }
 
-export function answer(status: number, body = "", headers: Readonly<Record<string, string>> = {}) {
+export function respondWith(status: number, body = "", headers: Readonly<Record<string, string>> = {}) {
   return (response: ServerResponse): void => void response.writeHead(status, headers).end(body);
 }

@@ -10,13 +10,15 @@ import { freePort } from "./free-port.js";
 export type RedisServerOptions = {
   /** Default: redis-server. */
   readonly program?: string;
-  /** Default: a free one. A server that died can be started again on its port. */
+  /** Default: a free port. Set it to restart a server on its previous port. */
   readonly port?: number;
   /** Directives as in redis.conf: `{ maxmemory: "1mb", save: "" }`; a list repeats the directive. */
   readonly config?: Readonly<Record<string, string | readonly string[]>>;
   /** Data directory to use and keep; default: a temporary one that `stop` removes. */
   readonly dir?: string;
-  /** `answering` (default): any reply to PING, be it -LOADING or -NOAUTH; `ready`: one that is not -LOADING. */
+  /**
+   * `answering` (default) waits for any reply to PING, even -LOADING or -NOAUTH. `ready` waits until loading is done.
+   */
   readonly waitFor?: "answering" | "ready";
 };
 
@@ -28,9 +30,9 @@ export type RedisServer = {
   readonly dir: string;
   /** Unix socket of the same server. */
   readonly socketPath: string;
-  /** Sends a signal (SIGKILL, SIGSTOP, SIGCONT) and, when it kills, waits for the exit. */
+  /** Sends a signal. For SIGKILL and SIGTERM, also waits for the exit. */
   kill(signal: NodeJS.Signals): Promise<void>;
-  /** Ends the server whatever its state, and removes its temporary directory. Idempotent. */
+  /** Kills the server if it is still running, and removes its temporary directory. Idempotent. */
   stop(): Promise<void>;
 };
 
@@ -49,10 +51,10 @@ export async function startRedis(options: RedisServerOptions = {}): Promise<Redi
     const { child, output } = launch(port, socketPath, dir, options);
     const hasStarted = await waitUntilUp(child, port, options.waitFor ?? "answering");
     if (hasStarted && child.pid !== undefined) {
-      return handle({ child, pid: child.pid, port, dir, socketPath, removeDir });
+      return toRedisServer({ child, pid: child.pid, port, dir, socketPath, removeDir });
     }
-    await end(child);
-    // Somebody took the port between our look and the server's bind.
+    await killChild(child);
+    // Another process may have taken the port between our check and the server's bind.
     const isTaken = output().includes("Address already in use");
     if (!isTaken || options.port !== undefined || attempt === START_ATTEMPTS) {
       await removeDir();
@@ -83,12 +85,12 @@ function launch(
   );
   const child = spawn(program, ["-"], { stdio: ["pipe", "pipe", "pipe"] });
   let text = "";
-  const keep = (chunk: Buffer): void => {
+  const appendOutput = (chunk: Buffer): void => {
     text = (text + chunk.toString()).slice(-4_000);
   };
-  child.stdout.on("data", keep);
-  child.stderr.on("data", keep);
-  child.on("error", (error) => keep(Buffer.from(error.message)));
+  child.stdout.on("data", appendOutput);
+  child.stderr.on("data", appendOutput);
+  child.on("error", (error) => appendOutput(Buffer.from(error.message)));
   child.stdin.on("error", () => undefined);
   child.stdin.end(`${lines.join("\n")}\n`);
   return { child, output: () => text };
@@ -102,7 +104,7 @@ async function waitUntilUp(
   const deadline = performance.now() + START_TIMEOUT_MS;
   while (performance.now() < deadline && !hasExited(child)) {
     const reply = await ping(port);
-    // The child must be the one that answers: with the port taken it exits instead.
+    // The reply may come from another process on this port. In that case the child exits, so check it again.
     if (reply !== undefined && !(waitFor === "ready" && reply.startsWith("-LOADING"))) {
       await delay(5);
       if (!hasExited(child)) return true;
@@ -126,7 +128,7 @@ function ping(port: number): Promise<string | undefined> {
   });
 }
 
-function handle(server: {
+function toRedisServer(server: {
   child: ChildProcess;
   pid: number;
   port: number;
@@ -147,14 +149,14 @@ function handle(server: {
       if (signal === "SIGKILL" || signal === "SIGTERM") await exited;
     },
     stop: async () => {
-      await end(child);
+      await killChild(child);
       await removeDir();
     },
   };
 }
 
 /** SIGKILL works on a stopped process too. */
-async function end(child: ChildProcess): Promise<void> {
+async function killChild(child: ChildProcess): Promise<void> {
   if (hasExited(child) || child.pid === undefined) return;
   const exited = once(child, "exit");
   child.kill("SIGKILL");

@@ -1,4 +1,4 @@
-/** Starts a real proxy with what is rendered for a view, without a coordinator or an applier. */
+/** Starts a real proxy with the configuration rendered from a view, without a coordinator or an applier. */
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -17,7 +17,7 @@ import { freePort } from "./free-port.js";
 import { startHaproxy } from "./haproxy.js";
 import { startNginx } from "./nginx.js";
 
-export function textOf(view: BalancerView): string {
+export function renderedText(view: BalancerView): string {
   const { type } = view.balancer;
   const rendering = (type === "nginx" ? renderNginx : type === "envoy" ? renderEnvoy : renderHaproxy)(view);
   if (rendering.kind === "refused") assert.fail(rendering.problems.join("; "));
@@ -30,7 +30,7 @@ export async function writeNginxFile(
 ): Promise<{ readonly file: string; readonly pidFile: string }> {
   const [file, pidFile] = [join(folder, "nginx.conf"), join(folder, "nginx.pid")];
   const { forHost } = hostLines({ path: file, reload: { kind: "pidFile", path: pidFile } });
-  await writeFile(file, forHost(textOf(view)));
+  await writeFile(file, forHost(renderedText(view)));
   return { file, pidFile };
 }
 
@@ -44,14 +44,14 @@ async function start(folder: string, view: BalancerView): Promise<{ stop(): Prom
   if (view.balancer.type === "nginx") return startNginx(await writeNginxFile(folder, view));
   if (view.balancer.type === "haproxy") {
     const file = join(folder, "haproxy.cfg");
-    await writeFile(file, textOf(view));
+    await writeFile(file, renderedText(view));
     return startHaproxy({ files: [file], masterSocket: join(folder, "master.sock") });
   }
   const [file, port] = [join(folder, "envoy.json"), await freePort()];
   const admin = { address: { socket_address: { address: "127.0.0.1", port_value: port } } };
   await writeFile(
     file,
-    JSON.stringify({ admin, ...staticConfig(JSON.parse(textOf(view)) as EnvoyResources) }),
+    JSON.stringify({ admin, ...staticConfig(JSON.parse(renderedText(view)) as EnvoyResources) }),
   );
   return startEnvoy({ file, admin: `127.0.0.1:${port}` });
 }

@@ -1,4 +1,4 @@
-/** A replica over a durable log in a process of its own, for tests that kill it. Lines of JSON in and out. */
+/** A replica of the state on a durable log, as a process that tests can kill. Uses JSON lines on stdin and stdout. */
 import { createInterface } from "node:readline";
 import { systemClock } from "../../common/async/clock.js";
 import { silentLogger } from "../../common/logging/logger.js";
@@ -53,9 +53,12 @@ await replica.propose(
 );
 reply({ id: "ready" });
 
-createInterface({ input: process.stdin }).on("line", (line) => void answer(JSON.parse(line) as ChildRequest));
+createInterface({ input: process.stdin }).on(
+  "line",
+  (line) => void handleRequest(JSON.parse(line) as ChildRequest),
+);
 
-async function answer(request: ChildRequest): Promise<void> {
+async function handleRequest(request: ChildRequest): Promise<void> {
   const { id } = request;
   if ("wants" in request) {
     reply({ id, nodes: [...replica.state.nodes.values()].map(({ addr, attributes }) => [addr, attributes]) });

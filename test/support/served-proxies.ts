@@ -7,19 +7,22 @@ import { startNginx } from "./nginx.js";
 import type { TestTier } from "./test-tier.js";
 
 type ServedProxy = {
-  /** Keys of a balancer `edge` that say what it is; `PORT` is any free one. */
+  /** The YAML keys that set the type and mode of the load balancer `edge`. `PORT` is a placeholder for a free port. */
   readonly balancer: string;
-  /** Those that say where its file is, whoever writes it; `FOLDER` is the tier's. Empty: it has none. */
+  /**
+   * The YAML keys for the file and its reload, or empty without a file. `FOLDER` is a placeholder for the tier's
+   * folder.
+   */
   readonly file: string;
-  /** A reload of nginx ends idle connections, and a request may be on its way to one. */
+  /** False for nginx: its reload closes idle connections, which can race with a request on one of them. */
   readonly keepsConnections: boolean;
-  /** Once its file is there. */
+  /** Starts the proxy. Its configuration file must already exist. */
   readonly start: (
     tier: Pick<TestTier, "folder" | "duckctl">,
   ) => Promise<{ readonly pid: number; readonly stop: () => Promise<void> }>;
 };
 
-/** Real proxies of each kind, to be put before the same clusters. */
+/** A real proxy of each kind, for running the same test against all of them. */
 export const SERVED_PROXIES = {
   haproxy: {
     balancer: "type: haproxy, mode: file",

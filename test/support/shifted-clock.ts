@@ -1,24 +1,24 @@
 /**
- * A wall clock that can be set on a running program, and on that one only: the machine's stays as it is. The
- * monotonic clock goes on, as it does when somebody sets a host's clock.
+ * Shifts the wall clock of one running program without changing the machine's. The monotonic clock is unaffected, as it
+ * is when an operator sets a host's clock.
  */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { until } from "./until.js";
 
 export type ShiftedClock = {
-  /** For the program to be started with. */
+  /** The environment variables to start the program with. */
   readonly env: Readonly<Record<string, string>>;
-  /** So many milliseconds from the truth; resolves when it is so in the program. */
+  /** Sets the offset from the real time, and resolves when the program has applied it. */
   readonly set: (program: { signal(signal: NodeJS.Signals): void }, shiftMs: number) => Promise<void>;
 };
 
 const SIGNAL = "SIGUSR2";
 
-/** @param file where the shift stands, and beside it what the program has taken. */
+/** @param file Passes the offset to the program, which confirms it in `<file>.taken`. */
 export function shiftedClock(file: string, initialShiftMs = 0): ShiftedClock {
-  const taken = `${file}.taken`;
+  const confirmationFile = `${file}.taken`;
   writeFileSync(file, String(initialShiftMs));
-  // Runs inside of the program, before anything else.
+  // Runs inside the program, before its own code.
   const code = `
 import { readFileSync, writeFileSync } from "node:fs";
 const Real = Date;
@@ -34,7 +34,7 @@ globalThis.Date = class Date extends Real {
 };
 process.on(${JSON.stringify(SIGNAL)}, () => {
   shiftMs = Number(readFileSync(${JSON.stringify(file)}, "utf8"));
-  writeFileSync(${JSON.stringify(taken)}, String(Date.now() - Real.now()));
+  writeFileSync(${JSON.stringify(confirmationFile)}, String(Date.now() - Real.now()));
 });
 `;
   return {
@@ -42,9 +42,10 @@ process.on(${JSON.stringify(SIGNAL)}, () => {
     set: async (program, shiftMs) => {
       writeFileSync(file, String(shiftMs));
       program.signal(SIGNAL);
-      const isTaken = (): boolean =>
-        existsSync(taken) && Math.abs(Number(readFileSync(taken, "utf8")) - shiftMs) < 1_000;
-      await until(isTaken, `the program's clock is ${shiftMs} ms off`);
+      const isApplied = (): boolean =>
+        existsSync(confirmationFile) &&
+        Math.abs(Number(readFileSync(confirmationFile, "utf8")) - shiftMs) < 1_000;
+      await until(isApplied, `the program's clock is ${shiftMs} ms off`);
     },
   };
 }

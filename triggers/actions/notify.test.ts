@@ -13,7 +13,7 @@ import type { IncidentNews, IncidentPhase } from "../../common/model/incident.js
 import { formatAddress } from "../../common/model/address.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { freePort } from "../../test/support/free-port.js";
-import { listening } from "../../test/support/listening.js";
+import { listenForTest } from "../../test/support/listening.js";
 import { mailServer } from "../../test/support/mail-server.js";
 import { until } from "../../test/support/until.js";
 import { runNotify } from "./notify.js";
@@ -139,7 +139,7 @@ test("a mail that is given up leaves no connection open", async (t) => {
       .resume()
       .write("220 test\r\n"),
   );
-  const server = `smtp://${formatAddress((await listening(t, silent)).address)}`;
+  const server = `smtp://${formatAddress((await listenForTest(t, silent)).address)}`;
 
   const { error } = await run(
     { ...COMMON, via: "mail", server, from: "a@b.c", to: ["d@e.f"], timeoutMs: 300 },
@@ -220,6 +220,6 @@ async function receiver(t: TestContext, status: number | null) {
       if (status !== null) response.writeHead(status).end(`no ${path}`);
     });
   });
-  const { address } = await listening(t, server);
+  const { address } = await listenForTest(t, server);
   return { url: `http://${formatAddress(address)}`, received };
 }

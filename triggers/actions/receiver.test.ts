@@ -7,7 +7,7 @@ import { parseConfigText } from "../../common/config/load.js";
 import { describeWithoutSecrets, maskSecrets } from "../../common/config/secrets.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { createAuthority } from "../../test/support/certificates.js";
-import { answer, startReceiver } from "../../test/support/receiver.js";
+import { respondWith, startReceiver } from "../../test/support/receiver.js";
 import type { ActionOutcome } from "./action.js";
 import { runNotify } from "./notify.js";
 
@@ -77,7 +77,7 @@ test("an error inside a 200 response is a failure, and is retried if it is tempo
   ] as const;
 
   for (const [via, body, expected] of cases) {
-    const { url } = await startReceiver(t, [answer(200, body)]);
+    const { url } = await startReceiver(t, [respondWith(200, body)]);
     const { isSuccess, retryAfterMs } = await notify(`via: ${via}, url: "${url}"`);
 
     assert.equal(isSuccess ? "delivered" : retryAfterMs === null ? "failed" : "retried", expected, body);
@@ -86,8 +86,8 @@ test("an error inside a 200 response is a failure, and is retried if it is tempo
 
 test("Retry-After may be a fraction, or a date on the receiver's clock", async (t) => {
   const { url } = await startReceiver(t, [
-    answer(429, "", { "retry-after": "1.5" }),
-    answer(429, "", {
+    respondWith(429, "", { "retry-after": "1.5" }),
+    respondWith(429, "", {
       date: "Thu, 01 Jan 2026 00:00:00 GMT",
       "retry-after": "Thu, 01 Jan 2026 00:01:30 GMT",
     }),

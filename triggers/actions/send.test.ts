@@ -6,7 +6,7 @@ import { test } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
 import { createAuthority } from "../../test/support/certificates.js";
-import { answer, startReceiver } from "../../test/support/receiver.js";
+import { respondWith, startReceiver } from "../../test/support/receiver.js";
 import { OUTPUT_TAIL_BYTES } from "./action.js";
 import { send } from "./send.js";
 import type { Message } from "./send.js";
@@ -17,13 +17,13 @@ const post = (url: string, more: Partial<Message> = {}, signal = new AbortContro
 test("an answer's status becomes the outcome, and its text the output", async (t) => {
   const later = new Date(Date.now() + 90_000).toUTCString();
   const { url, received } = await startReceiver(t, [
-    answer(202, "queued"),
-    answer(500, "oh"),
-    answer(503, "", { "retry-after": "7" }),
-    answer(429, "", { "retry-after": later }),
-    answer(404),
-    answer(308, "", { location: "http://127.0.0.1:1/elsewhere" }),
-    answer(307, "", { location: "http://127.0.0.1:1/elsewhere" }),
+    respondWith(202, "queued"),
+    respondWith(500, "oh"),
+    respondWith(503, "", { "retry-after": "7" }),
+    respondWith(429, "", { "retry-after": later }),
+    respondWith(404),
+    respondWith(308, "", { location: "http://127.0.0.1:1/elsewhere" }),
+    respondWith(307, "", { location: "http://127.0.0.1:1/elsewhere" }),
   ]);
   const outcomes = [];
   for (let count = 0; count < 7; count++) outcomes.push(await post(url, { body: `${count}` }));
@@ -104,7 +104,7 @@ test("what the receiver repeats of URL, headers and secrets is in no outcome", a
 test("a receiver is trusted by the authority that its message names, and by no other", async (t) => {
   const authority = createAuthority();
   t.after(() => authority.remove());
-  const { url } = await startReceiver(t, [answer(200)], authority.issue(["IP:127.0.0.1"]));
+  const { url } = await startReceiver(t, [respondWith(200)], authority.issue(["IP:127.0.0.1"]));
 
   assert.equal((await post(url, { tls: { ca_file: authority.caFile } })).error, "");
   assert.match((await post(url)).error, /^Cannot reach https:.*certificate/);
@@ -115,7 +115,7 @@ test("a receiver is trusted by the authority that its message names, and by no o
 });
 
 test("a proxy that the environment names is used", async (t) => {
-  const { url, received } = await startReceiver(t, [answer(200)]);
+  const { url, received } = await startReceiver(t, [respondWith(200)]);
   const before = process.env["http_proxy"];
   process.env["http_proxy"] = url;
   t.after(() =>

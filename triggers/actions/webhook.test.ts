@@ -7,8 +7,8 @@ import { test } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
 import type { WebhookAction } from "../../common/config/model.js";
-import { answer, startReceiver } from "../../test/support/receiver.js";
-import type { Received } from "../../test/support/receiver.js";
+import { respondWith, startReceiver } from "../../test/support/receiver.js";
+import type { ReceivedRequest } from "../../test/support/receiver.js";
 import { runWebhook } from "./webhook.js";
 
 /** Of the specification's libraries' own tests. */
@@ -36,13 +36,13 @@ const post = (wish: Partial<WebhookAction>, more: { readonly key?: string; reado
   );
 
 /** As a receiver does that knows the key. */
-function signedWith(key: Buffer, { headers, body }: Received): string {
+function signedWith(key: Buffer, { headers, body }: ReceivedRequest): string {
   const signed = `${String(headers["webhook-id"])}.${String(headers["webhook-timestamp"])}.${body}`;
   return `v1,${createHmac("sha256", key).update(signed).digest("base64")}`;
 }
 
 test("an event is signed as Standard Webhooks says, anew for each attempt and under the same id", async (t) => {
-  const { url, received } = await startReceiver(t, [answer(500), answer(204)]);
+  const { url, received } = await startReceiver(t, [respondWith(500), respondWith(204)]);
   const key = Buffer.from(SECRET.slice("whsec_".length), "base64");
 
   const first = await post({ url, secrets: [SECRET] }, { nowMs: 1_674_087_231_500 });
@@ -64,7 +64,7 @@ test("an event is signed as Standard Webhooks says, anew for each attempt and un
 });
 
 test("while secrets are replaced both sign, and a file is read for each message", async (t) => {
-  const { url, received } = await startReceiver(t, [answer(200)]);
+  const { url, received } = await startReceiver(t, [respondWith(200)]);
   const directory = await mkdtemp(join(tmpdir(), "clusterduck-webhook-"));
   t.after(() => rm(directory, { recursive: true }));
   const secretFile = join(directory, "secret");
@@ -77,7 +77,7 @@ test("while secrets are replaced both sign, and a file is read for each message"
   await post({ url, headers: { Authorization: "Bearer x", "Content-Type": "application/cloudevents+json" } });
   const missing = await post({ url, secretFile: "/nowhere" });
 
-  const [both, one, unsigned] = received as [Received, Received, Received];
+  const [both, one, unsigned] = received as [ReceivedRequest, ReceivedRequest, ReceivedRequest];
   const keys = [Buffer.from(SECRET.slice("whsec_".length), "base64"), Buffer.from(plain)];
   assert.equal(both.headers["webhook-signature"], keys.map((key) => signedWith(key, both)).join(" "));
   assert.equal(one.headers["webhook-signature"], signedWith(Buffer.from(plain), one));

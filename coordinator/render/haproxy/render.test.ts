@@ -5,20 +5,20 @@ import { test } from "node:test";
 
 import type { NodeAttributes } from "../../../common/model/node.js";
 import { generationOf } from "../../../common/model/generation.js";
-import { GOLDEN_DIRECTORY, goldenViews } from "../../../test/support/haproxy-golden.js";
+import { HAPROXY_GOLDEN_DIRECTORY, haproxyGoldenViews } from "../../../test/support/haproxy-golden.js";
 import { clusterSlice, haproxyConfig, nodeSlice, viewOf } from "../../../test/support/haproxy-views.js";
 import { SERVER_PARAMETERS } from "./attributes.js";
 import { renderHaproxy } from "./render.js";
 
-for (const [name, view] of Object.entries(goldenViews)) {
+for (const [name, view] of Object.entries(haproxyGoldenViews)) {
   test(`renders ${name} as in test/golden/haproxy/${name}.cfg`, () => {
     const rendering = renderHaproxy(view);
 
     assert.equal(rendering.kind, "rendered");
     const text = rendering.files[0]?.text ?? "";
-    const path = join(GOLDEN_DIRECTORY, `${name}.cfg`);
+    const path = join(HAPROXY_GOLDEN_DIRECTORY, `${name}.cfg`);
     if (process.env["UPDATE_GOLDEN"] === "1") {
-      mkdirSync(GOLDEN_DIRECTORY, { recursive: true });
+      mkdirSync(HAPROXY_GOLDEN_DIRECTORY, { recursive: true });
       writeFileSync(path, text);
     }
     assert.equal(text, readFileSync(path, "utf8"));
@@ -26,7 +26,7 @@ for (const [name, view] of Object.entries(goldenViews)) {
 }
 
 test("the generation is the hash of the text, with and without its own marker in it", () => {
-  for (const view of Object.values(goldenViews)) {
+  for (const view of Object.values(haproxyGoldenViews)) {
     const rendering = renderHaproxy(view);
 
     assert.equal(rendering.kind, "rendered");

@@ -5,7 +5,7 @@ import { createOwnCertificate } from "../../../common/tls/issue.js";
 import type { KeyPair } from "../../../common/tls/issue.js";
 import { AgentJoinService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { succeed } from "../../support/duckctl.js";
-import { changedCertificate } from "../../support/odd-certificate.js";
+import { alterCertificate } from "../../support/odd-certificate.js";
 import { RawGrpcClient, grpcFrame } from "../raw-grpc-client.js";
 import type { Chance } from "../chance.js";
 import type { OpenInterface } from "../fuzz-interface.js";
@@ -29,7 +29,7 @@ export const openJoins: OpenInterface = async ({ tier, members }) => {
     name: "joins",
     talk: async (chance) => {
       const { name, cert, key } = chance.pick(hosts);
-      const corrupted = changedCertificate(cert, (bytes) => changeOneByte(bytes, chance));
+      const corrupted = alterCertificate(cert, (bytes) => changeOneByte(bytes, chance));
       const vocabulary = {
         token: [token, mangledText(token, chance).toString()],
         agentId: [name],

@@ -21,7 +21,7 @@ import { createAuthority } from "../certificates.js";
 import { clusterOf } from "../cluster-config.js";
 import { freePort } from "../free-port.js";
 import { nodeSlice } from "../haproxy-views.js";
-import { listening } from "../listening.js";
+import { listenForTest } from "../listening.js";
 import type { Site } from "./balancers.js";
 
 /** What a node received. It is the body of the node's default response. */
@@ -40,7 +40,7 @@ export async function startSites(t: TestContext) {
   const handlers = new Map<string, Handler>();
   const handle: Handler = (request, response) => (handlers.get(request.url ?? "") ?? echo)(request, response);
   const portOf = async (server: Server): Promise<number> => {
-    const { address } = await listening(t, server);
+    const { address } = await listenForTest(t, server);
     return address.kind === "tcp" ? address.port : 0;
   };
   const nodeOf = async (server: Server) => nodeSlice(`127.0.0.1:${await portOf(server)}`);
