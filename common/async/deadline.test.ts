@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { openSocketPairs } from "../../test/support/lines.js";
+import { openSocketPairs } from "../../test/support/socket-pairs.js";
 import { blockEventLoop } from "../../test/support/stall.js";
 import { fc } from "../../test/support/properties.js";
 import { systemClock } from "./clock.js";

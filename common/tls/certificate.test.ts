@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { alterCertificate } from "../../test/support/odd-certificate.js";
+import { alterCertificate } from "../../test/support/altered-certificate.js";
 import { isOwnMade, parseCertificates, validityAt } from "./certificate.js";
 import type { Certificate } from "./certificate.js";
 import { createOwnCertificate } from "./issue.js";

@@ -16,7 +16,7 @@ import { sendRaw } from "../support/conformance/client.js";
 import { succeed } from "../support/duckctl.js";
 import { startEnvoy } from "../support/envoy.js";
 import { freePort } from "../support/free-port.js";
-import { callForPort, startGrpcServer, toBytes } from "../support/grpc-talk.js";
+import { callForPort, startGrpcServer, toBytes } from "../support/grpc-echo.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 

@@ -10,7 +10,7 @@ import { parseAddress } from "../../common/model/address.js";
 import { socketInsteadOf } from "../../common/net/local-socket.js";
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
-import { callForPort, startGrpcServer } from "../support/grpc-talk.js";
+import { callForPort, startGrpcServer } from "../support/grpc-echo.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 

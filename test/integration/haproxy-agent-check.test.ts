@@ -19,7 +19,7 @@ import { longTest } from "../support/effort.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePorts } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
-import { startHaproxyFixture } from "../support/haproxy-serving.js";
+import { startHaproxyFixture } from "../support/haproxy-fixture.js";
 import { nodeSlice } from "../support/haproxy-views.js";
 import { runProgram } from "../support/program.js";
 import { until } from "../support/until.js";

@@ -22,7 +22,7 @@ import {
   fetchText,
   startHaproxyFixture,
   workerOf,
-} from "../support/haproxy-serving.js";
+} from "../support/haproxy-fixture.js";
 import { haproxyConfig, nodeSlice, proxyTarget } from "../support/haproxy-views.js";
 import { startWebServer, type WebServer } from "../support/web-server.js";
 

@@ -10,7 +10,7 @@ import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
 import { systemClock } from "../../common/async/clock.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { nodeSlice, proxyTarget } from "../support/haproxy-views.js";
-import { distinctResponses, startHaproxyFixture } from "../support/haproxy-serving.js";
+import { distinctResponses, startHaproxyFixture } from "../support/haproxy-fixture.js";
 import { SmallDisk } from "../support/small-disk.js";
 import { until } from "../support/until.js";
 

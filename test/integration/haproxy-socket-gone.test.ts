@@ -12,7 +12,7 @@ import type { ProxyTargetConfig, ReloadConfig } from "../../common/config/model.
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePort } from "../support/free-port.js";
 import { isOlderThanTwo, startHaproxy, type HaproxyServer } from "../support/haproxy.js";
-import { distinctResponses, bundleOf, workerOf } from "../support/haproxy-serving.js";
+import { distinctResponses, bundleOf, workerOf } from "../support/haproxy-fixture.js";
 import { haproxyConfig, nodeSlice, proxyTarget } from "../support/haproxy-views.js";
 import { until } from "../support/until.js";
 import { startWebServer, type WebServer } from "../support/web-server.js";

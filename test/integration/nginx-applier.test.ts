@@ -15,7 +15,7 @@ import type { BalancerConfig, ProxyTargetConfig } from "../../common/config/mode
 import type { NodeSlice } from "../../coordinator/render/balancer-view.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePort } from "../support/free-port.js";
-import { distinctResponses, bundleOf } from "../support/haproxy-serving.js";
+import { distinctResponses, bundleOf } from "../support/haproxy-fixture.js";
 import { nodeSlice, proxyTarget } from "../support/haproxy-views.js";
 import { SmallDisk } from "../support/small-disk.js";
 import { startNginx } from "../support/nginx.js";

@@ -21,7 +21,7 @@ import { startCoordinatorProgram } from "../support/coordinator-program.js";
 import { runDuckctl } from "../support/duckctl.js";
 import { freePort } from "../support/free-port.js";
 import { isOlderThanTwo, startHaproxy } from "../support/haproxy.js";
-import { bundleOf, fetchText, startHaproxyFixture, workerOf } from "../support/haproxy-serving.js";
+import { bundleOf, fetchText, startHaproxyFixture, workerOf } from "../support/haproxy-fixture.js";
 import { haproxyConfig, nodeSlice, proxyTarget } from "../support/haproxy-views.js";
 import { startNginx } from "../support/nginx.js";
 import { nginxConfig } from "../support/nginx-golden.js";

@@ -24,7 +24,7 @@ import { succeed } from "../support/duckctl.js";
 import { startFakeServer } from "../support/fake-server.js";
 import { freePort } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
-import { distinctResponses, bundleOf, fetchText } from "../support/haproxy-serving.js";
+import { distinctResponses, bundleOf, fetchText } from "../support/haproxy-fixture.js";
 import { haproxyConfig, nodeSlice, proxyTarget } from "../support/haproxy-views.js";
 import { startNginx } from "../support/nginx.js";
 import { startRedis } from "../support/redis-server.js";

@@ -19,7 +19,7 @@ import { fakeCheckConfig } from "../support/fake-service.js";
 import { freePort } from "../support/free-port.js";
 import { blockEventLoop } from "../support/stall.js";
 import { until } from "../support/until.js";
-import { socketPairCheck, openSocketPairs, type SocketPair } from "../support/lines.js";
+import { socketPairCheck, openSocketPairs, type SocketPair } from "../support/socket-pairs.js";
 
 const cleanups: (() => void)[] = [];
 afterEach(() => {

@@ -5,7 +5,7 @@ import { createOwnCertificate } from "../../../common/tls/issue.js";
 import type { KeyPair } from "../../../common/tls/issue.js";
 import { AgentJoinService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { succeed } from "../../support/duckctl.js";
-import { alterCertificate } from "../../support/odd-certificate.js";
+import { alterCertificate } from "../../support/altered-certificate.js";
 import { RawGrpcClient, grpcFrame } from "../raw-grpc-client.js";
 import type { Chance } from "../chance.js";
 import type { OpenInterface } from "../fuzz-interface.js";
