@@ -13,7 +13,7 @@ export const agentDaemon: DaemonProgram = {
   name: PROGRAM,
   description:
     "Runs health checks on this host, reports the results to the coordinators, and updates local load balancers",
-  places: ({ agent }) => ({ pidFile: agent.pidFile, logDir: agent.logDir, stateDir: agent.stateDir }),
+  paths: ({ agent }) => ({ pidFile: agent.pidFile, logDir: agent.logDir, stateDir: agent.stateDir }),
   summary: ({ agent }) => ({
     line:
       `agent "${agent.id}", ${counted(agent.coordinators.length, "coordinator")}, ${counted(agent.nodes.length, "node")}, ` +

@@ -9,8 +9,8 @@ import { readStatus } from "./status.js";
 import type { AgentStatus } from "./status.js";
 
 /** `duck-agent status`: the streams, checks and self-doubt of the agent that this configuration describes. */
-export function addStatusCommand({ program, io, exit, withFile }: DaemonCommands): void {
-  withFile(program.command("status"))
+export function addStatusCommand({ program, io, exit, withCommonFlags }: DaemonCommands): void {
+  withCommonFlags(program.command("status"))
     .description("show the running agent's coordinator connections, health checks, proxies and servers")
     .option("--json", "print the status as JSON")
     .action(async (flags: CommonFlags & { json?: true }) => {

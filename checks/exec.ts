@@ -6,7 +6,7 @@ import { formatAddress } from "../common/model/address.js";
 import type { Observation } from "../common/model/observation.js";
 import { runCommand, type CommandOutcome } from "../common/process/run-command.js";
 import { lookUpUser } from "../common/system/users.js";
-import { underEither } from "../common/async/any-signal.js";
+import { withAnySignal } from "../common/async/any-signal.js";
 import type { Check, CheckContext } from "./check.js";
 import { inheritedEnvironment } from "../common/system/inherited-environment.js";
 import { parseOptions } from "./parse-options.js";
@@ -32,7 +32,7 @@ export function createExecCheck(context: CheckContext, clock: Clock = systemCloc
     run: async (signal) => {
       if (command === undefined) return unknownCommand(name, context);
       const startedAtMs = clock.monotonicMs();
-      const found = await underEither([signal, closing.signal], (either) =>
+      const found = await withAnySignal([signal, closing.signal], (either) =>
         execute(command, context, either),
       );
       return toObservation(found, clock.monotonicMs() - startedAtMs);

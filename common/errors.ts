@@ -1,4 +1,4 @@
-/** What went wrong, for programs. A message for people stands beside it. */
+/** Machine-readable error codes. Each error also has a message for people. */
 export type ErrorCode =
   | "CONFIG_INVALID"
   | "CONFIG_UNREADABLE"
@@ -7,23 +7,23 @@ export type ErrorCode =
   | "NOT_LEADER"
   | "INVALID_ARGUMENT"
   | "UNREACHABLE"
-  /** A change may or may not have happened. */
+  /** The requested change may or may not have been applied. */
   | "OUTCOME_UNKNOWN"
-  /** No certificate, or one that cannot be trusted. */
+  /** The certificate is missing or untrusted. */
   | "UNAUTHENTICATED"
-  /** Known, and not allowed to do this. */
+  /** The caller is authenticated but not authorized. */
   | "PERMISSION_DENIED"
-  /** What lets in (a join token, the passphrase) is missing, wrong, or worth nothing any more. */
+  /** The join token or passphrase is missing, wrong, expired or used up. */
   | "NOT_ADMITTED"
   | "TIMED_OUT"
-  /** Too much waits already; nothing happened, and asking again in a moment helps. */
+  /** Too many requests are queued. Nothing was changed, and the caller can retry shortly. */
   | "OVERLOADED"
   | "DISK_FAILED"
-  /** No space left; what was asked for did not happen, unless the message says that it may, and goes on once there is space. */
+  /** The request was not applied, unless the message says that it may be. Writes resume when there is space. */
   | "DISK_FULL"
   | "LOG_CORRUPT"
   | "LOG_LOCKED"
-  /** Written by a newer version of this program, which this one cannot read. */
+  /** The data was written by a newer version and cannot be read. */
   | "VERSION_UNSUPPORTED"
   | "LISTEN_FAILED"
   | "ALREADY_RUNNING"
@@ -31,11 +31,11 @@ export type ErrorCode =
   | "COMMAND_FAILED"
   | "STOPPING";
 
-/** The world let us down, or the operator can mend it. A bug of ours is an AssertionError instead. */
+/** An expected failure, caused by the environment or by operator input. Bugs throw AssertionError instead. */
 export class ClusterduckError extends Error {
   override readonly name = "ClusterduckError";
   readonly code: ErrorCode;
-  /** The next command or step that helps, when there is one. */
+  /** The command or step that fixes the problem, if there is one. */
   readonly hint: string | undefined;
 
   constructor(code: ErrorCode, message: string, options: { cause?: unknown; hint?: string } = {}) {
@@ -47,21 +47,21 @@ export class ClusterduckError extends Error {
 
 /** The message of anything thrown, on one line. */
 export function messageOf(thrown: unknown): string {
-  // A name with several addresses fails with an error for each of them, and no words of its own.
+  // Connecting to a host with several addresses fails with one error per address and an empty message.
   if (thrown instanceof AggregateError && thrown.message === "")
     return [...new Set(thrown.errors.map(messageOf))].join("; ");
-  const message = thrown instanceof Error ? thrown.message || thrown.name : wordsOf(thrown);
+  const message = thrown instanceof Error ? thrown.message || thrown.name : describeNonError(thrown);
   return message.replaceAll(/\s+/g, (blanks) => (blanks.includes("\n") ? " " : blanks));
 }
 
-/** What gRPC throws is no Error: its words are its `details`, or else its code. */
-function wordsOf(thrown: unknown): string {
+/** gRPC throws plain objects, whose message is in `details`. Falls back to the code. */
+function describeNonError(thrown: unknown): string {
   if (typeof thrown !== "object" || thrown === null) return String(thrown);
   const { details, code } = thrown as { readonly details?: string; readonly code?: string | number };
   return String(details || code || `an object with ${Object.keys(thrown).join(", ")}`);
 }
 
-/** Lets the compiler find the case that a switch forgot. */
+/** Makes the compiler check that a switch is exhaustive. */
 export function assertNever(value: never): never {
   throw new Error(`Unexpected value: ${JSON.stringify(value)}`);
 }

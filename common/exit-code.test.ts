@@ -5,7 +5,7 @@ import { ClusterduckError } from "./errors.js";
 import type { ErrorCode } from "./errors.js";
 import { exitCodeOf } from "./exit-code.js";
 
-test("exitCodeOf() tells apart what scripts have to tell apart", () => {
+test("exitCodeOf() maps error codes to exit codes", () => {
   const expected: Partial<Record<ErrorCode, number>> = {
     COMMAND_FAILED: 1,
     STOPPING: 1,
@@ -25,7 +25,7 @@ test("exitCodeOf() tells apart what scripts have to tell apart", () => {
   }
 });
 
-test("exitCodeOf() takes an unexpected error for a failure", () => {
+test("exitCodeOf() returns 1 for an unexpected error", () => {
   assert.equal(exitCodeOf(new TypeError("a bug")), 1);
   assert.equal(exitCodeOf("thrown text"), 1);
 });

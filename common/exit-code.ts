@@ -1,16 +1,16 @@
 import type { ErrorCode } from "./errors.js";
 import { ClusterduckError } from "./errors.js";
 
-/** What scripts can tell apart, the same for all programs. */
+/** Exit codes, the same for all programs. */
 export const EXIT = {
   ok: 0,
   /** A retry may help. */
   failed: 1,
-  /** The call or the configuration is wrong. */
+  /** The command line or the configuration is invalid. */
   usage: 2,
   notFound: 3,
   unreachable: 4,
-  /** It answers, and not all is well. */
+  /** The service is reachable, but something is unhealthy. */
   degraded: 5,
   conflict: 6,
   denied: 7,

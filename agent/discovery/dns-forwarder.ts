@@ -10,7 +10,7 @@ import { withDeadline } from "../../common/async/deadline.js";
 import { messageOf } from "../../common/errors.js";
 import type { RefusalLog } from "../../common/grpc/refusals.js";
 import { formatAddress } from "../../common/model/address.js";
-import { underEither } from "../../common/async/any-signal.js";
+import { withAnySignal } from "../../common/async/any-signal.js";
 import {
   HEADER_BYTES,
   RCODES,
@@ -88,7 +88,7 @@ export class DnsForwarder {
       query.writeUInt16BE(randomInt(0x10000));
       try {
         const response = await withDeadline(this.#clock, TIMEOUT_MS, (expired) =>
-          underEither([expired, this.#closing.signal], (signal) =>
+          withAnySignal([expired, this.#closing.signal], (signal) =>
             exchange(recursor, { query, questionBytes, isTcp }, signal),
           ),
         );

@@ -4,7 +4,7 @@ import type { Clock } from "../../common/async/clock.js";
 import type { TlsConfig } from "../../common/config/model.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
-import { peekJoinToken } from "../../common/auth/join-token.js";
+import { decodeJoinToken } from "../../common/auth/join-token.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import type { Random } from "../../common/async/random.js";
 import type { Certificate } from "../../common/tls/certificate.js";
@@ -67,7 +67,7 @@ export async function hasJoined({ addresses, agentId, files, clock }: AskOptions
  */
 export async function askToJoin(options: AskOptions, token: string): Promise<readonly string[]> {
   const { addresses, clock, random } = options;
-  const { authority, coordinatorId } = peekJoinToken(token);
+  const { authority, coordinatorId } = decodeJoinToken(token);
   if (coordinatorId !== "") {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",

@@ -7,8 +7,8 @@ import { systemClock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS, DEFAULT_CONFIG_PATH } from "../../common/config/defaults.js";
 import { parseConfigText } from "../../common/config/load.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
-import { configOf } from "../../common/daemon/command-line.js";
-import { readToken, withJoinToken } from "../../common/daemon/join-token-options.js";
+import { configPathOf } from "../../common/daemon/command-line.js";
+import { readTokenOption, withJoinToken } from "../../common/daemon/join-token-options.js";
 import type { TokenFlags } from "../../common/daemon/join-token-options.js";
 import { isSystemdThere, runWithSystemd } from "../../common/daemon/run-with-systemd.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
@@ -28,8 +28,8 @@ type JoinFlags = CommonFlags &
 type WantedNode = { readonly cluster: string; readonly host: string | null; readonly port: string };
 
 /** Everything that a host needs to have an agent: its certificate, its configuration, and that it runs. */
-export function addJoinCommand({ program, io, withFile, launch }: DaemonCommands): void {
-  withJoinToken(withFile(program.command("join")), "duckctl agents add")
+export function addJoinCommand({ program, io, withCommonFlags, launch }: DaemonCommands): void {
+  withJoinToken(withCommonFlags(program.command("join")), "duckctl agents add")
     .argument("<coordinator...>", "address of a coordinator as host:port; one is enough", collectAddress)
     .option("--id <name>", "name of the agent (default: agent.id, or the host name)")
     .addOption(
@@ -41,7 +41,7 @@ export function addJoinCommand({ program, io, withFile, launch }: DaemonCommands
     .option("--no-start", "write the certificate and configuration, but do not start the agent")
     .description("set up an agent on this host: create its certificate and configuration, and start it")
     .action(async (addresses: readonly string[], flags: JoinFlags, command: Command) => {
-      const file = resolve(configOf(command));
+      const file = resolve(configPathOf(command));
       const text = (await readPem(file)) ?? "";
       const { agent } = parseConfigText(text.trim() === "" ? "agent: {}" : text, file);
       const agentId = flags.id ?? agent.id;
@@ -79,7 +79,7 @@ async function askWithToken(
   options: Parameters<typeof askToJoin>[0],
   flags: TokenFlags,
 ): Promise<readonly string[]> {
-  const token = await readToken(flags);
+  const token = await readTokenOption(flags);
   if (token !== null) return askToJoin(options, token);
   const name = options.agentId === hostname() ? "" : ` ${options.agentId}`;
   throw new ClusterduckError("INVALID_ARGUMENT", "Cannot join: no join token was given", {

@@ -6,7 +6,7 @@ import { isRunning, leaderIn } from "../../common/process/processes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { PoolOrder, PoolOrders, PoolWord } from "../../common/model/pool.js";
-import { underEither } from "../../common/async/any-signal.js";
+import { withAnySignal } from "../../common/async/any-signal.js";
 import { addressTowards } from "../../common/net/address-towards.js";
 import { KeptServer } from "./kept-server.js";
 import { ServerNotes } from "./server-notes.js";
@@ -121,7 +121,7 @@ export class PoolServers {
     try {
       const server = await this.#open(kept);
       try {
-        await underEither([stopping.signal, closing], (over) => server.run(over));
+        await withAnySignal([stopping.signal, closing], (over) => server.run(over));
         if (closing.aborted && !stopping.signal.aborted) return;
         if ((await server.stop(closing)) === "abandoned") return;
       } finally {

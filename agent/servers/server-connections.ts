@@ -5,7 +5,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { formatDuration } from "../../common/text/duration.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { parseAddress } from "../../common/model/address.js";
-import { underEither } from "../../common/async/any-signal.js";
+import { withAnySignal } from "../../common/async/any-signal.js";
 
 /** A timeout, with the flag or configuration key that changes it. */
 export type Timeout = { readonly ms: number; readonly setting: string };
@@ -29,7 +29,7 @@ export async function drainServer(drain: Drain, hurry: AbortSignal): Promise<voi
   const { name, addr, timeout, isRegistered, clock, logger } = drain;
   const expired = new AbortController();
   const cancel = clock.after(timeout.ms, () => expired.abort());
-  await underEither([hurry, expired.signal], async (over) => {
+  await withAnySignal([hurry, expired.signal], async (over) => {
     while (!over.aborted && (await isRegistered(addr))) await clock.sleep(POLL_MS, over);
     await clock.sleep(PROXIES_UPDATED_MS, over);
     while (!over.aborted && (await connectionsTo(addr)) > 0) await clock.sleep(POLL_MS, over);

@@ -21,7 +21,7 @@ import type { TlsSource } from "../../common/tls/source.js";
 import { decodeNode } from "../../common/wire/assignment.js";
 import { decodePoolOrders } from "../../common/wire/pool.js";
 import { fromDuration, fromUint64, toUint64 } from "../../common/wire/values.js";
-import { underEither } from "../../common/async/any-signal.js";
+import { withAnySignal } from "../../common/async/any-signal.js";
 import { NO_SERVICES } from "../../common/model/services.js";
 import type { Services } from "../../common/model/services.js";
 import { decodeServices, digestOf } from "../../common/wire/services.js";
@@ -208,7 +208,7 @@ export class CoordinatorStream {
       const isFirst = isAnotherTrouble || (ended.wasWelcomed && lastedMs >= STABLE_AFTER_MS);
       failures = isFirst ? 1 : failures + 1;
       const restMs = jitteredBackoffMs(this.#isRefused ? REFUSED : RECONNECT, failures, random);
-      await underEither([signal, this.#again.signal], (either) => clock.sleep(restMs, either));
+      await withAnySignal([signal, this.#again.signal], (either) => clock.sleep(restMs, either));
     }
   }
 

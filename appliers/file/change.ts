@@ -3,7 +3,7 @@ import { stat } from "node:fs/promises";
 
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import { counted } from "../../common/text/plural.js";
-import { underEither } from "../../common/async/any-signal.js";
+import { withAnySignal } from "../../common/async/any-signal.js";
 import { probeNewBinds } from "./bind-probe.js";
 import { NEW_FILE_MODE, adoptedOf, done, nothing, remember } from "./change-parts.js";
 import type { Change, ChangeTools, Result } from "./change-parts.js";
@@ -130,7 +130,7 @@ async function validate(
     if (!ended.signal.aborted) isTooLong.abort();
   };
   const watching = watch();
-  const validation = await underEither([signal, isTooLong.signal], (either) =>
+  const validation = await withAnySignal([signal, isTooLong.signal], (either) =>
     proxy.validate(temporaryPath, either),
   );
   ended.abort();

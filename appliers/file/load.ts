@@ -1,6 +1,6 @@
 import { PROXY_RULES } from "../../common/config/proxy-kinds.js";
 import { markerOf } from "../../common/model/generation.js";
-import { underEither } from "../../common/async/any-signal.js";
+import { withAnySignal } from "../../common/async/any-signal.js";
 import { NEW_FILE_MODE, adoptedOf, done, nothing, processesOf, remember } from "./change-parts.js";
 import type { Change, ChangeTools, Result } from "./change-parts.js";
 import { checksumOf } from "./desired.js";
@@ -131,7 +131,7 @@ async function waitForTurn(
   const dueMs = reloads.lastMs === null ? 0 : reloads.lastMs + target.reloadEveryMs;
   const restMs = dueMs - clock.monotonicMs();
   if (restMs <= 0 || bundle.hasNewPrimary === true) return true;
-  await underEither([signal, preemption], (either) => clock.sleep(restMs, either));
+  await withAnySignal([signal, preemption], (either) => clock.sleep(restMs, either));
   return !signal.aborted && !hasNewer();
 }
 

@@ -1,5 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
-import { underEither } from "../../common/async/any-signal.js";
+import { withAnySignal } from "../../common/async/any-signal.js";
 import type { ApplyOutcome, Bundle, Fencing } from "../applier.js";
 
 export type NewestWinsOptions = {
@@ -70,7 +70,7 @@ export function newestWins({ clock, quietMs, quietMaxMs, execute }: NewestWinsOp
       const restMs = dueMs - clock.monotonicMs();
       if (restMs <= 0) return;
       wake = new AbortController();
-      await underEither([wake.signal, waiting.signal], (signal) => clock.sleep(restMs, signal));
+      await withAnySignal([wake.signal, waiting.signal], (signal) => clock.sleep(restMs, signal));
     }
   }
 

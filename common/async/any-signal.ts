@@ -1,18 +1,18 @@
 /**
- * Does some work under a signal that aborts with the first of several. Not AbortSignal.any where one of them stays: Node 20
- * remembers every signal that ever came of it.
+ * Runs `work` with a signal that aborts when any of `signals` does. Use this instead of AbortSignal.any if a signal is
+ * long-lived: in Node.js 20 that signal retains every signal derived from it.
  */
-export async function underEither<Result>(
+export async function withAnySignal<Result>(
   signals: readonly AbortSignal[],
   work: (signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
-  const either = new AbortController();
-  const end = (): void => either.abort(signals.find(({ aborted }) => aborted)?.reason);
-  if (signals.some(({ aborted }) => aborted)) end();
-  for (const signal of signals) signal.addEventListener("abort", end, { once: true });
+  const combined = new AbortController();
+  const abort = (): void => combined.abort(signals.find(({ aborted }) => aborted)?.reason);
+  if (signals.some(({ aborted }) => aborted)) abort();
+  for (const signal of signals) signal.addEventListener("abort", abort, { once: true });
   try {
-    return await work(either.signal);
+    return await work(combined.signal);
   } finally {
-    for (const signal of signals) signal.removeEventListener("abort", end);
+    for (const signal of signals) signal.removeEventListener("abort", abort);
   }
 }

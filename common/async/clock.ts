@@ -1,11 +1,11 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { Deadline } from "./deadline.js";
 
-/** Time as an argument, so that a test chooses it. */
+/** Time and timers, injected so that tests can control them. */
 export interface Clock {
-  /** Milliseconds of a clock that only grows and knows no wall time; fractions allowed. */
+  /** Milliseconds on a monotonic clock. May be fractional. */
   monotonicMs(): number;
-  /** Milliseconds since the Unix epoch; for stamps that people read, never for deciding. */
+  /** Milliseconds since the Unix epoch. Use it for timestamps, never to measure a timeout. */
   wallMs(): number;
   /** Resolves after `durationMs`, or early and without an error when `signal` aborts. */
   sleep(durationMs: number, signal?: AbortSignal): Promise<void>;

@@ -1,4 +1,4 @@
-/** Lets one writer sleep until there is something to send, without missing a word said while it was busy. */
+/** Lets a single consumer sleep until there is work. A `wake` that arrives while it is busy is not lost. */
 export class Wakeup {
   #isSet = false;
   #resolve: (() => void) | null = null;
@@ -8,7 +8,7 @@ export class Wakeup {
     this.#resolve?.();
   }
 
-  /** Resolves at the next `wake` (or at once after one that nobody has waited for) or when `signal` aborts. */
+  /** Resolves at the next `wake` or when `signal` aborts, or immediately if a `wake` is pending. */
   async wait(signal: AbortSignal): Promise<void> {
     if (!this.#isSet && !signal.aborted) {
       await new Promise<void>((resolve) => {

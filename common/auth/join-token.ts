@@ -2,43 +2,43 @@ import { createHmac, timingSafeEqual } from "node:crypto";
 import { ClusterduckError } from "../errors.js";
 import type { TlsSource } from "../tls/source.js";
 
-/** What lets one coordinator join one tier, once, or some hosts get an agent. */
+/** A signed secret that admits either one coordinator, once, or agents. */
 export type JoinToken = {
-  /** Names the token, so that it is spent only once. */
+  /** Identifies the token, so that the coordinators can record its use. */
   readonly id: string;
-  /** The id of the coordinator that may join; empty: it is for agents. */
+  /** The id of the coordinator that may join. Empty in a token for agents. */
   readonly coordinatorId: string;
   readonly clusterId: string;
-  /** SHA-256 of the tier's certificate authority; empty without TLS. */
+  /** The SHA-256 fingerprint of the coordinators' CA certificate. Empty without TLS. */
   readonly authority: string;
   /** Unix milliseconds. */
   readonly expiresAtMs: number;
 };
 
 const PREFIX = "duckjoin1";
-/** It has some hundred; strangers may send anything. */
+/** Limits untrusted input. A real token has a few hundred characters. */
 const TOKEN_CHARS_MAX = 4 * 1024;
 
-/** One word, safe in a shell. */
-export function writeJoinToken(token: JoinToken, secret: string): string {
+/** Encodes and signs a token. The result needs no shell quoting. */
+export function signJoinToken(token: JoinToken, secret: string): string {
   const { id, coordinatorId, clusterId, authority, expiresAtMs } = token;
   const content = JSON.stringify([id, coordinatorId, clusterId, authority, expiresAtMs]);
   const body = `${PREFIX}.${Buffer.from(content).toString("base64url")}`;
   return `${body}.${sign(body, secret)}`;
 }
 
-/** What a tier's tokens name as `authority`. */
-export function authorityOf(tls: TlsSource | null): string {
+/** The value for a token's `authority`. */
+export function caFingerprintOf(tls: TlsSource | null): string {
   return tls?.material.authorities[0]?.fingerprint ?? "";
 }
 
-/** Whether it has a token's form, as opposed to its id. */
+/** Distinguishes a whole token from a token id. */
 export function isJoinToken(text: string): boolean {
   return text.trim().startsWith(`${PREFIX}.`);
 }
 
-/** What a token says, whoever wrote it. @throws ClusterduckError INVALID_ARGUMENT */
-export function peekJoinToken(text: string): JoinToken {
+/** Decodes a token without verifying it. @throws ClusterduckError INVALID_ARGUMENT */
+export function decodeJoinToken(text: string): JoinToken {
   const [prefix, content, signature, ...rest] = text.slice(0, TOKEN_CHARS_MAX).trim().split(".");
   const fields = prefix === PREFIX && rest.length === 0 ? parse(content ?? "") : null;
   if (fields === null || signature === undefined) {
@@ -50,29 +50,30 @@ export function peekJoinToken(text: string): JoinToken {
 }
 
 /**
- * Whether it was written by this tier, and still works; that it works once is for the log to say.
- * @throws ClusterduckError INVALID_ARGUMENT, NOT_ADMITTED with what would work.
+ * Decodes a token and checks its signature and expiry. Previous use is checked against the replicated state.
+ * @throws ClusterduckError INVALID_ARGUMENT, NOT_ADMITTED
  */
-export function readJoinToken(text: string, secret: string, nowMs: number): JoinToken {
-  const token = peekJoinToken(text);
-  const at = text.trim().lastIndexOf(".");
-  const expected = Buffer.from(sign(text.trim().slice(0, at), secret));
-  const given = Buffer.from(text.trim().slice(at + 1));
-  const isOurs = secret !== "" && given.length === expected.length && timingSafeEqual(given, expected);
-  const hint = `Create a new token: ${commandFor(token)}`;
-  if (!isOurs)
+export function verifyJoinToken(text: string, secret: string, nowMs: number): JoinToken {
+  const token = decodeJoinToken(text);
+  const dotIndex = text.trim().lastIndexOf(".");
+  const expected = Buffer.from(sign(text.trim().slice(0, dotIndex), secret));
+  const given = Buffer.from(text.trim().slice(dotIndex + 1));
+  const isSignatureValid =
+    secret !== "" && given.length === expected.length && timingSafeEqual(given, expected);
+  const hint = `Create a new token: ${createTokenCommand(token)}`;
+  if (!isSignatureValid)
     throw new ClusterduckError("NOT_ADMITTED", "The join token was not issued by these coordinators", {
       hint,
     });
   if (token.expiresAtMs <= nowMs) {
-    const end = new Date(token.expiresAtMs).toISOString();
-    throw new ClusterduckError("NOT_ADMITTED", `The join token expired at ${end}`, { hint });
+    const expiry = new Date(token.expiresAtMs).toISOString();
+    throw new ClusterduckError("NOT_ADMITTED", `The join token expired at ${expiry}`, { hint });
   }
   return token;
 }
 
-/** What makes such a token. */
-export function commandFor({ coordinatorId }: Pick<JoinToken, "coordinatorId">): string {
+/** The duckctl command that creates this kind of token. */
+export function createTokenCommand({ coordinatorId }: Pick<JoinToken, "coordinatorId">): string {
   return coordinatorId === "" ? "duckctl agents add" : `duckctl tokens create ${coordinatorId}`;
 }
 
@@ -85,13 +86,13 @@ function parse(content: string): JoinToken | null {
     const fields: unknown = JSON.parse(Buffer.from(content, "base64url").toString("utf8"));
     if (!Array.isArray(fields)) return null;
     const [id, coordinatorId, clusterId, authority, expiresAtMs] = fields as readonly unknown[];
-    const isWhole =
+    const isComplete =
       typeof id === "string" &&
       typeof coordinatorId === "string" &&
       typeof clusterId === "string" &&
       typeof authority === "string" &&
       typeof expiresAtMs === "number";
-    return isWhole ? { id, coordinatorId, clusterId, authority, expiresAtMs } : null;
+    return isComplete ? { id, coordinatorId, clusterId, authority, expiresAtMs } : null;
   } catch {
     return null;
   }

@@ -1,30 +1,30 @@
-/** What callers may do. Each may all that those before it may. */
+/** Access roles in ascending order. Each role has all permissions of the roles before it. */
 export const ROLES = ["guest", "viewer", "operator", "admin"] as const;
 export type Role = (typeof ROLES)[number];
 
-/** What somebody may, and of which clusters. */
+/** A role and the clusters that it applies to. */
 export type Grant = {
   readonly role: Role;
-  /** Null: of all, and of what belongs to none. */
+  /** Null for all clusters, and for operations that are not specific to a cluster. */
   readonly clusters: readonly string[] | null;
 };
 
-/** Who asks for something, over gRPC or HTTP. */
+/** The sender of a gRPC or HTTP request. */
 export type Caller = Grant & {
-  /** For the record: `client "alice"`, `token "phone"`, `user "root"`, `guest`. */
+  /** The name in logs and the audit log: `client "alice"`, `token "phone"`, `user "root"`, `guest`. */
   readonly name: string;
-  /** Its address; empty: it came over a socket of this host. */
+  /** The caller's address. Empty for a local socket. */
   readonly from: string;
-  /** Of the access token that let it in; absent: none did. */
+  /** Set if the caller authenticated with an access token. */
   readonly tokenId?: string;
-  /** Of the page, that let it in, and its end in Unix milliseconds; absent: none did. */
+  /** Set if the caller authenticated with a web UI session. `untilMs` is its expiry in Unix milliseconds. */
   readonly session?: { readonly id: string; readonly untilMs: number };
 };
 
-export const EVERYTHING: Grant = { role: "admin", clusters: null };
-export const LOOKING: Grant = { role: "guest", clusters: null };
+export const ADMIN_GRANT: Grant = { role: "admin", clusters: null };
+export const GUEST_GRANT: Grant = { role: "guest", clusters: null };
 
-/** Whether `role` may what `needed` may. */
+/** Whether `role` has all permissions of `needed`. */
 export function includesRole(role: Role, needed: Role): boolean {
   return ROLES.indexOf(role) >= ROLES.indexOf(needed);
 }
@@ -34,7 +34,7 @@ export function describeCaller({ name, from }: Pick<Caller, "name" | "from">): s
   return from === "" ? name : `${name} at ${from}`;
 }
 
-/** `operator of "web" and "shop"` */
+/** `operator for "web", "shop"` */
 export function describeGrant({ role, clusters }: Grant): string {
   return clusters === null ? role : `${role} for ${clusters.map((name) => JSON.stringify(name)).join(", ")}`;
 }

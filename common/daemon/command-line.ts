@@ -1,3 +1,4 @@
+/** The subcommands that duck-agent and duck-coordinator share: run, stop, reload, validate, log and version. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
@@ -26,48 +27,46 @@ import { supervisorOf } from "./supervisor.js";
 export type DaemonIo = {
   readonly out: (text: string) => void;
   readonly err: (text: string) => void;
-  /** Ends what follows for ever. */
+  /** Stops commands that run until interrupted, such as `log --follow`. */
   readonly signal: AbortSignal;
 };
 
-/** What the daemons' command lines differ in. */
+/** The parts of the command line that are specific to one daemon. */
 export type DaemonProgram = {
   readonly name: string;
   readonly description: string;
-  /** Where it keeps things, by its configuration. */
-  readonly places: (config: FileConfig) => DaemonPlaces;
-  /** One line about a valid configuration, and warnings. */
+  readonly paths: (config: FileConfig) => DaemonPaths;
+  /** A one-line summary of a valid configuration, and warnings about it. */
   readonly summary: (config: FileConfig) => { readonly line: string; readonly warnings: readonly string[] };
-  /** Runs in the foreground until told to stop. */
+  /** Runs the daemon in the foreground until it is stopped. */
   readonly run: (request: RunRequest) => Promise<void>;
-  /** Options of `run` beside the common ones. */
+  /** Additional options of `run`. */
   readonly runOptions?: readonly Option[];
-  /** Options of `reload` beside the common ones. */
+  /** Additional options of `reload`. */
   readonly reloadOptions?: readonly Option[];
-  /** Whether these options of `run` make a configuration file needless. */
+  /** Whether `run` works without a configuration file, given these options. */
   readonly needsNoFile?: (options: Readonly<Record<string, unknown>>) => boolean;
-  /** `run -- COMMAND` keeps a server alive instead; left out: `run` takes no words. */
+  /** Implements `run -- COMMAND`, which supervises a server. Without it, `run` takes no arguments. */
   readonly runServer?: {
     readonly options: readonly Option[];
     readonly run: (
-      words: readonly string[],
+      argv: readonly string[],
       request: Pick<RunRequest, "file" | "logger" | "options">,
     ) => Promise<void>;
   };
-  /** Commands beside the common ones. */
   readonly addCommands: (context: DaemonCommands) => void;
 };
 
-export type DaemonPlaces = {
+export type DaemonPaths = {
   readonly pidFile: string | null;
   readonly logDir: string | null;
-  /** Pid file and logs go here when their own places are not set. */
+  /** The default location of the pid file and the logs. */
   readonly stateDir: string;
 };
 
 export type RunRequest = {
   readonly file: string;
-  /** Null: `needsNoFile`. */
+  /** Null if `needsNoFile` returned true. */
   readonly config: FileConfig | null;
   readonly pidFile: string | null;
   readonly logger: Logger;
@@ -78,10 +77,10 @@ export type DaemonCommands = {
   readonly program: Command;
   readonly io: DaemonIo;
   readonly exit: (code: number) => void;
-  /** Has the program run in the background, or take its configuration if it does; returns once it works. */
+  /** Starts the daemon in the background, or reloads it if it is running. Resolves when it is ready. */
   readonly launch: (file: string) => Promise<void>;
-  /** Adds `-c FILE` and the like to a command; its action then gets `CommonFlags`. */
-  readonly withFile: (command: Command) => Command;
+  /** Adds the `CommonFlags` options, such as `-c FILE`, to a command. */
+  readonly withCommonFlags: (command: Command) => Command;
 };
 
 export type CommonFlags = {
@@ -94,29 +93,29 @@ const READY_TIMEOUT_MS = 30_000;
 type StopFlags = { readonly force?: true; readonly timeout: string };
 
 const STOP_TIMEOUT_MS = 15_000;
-/** Without a leader a coordinator waits for one before it gives up. */
+/** Long, because a coordinator waits for a leader before it fails a reload. */
 const RELOAD_TIMEOUT_MS = 60_000;
 const LOG_LINES = 50;
 
-/** `-c` may stand before or after the subcommand's name. */
-export function configOf(command: Command): string {
+/** `-c` may come before or after the subcommand. */
+export function configPathOf(command: Command): string {
   return command.optsWithGlobals<CommonFlags>().config;
 }
 
 /** Runs the command line that this process was started with. */
 export async function runDaemon(daemon: DaemonProgram): Promise<void> {
   const closed = new AbortController();
-  // A reader that goes away (`| head`) ends what follows a log.
+  // Stop following a log when the reader closes the pipe (`| head`).
   process.stdout.on("error", () => closed.abort());
   process.exitCode = await runDaemonCli(daemon, process.argv.slice(2), {
-    // `join` quotes whoever answers, and `status` what proxies say.
+    // The output can contain untrusted text: `join` prints remote responses, and `status` proxy output.
     out: (text) => void process.stdout.write(clean(text, { hasColours: false })),
     err: (text) => void process.stderr.write(clean(text, { hasColours: false })),
     signal: closed.signal,
   });
 }
 
-/** Runs one command line and gives its exit code. Data goes to stdout, remarks and errors to stderr. */
+/** Runs a command line and returns its exit code. Data goes to stdout, notes and errors to stderr. */
 export async function runDaemonCli(
   daemon: DaemonProgram,
   args: readonly string[],
@@ -128,7 +127,7 @@ export async function runDaemonCli(
     await program.parseAsync([...args], { from: "user" });
     return exitCode;
   } catch (thrown) {
-    // Commander has said it already: help and version are no failures.
+    // Commander has printed its message. It also throws for --help and --version, with exit code 0.
     if (thrown instanceof CommanderError) return thrown.exitCode === 0 ? EXIT.ok : EXIT.usage;
     if (!(thrown instanceof ClusterduckError)) throw thrown;
     io.err(`error: ${thrown.message}\n`);
@@ -137,7 +136,7 @@ export async function runDaemonCli(
   }
 }
 
-/** All that it can be told; `args` decide only whether `run` takes a server's command. */
+/** Builds the command tree. `args` only determines whether `run` accepts a server command. */
 export function daemonCommands(
   daemon: DaemonProgram,
   args: readonly string[],
@@ -151,32 +150,32 @@ export function daemonCommands(
     .showHelpAfterError("(use --help for usage)")
     .configureOutput({ writeOut: io.out, writeErr: io.err })
     .hook("preAction", (_program, command) => warn(io, durationWarnings(command)));
-  const places = (flags: CommonFlags): { pidFile: string; logDir: string } =>
-    placesOf(daemon, flags, readFileConfig(flags.config));
+  const paths = (flags: CommonFlags): { pidFile: string; logDir: string } =>
+    pathsOf(daemon, flags, readFileConfig(flags.config));
 
-  const run = withFile(program.command("run", { isDefault: true }))
+  const run = withCommonFlags(program.command("run", { isDefault: true }))
     .description("run until stopped by SIGTERM or SIGINT (the default command)")
     .option("-d, --daemon", "run in the background, with a watchdog that restarts it after a crash");
   for (const option of daemon.runOptions ?? []) run.addOption(option);
   const { runServer } = daemon;
-  // `run` is also what is meant where no command is named: a misspelt command is no server.
+  // `run` is also the default command, and a misspelt subcommand must not be started as a server.
   if (runServer === undefined || args[0] !== "run")
     run.action((flags: CommonFlags & { daemon?: true }) => runOrLaunch(daemon, flags, args, io));
   else {
     for (const option of runServer.options) run.addOption(option);
     run
       .argument("[command...]", "after --: the command of a server to supervise and register as a node")
-      .action(async (words: readonly string[], flags: CommonFlags & { daemon?: true }) => {
-        if (words.length === 0) {
-          const lone = runServer.options.find(
+      .action(async (argv: readonly string[], flags: CommonFlags & { daemon?: true }) => {
+        if (argv.length === 0) {
+          const serverOption = runServer.options.find(
             (option) => run.getOptionValueSource(option.attributeName()) === "cli",
           );
-          if (lone === undefined) return runOrLaunch(daemon, flags, args, io);
+          if (serverOption === undefined) return runOrLaunch(daemon, flags, args, io);
           throw new ClusterduckError(
             "INVALID_ARGUMENT",
-            `${lone.flags} needs a server command, and none was given`,
+            `${serverOption.flags} needs a server command, and none was given`,
             {
-              hint: `Add the command: ${daemon.name} run ${lone.flags} -- COMMAND`,
+              hint: `Add the command: ${daemon.name} run ${serverOption.flags} -- COMMAND`,
             },
           );
         }
@@ -190,17 +189,17 @@ export function daemonCommands(
           );
         const options = flags as unknown as Readonly<Record<string, unknown>>;
         const logger = createLogger({ program: daemon.name });
-        return runServer.run(words, { file: flags.config, logger, options });
+        return runServer.run(argv, { file: flags.config, logger, options });
       });
   }
 
-  withFile(program.command("stop"))
+  withCommonFlags(program.command("stop"))
     .description("stop the background process")
     .option("--force", "send SIGKILL if the process does not exit in time")
     .option("--timeout <time>", "time to wait for the process to exit", formatDuration(STOP_TIMEOUT_MS))
-    .action((flags: CommonFlags & StopFlags) => stop(daemon.name, places(flags).pidFile, flags, io));
+    .action((flags: CommonFlags & StopFlags) => stop(daemon.name, paths(flags).pidFile, flags, io));
 
-  const reloading = withFile(program.command("reload"))
+  const reloadCommand = withCommonFlags(program.command("reload"))
     .description("reload the configuration and certificates; fails if the running process rejects them")
     .addOption(
       new Option(
@@ -208,10 +207,10 @@ export function daemonCommands(
         "process to reload if there is no pid file ($MAINPID in systemd's ExecReload)",
       ).argParser(parseCount),
     );
-  for (const option of daemon.reloadOptions ?? []) reloading.addOption(option);
-  reloading.action((flags: ReloadFlags) => reload(daemon, flags, io));
+  for (const option of daemon.reloadOptions ?? []) reloadCommand.addOption(option);
+  reloadCommand.action((flags: ReloadFlags) => reload(daemon, flags, io));
 
-  withFile(program.command("validate"))
+  withCommonFlags(program.command("validate"))
     .description("check the configuration file and report all errors")
     .action((flags: CommonFlags) => {
       const config = readFileConfig(flags.config);
@@ -220,7 +219,7 @@ export function daemonCommands(
       warn(io, [...formatWarnings(config, flags.config), ...warnings]);
     });
 
-  withFile(program.command("log"))
+  withCommonFlags(program.command("log"))
     .description("show the log of the background process")
     .argument("[stream]", "stdout or stderr", "stderr")
     .option("-f, --follow", "keep printing new lines")
@@ -230,7 +229,7 @@ export function daemonCommands(
         .argParser(parseCount),
     )
     .action((stream: string, flags: CommonFlags & { follow?: true; lines: number }) =>
-      log(logFilePath(places(flags).logDir, daemon.name, asStream(stream)), flags, io),
+      log(logFilePath(paths(flags).logDir, daemon.name, asStream(stream)), flags, io),
     );
 
   program
@@ -246,11 +245,11 @@ export function daemonCommands(
       await reload(daemon, { config }, io);
     }
   };
-  daemon.addCommands({ program, io, exit, withFile, launch });
+  daemon.addCommands({ program, io, exit, withCommonFlags, launch });
   return program;
 }
 
-function withFile(command: Command): Command {
+function withCommonFlags(command: Command): Command {
   return command
     .option("-c, --config <file>", "configuration file", DEFAULT_CONFIG_PATH)
     .option("--pid-file <file>", "pid file of the background process")
@@ -266,7 +265,7 @@ async function runOrLaunch(
   const options = flags as unknown as Readonly<Record<string, unknown>>;
   const needsFile = daemon.needsNoFile?.(options) !== true;
   const config = needsFile ? readFileConfig(flags.config) : null;
-  // Under systemd, or as a container's first process, the background would only hide us from who restarts us.
+  // Under systemd or as a container's init process, detaching would hide the daemon from its supervisor.
   const supervisor = supervisorOf(process.env, process.pid);
   if (flags.daemon === true && supervisor !== null)
     io.err(`Ignoring -d: ${daemon.name} is already supervised (${supervisor})\n`);
@@ -274,7 +273,7 @@ async function runOrLaunch(
     const logger = createLogger({ program: daemon.name });
     for (const message of formatWarnings(config ?? {}, flags.config))
       logger.warn("config.warning", { message });
-    const pidFile = flags.pidFile ?? (config === null ? null : daemon.places(config).pidFile);
+    const pidFile = flags.pidFile ?? (config === null ? null : daemon.paths(config).pidFile);
     await daemon.run({ file: flags.config, config, pidFile, logger, options });
     return;
   }
@@ -288,7 +287,7 @@ async function runOrLaunch(
   const launched = await launchDaemon({
     program: daemon.name,
     args: withoutDaemonFlag(args),
-    ...placesOf(daemon, flags, config),
+    ...pathsOf(daemon, flags, config),
     readyTimeoutMs: READY_TIMEOUT_MS,
   });
   io.err(`${daemon.name} is running in the background (pid ${launched.pid}), log: ${launched.stderrLog}\n`);
@@ -296,22 +295,22 @@ async function runOrLaunch(
 
 type ReloadFlags = CommonFlags & { readonly pid?: number; readonly yes?: true };
 
-/** The daemon itself reads a file that is wrong, too: it has to know that its file is not what it runs. */
+/** Signals the daemon even if the file is invalid, so that it knows that its configuration is out of date. */
 async function reload(daemon: DaemonProgram, flags: ReloadFlags, io: DaemonIo): Promise<void> {
   const { name } = daemon;
-  const { config, error } = readForPlaces(flags.config);
-  const { pidFile } = placesOf(daemon, flags, config);
+  const { config, error } = readConfigForPaths(flags.config);
+  const { pidFile } = pathsOf(daemon, flags, config);
   let running: ProcessId;
   try {
     running = assertRuns(name, { pidFile, pid: flags.pid ?? null });
   } catch (thrown) {
-    // Where a wrong file says nothing of the pid file, what is wrong with it matters more.
+    // An invalid file may have hidden the pid file's path, so its error is the more useful one.
     throw error ?? thrown;
   }
-  const { stateDir } = daemon.places(config);
+  const { stateDir } = daemon.paths(config);
   // The invalid file may have hidden the real state directory.
   if (error instanceof Error && !existsSync(stateDir)) throw error;
-  const remarks = await askReload({
+  const notes = await askReload({
     program: name,
     process: running,
     stateDir,
@@ -320,7 +319,7 @@ async function reload(daemon: DaemonProgram, flags: ReloadFlags, io: DaemonIo): 
     timeoutMs: RELOAD_TIMEOUT_MS,
   });
   io.err(`${name} (pid ${running.pid}) reloaded its configuration\n`);
-  for (const remark of remarks) io.err(`${remark}\n`);
+  for (const note of notes) io.err(`${note}\n`);
   warn(io, formatWarnings(config, flags.config));
 }
 
@@ -337,8 +336,8 @@ function warn(io: DaemonIo, warnings: readonly string[]): void {
   for (const warning of warnings) io.err(`warning: ${warning}\n`);
 }
 
-/** A configuration, or of one that is wrong what its host's own sections still say of places. */
-function readForPlaces(path: string): { readonly config: FileConfig; readonly error: unknown } {
+/** Reads the configuration. If it is invalid, returns the error and the host's own sections, for their paths. */
+function readConfigForPaths(path: string): { readonly config: FileConfig; readonly error: unknown } {
   try {
     return { config: readFileConfig(path), error: null };
   } catch (error) {
@@ -370,23 +369,23 @@ async function log(path: string, flags: { follow?: true; lines: number }, io: Da
   for await (const chunk of chunks) io.out(decoder.decode(chunk, { stream: true }));
 }
 
-function placesOf(
+function pathsOf(
   daemon: DaemonProgram,
   flags: CommonFlags,
   config: FileConfig,
 ): { pidFile: string; logDir: string } {
-  const { pidFile, logDir, stateDir } = daemon.places(config);
+  const { pidFile, logDir, stateDir } = daemon.paths(config);
   return {
     pidFile: flags.pidFile ?? pidFile ?? join(stateDir, `${daemon.name}.pid`),
     logDir: flags.logDir ?? logDir ?? join(stateDir, "log"),
   };
 }
 
-function asStream(word: string): LogStream {
-  if (word === "stdout" || word === "stderr") return word;
+function asStream(name: string): LogStream {
+  if (name === "stdout" || name === "stderr") return name;
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
-    `Unknown log ${JSON.stringify(word)}: expected stdout or stderr`,
+    `Unknown log ${JSON.stringify(name)}: expected stdout or stderr`,
   );
 }
 
@@ -395,7 +394,7 @@ function parseCount(text: string): number {
   throw new InvalidArgumentError("expected a whole number");
 }
 
-/** `-d` may stand alone only: commander takes `-dc FILE` apart, and the child must not start a daemon again. */
+/** Removes `-d`, also from combined flags such as `-dc FILE`, so that the child does not daemonize again. */
 function withoutDaemonFlag(args: readonly string[]): readonly string[] {
   return args
     .filter((argument) => argument !== "-d" && argument !== "--daemon")

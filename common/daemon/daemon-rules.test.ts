@@ -24,7 +24,7 @@ test("the watchdog's restart delay doubles up to 30 s, and is reset after a minu
   assert.deepEqual(delays, [500, 1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000, 30_000, 500]);
 });
 
-test("a supervisor is recognized by what it alone leaves in the environment", () => {
+test("each supervisor is detected from its environment variables or the pid", () => {
   assert.equal(supervisorOf({}, 100), null);
   assert.equal(supervisorOf({ NOTIFY_SOCKET: "/run/notify" }, 100), "systemd");
   assert.equal(supervisorOf({ INVOCATION_ID: "x", SYSTEMD_EXEC_PID: "100" }, 100), "systemd");
@@ -32,11 +32,11 @@ test("a supervisor is recognized by what it alone leaves in the environment", ()
   assert.equal(supervisorOf({ CLUSTERDUCK_DAEMON: "{}" }, 100), "watchdog");
 });
 
-test("a shell of a user's session, which inherits INVOCATION_ID, is no supervisor", () => {
+test("a login shell that inherits INVOCATION_ID is not treated as a supervisor", () => {
   assert.equal(supervisorOf({ INVOCATION_ID: "x", SYSTEMD_EXEC_PID: "50" }, 100), null);
 });
 
-test("foreign values of the role variable and foreign messages are ignored", () => {
+test("invalid values of the role variable and invalid messages are ignored", () => {
   assert.equal(readRole({}), null);
   assert.equal(readRole({ CLUSTERDUCK_DAEMON: "1" }), null);
   assert.equal(readRole({ CLUSTERDUCK_DAEMON: "{" }), null);

@@ -1,3 +1,4 @@
+/** The launcher side of `run -d`: starts the watchdog in the background and waits for the daemon. */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { systemClock } from "../async/clock.js";
@@ -10,22 +11,21 @@ import type { Role } from "./messages.js";
 import { readPidFile } from "./pid-file.js";
 import { isRunning } from "../process/processes.js";
 
-/** How much of its error output a daemon that does not start gets quoted with. */
+/** How much of the daemon's stderr is quoted when it fails to start. */
 const ERROR_BYTES = 4_096;
 
 export type LaunchRequest = {
   readonly program: string;
-  /** What the daemon is called with: our own arguments without `-d`. */
+  /** The launcher's own arguments, without `-d`. */
   readonly args: readonly string[];
   readonly pidFile: string;
   readonly logDir: string;
-  /** How long it may take until it says that it is ready. */
   readonly readyTimeoutMs: number;
 };
 
-export type Launched = { readonly pid: number; readonly stdoutLog: string; readonly stderrLog: string };
+export type LaunchResult = { readonly pid: number; readonly stdoutLog: string; readonly stderrLog: string };
 
-/** The daemon ended before it was ready. Exit with its code: it knows best what kind of failure it was. */
+/** The daemon exited before it was ready. The launcher exits with the same code. */
 export class LaunchFailed extends ClusterduckError {
   readonly exitCode: number;
 
@@ -36,10 +36,10 @@ export class LaunchFailed extends ClusterduckError {
 }
 
 /**
- * Starts the program detached, under a watchdog, and returns when it says that it is ready.
- * @throws ClusterduckError ALREADY_RUNNING, DISK_FAILED, TIMED_OUT, or LaunchFailed with its error output.
+ * Starts the program detached, under a watchdog, and resolves when it reports that it is ready.
+ * @throws ClusterduckError ALREADY_RUNNING, DISK_FAILED, TIMED_OUT, or LaunchFailed with its stderr.
  */
-export async function launchDaemon(request: LaunchRequest): Promise<Launched> {
+export async function launchDaemon(request: LaunchRequest): Promise<LaunchResult> {
   const { program, pidFile, logDir } = request;
   const holder = readPidFile(pidFile);
   if (holder !== null && isRunning(holder)) {
@@ -73,7 +73,7 @@ function spawnWatchdog(request: LaunchRequest, logs: OpenLogs): ChildProcess {
   const role: Role = { role: "watchdog", program, pidFile, logs: logFiles };
   const entry = process.argv[1] ?? "";
   return spawn(process.execPath, [...process.execArgv, entry, ...request.args], {
-    // A session of its own: no terminal's hang-up or Ctrl-C reaches it.
+    // In its own session, the watchdog receives no SIGHUP or Ctrl-C from the terminal.
     detached: true,
     stdio: ["ignore", logs.stdout, logs.stderr, "ipc"],
     env: { ...process.env, [ROLE_VARIABLE]: JSON.stringify(role) },
@@ -118,7 +118,7 @@ function untilReady(watchdog: ChildProcess, request: LaunchRequest, logs: OpenLo
     watchdog.on("error", (error) => fail(messageOf(error), 1));
     watchdog.on("exit", (code, signal) => {
       const report = () => fail(`its watchdog exited (${code ?? signal ?? "?"})`, code ?? 1);
-      // Its last word may still be on the way.
+      // Its last IPC message may still be in flight.
       if (watchdog.connected) watchdog.on("disconnect", report);
       else report();
     });

@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 import { systemClock } from "../async/clock.js";
 import { followFile } from "./follow-file.js";
 
-function place(context: TestContext): string {
+function temporaryPath(context: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), "duck-follow-"));
   context.after(() => rmSync(directory, { recursive: true, force: true }));
   return join(directory, "x.log");
@@ -21,16 +21,16 @@ async function lastLines(path: string, lines: number): Promise<string> {
   return Buffer.concat(chunks).toString();
 }
 
-/** Follows in the background; `until` waits for text, which is then forgotten. */
+/** Follows the file in the background. `until` waits for a text to appear. */
 function follow(context: TestContext, path: string, lines = 10) {
   const controller = new AbortController();
   let text = "";
-  let look = () => {};
+  let check = () => {};
   const { signal } = controller;
   const ended = (async () => {
     for await (const chunk of followFile({ path, lines, isFollowing: true, signal, clock: systemClock })) {
       text += chunk.toString();
-      look();
+      check();
     }
   })();
   context.after(async () => {
@@ -40,18 +40,18 @@ function follow(context: TestContext, path: string, lines = 10) {
   const until = (wanted: string) =>
     new Promise<void>((resolve, reject) => {
       const timer = setTimeout(() => reject(new Error(`Waited for ${wanted}, got ${text}`)), 5_000);
-      look = () => {
+      check = () => {
         if (!text.includes(wanted)) return;
         clearTimeout(timer);
         resolve();
       };
-      look();
+      check();
     });
   return { until, text: () => text };
 }
 
-test("the last lines are given, whatever the file's size and end", async (context) => {
-  const path = place(context);
+test("the last lines are returned for any file size, with or without a trailing newline", async (context) => {
+  const path = temporaryPath(context);
 
   writeFileSync(path, "a\nb\nc\n");
   assert.equal(await lastLines(path, 2), "b\nc\n");
@@ -66,8 +66,8 @@ test("the last lines are given, whatever the file's size and end", async (contex
   assert.equal((await lastLines(path, 150)).length, 150_000);
 });
 
-test("a missing file is an error, unless it is waited for", async (context) => {
-  const path = place(context);
+test("a missing file is an error, unless it is being followed", async (context) => {
+  const path = temporaryPath(context);
   await assert.rejects(lastLines(path, 1), { code: "NOT_FOUND" });
 
   const { until } = follow(context, path);
@@ -76,8 +76,8 @@ test("a missing file is an error, unless it is waited for", async (context) => {
   await until("born\n");
 });
 
-test("what is appended follows, through truncation and through rotation, and nothing twice", async (context) => {
-  const path = place(context);
+test("appended lines are yielded exactly once, across truncation and rotation", async (context) => {
+  const path = temporaryPath(context);
   writeFileSync(path, "one\n");
   const { until, text } = follow(context, path);
   await until("one\n");
@@ -85,7 +85,7 @@ test("what is appended follows, through truncation and through rotation, and not
   appendFileSync(path, "two\n");
   await until("two\n");
   truncateSync(path, 0);
-  // A truncation shows by the smaller size: the file must not have grown past it at the next look.
+  // Truncation is detected by size, so the file must still be smaller at the next poll.
   appendFileSync(path, "three\n");
   await until("three\n");
   appendFileSync(path, "four\n");

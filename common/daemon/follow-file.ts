@@ -3,28 +3,27 @@ import type { FileHandle } from "node:fs/promises";
 import type { Clock } from "../async/clock.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 
-const LOOK_EVERY_MS = 200;
+const POLL_INTERVAL_MS = 200;
 const CHUNK_BYTES = 65_536;
 
 export type FollowOptions = {
   readonly path: string;
-  /** How many lines of what is there already. */
+  /** The number of existing lines to yield first. */
   readonly lines: number;
-  /** Go on with what is added, until the signal aborts. */
+  /** Whether to keep yielding appended data until the signal aborts. */
   readonly isFollowing: boolean;
   readonly signal: AbortSignal;
   readonly clock: Clock;
 };
 
 /**
- * The end of a file, and what is appended to it. A file that was renamed is read to its end before the
- * new one of its name; one that was truncated is read from its start. Looks at intervals rather than
- * watching: that works on every file system, and for a file that does not exist yet.
- * @throws ClusterduckError NOT_FOUND when there is no file and nothing to wait for.
+ * Reads a file like `tail -F`. A renamed file is read to its end before its replacement, and a truncated file from its
+ * start. It polls, which works on every file system and for a file that does not exist yet.
+ * @throws ClusterduckError NOT_FOUND if the file is missing and `isFollowing` is false.
  */
 export async function* followFile(options: FollowOptions): AsyncGenerator<Buffer> {
   const { path, lines, isFollowing, signal, clock } = options;
-  let file = await openIfThere(path);
+  let file = await openIfExists(path);
   if (file === null && !isFollowing) {
     throw new ClusterduckError("NOT_FOUND", `Cannot read log "${path}": the file does not exist`, {
       hint: "Only a process started with -d writes this file; under systemd, use journalctl",
@@ -43,8 +42,8 @@ export async function* followFile(options: FollowOptions): AsyncGenerator<Buffer
       }
       if (!isFollowing || signal.aborted) return;
       if (await isReplaced(file, path)) {
-        const next = await openIfThere(path);
-        // Between the two looks the old file may have got its last lines.
+        const next = await openIfExists(path);
+        // The old file may have received more lines since the last read.
         if (next !== null && file !== null) yield* readFrom(file, offset, signal);
         if (next !== null) {
           await file?.close();
@@ -53,7 +52,7 @@ export async function* followFile(options: FollowOptions): AsyncGenerator<Buffer
           continue;
         }
       }
-      await clock.sleep(LOOK_EVERY_MS, signal);
+      await clock.sleep(POLL_INTERVAL_MS, signal);
     }
   } finally {
     await file?.close();
@@ -71,7 +70,7 @@ async function* readFrom(file: FileHandle, from: number, signal: AbortSignal): A
   }
 }
 
-/** Where the last `lines` lines begin, read from the end so that a large file costs nothing. */
+/** The offset of the last `lines` lines. Scans backwards, so a large file is cheap. */
 async function startOfLastLines(file: FileHandle, lines: number): Promise<number> {
   const { size } = await file.stat();
   if (lines === 0) return size;
@@ -82,7 +81,7 @@ async function startOfLastLines(file: FileHandle, lines: number): Promise<number
     const start = Math.max(0, end - CHUNK_BYTES);
     const { bytesRead } = await file.read(buffer, 0, end - start, start);
     for (let index = bytesRead - 1; index >= 0; index--) {
-      // The newline at the very end ends the last line; it begins no other.
+      // A trailing newline does not start another line.
       if (buffer[index] !== 0x0a || start + index === size - 1) continue;
       if (++newlines >= lines) return start + index + 1;
     }
@@ -93,16 +92,16 @@ async function startOfLastLines(file: FileHandle, lines: number): Promise<number
 
 async function isReplaced(file: FileHandle | null, path: string): Promise<boolean> {
   try {
-    const now = await stat(path);
+    const atPath = await stat(path);
     if (file === null) return true;
-    const ours = await file.stat();
-    return now.ino !== ours.ino || now.dev !== ours.dev;
+    const opened = await file.stat();
+    return atPath.ino !== opened.ino || atPath.dev !== opened.dev;
   } catch {
     return false;
   }
 }
 
-async function openIfThere(path: string): Promise<FileHandle | null> {
+async function openIfExists(path: string): Promise<FileHandle | null> {
   try {
     return await open(path, "r");
   } catch (cause) {

@@ -10,19 +10,19 @@ import type { TlsRole } from "../tls/identity.js";
 import { isInline } from "../tls/material.js";
 import type { CommonFlags, DaemonCommands } from "./command-line.js";
 
-const TIER = "clusterduck";
+const TIER_NAME = "clusterduck";
 
-/** The original's `gen-tls`: certificate and key where the configuration expects them, or beside it. */
+/** Adds `gen-tls`, which writes certificates to the configured paths or next to the configuration file. */
 export function addGenTlsCommand(
-  { program, io, withFile }: DaemonCommands,
+  { program, io, withCommonFlags }: DaemonCommands,
   options: {
     readonly role: TlsRole;
-    /** The section of the configuration, and what it says now. */
+    /** The name of the program's configuration section. */
     readonly section: string;
     readonly settings: (config: FileConfig) => { readonly id: string; readonly tls: TlsConfig | null };
   },
 ): void {
-  withFile(program.command("gen-tls"))
+  withCommonFlags(program.command("gen-tls"))
     .description(
       "create certificates at the configured paths, or next to the configuration file; never overwrites",
     )
@@ -46,36 +46,36 @@ export function addGenTlsCommand(
     });
 }
 
-/** A coordinator, an agent and duckctl on one host share the authority and nothing else. */
+/** A coordinator, an agent and duckctl on one host share the CA but have their own certificates. */
 function defaultFiles(configFile: string, role: TlsRole): TlsConfig {
   const pattern = CONFIG_DEFAULTS.raft.tls;
-  const place = (text: string): TlsConfig => filesOfPattern(resolve(join(dirname(configFile), text)));
+  const resolveFiles = (text: string): TlsConfig => filesOfPattern(resolve(join(dirname(configFile), text)));
   return role === "member"
-    ? place(pattern)
-    : { ...place(pattern.replace(".%s", `-${role}.%s`)), ca: place(pattern).ca };
+    ? resolveFiles(pattern)
+    : { ...resolveFiles(pattern.replace(".%s", `-${role}.%s`)), ca: resolveFiles(pattern).ca };
 }
 
-/** A coordinator that speaks TLS takes orders from certificates of clients alone: one comes with it. */
+/** With TLS, a coordinator accepts commands only with a client certificate, so this creates one for an admin. */
 async function addAdmin(io: DaemonCommands["io"], configFile: string, ca: string): Promise<void> {
   const tls = { ...defaultFiles(configFile, "client"), ca };
   if ((await readPem(tls.cert)) !== null) return;
   await generate(tls, { role: "client", name: "admin" });
   io.out(`${tls.cert}\n${tls.key}\n`);
   io.err(
-    `For duckctl:\n  duckctl contexts set ${TIER} --cacert ${tls.ca} --cert ${tls.cert} --key ${tls.key}\n`,
+    `For duckctl:\n  duckctl contexts set ${TIER_NAME} --cacert ${tls.ca} --cert ${tls.cert} --key ${tls.key}\n`,
   );
 }
 
 async function generate(
   tls: TlsConfig,
-  who: { readonly role: TlsRole; readonly name: string },
+  subject: { readonly role: TlsRole; readonly name: string },
 ): Promise<void> {
-  // Loaded when it is needed: daemons do without.
+  // Imported lazily, because a running daemon rarely needs it.
   const { createAuthority, issueCertificate } = await import("../tls/issue.js");
   const files = { cert: tls.ca, key: `${tls.ca}.key` };
   const wallMs = Date.now();
   if ((await readPem(files.cert)) === null) {
-    const authority = await createAuthority({ cluster: TIER, wallMs });
+    const authority = await createAuthority({ cluster: TIER_NAME, wallMs });
     await createPair(
       files,
       authority,
@@ -84,12 +84,12 @@ async function generate(
     );
   }
   const authority = await readAuthority(files);
-  const identity = { ...who, cluster: authority.cluster };
-  const pair = await issueCertificate(authority, { identity, hosts: defaultHosts(who), wallMs });
+  const identity = { ...subject, cluster: authority.cluster };
+  const pair = await issueCertificate(authority, { identity, hosts: defaultHosts(subject), wallMs });
   await createPair(
     tls,
     pair,
-    `a certificate for ${describeIdentity(who)}`,
+    `a certificate for ${describeIdentity(subject)}`,
     "To replace the certificate, remove both files first; running programs reload them automatically",
   );
 }

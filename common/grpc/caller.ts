@@ -1,5 +1,5 @@
 import type { Metadata } from "@grpc/grpc-js";
-import { EVERYTHING, LOOKING } from "../auth/roles.js";
+import { ADMIN_GRANT, GUEST_GRANT } from "../auth/roles.js";
 import type { Caller } from "../auth/roles.js";
 import { describeIdentity } from "../tls/identity.js";
 import type { TlsIdentity } from "../tls/identity.js";
@@ -33,8 +33,8 @@ export function callerWithout(
   identity: TlsIdentity | null,
   { from, user }: { readonly from: string; readonly user: string },
 ): Caller {
-  if (way === "socket") return { ...EVERYTHING, name: `user "${user}"`, from: "" };
-  if (identity === null) return { ...LOOKING, name: "guest", from };
-  const grant = identity.role === "client" ? (identity.grant ?? EVERYTHING) : LOOKING;
+  if (way === "socket") return { ...ADMIN_GRANT, name: `user "${user}"`, from: "" };
+  if (identity === null) return { ...GUEST_GRANT, name: "guest", from };
+  const grant = identity.role === "client" ? (identity.grant ?? ADMIN_GRANT) : GUEST_GRANT;
   return { ...grant, name: describeIdentity(identity), from };
 }

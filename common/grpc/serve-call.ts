@@ -15,7 +15,7 @@ import type { DescMethod, DescService, Message } from "@bufbuild/protobuf";
 import { ClusterduckError, messageOf } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
 import { isOwnMade } from "../tls/certificate.js";
-import { LOOKING, describeCaller } from "../auth/roles.js";
+import { GUEST_GRANT, describeCaller } from "../auth/roles.js";
 import type { Caller } from "../auth/roles.js";
 import { encodeAnswer, encodeInTurns } from "./answers.js";
 import { USER_KEY, callerWithout, tokenOf } from "./caller.js";
@@ -184,7 +184,7 @@ function whoseToken(read: () => Omit<Caller, "from">): Omit<Caller, "from"> {
   try {
     return read();
   } catch {
-    return { ...LOOKING, name: "guest" };
+    return { ...GUEST_GRANT, name: "guest" };
   }
 }
 

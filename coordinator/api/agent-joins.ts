@@ -5,7 +5,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { bindService } from "../../common/grpc/service.js";
 import type { BoundService } from "../../common/grpc/service.js";
 import type { Vouched } from "../../common/grpc/tls-listener.js";
-import { commandFor, readJoinToken } from "../../common/auth/join-token.js";
+import { createTokenCommand, verifyJoinToken } from "../../common/auth/join-token.js";
 import type { JoinToken } from "../../common/auth/join-token.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { isOwnMade, parseCertificates, validityAt } from "../../common/tls/certificate.js";
@@ -80,7 +80,7 @@ export function agentJoins(options: AgentJoinsOptions): BoundService {
         const { material } = withTls(tls);
         let token: JoinToken;
         try {
-          token = assertForAgents(readJoinToken(text, replica.state.joinSecret, clock.wallMs()));
+          token = assertForAgents(verifyJoinToken(text, replica.state.joinSecret, clock.wallMs()));
         } catch (thrown) {
           noteRefusal(who, messageOf(thrown));
           throw thrown;
@@ -158,7 +158,7 @@ function assertForAgents(token: JoinToken): JoinToken {
   throw new ClusterduckError(
     "NOT_ADMITTED",
     `The join token is for coordinator "${token.coordinatorId}", not for an agent`,
-    { hint: `Create a token for agents: ${commandFor({ coordinatorId: "" })}` },
+    { hint: `Create a token for agents: ${createTokenCommand({ coordinatorId: "" })}` },
   );
 }
 

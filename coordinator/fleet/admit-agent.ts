@@ -9,7 +9,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import { describeIdentity } from "../../common/tls/identity.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
 import { issueCommand } from "../../common/tls/words.js";
-import { underEither } from "../../common/async/any-signal.js";
+import { withAnySignal } from "../../common/async/any-signal.js";
 import { invalid } from "../../common/wire/values.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { Replica } from "../replica/replica.js";
@@ -125,7 +125,7 @@ export class AgentDoor {
   ): Promise<ConnectRequest> {
     const { clock, tuning } = this.#options;
     const { helloTimeoutMs } = tuning;
-    const first = await underEither([context.signal], (signal) => {
+    const first = await withAnySignal([context.signal], (signal) => {
       const cancelled = signal.aborted ? null : once(signal, "abort").then(() => null);
       return raceDeadline(clock, helloTimeoutMs, Promise.race([iterator.next(), cancelled]), null);
     });

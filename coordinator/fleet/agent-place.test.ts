@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LOOKING } from "../../common/auth/roles.js";
+import { GUEST_GRANT } from "../../common/auth/roles.js";
 import { shownPlace } from "./agent-place.js";
 
 const OWN = { host: "c1", addresses: ["10.0.0.1", "172.17.0.1"], networkIdentity: "net-c1" };
@@ -11,7 +11,7 @@ function from(address: string, name = "web-1", certifiedHosts: readonly string[]
   return {
     identity,
     certifiedHosts: [name, ...certifiedHosts],
-    who: { ...LOOKING, name, from: `${address}:41234` },
+    who: { ...GUEST_GRANT, name, from: `${address}:41234` },
   };
 }
 

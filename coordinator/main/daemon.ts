@@ -16,7 +16,7 @@ export const coordinatorDaemon: DaemonProgram = {
   name: PROGRAM,
   description:
     "The clusterduck coordinator: stores the replicated state, decides node health, runs Redis failovers and updates load balancers",
-  places: ({ coordinator }) => ({
+  paths: ({ coordinator }) => ({
     pidFile: coordinator.pidFile,
     logDir: coordinator.logDir,
     stateDir: coordinator.dataDir,

@@ -12,7 +12,7 @@ import type { Founder } from "./founding.js";
 import { assertSpeaksForItself, decodeMember, founderOf } from "./identity.js";
 import type { LivingMember } from "./identity.js";
 import { joinSubject } from "./join-tier.js";
-import { authorityOf, readJoinToken } from "../../common/auth/join-token.js";
+import { caFingerprintOf, verifyJoinToken } from "../../common/auth/join-token.js";
 import type { JoinToken } from "../../common/auth/join-token.js";
 import type { MemberKeeper } from "./member-keeper.js";
 import type { MemberClients } from "./member-clients.js";
@@ -144,7 +144,7 @@ function tokenFor(
   member: Pick<LivingMember, "id">,
   text: string,
 ): JoinToken {
-  const token = readJoinToken(text, replica.state.joinSecret, clock.wallMs());
+  const token = verifyJoinToken(text, replica.state.joinSecret, clock.wallMs());
   if (token.coordinatorId !== member.id) {
     throw new ClusterduckError(
       "NOT_ADMITTED",
@@ -154,7 +154,7 @@ function tokenFor(
       },
     );
   }
-  if (token.authority !== authorityOf(tls)) {
+  if (token.authority !== caFingerprintOf(tls)) {
     throw new ClusterduckError(
       "NOT_ADMITTED",
       "The join token was created for a different certificate authority (CA)",

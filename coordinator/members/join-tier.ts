@@ -8,7 +8,7 @@ import { FEATURE_LEVEL } from "../state/features.js";
 import type { Founder } from "./founding.js";
 import { encodeMember } from "./identity.js";
 import type { LivingMember } from "./identity.js";
-import { authorityOf, peekJoinToken } from "../../common/auth/join-token.js";
+import { caFingerprintOf, decodeJoinToken } from "../../common/auth/join-token.js";
 import { MemberClients } from "./member-clients.js";
 import { writeTierFile } from "./tier-file.js";
 import type { TierFile } from "./tier-file.js";
@@ -140,7 +140,7 @@ async function askToJoin(options: AskOptions): Promise<JoinResponse> {
 
 /** What a token itself says against this coordinator: no need to ask anybody. */
 function assertFits(token: string, member: LivingMember, tls: TlsSource | null): void {
-  const { coordinatorId, authority } = peekJoinToken(token);
+  const { coordinatorId, authority } = decodeJoinToken(token);
   if (coordinatorId === "") {
     throw new ClusterduckError("INVALID_ARGUMENT", "The join token is for agents, not for a coordinator", {
       hint: `Create a token for this coordinator: duckctl tokens create ${member.id}`,
@@ -153,7 +153,7 @@ function assertFits(token: string, member: LivingMember, tls: TlsSource | null):
       { hint: `Set coordinator.id to "${coordinatorId}"` },
     );
   }
-  if (authority === authorityOf(tls)) return;
+  if (authority === caFingerprintOf(tls)) return;
   throw new ClusterduckError(
     "CONFIG_INVALID",
     "This coordinator trusts a different certificate authority (CA) than the coordinators it is joining",

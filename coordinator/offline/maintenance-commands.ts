@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { systemClock } from "../../common/async/clock.js";
 import { readFileConfig } from "../../common/config/load.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
-import { configOf } from "../../common/daemon/command-line.js";
+import { configPathOf } from "../../common/daemon/command-line.js";
 import { EXIT } from "../../common/exit-code.js";
 import { counted } from "../../common/text/plural.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
@@ -20,26 +20,26 @@ import { listed } from "../state/state.js";
 import { beginTierOf, readTierFile } from "../members/tier-file.js";
 
 /** Commands for a coordinator that is stopped: look at its log, look at snapshots, begin again from one. */
-export function addMaintenanceCommands({ program, io, exit, withFile }: DaemonCommands): void {
+export function addMaintenanceCommands({ program, io, exit, withCommonFlags }: DaemonCommands): void {
   const log = program.commands.find((command) => command.name() === "log");
   if (log !== undefined) {
-    withFile(log.command("verify"))
+    withCommonFlags(log.command("verify"))
       .description("check the replicated log on disk for damage (read-only)")
       .action(async (_flags: CommonFlags, command: Command) => {
-        const { dataDir } = readFileConfig(configOf(command)).coordinator;
+        const { dataDir } = readFileConfig(configPathOf(command)).coordinator;
         const report = await verifyLog(dataDir);
         const isOfTier = ((await readTierFile(dataDir))?.clusterId ?? "") !== "";
         io.out(describeLog(report, isOfTier));
         if (report.damages.length > 0) exit(EXIT.failed);
       });
-    withFile(log.command("skip"))
+    withCommonFlags(log.command("skip"))
       .argument("<index>", "entry number, from the error that stopped the coordinator", readIndex)
       .option("--yes", "do not ask for confirmation")
       .description(
         "skip a log entry that no version can read and that prevents the coordinator from starting",
       )
       .action(async (index: number, flags: CommonFlags & { yes?: true }, command: Command) => {
-        const { dataDir } = readFileConfig(configOf(command)).coordinator;
+        const { dataDir } = readFileConfig(configPathOf(command)).coordinator;
         const entry = await readCommandEntry(dataDir, index);
         io.out(`Entry ${index} (term ${entry.term}): ${firstWords(entry.payload)}\n`);
         await confirm({
@@ -65,14 +65,14 @@ export function addMaintenanceCommands({ program, io, exit, withFile }: DaemonCo
         `${JSON.stringify({ file, intact: true, ...header, createdAt: new Date(header.createdAtMs).toISOString() }, null, 2)}\n`,
       );
     });
-  withFile(snapshot.command("restore"))
+  withCommonFlags(snapshot.command("restore"))
     .argument("<file>")
     .option("--yes", "do not ask for confirmation")
     .description(
       "restore a stopped coordinator from a snapshot, as the only member, and keep the old log. With etcd, restore the state of all coordinators",
     )
     .action(async (file: string, flags: CommonFlags & { yes?: true }, command: Command) => {
-      const { id, dataDir, store } = readFileConfig(configOf(command)).coordinator;
+      const { id, dataDir, store } = readFileConfig(configPathOf(command)).coordinator;
       if (store !== null) {
         const { index, term } = await bringIntoEtcd({
           etcd: store,

@@ -13,8 +13,8 @@ import { ownAddress } from "../members/addresses.js";
 const TIMEOUT_MS = 5_000;
 
 /** `duck-coordinator status`: whether the one that the configuration describes runs, and how it is. */
-export function addStatusCommand({ program, io, exit, withFile }: DaemonCommands): void {
-  withFile(program.command("status"))
+export function addStatusCommand({ program, io, exit, withCommonFlags }: DaemonCommands): void {
+  withCommonFlags(program.command("status"))
     .description("show the status of the coordinator that uses this configuration file")
     .option("--json", "print the full status as JSON")
     .action(async (flags: CommonFlags & { json?: true }) => {

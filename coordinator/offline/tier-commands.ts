@@ -4,9 +4,9 @@ import { InvalidArgumentError, Option } from "commander";
 import { systemClock } from "../../common/async/clock.js";
 import { readFileConfig } from "../../common/config/load.js";
 import type { CoordinatorConfig } from "../../common/config/model.js";
-import { configOf } from "../../common/daemon/command-line.js";
+import { configPathOf } from "../../common/daemon/command-line.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
-import { readToken } from "../../common/daemon/join-token-options.js";
+import { readTokenOption } from "../../common/daemon/join-token-options.js";
 import type { TokenFlags } from "../../common/daemon/join-token-options.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { createLogger } from "../../common/logging/logger.js";
@@ -42,9 +42,9 @@ type RecoverFlags = CommonFlags & { readonly yes?: true; readonly despiteAnswers
 
 /** Commands that make a stopped coordinator a member of a tier. */
 export function addTierCommands(context: DaemonCommands): void {
-  const { program, io, withFile } = context;
+  const { program, io, withCommonFlags } = context;
   addRecoverCommand(context);
-  withFile(program.command("bootstrap"))
+  withCommonFlags(program.command("bootstrap"))
     .description(
       "form a new coordinator tier with the other coordinators listed in transports, then exit; start each one afterwards",
     )
@@ -54,7 +54,7 @@ export function addTierCommands(context: DaemonCommands): void {
       ),
     )
     .action(async (flags: CommonFlags & { expect?: number }, command: Command) => {
-      const config = readFileConfig(configOf(command)).coordinator;
+      const config = readFileConfig(configPathOf(command)).coordinator;
       const { file, address, tls, passphrase } = await fresh(config);
       if (file.clusterId !== "") {
         io.out(`Coordinator "${config.id}" already belongs to coordinator tier ${file.clusterId}\n`);
@@ -81,7 +81,7 @@ export function addTierCommands(context: DaemonCommands): void {
       });
       const names = founded.founders.map(({ id, address: place }) => `  ${id} at ${place}\n`).join("");
       io.out(`Bootstrapped coordinator tier ${founded.clusterId}:\n${names}`);
-      io.err(`Start this coordinator now: duck-coordinator -d -c ${configOf(command)}\n`);
+      io.err(`Start this coordinator now: duck-coordinator -d -c ${configPathOf(command)}\n`);
     });
 }
 
@@ -97,7 +97,7 @@ export async function joinConfigured(
     io.out(`Coordinator "${config.id}" already belongs to coordinator tier ${file.clusterId}\n`);
     return;
   }
-  const token = await readToken(flags);
+  const token = await readTokenOption(flags);
   if (token === null && !passphrase.isSet) throw nothingToShow(config.id);
   const { joined, members } = await joinDurably({
     directory: config.dataDir,
@@ -119,8 +119,8 @@ export async function joinConfigured(
 }
 
 /** The last resort, for a majority that is lost for good. */
-function addRecoverCommand({ program, io, withFile }: DaemonCommands): void {
-  withFile(program.command("recover-quorum"))
+function addRecoverCommand({ program, io, withCommonFlags }: DaemonCommands): void {
+  withCommonFlags(program.command("recover-quorum"))
     .argument("[directory...]", "data directories of the other surviving coordinators, or copies of them")
     .option("--yes", "do not ask for confirmation")
     .option(
@@ -131,7 +131,7 @@ function addRecoverCommand({ program, io, withFile }: DaemonCommands): void {
       "recover from permanent quorum loss: make the survivor with the newest log the only coordinator",
     )
     .action(async (others: readonly string[], flags: RecoverFlags, command: Command) => {
-      const config = readFileConfig(configOf(command)).coordinator;
+      const config = readFileConfig(configPathOf(command)).coordinator;
       const address = raftAddressOf(config);
       const survivors = await readSurvivors([config.dataDir, ...others]);
       assertOneTier(survivors);

@@ -16,7 +16,7 @@ type JoinFlags = CommonFlags & TokenFlags & Setup.SetupFlags;
 
 /** `init` and `join`: one command per coordinator host. */
 export function addSetupCommands(context: DaemonCommands): void {
-  const { program, withFile, io } = context;
+  const { program, withCommonFlags, io } = context;
   const init = program
     .command("init")
     .description(
@@ -31,7 +31,7 @@ export function addSetupCommands(context: DaemonCommands): void {
   for (const option of setupOptions("its only address")) init.addOption(option);
   init.action(async (flags: Setup.InitFlags) => (await setUpHost()).initHost(flags, context));
 
-  const join = withJoinToken(withFile(program.command("join")), "duckctl coordinators add")
+  const join = withJoinToken(withCommonFlags(program.command("join")), "duckctl coordinators add")
     .argument("<address...>", "Raft address (host:port) of an existing coordinator; one is enough")
     .description(
       "set up another coordinator with a join token, and start it with an agent; with a hand-written configuration, only join",

@@ -4,7 +4,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { bindService } from "../../common/grpc/service.js";
 import type { BoundService } from "../../common/grpc/service.js";
-import { readJoinToken } from "../../common/auth/join-token.js";
+import { verifyJoinToken } from "../../common/auth/join-token.js";
 import type { JoinToken } from "../../common/auth/join-token.js";
 import { readPem } from "../../common/tls/folder.js";
 import type { TlsSource } from "../../common/tls/source.js";
@@ -47,7 +47,7 @@ export function enrollService(options: EnrollOptions): BoundService {
         const { from } = context.who;
         allowances.request(context.who);
         try {
-          const token = readJoinToken(request.token, replica.state.joinSecret, clock.wallMs());
+          const token = verifyJoinToken(request.token, replica.state.joinSecret, clock.wallMs());
           const member = decodeMember(request.member);
           assertMayEnroll(replica.state, token, member);
           // Read first: a missing key must not cost the token.

@@ -5,12 +5,12 @@ import { systemClock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { parseConfigText } from "../../common/config/load.js";
 import type { DaemonCommands } from "../../common/daemon/command-line.js";
-import { TOKEN_VARIABLE, readToken } from "../../common/daemon/join-token-options.js";
+import { JOIN_TOKEN_VARIABLE, readTokenOption } from "../../common/daemon/join-token-options.js";
 import type { TokenFlags } from "../../common/daemon/join-token-options.js";
 import { supervisorOf } from "../../common/daemon/supervisor.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import { peekJoinToken } from "../../common/auth/join-token.js";
+import { decodeJoinToken } from "../../common/auth/join-token.js";
 import { addressTowards } from "../../common/net/address-towards.js";
 import { localAddresses } from "../../common/net/host-identity.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
@@ -131,15 +131,15 @@ export async function joinHost(
 async function coordinatorToken(
   flags: TokenFlags,
 ): Promise<{ readonly token: string; readonly id: string; readonly authority: string }> {
-  const token = await readToken(flags);
+  const token = await readTokenOption(flags);
   // The services and their triggers must not inherit it.
-  delete process.env[TOKEN_VARIABLE];
+  delete process.env[JOIN_TOKEN_VARIABLE];
   const refuse = (
     problem: string,
     hint = "Run `duckctl coordinators add ID` on a coordinator host; it prints the join command",
   ): ClusterduckError => new ClusterduckError("INVALID_ARGUMENT", `Cannot join: ${problem}`, { hint });
   if (token === null) throw refuse("no join token was given");
-  const { coordinatorId: id, authority } = peekJoinToken(token);
+  const { coordinatorId: id, authority } = decodeJoinToken(token);
   if (id === "") throw refuse("the join token is for agents, not for a coordinator");
   assertCoordinatorId(id, "coordinator ID in the join token");
   if (authority === "")

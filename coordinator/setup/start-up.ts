@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { systemClock } from "../../common/async/clock.js";
 import type { DaemonCommands } from "../../common/daemon/command-line.js";
-import { TOKEN_VARIABLE } from "../../common/daemon/join-token-options.js";
+import { JOIN_TOKEN_VARIABLE } from "../../common/daemon/join-token-options.js";
 import { isSystemdThere, runWithSystemd } from "../../common/daemon/run-with-systemd.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
@@ -74,7 +74,7 @@ export async function joinAgent(plan: HostPlan, control: Control, { io }: Daemon
   const program = join(packageRoot(), "bin", "duck-agent.js");
   const args = [program, "join", publicAddress(plan, "grpc"), "-c", plan.configFile];
   try {
-    const env = { ...process.env, [TOKEN_VARIABLE]: token };
+    const env = { ...process.env, [JOIN_TOKEN_VARIABLE]: token };
     const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { env });
     io.err(`${stdout}${stderr}`);
   } catch (cause) {

@@ -11,7 +11,7 @@ import { parse } from "yaml";
 import type { TlsConfig } from "../../common/config/model.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { ServiceClient } from "../../common/grpc/service.js";
-import { writeJoinToken } from "../../common/auth/join-token.js";
+import { signJoinToken } from "../../common/auth/join-token.js";
 import { createOwnCertificate, issueCertificate, createAuthority } from "../../common/tls/issue.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
@@ -162,7 +162,7 @@ longTest(
     const port = await freePort();
     impostor.listen(port, "127.0.0.1");
     atEnd(t, () => impostor.close());
-    const token = writeJoinToken(
+    const token = signJoinToken(
       { id: "1", coordinatorId: "", clusterId: "", authority: "", expiresAtMs: 0 },
       "",
     );

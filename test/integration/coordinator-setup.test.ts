@@ -18,7 +18,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { createGrpcClient } from "../../common/grpc/client.js";
-import { peekJoinToken, writeJoinToken } from "../../common/auth/join-token.js";
+import { decodeJoinToken, signJoinToken } from "../../common/auth/join-token.js";
 import { encodeMember } from "../../coordinator/members/identity.js";
 import { newcomer } from "../../coordinator/members/join-tier.js";
 import { newTierFile, readTierFile, writeTierFile } from "../../coordinator/members/tier-file.js";
@@ -157,8 +157,8 @@ longTest(
     const revoked = await create("tokens", "create", "c6");
     await first.duckctl("tokens", "revoke", revoked);
     const forAgents = await create("agents", "add");
-    await until(() => Date.now() > peekJoinToken(short).expiresAtMs, "the token expires");
-    const foreign = writeJoinToken({ ...peekJoinToken(token), authority: "0".repeat(64) }, "secret");
+    await until(() => Date.now() > decodeJoinToken(short).expiresAtMs, "the token expires");
+    const foreign = signJoinToken({ ...decodeJoinToken(token), authority: "0".repeat(64) }, "secret");
 
     for (const [address, sentToken, code, message] of [
       [first.raft, "duckjoin1.abc", 2, /join token/],

@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
-import { LOOKING } from "../../../common/auth/roles.js";
+import { GUEST_GRANT } from "../../../common/auth/roles.js";
 import type { Caller } from "../../../common/auth/roles.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
@@ -124,7 +124,7 @@ export function createAccess(options: AccessOptions): Access {
           what: "use a session",
           why: "the session has expired or is invalid",
         });
-      if (!(request.socket instanceof TLSSocket)) return { ...LOOKING, name: "guest", from };
+      if (!(request.socket instanceof TLSSocket)) return { ...GUEST_GRANT, name: "guest", from };
       const identity = identityOf(request.socket);
       const complaint = tls === null || identity === null ? null : complaintOf(identity, tls);
       if (identity !== null && complaint === null) return callerWithout("tls", identity, { from, user: "" });

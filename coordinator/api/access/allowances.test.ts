@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EVERYTHING, LOOKING } from "../../../common/auth/roles.js";
+import { ADMIN_GRANT, GUEST_GRANT } from "../../../common/auth/roles.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { Allowances } from "./allowances.js";
 
-const guestAt = (from: string) => ({ ...LOOKING, name: "guest", from });
-const aliceAt = (from: string) => ({ ...EVERYTHING, name: 'client "alice"', from });
+const guestAt = (from: string) => ({ ...GUEST_GRANT, name: "guest", from });
+const aliceAt = (from: string) => ({ ...ADMIN_GRANT, name: 'client "alice"', from });
 const TOO_MUCH = { code: "OVERLOADED" };
 
 test("whoever asks too often waits, whatever port it comes from, and nobody else does", async () => {
@@ -18,7 +18,7 @@ test("whoever asks too often waits, whatever port it comes from, and nobody else
   allowances.request(aliceAt("10.0.0.2:1"));
   allowances.request(guestAt("10.0.0.1:1"));
   for (let count = 0; count < 9_000; count++)
-    allowances.request({ ...EVERYTHING, name: 'user "root"', from: "" });
+    allowances.request({ ...ADMIN_GRANT, name: 'user "root"', from: "" });
   await clock.advance(1_000);
   allowances.request(aliceAt("10.0.0.1:9999"));
 });

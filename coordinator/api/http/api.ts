@@ -4,7 +4,7 @@ import type { JsonObject, Message, MessageInitShape } from "@bufbuild/protobuf";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 
 import { describeCaller } from "../../../common/auth/roles.js";
-import { EVERYTHING } from "../../../common/auth/roles.js";
+import { ADMIN_GRANT } from "../../../common/auth/roles.js";
 import type { Caller, Grant } from "../../../common/auth/roles.js";
 import { CONFIG_LIMITS } from "../../../common/config/defaults.js";
 import { ClusterduckError } from "../../../common/errors.js";
@@ -103,7 +103,7 @@ async function statusOf(
   { control }: ApiOptions,
 ): Promise<MessageInitShape<typeof GetStatusResponseSchema>> {
   const { getStatus } = control.handlers as ControlHandlers<"getStatus">;
-  const who = { ...EVERYTHING, clusters, name: "page", from: "" };
+  const who = { ...ADMIN_GRANT, clusters, name: "page", from: "" };
   const { signal } = new AbortController();
   return getStatus(create(GetStatusRequestSchema), { signal, caller: who.name, identity: null, who });
 }

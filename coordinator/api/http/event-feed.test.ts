@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { EVERYTHING } from "../../../common/auth/roles.js";
+import { ADMIN_GRANT } from "../../../common/auth/roles.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import type { AppliedEntry } from "../../replica/replica.js";
 import type { EventRecord } from "../../state/model.js";
@@ -11,7 +11,7 @@ import type { Wish } from "./change-message.js";
 import { EventFeed } from "./event-feed.js";
 import type { FeedOptions, Reader } from "./event-feed.js";
 
-const ALL = { ...EVERYTHING, cluster: "", types: [] };
+const ALL = { ...ADMIN_GRANT, cluster: "", types: [] };
 
 test("many readers hear all in order, whoever joins late too, and other work comes between", async () => {
   const { feed, clock, apply, join } = scene();

@@ -6,7 +6,7 @@ import type { TLSSocket } from "node:tls";
 import { fastify } from "fastify";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 
-import { EVERYTHING, describeGrant } from "../../../common/auth/roles.js";
+import { ADMIN_GRANT, describeGrant } from "../../../common/auth/roles.js";
 import type { ListenConfig, TlsConfig } from "../../../common/config/model.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { authorise } from "../../../common/grpc/authorise.js";
@@ -191,7 +191,7 @@ function maySeeAll({ raw }: FastifyRequest, reply: FastifyReply, tls: TlsSource)
       caller,
       own: tls.material.identity,
     });
-    const { grant = EVERYTHING } = caller ?? {};
+    const { grant = ADMIN_GRANT } = caller ?? {};
     if (denied === null && grant.clusters === null) return true;
     const why =
       denied?.message ??

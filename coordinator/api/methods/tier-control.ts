@@ -9,7 +9,12 @@ import type { ReplicatedLog } from "../../log/replicated-log.js";
 import type { Replica } from "../../replica/replica.js";
 import { assertAccepted } from "../../state/context.js";
 import { listed } from "../../state/state.js";
-import { authorityOf, isJoinToken, peekJoinToken, writeJoinToken } from "../../../common/auth/join-token.js";
+import {
+  caFingerprintOf,
+  isJoinToken,
+  decodeJoinToken,
+  signJoinToken,
+} from "../../../common/auth/join-token.js";
 import { removeMember } from "../../members/remove-member.js";
 import type { TierWatch } from "../../members/tier-watch.js";
 
@@ -73,8 +78,8 @@ export function tierControl(options: TierControlOptions): TierControl {
     if (made === undefined) throw new ClusterduckError("NOT_FOUND", `No join token "${tokenId}"`);
     const { id, coordinatorId, expiresAtMs, agents } = made;
     const { clusterId, joinSecret } = replica.state;
-    const authority = authorityOf(tls);
-    const token = writeJoinToken({ id, coordinatorId, clusterId, authority, expiresAtMs }, joinSecret);
+    const authority = caFingerprintOf(tls);
+    const token = signJoinToken({ id, coordinatorId, clusterId, authority, expiresAtMs }, joinSecret);
     const addresses =
       agents === undefined
         ? log.status().members.map(({ address }) => address)
@@ -106,7 +111,7 @@ export function tierControl(options: TierControlOptions): TierControl {
 
     revokeJoinToken: async (idOrToken, { by, requestId }) => {
       requireLead();
-      const tokenId = isJoinToken(idOrToken) ? peekJoinToken(idOrToken).id : idOrToken;
+      const tokenId = isJoinToken(idOrToken) ? decodeJoinToken(idOrToken).id : idOrToken;
       await commit({ type: "revokeJoinToken", tokenId }, by, requestId);
       return tokenId;
     },

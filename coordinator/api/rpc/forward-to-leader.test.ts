@@ -7,7 +7,7 @@ import type { TlsIdentity } from "../../../common/tls/identity.js";
 import { AddNodeRequestSchema, ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { ForwardCallRequestSchema } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { MemberStatus, ReplicatedLog } from "../../log/replicated-log.js";
-import { EVERYTHING } from "../../../common/auth/roles.js";
+import { ADMIN_GRANT } from "../../../common/auth/roles.js";
 import type { Grant } from "../../../common/auth/roles.js";
 import { answerForwarded } from "./forward-to-leader.js";
 
@@ -95,7 +95,7 @@ function forwarded(method: string) {
 }
 
 function callBy(identity: TlsIdentity | null) {
-  const who = { ...EVERYTHING, name: "c2", from: "127.0.0.1:9" };
+  const who = { ...ADMIN_GRANT, name: "c2", from: "127.0.0.1:9" };
   return { signal: new AbortController().signal, caller: "127.0.0.1:9", identity, who };
 }
 

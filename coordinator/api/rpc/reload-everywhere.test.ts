@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, toBinary } from "@bufbuild/protobuf";
-import { EVERYTHING } from "../../../common/auth/roles.js";
+import { ADMIN_GRANT } from "../../../common/auth/roles.js";
 import { bindService } from "../../../common/grpc/service.js";
 import type { CallContext, ServiceHandlers } from "../../../common/grpc/service.js";
 import { ControlService, ReloadBalancerRequestSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
@@ -39,7 +39,7 @@ const CALL: CallContext = {
   signal: new AbortController().signal,
   caller: "127.0.0.1:9",
   identity: null,
-  who: { ...EVERYTHING, name: "somebody", from: "127.0.0.1:9" },
+  who: { ...ADMIN_GRANT, name: "somebody", from: "127.0.0.1:9" },
 };
 
 /** Coordinators that call each other, and what was reloaded where. */

@@ -6,7 +6,7 @@ import type { TestContext } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
-import { EVERYTHING } from "../../../common/auth/roles.js";
+import { ADMIN_GRANT } from "../../../common/auth/roles.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
 import type { BoundService, ServiceHandlers } from "../../../common/grpc/service.js";
 import { TYPES, TYPE_PREFIX } from "../../../common/model/envoy-resources.js";
@@ -99,7 +99,7 @@ const CONTEXT = {
   signal: new AbortController().signal,
   caller: "",
   identity: null,
-  who: { ...EVERYTHING, name: "", from: "" },
+  who: { ...ADMIN_GRANT, name: "", from: "" },
 };
 
 /** An Envoy that comes, does not want what it is sent, and goes. */

@@ -1,7 +1,7 @@
 import type { Clock } from "../../../common/async/clock.js";
 import type { ClusterduckError } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
-import { underEither } from "../../../common/async/any-signal.js";
+import { withAnySignal } from "../../../common/async/any-signal.js";
 import type { RaftWrite } from "../raft/ready.js";
 import type { MemberTrouble } from "../replicated-log.js";
 import type { SnapshotArrivals } from "./snapshots.js";
@@ -57,7 +57,7 @@ export class LogWriter {
         this.refused(thrown);
       }
       this.#retry = new AbortController();
-      await underEither([this.#retry.signal, signal], (either) => clock.sleep(DISK_FULL_RETRY_MS, either));
+      await withAnySignal([this.#retry.signal, signal], (either) => clock.sleep(DISK_FULL_RETRY_MS, either));
       signal.throwIfAborted();
     }
   }

@@ -6,7 +6,7 @@ import type { GrpcClient } from "../../../common/grpc/client.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import type { Random } from "../../../common/async/random.js";
 import type { TlsSource } from "../../../common/tls/source.js";
-import { underEither } from "../../../common/async/any-signal.js";
+import { withAnySignal } from "../../../common/async/any-signal.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { RaftMessage } from "../raft/message.js";
 import { verifySender } from "./peer-auth.js";
@@ -140,7 +140,7 @@ export class PeerConnection {
       onUnreachable(this.#peer.id);
       this.#skipBackoff = new AbortController();
       const backoffMs = jitteredBackoffMs(RECONNECT_BACKOFF, failures, random);
-      await underEither([signal, this.#skipBackoff.signal], (either) => clock.sleep(backoffMs, either));
+      await withAnySignal([signal, this.#skipBackoff.signal], (either) => clock.sleep(backoffMs, either));
     }
   }
 
@@ -148,7 +148,7 @@ export class PeerConnection {
   async #exchange(): Promise<ClusterduckError> {
     const { own, onMessages, onUnknown } = this.#options;
     const ended = new AbortController();
-    return underEither([this.#abort.signal, ended.signal], async (signal) => {
+    return withAnySignal([this.#abort.signal, ended.signal], async (signal) => {
       let client: GrpcClient<typeof RaftService> | null = null;
       try {
         client = this.#connect();
