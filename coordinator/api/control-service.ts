@@ -8,7 +8,7 @@ import { bindService } from "../../common/grpc/service.js";
 import type { BoundService } from "../../common/grpc/service.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { WatchEventsRequest } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { isRemovable } from "../state/agents.js";
+import { isRemovable } from "../state/agents/agents.js";
 import { accessMethods } from "./access/methods.js";
 import { checkFailoverMethod } from "./methods/check-failover-method.js";
 import { configHistoryMethods } from "./methods/config-history-methods.js";

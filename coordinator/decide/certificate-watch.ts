@@ -5,7 +5,7 @@ import type { NodeRef } from "../../common/model/node.js";
 import { usesTls } from "./certificates.js";
 import type { NodeCertificates } from "./certificates.js";
 import type { Command } from "../state/commands.js";
-import { conditionKey, nodeCertificateKey } from "../state/conditions.js";
+import { conditionKey, nodeCertificateKey } from "../state/tier/conditions.js";
 import type { NodeCertificateCondition, StateView } from "../state/model.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";
 

@@ -5,8 +5,8 @@ import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import type { Command } from "../state/commands.js";
 import { allows } from "../state/features.js";
-import { clustersOfDueIncidents } from "../state/incidents.js";
-import { clustersToRotate } from "../state/rotation.js";
+import { clustersOfDueIncidents } from "../state/triggers/incidents.js";
+import { clustersToRotate } from "../state/nodes/rotation.js";
 import { clusterNodes } from "../state/state.js";
 
 /** An agent as this coordinator sees it. */

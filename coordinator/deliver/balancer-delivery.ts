@@ -19,7 +19,7 @@ import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../fleet/fleet.js";
 import { renderBalancer } from "../render/render.js";
 import type { RolloutRecord } from "../state/model.js";
-import { holdOf, isHolding } from "../state/rollouts.js";
+import { holdOf, isHolding } from "../state/proxies/rollouts.js";
 import { chosenAgents } from "./chosen-agents.js";
 import type { ChosenAgents } from "./chosen-agents.js";
 import { Edition } from "./edition.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { DeliveryRecord } from "../state/model.js";
-import { NOT_CONNECTED } from "../state/deliveries.js";
+import { NOT_CONNECTED } from "../state/proxies/deliveries.js";
 import { committedLedger, committedLine } from "./ledger.js";
 import type { LedgerLine } from "./ledger.js";
 

@@ -1,8 +1,8 @@
 import type { ProxyHealth } from "../../common/model/delivery.js";
-import { NOT_CONNECTED } from "../state/deliveries.js";
+import { NOT_CONNECTED } from "../state/proxies/deliveries.js";
 import type { RolloutRecord, StateView } from "../state/model.js";
-import { holdOf } from "../state/rollouts.js";
-import type { Hold } from "../state/rollouts.js";
+import { holdOf } from "../state/proxies/rollouts.js";
+import type { Hold } from "../state/proxies/rollouts.js";
 
 /** How one proxy stands to what it should run. */
 export type DeliveryState =

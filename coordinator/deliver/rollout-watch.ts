@@ -1,6 +1,6 @@
-import type { RolloutStep } from "../state/rollouts.js";
+import type { RolloutStep } from "../state/proxies/rollouts.js";
 import type { RolloutRecord } from "../state/model.js";
-import { holdOf } from "../state/rollouts.js";
+import { holdOf } from "../state/proxies/rollouts.js";
 import type { DeliveryState } from "./ledger.js";
 
 /** How one proxy stands while settings of its balancer are rolled out. */

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { silentLogger } from "../../common/logging/logger.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
-import type { RolloutStep } from "../state/rollouts.js";
+import type { RolloutStep } from "../state/proxies/rollouts.js";
 import { Rollouts } from "./rollouts.js";
 import type { RolloutsOptions } from "./rollouts.js";
 

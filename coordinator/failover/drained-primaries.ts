@@ -4,7 +4,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import { waitingKeys } from "../state/host-drains.js";
+import { waitingKeys } from "../state/agents/host-drains.js";
 import type { StateView } from "../state/model.js";
 
 export type DrainedPrimariesOptions = {

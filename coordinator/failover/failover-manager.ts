@@ -7,7 +7,7 @@ import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../fleet/fleet.js";
 import type { Command } from "../state/commands.js";
 import type { FailoverRecord } from "../state/model.js";
-import { currentPrimary, primaryRecord } from "../state/primary.js";
+import { currentPrimary, primaryRecord } from "../state/failover/primary.js";
 import type { Asker } from "../state/requests.js";
 import { clusterConfig } from "../state/state.js";
 import { assess } from "./assessment.js";

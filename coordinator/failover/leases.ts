@@ -13,10 +13,10 @@ import { Wakeup } from "../../common/async/wakeup.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../fleet/fleet.js";
-import { recordedGuard } from "../state/agents.js";
-import { failoverUnderWay } from "../state/failovers.js";
+import { recordedGuard } from "../state/agents/agents.js";
+import { failoverUnderWay } from "../state/failover/failovers.js";
 import { allows } from "../state/features.js";
-import { primaryRecord } from "../state/primary.js";
+import { primaryRecord } from "../state/failover/primary.js";
 import { mayPredateRestore } from "./records.js";
 import type { AgentView } from "./view.js";
 

@@ -1,9 +1,9 @@
 /** The control loop of one Redis cluster on the leader: observe, plan, execute. Events only wake it. */
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { Wakeup } from "../../common/async/wakeup.js";
-import { failoverUnderWay } from "../state/failovers.js";
+import { failoverUnderWay } from "../state/failover/failovers.js";
 import type { FailoverRecord } from "../state/model.js";
-import { primaryRecord } from "../state/primary.js";
+import { primaryRecord } from "../state/failover/primary.js";
 import type { Asker } from "../state/requests.js";
 import { clusterConfig } from "../state/state.js";
 import { Executor } from "./executor.js";

@@ -5,7 +5,7 @@ import { AUTOMATIC } from "../../common/model/failover.js";
 import { someEvidence } from "../../test/support/failover-views.js";
 import { termBeyond } from "../log/storage/restore-snapshot.js";
 import type { EventRecord } from "../state/model.js";
-import type { PrimaryRecord } from "../state/primary.js";
+import type { PrimaryRecord } from "../state/failover/primary.js";
 import { cooldownUntilMs, mayPredateRestore } from "./records.js";
 
 const NOW_MS = 10_000_000;

@@ -3,7 +3,7 @@ import { backoffMs } from "../../common/async/backoff.js";
 import { AUTOMATIC } from "../../common/model/failover.js";
 import { TERM_JUMP } from "../log/storage/restore-snapshot.js";
 import type { FailoverRecord, StateView } from "../state/model.js";
-import type { PrimaryRecord } from "../state/primary.js";
+import type { PrimaryRecord } from "../state/failover/primary.js";
 
 /** The pause after an automatic failover. It doubles with each further one within an hour. */
 const COOLDOWN = { firstMs: 60_000, maxMs: Infinity };

@@ -9,7 +9,7 @@ import { toUint64 } from "../../common/wire/values.js";
 import { PrimariesSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { AppliedEntry, Replica } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
-import { isWanted } from "../state/pool-servers.js";
+import { isWanted } from "../state/nodes/pool-servers.js";
 import { listed } from "../state/state.js";
 import type { AgentConnection, MessageSources, Response } from "./agent-connection.js";
 import type { AgentHello } from "./agent-hello.js";

@@ -13,7 +13,7 @@ import type { AppliedEntry } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
-import { primaryRecord } from "../state/primary.js";
+import { primaryRecord } from "../state/failover/primary.js";
 import { clusterConfig, clusterNodes, declaredNodes } from "../state/state.js";
 
 /** Where an agent stands. */

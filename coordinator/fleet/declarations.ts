@@ -11,7 +11,7 @@ import type { Replica } from "../replica/replica.js";
 import type { EventRecord, StateView } from "../state/model.js";
 import { adviceOn, obstacleTo } from "./may-declare.js";
 import type { Declarer, Obstacle } from "./may-declare.js";
-import { readWish } from "../state/nodes.js";
+import { readWish } from "../state/nodes/nodes.js";
 import { declaredNodes } from "../state/state.js";
 
 export type DeclarationsOptions = {

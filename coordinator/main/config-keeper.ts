@@ -17,7 +17,7 @@ import { hasHash, hashOf } from "./file-config.js";
 import type { ConfigFile, ConfigSource } from "./file-config.js";
 import type { Replica } from "../replica/replica.js";
 import { actionsKnownToAll } from "../api/rpc/feature-gate.js";
-import { lossesOf } from "../state/apply-config.js";
+import { lossesOf } from "../state/config/apply-config.js";
 import { clusterNodes } from "../state/state.js";
 
 export type ConfigKeeperOptions = {

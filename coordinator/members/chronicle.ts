@@ -6,7 +6,7 @@ import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../replica/replica.js";
 import type { Command } from "../state/commands.js";
 import { allows } from "../state/features.js";
-import { isOutage } from "../state/leaders.js";
+import { isOutage } from "../state/tier/leaders.js";
 import type { TierWatch } from "./tier-watch.js";
 
 export type ChronicleOptions = {

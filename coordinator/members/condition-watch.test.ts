@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { Certificate } from "../../common/tls/certificate.js";
-import { conditionKey } from "../state/conditions.js";
+import { conditionKey } from "../state/tier/conditions.js";
 import type { ConditionRecord, MemberRecord } from "../state/model.js";
 import { conditionNews } from "./condition-watch.js";
 import type { KnownAgent, Sight } from "./condition-watch.js";

@@ -8,7 +8,7 @@ import type { TlsSource } from "../../common/tls/source.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../replica/replica.js";
 import type { Command } from "../state/commands.js";
-import { conditionKey, isTold } from "../state/conditions.js";
+import { conditionKey, isTold } from "../state/tier/conditions.js";
 import { allows } from "../state/features.js";
 import type { ConditionRecord, StateView } from "../state/model.js";
 import type { MemberHealth } from "./tier-health.js";

@@ -4,7 +4,7 @@ import { nodeKey } from "../../common/model/node.js";
 import type { FailoverManager } from "../failover/failover-manager.js";
 import type { Replica } from "../replica/replica.js";
 import type { Fleet } from "../fleet/fleet.js";
-import { failoverPolicyOf } from "../state/primary.js";
+import { failoverPolicyOf } from "../state/failover/primary.js";
 import type { Inspection } from "./inspect.js";
 import type { ReadinessItem } from "./item.js";
 import { serverChecks } from "./server-checks.js";

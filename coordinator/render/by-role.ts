@@ -1,7 +1,7 @@
 import type { FrontendConfig } from "../../common/config/model.js";
 import type { NodeAttributes, Rotation } from "../../common/model/node.js";
 import type { StateView } from "../state/model.js";
-import { currentPrimary } from "../state/primary.js";
+import { currentPrimary } from "../state/failover/primary.js";
 import { clusterNodes, heldStateOf } from "../state/state.js";
 
 type Role = NonNullable<FrontendConfig["role"]>;

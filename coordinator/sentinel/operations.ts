@@ -8,7 +8,7 @@ import type { NodeRef } from "../../common/model/node.js";
 import { PromoteNodeRequestSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Operations } from "../../sentinel/changes.js";
-import { failoverUnderWay } from "../state/failovers.js";
+import { failoverUnderWay } from "../state/failover/failovers.js";
 import type { StateView } from "../state/model.js";
 import { clusterNodes, heldStateOf, listed } from "../state/state.js";
 

@@ -3,9 +3,9 @@ import { parseAddress } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
 import { nameOf } from "../../sentinel/known-clusters.js";
 import type { Instance, Watched } from "../../sentinel/known-clusters.js";
-import { failoverUnderWay } from "../state/failovers.js";
+import { failoverUnderWay } from "../state/failover/failovers.js";
 import type { NodeRecord, StateView } from "../state/model.js";
-import { currentPrimary, failoverPolicyOf, primaryRecord } from "../state/primary.js";
+import { currentPrimary, failoverPolicyOf, primaryRecord } from "../state/failover/primary.js";
 import { heldStateOf, clusterNodes } from "../state/state.js";
 import type { ServerReport } from "./server-reports.js";
 

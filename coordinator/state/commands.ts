@@ -4,31 +4,31 @@
  * and a new command may be proposed only from its feature level on (features.ts).
  */
 import { nodeKey } from "../../common/model/node.js";
-import { addAccessToken, revokeAccess } from "./access.js";
-import { agentFound, agentLost, removeAgent } from "./agents.js";
-import { applyConfig } from "./apply-config.js";
-import { noteAccess } from "./audit.js";
-import type { AuditedChange } from "./audit.js";
-import { noteCondition } from "./conditions.js";
+import { addAccessToken, revokeAccess } from "./access/tokens.js";
+import { agentFound, agentLost, removeAgent } from "./agents/agents.js";
+import { applyConfig } from "./config/apply-config.js";
+import { noteAccess } from "./access/audit.js";
+import type { AuditedChange } from "./access/audit.js";
+import { noteCondition } from "./tier/conditions.js";
 import { ACCEPTED } from "./context.js";
 import type { Context } from "./context.js";
-import { applyCut, rotate } from "./cuts.js";
-import { recordDelivery } from "./deliveries.js";
-import { beginFailover, endFailover, noteFailover } from "./failovers.js";
+import { applyCut, rotate } from "./nodes/decisions.js";
+import { recordDelivery } from "./proxies/deliveries.js";
+import { beginFailover, endFailover, noteFailover } from "./failover/failovers.js";
 import { allows } from "./features.js";
-import { drainAgent, noteHandOver, undrainAgent } from "./host-drains.js";
-import { acknowledgeIncident } from "./incidents.js";
-import { addJoinToken, describeJoiner, revokeJoinToken, setJoinSecret } from "./join-tokens.js";
-import { certifyAgent } from "./joined-agents.js";
-import { noteLeader, noteOutage } from "./leaders.js";
-import { initialise, removeMember, setMember } from "./members.js";
+import { drainAgent, noteHandOver, undrainAgent } from "./agents/host-drains.js";
+import { acknowledgeIncident } from "./triggers/incidents.js";
+import { addJoinToken, describeJoiner, revokeJoinToken, setJoinSecret } from "./access/join-tokens.js";
+import { certifyAgent } from "./agents/joined-agents.js";
+import { noteLeader, noteOutage } from "./tier/leaders.js";
+import { initialise, removeMember, setMember } from "./tier/members.js";
 import type { CommandResult, StateView } from "./model.js";
-import { addNode, declareNodes, removeNode, setOverlay } from "./nodes.js";
-import { endServer, missServer, noteServer, startServer, stopServer } from "./pool-servers.js";
+import { addNode, declareNodes, removeNode, setOverlay } from "./nodes/nodes.js";
+import { endServer, missServer, noteServer, startServer, stopServer } from "./nodes/pool-servers.js";
 import { raiseFeatureLevel } from "./raise-level.js";
-import { moveRollout } from "./rollouts.js";
-import { finishRun, startRun } from "./runs.js";
-import { runTrigger } from "./triggers.js";
+import { moveRollout } from "./proxies/rollouts.js";
+import { finishRun, startRun } from "./triggers/runs.js";
+import { runTrigger } from "./triggers/triggers.js";
 
 type Definition<Each, Audit = Describe<Each> | null> = {
   /** Changes the state. Must be deterministic. */

@@ -7,7 +7,7 @@ import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.
 import { haproxyConfig } from "../../test/support/haproxy-views.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
-import { FORGOTTEN_MS, NOT_CONNECTED } from "./deliveries.js";
+import { FORGOTTEN_MS, NOT_CONNECTED } from "./proxies/deliveries.js";
 import { FEATURE_LEVEL } from "./features.js";
 import { StateMachine } from "./machine.js";
 import type { Applied } from "./machine.js";

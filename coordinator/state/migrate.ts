@@ -5,7 +5,7 @@
  */
 import type { BalancerConfig, ProxyTargetConfig, ReplicatedConfig } from "../../common/config/model.js";
 import type { NodeRecord, RequestRecord, RolloutRecord } from "./model.js";
-import { firstRotation, placeOfOverlay } from "./rotation.js";
+import { firstRotation, placeOfOverlay } from "./nodes/rotation.js";
 import { stableJson } from "./state.js";
 
 type Part = Readonly<Record<string, unknown>>;

@@ -15,7 +15,7 @@ import { nodeChores } from "../decide/housekeeping.js";
 import { MAX_AUDIT, MAX_CUTS, MAX_FAILOVERS, MAX_FORMER_CONFIGS, MAX_INCIDENTS } from "./bounds.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
-import { NOT_CONNECTED } from "./deliveries.js";
+import { NOT_CONNECTED } from "./proxies/deliveries.js";
 import { FEATURE_LEVEL } from "./features.js";
 import { StateMachine } from "./machine.js";
 

@@ -1,10 +1,10 @@
 import { nodeKey } from "../../common/model/node.js";
-import { beginHistory } from "./config-history.js";
+import { beginHistory } from "./config/config-history.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { Context } from "./context.js";
 import { SINCE, allows, levelOf, present } from "./features.js";
 import type { CommandResult } from "./model.js";
-import { firstRotation } from "./rotation.js";
+import { firstRotation } from "./nodes/rotation.js";
 import { listed } from "./state.js";
 
 type RaiseFeatureLevelCommand = {

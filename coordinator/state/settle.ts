@@ -1,12 +1,12 @@
 import { counted } from "../../common/text/plural.js";
 import type { ClusterChange, Context } from "./context.js";
-import { followIncidents } from "./incidents.js";
+import { followIncidents } from "./triggers/incidents.js";
 import { allows } from "./features.js";
-import { overlayNode } from "./nodes.js";
-import { dueRotations, protectedNodes } from "./rotation.js";
+import { overlayNode } from "./nodes/nodes.js";
+import { dueRotations, protectedNodes } from "./nodes/rotation.js";
 import { activeAddrs, clusterConfig, clusterNodes, heldStateOf, listed, sparesMissing } from "./state.js";
-import { createRuns } from "./triggers.js";
-import type { Firing } from "./triggers.js";
+import { createRuns } from "./triggers/triggers.js";
+import type { Firing } from "./triggers/triggers.js";
 
 /** What follows from an entry's changes: spares step in, panic begins or ends, events and runs appear. */
 export function settle(context: Context, newClusters: ReadonlySet<string>): void {

@@ -4,8 +4,8 @@ import { countNodes } from "../../common/display/node-counts.js";
 import type { NodeCounts } from "../../common/display/node-counts.js";
 import { commaList } from "../../common/text/name-list.js";
 import type { NodeRecord, StateView } from "./model.js";
-import { NodeRecords } from "./node-records.js";
-import { RunRecords } from "./run-records.js";
+import { NodeRecords } from "./nodes/node-records.js";
+import { RunRecords } from "./triggers/run-records.js";
 
 /** The writable form of `StateView`, for applying commands. Records are replaced, never changed. */
 export type State = {

@@ -9,7 +9,7 @@ import type { Replica } from "../replica/replica.js";
 import type { AgentSession, Fleet } from "../fleet/fleet.js";
 import { mayKnow } from "../fleet/may-declare.js";
 import type { RunRecord } from "../state/model.js";
-import { hostName, openRuns, placeOf } from "../state/run-records.js";
+import { hostName, openRuns, placeOf } from "../state/triggers/run-records.js";
 import { eventJson, eventVariables } from "./environment.js";
 import { endOf, triggerOf } from "./run-end.js";
 

@@ -4,9 +4,9 @@ import { ALERT_VALID_MS, alertOf, certificateAlert, incidentAlert } from "../../
 import type { Alert } from "../../triggers/notices/alerts.js";
 import { noticeOf } from "../../triggers/notices/notice.js";
 import { allows } from "../state/features.js";
-import { currentNews, homeOf, incidentTriggers } from "../state/incidents.js";
+import { currentNews, homeOf, incidentTriggers } from "../state/triggers/incidents.js";
 import type { StateView } from "../state/model.js";
-import { addrsOf } from "../state/new-run.js";
+import { addrsOf } from "../state/triggers/new-run.js";
 import { eventJson } from "./environment.js";
 import { actionsOf, triggerOf } from "./run-end.js";
 

@@ -1,5 +1,5 @@
 import type { RunRecord } from "../state/model.js";
-import { openRuns } from "../state/run-records.js";
+import { openRuns } from "../state/triggers/run-records.js";
 
 /** Who settles a run that is recorded as started and that nobody here executes. */
 export type RunPlace =

@@ -6,7 +6,7 @@ import type { ErrorCode } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { Replica } from "../replica/replica.js";
 import type { RunRecord } from "../state/model.js";
-import { openRuns } from "../state/run-records.js";
+import { openRuns } from "../state/triggers/run-records.js";
 import { environmentOf, eventJson } from "./environment.js";
 import { isMessage } from "../../triggers/describe-action.js";
 import { limitOf, RunKeeper, SLACK_MS } from "../../triggers/keeper.js";

@@ -14,7 +14,7 @@ import { encodeCommand } from "../../coordinator/state/codec.js";
 import type { Command } from "../../coordinator/state/commands.js";
 import { FEATURE_LEVEL } from "../../coordinator/state/features.js";
 import { StateMachine } from "../../coordinator/state/machine.js";
-import { primaryRecord } from "../../coordinator/state/primary.js";
+import { primaryRecord } from "../../coordinator/state/failover/primary.js";
 import { atEnd } from "../support/at-end.js";
 import { startRedis } from "../support/redis-server.js";
 import { until } from "../support/until.js";

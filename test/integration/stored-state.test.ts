@@ -15,7 +15,7 @@ import type { Command } from "../../coordinator/state/commands.js";
 import { FEATURE_LEVEL } from "../../coordinator/state/features.js";
 import { StateMachine } from "../../coordinator/state/machine.js";
 import type { StateView } from "../../coordinator/state/model.js";
-import { currentPrimary, primaryRecord } from "../../coordinator/state/primary.js";
+import { currentPrimary, primaryRecord } from "../../coordinator/state/failover/primary.js";
 import { temporaryFolder } from "../support/at-end.js";
 import { FIXTURE_LEVELS, shownAt, unpack } from "../support/stored/fixture.js";
 

@@ -1,4 +1,4 @@
-import { firstRotation } from "../../coordinator/state/rotation.js";
+import { firstRotation } from "../../coordinator/state/nodes/rotation.js";
 import type { BalancerConfig, ClusterConfig } from "../../common/config/model.js";
 import type { AppliedEntry, Replica } from "../../coordinator/replica/replica.js";
 import type { Command } from "../../coordinator/state/commands.js";

@@ -3,7 +3,7 @@ import { messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import { shortened } from "../../../common/text/truncate.js";
 import type { Replica } from "../../replica/replica.js";
-import { JOINED_MS, whoOf } from "../../state/audit.js";
+import { JOINED_MS, whoOf } from "../../state/access/audit.js";
 import type { AuditRecord } from "../../state/model.js";
 import { allows } from "../../state/features.js";
 

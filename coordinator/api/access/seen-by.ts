@@ -1,5 +1,5 @@
 import type { Grant } from "../../../common/auth/roles.js";
-import { NodeRecords } from "../../state/node-records.js";
+import { NodeRecords } from "../../state/nodes/node-records.js";
 import type { ControlContext } from "../context.js";
 import { hearsOf } from "./hears-of.js";
 

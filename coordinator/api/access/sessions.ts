@@ -2,7 +2,7 @@ import { createHash, createHmac, randomBytes, timingSafeEqual } from "node:crypt
 import type { Caller, Grant } from "../../../common/auth/roles.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import { SESSION_MAX_MS, SESSION_PREFIX } from "../../state/access.js";
+import { SESSION_MAX_MS, SESSION_PREFIX } from "../../state/access/tokens.js";
 import type { StateView } from "../../state/model.js";
 import { isOver } from "./stays.js";
 import { TOKEN_PREFIX, readToken } from "./tokens.js";

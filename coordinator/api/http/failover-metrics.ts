@@ -5,7 +5,7 @@ import type { Registry } from "prom-client";
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import { failoverSummary } from "../../../common/display/failover-text.js";
 import type { FailoverReport } from "../../../common/model/failover.js";
-import { failoverReport } from "../../state/failover-report.js";
+import { failoverReport } from "../../state/failover/failover-report.js";
 import type { StateView } from "../../state/model.js";
 import { clusterConfig } from "../../state/state.js";
 import type { ControlContext } from "../context.js";

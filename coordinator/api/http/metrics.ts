@@ -1,7 +1,7 @@
 import { Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from "prom-client";
 
 import type { ClusterConfig } from "../../../common/config/model.js";
-import { isHeld } from "../../state/rotation.js";
+import { isHeld } from "../../state/nodes/rotation.js";
 import { isActive } from "../../state/state.js";
 import type { AppliedEntry } from "../../replica/replica.js";
 import { quorumOf } from "../../members/tier-health.js";

@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { maskSecrets, unmaskSecrets } from "../../../common/config/secrets.js";
-import { lossesOf } from "../../state/apply-config.js";
+import { lossesOf } from "../../state/config/apply-config.js";
 import { refuseConflicts } from "../../../common/config/balancer-conflicts.js";
 import { diffConfig } from "../../../common/config/diff.js";
 import { ConfigError, formatWarnings } from "../../../common/config/problem.js";

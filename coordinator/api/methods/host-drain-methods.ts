@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../../../common/errors.js";
-import { lossWords, planDrain } from "../../state/host-drains.js";
+import { lossWords, planDrain } from "../../state/agents/host-drains.js";
 import type { AgentRecord } from "../../state/model.js";
 import { listed } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";

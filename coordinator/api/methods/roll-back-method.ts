@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../../../common/errors.js";
-import type { RolloutStep } from "../../state/rollouts.js";
+import type { RolloutStep } from "../../state/proxies/rollouts.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireBalancer } from "../rpc/lookup.js";
 import { askerOf, once, proposeFor } from "../rpc/propose.js";

@@ -5,7 +5,7 @@ import type { ActionConfig, JsonObject, TriggerConfig } from "../../../common/co
 import { ClusterduckError } from "../../../common/errors.js";
 import type { TriggerActionSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { describeAction, describeCommand, isMessage } from "../../../triggers/describe-action.js";
-import { hostsOf } from "../../state/host-runs.js";
+import { hostsOf } from "../../state/triggers/host-runs.js";
 import { preview } from "../../state/machine.js";
 import type { RunRecord, StateView } from "../../state/model.js";
 import { environmentOf, eventJson, eventVariables } from "../../triggers/environment.js";

@@ -7,7 +7,7 @@ import type { ClusterConfig } from "../../../common/config/model.js";
 import { counted } from "../../../common/text/plural.js";
 import { commaList } from "../../../common/text/name-list.js";
 import type { NodeRecord } from "../../state/model.js";
-import { isHeld } from "../../state/rotation.js";
+import { isHeld } from "../../state/nodes/rotation.js";
 import { heldStateOf, isActive, isJudged, nodeCounts } from "../../state/state.js";
 import { consequenceOfState } from "./consequences.js";
 import type { ControlContext, Problem } from "../context.js";

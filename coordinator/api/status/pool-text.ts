@@ -4,7 +4,7 @@ import { counted } from "../../../common/text/plural.js";
 import { timeWords } from "../../../common/text/time-format.js";
 import { allows } from "../../state/features.js";
 import type { PoolServerRecord } from "../../state/model.js";
-import { ableAgents, failedServersOf, poolServersOf, standingOf } from "../../state/pool-servers.js";
+import { ableAgents, failedServersOf, poolServersOf, standingOf } from "../../state/nodes/pool-servers.js";
 import { listed, sparesMissing } from "../../state/state.js";
 import type { ControlContext, Problem } from "../context.js";
 

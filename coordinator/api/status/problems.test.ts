@@ -5,7 +5,7 @@ import type { ClusterConfig } from "../../../common/config/model.js";
 import { clusterOf, triggerOf } from "../../../test/support/cluster-config.js";
 import { StateMachine } from "../../state/machine.js";
 import type { RunRecord } from "../../state/model.js";
-import { newRun } from "../../state/new-run.js";
+import { newRun } from "../../state/triggers/new-run.js";
 import type { ControlContext } from "../context.js";
 import { runProblems } from "./problems.js";
 

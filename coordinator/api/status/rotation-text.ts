@@ -1,6 +1,6 @@
 import { assertNever } from "../../../common/errors.js";
 import { timeWords } from "../../../common/text/time-format.js";
-import { returnAtMs } from "../../state/damping.js";
+import { returnAtMs } from "../../state/nodes/damping.js";
 import type { NodeRecord } from "../../state/model.js";
 import { clusterConfig } from "../../state/state.js";
 import type { ControlContext } from "../context.js";

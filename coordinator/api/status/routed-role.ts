@@ -1,6 +1,6 @@
 import type { NodeRole } from "../../../common/model/node.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
-import { currentPrimary } from "../../state/primary.js";
+import { currentPrimary } from "../../state/failover/primary.js";
 import { heldStateOf, isActive } from "../../state/state.js";
 
 /**

@@ -4,7 +4,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { failoverSummary, failoverText } from "../../../common/display/failover-text.js";
 import { FIRST_CHOICE } from "../../../common/model/failover.js";
 import type { FailoverSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { failoverReport } from "../../state/failover-report.js";
+import { failoverReport } from "../../state/failover/failover-report.js";
 import type { FailoverRecord } from "../../state/model.js";
 import { clusterConfig } from "../../state/state.js";
 import type { ControlContext } from "../context.js";

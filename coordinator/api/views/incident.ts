@@ -3,7 +3,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Grant } from "../../../common/auth/roles.js";
 import { callerWords, toldWords } from "../../../common/display/incident-text.js";
 import type { IncidentSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { affectedClusters } from "../../state/incidents.js";
+import { affectedClusters } from "../../state/triggers/incidents.js";
 import type { IncidentRecord, StateView } from "../../state/model.js";
 
 /** An incident as far as it is about clusters that somebody may see; null: about none of them. */

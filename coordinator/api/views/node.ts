@@ -3,7 +3,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { nodeStateToWire } from "../../../common/wire/ballot.js";
 import type { NodeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { returnAtMs } from "../../state/damping.js";
+import { returnAtMs } from "../../state/nodes/damping.js";
 import { isActive } from "../../state/state.js";
 import type { NodeRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";

@@ -5,8 +5,8 @@ import type { ClusterConfig, TriggerConfig } from "../../../common/config/model.
 import type { RunSchema, TriggerSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { describeAction, describeCommand } from "../../../triggers/describe-action.js";
 import type { RunRecord, StateView } from "../../state/model.js";
-import { currentRuns } from "../../state/host-runs.js";
-import { hostName } from "../../state/run-records.js";
+import { currentRuns } from "../../state/triggers/host-runs.js";
+import { hostName } from "../../state/triggers/run-records.js";
 import { coordinatorOf } from "../../triggers/run-owners.js";
 
 /** One execution of a trigger. */

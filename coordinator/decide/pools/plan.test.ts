@@ -7,7 +7,7 @@ import { encodeCommand } from "../../state/codec.js";
 import type { Command } from "../../state/commands.js";
 import { FEATURE_LEVEL } from "../../state/features.js";
 import { StateMachine } from "../../state/machine.js";
-import { isWanted, poolServersOf } from "../../state/pool-servers.js";
+import { isWanted, poolServersOf } from "../../state/nodes/pool-servers.js";
 import { poolChores } from "./plan.js";
 
 /** A tier whose agents do at once, or never, what they are told. */

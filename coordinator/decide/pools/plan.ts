@@ -12,7 +12,7 @@ import { counted } from "../../../common/text/plural.js";
 import { allows } from "../../state/features.js";
 import type { Command } from "../../state/commands.js";
 import type { NodeRecord, PoolServerRecord, StateView } from "../../state/model.js";
-import { ableAgents, failedServersOf, poolServersOf, standingOf } from "../../state/pool-servers.js";
+import { ableAgents, failedServersOf, poolServersOf, standingOf } from "../../state/nodes/pool-servers.js";
 import { clusterConfig, clusterNodes } from "../../state/state.js";
 import type { Chore } from "../housekeeping.js";
 

@@ -19,7 +19,7 @@ import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { bundleFixture } from "../../../test/support/delivery-fixtures.js";
 import { fakeReplica } from "../../../test/support/fake-replica.js";
 import { until } from "../../../test/support/until.js";
-import { NOT_CONNECTED } from "../../state/deliveries.js";
+import { NOT_CONNECTED } from "../../state/proxies/deliveries.js";
 import { EnvoyService } from "./service.js";
 
 test("an Envoy that died with its coordinator is unreachable, and one that another serves is not", async (t) => {

@@ -22,7 +22,7 @@ import type { ReplicatedLog } from "../../log/replicated-log.js";
 import type { Replica } from "../../replica/replica.js";
 import { KINDS, TYPES, TYPE_PREFIX } from "../../../common/model/envoy-resources.js";
 import type { Kind } from "../../../common/model/envoy-resources.js";
-import { FORGOTTEN_MS, NOT_CONNECTED } from "../../state/deliveries.js";
+import { FORGOTTEN_MS, NOT_CONNECTED } from "../../state/proxies/deliveries.js";
 import { committedLine } from "../ledger.js";
 import type { LedgerLine } from "../ledger.js";
 import { DeliveryRecorder } from "../recorder.js";

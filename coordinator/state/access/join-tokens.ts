@@ -1,0 +1,126 @@
+import { counted } from "../../../common/text/plural.js";
+import { makeRoom } from "../bounds.js";
+import { ACCEPTED, refused } from "../context.js";
+import type { Context } from "../context.js";
+import { allows } from "../features.js";
+import type { CommandResult, JoinTokenRecord, MemberRecord } from "../model.js";
+
+/** So long after a token's end it is still listed, milliseconds: whoever wonders who used it looks within days. */
+const KEPT_MS = 7 * 86_400_000;
+const TOKENS_MAX = 1_000;
+const HINT = "create a new one with duckctl tokens create ID";
+
+/** Whom it lets in. */
+export function describeJoiner({
+  coordinatorId,
+  agents,
+}: Pick<JoinTokenRecord, "coordinatorId" | "agents">): string {
+  return agents === undefined
+    ? `coordinator "${coordinatorId}"`
+    : `up to ${counted(agents.uses, "agent")} named "${agents.names}"`;
+}
+
+/** Only the first secret takes effect. */
+type SetJoinSecretCommand = { readonly type: "setJoinSecret"; readonly secret: string };
+
+export function setJoinSecret(context: Context, { secret }: SetJoinSecretCommand): CommandResult {
+  if (context.state.joinSecret === "") context.state.joinSecret = secret;
+  return ACCEPTED;
+}
+
+/** The entry's author is recorded as the token's creator. */
+type AddJoinTokenCommand = {
+  readonly type: "addJoinToken";
+  readonly token: Pick<JoinTokenRecord, "id" | "coordinatorId" | "expiresAtMs" | "agents">;
+};
+
+export function addJoinToken(context: Context, { token }: AddJoinTokenCommand): CommandResult {
+  const { state, atMs, by } = context;
+  for (const { id, expiresAtMs } of state.joinTokens.values())
+    if (expiresAtMs + KEPT_MS <= atMs) state.joinTokens.delete(id);
+  const isOver = ({ end, expiresAtMs: untilMs }: JoinTokenRecord): boolean =>
+    allows(state, "madeRoom") && (end !== null || untilMs <= atMs);
+  if (!makeRoom(state.joinTokens, TOKENS_MAX, isOver))
+    return refused(
+      "CONFLICT",
+      `The limit of ${TOKENS_MAX} join tokens is reached: revoke some, or wait until they expire`,
+    );
+  const { id, coordinatorId, expiresAtMs, agents } = token;
+  if (state.joinTokens.has(id)) return refused("CONFLICT", `Join token "${id}" already exists`);
+  const made = { id, coordinatorId, by, madeAtMs: atMs, expiresAtMs, end: null };
+  state.joinTokens.set(id, agents === undefined ? made : { ...made, agents });
+  context.emit({
+    type: "token.created",
+    message: `A join token for ${describeJoiner(token)} was created; it expires at ${dateOf(expiresAtMs)}`,
+    data: { token: id, coordinator: coordinatorId, by },
+  });
+  return ACCEPTED;
+}
+
+type RevokeJoinTokenCommand = { readonly type: "revokeJoinToken"; readonly tokenId: string };
+
+/** Idempotent, but for one that was used: whoever joined with it is a member, and revoking would not change that. */
+export function revokeJoinToken(context: Context, { tokenId }: RevokeJoinTokenCommand): CommandResult {
+  const { state, atMs, by } = context;
+  const token = state.joinTokens.get(tokenId);
+  if (token === undefined) return refused("NOT_FOUND", `Join token "${tokenId}" not found`);
+  if (token.end?.kind === "used") {
+    const [used, remedy] =
+      token.agents === undefined
+        ? [
+            wasUsed(token),
+            `to remove that coordinator, run duckctl coordinators remove ${token.coordinatorId}`,
+          ]
+        : ["has no uses left", "to remove an agent, run duckctl agents remove AGENT"];
+    return refused("CONFLICT", `Cannot revoke join token "${tokenId}": it ${used}; ${remedy}`);
+  }
+  if (token.end !== null) return ACCEPTED;
+  state.joinTokens.set(tokenId, { ...token, end: { kind: "revoked", atMs, by } });
+  context.emit({
+    type: "token.revoked",
+    message: `The join token for ${describeJoiner(token)} was revoked`,
+    data: { token: tokenId, coordinator: token.coordinatorId, by },
+  });
+  return ACCEPTED;
+}
+
+/** Why a member may not join with a token; null: it may. The same one may show it again, as its answer may get lost. */
+export function tokenRefusal(
+  { state, atMs }: Context,
+  id: string,
+  member: Pick<MemberRecord, "id" | "diskId">,
+  known: MemberRecord | undefined,
+): CommandResult | null {
+  const token = state.joinTokens.get(id);
+  if (token === undefined)
+    return refused("NOT_ADMITTED", `The coordinators do not know this join token: ${HINT}`);
+  if (token.coordinatorId !== member.id)
+    return refused("NOT_ADMITTED", `The join token is for coordinator "${token.coordinatorId}"`);
+  if (token.end?.kind === "revoked") {
+    const when = dateOf(token.end.atMs);
+    return refused("NOT_ADMITTED", `The join token was revoked at ${when}: ${HINT}`);
+  }
+  if (token.end !== null) {
+    const isRepeated = known?.removedAtMs === null && known.diskId === member.diskId;
+    return isRepeated
+      ? null
+      : refused("NOT_ADMITTED", `The join token is single-use and ${wasUsed(token)}: ${HINT}`);
+  }
+  if (token.expiresAtMs <= atMs)
+    return refused("NOT_ADMITTED", `The join token expired at ${dateOf(token.expiresAtMs)}: ${HINT}`);
+  return null;
+}
+
+/** After `tokenRefusal` found nothing. */
+export function spend({ state, atMs, by }: Context, id: string): void {
+  const token = state.joinTokens.get(id);
+  if (token?.end === null) state.joinTokens.set(id, { ...token, end: { kind: "used", atMs, by } });
+}
+
+function wasUsed({ coordinatorId, end }: JoinTokenRecord): string {
+  return `was already used by coordinator "${coordinatorId}" at ${dateOf(end?.atMs ?? 0)}`;
+}
+
+function dateOf(atMs: number): string {
+  return new Date(atMs).toISOString();
+}

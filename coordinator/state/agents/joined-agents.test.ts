@@ -1,0 +1,127 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { restore, snapshotOf } from "../../../test/support/snapshots.js";
+import type { Command } from "../commands.js";
+import { encodeCommand } from "../codec.js";
+import { StateMachine } from "../machine.js";
+import type { CommandResult } from "../model.js";
+
+const DAY_MS = 86_400_000;
+
+function tierWith(names = "web-*", uses = 2) {
+  const machine = new StateMachine();
+  const apply = (command: Command, atMs = 1_000): CommandResult => {
+    const index = machine.view.index + 1;
+    const payload = encodeCommand({ atMs, by: 'api:agent "x" at 10.0.0.7:1', command });
+    return machine.apply({ index, term: 1, payload }).result;
+  };
+  apply({ type: "raiseFeatureLevel", level: 11, version: "1.0.0" });
+  const token = { id: "t1", coordinatorId: "", expiresAtMs: DAY_MS, agents: { names, uses, used: 0 } };
+  apply({ type: "addJoinToken", token });
+  const join = (agentId: string, fingerprint: string, atMs = 1_000, endsAtMs = 90 * DAY_MS): CommandResult =>
+    apply(
+      { type: "certifyAgent", agentId, certificate: { fingerprint, endsAtMs }, shown: { token: "t1" } },
+      atMs,
+    );
+  return { machine, apply, join };
+}
+
+function why(result: CommandResult): string {
+  assert.ok(!result.isAccepted, "it was accepted");
+  return result.message;
+}
+
+test("a token lets in as many agents as it says, by the names that it says, while it lasts", () => {
+  const { machine, join, apply } = tierWith();
+
+  assert.match(why(join("db-1", "aa")), /for agents named "web-\*", but this agent's ID is "db-1"/);
+  assert.ok(join("web-1", "aa").isAccepted);
+  assert.match(why(join("web-2", "bb", DAY_MS)), /expired at/);
+  const { machine: other, join: joinOther } = tierWith("*", 1);
+  assert.ok(joinOther("a", "aa").isAccepted);
+  assert.match(why(joinOther("b", "bb")), /has no uses left \(it was valid for 1 agent\)/);
+  assert.equal(other.view.joinTokens.get("t1")?.end?.kind, "used");
+
+  assert.equal(machine.view.joinTokens.get("t1")?.agents?.used, 1);
+  assert.ok(apply({ type: "revokeJoinToken", tokenId: "t1" }).isAccepted);
+  assert.match(why(join("web-3", "cc")), /was revoked/);
+});
+
+test("the same agent may ask again, as the answer may get lost, and another one never gets its name", () => {
+  const { machine, join } = tierWith("*", 2);
+
+  join("web-1", "aa");
+  const again = join("web-1", "aa");
+  const thief = join("web-1", "bb");
+
+  assert.ok(again.isAccepted);
+  assert.match(why(thief), /Agent "web-1" already exists: .*--id.*duckctl agents remove web-1/);
+  assert.equal(machine.view.joinTokens.get("t1")?.agents?.used, 1);
+  // Once its certificate has ended it is nobody any more.
+  assert.ok(join("web-2", "cc", 1_000, 2_000).isAccepted);
+  assert.match(why(join("web-2", "dd", 1_999)), /it was valid for 2 agents\)/);
+});
+
+test("the name of an agent with a certificate of an authority is taken, too", () => {
+  const { apply, join } = tierWith();
+  const agent = { id: "web-1", bootId: "b", host: "web-1", zone: "", labels: {}, version: "1", proxies: [] };
+  apply({ type: "agentFound", agent });
+
+  assert.match(why(join("web-1", "aa")), /Agent "web-1" already exists on web-1/);
+});
+
+test("an agent is known by its next certificate and the one that it has, and renews only its own", () => {
+  const { machine, join, apply } = tierWith();
+  join("web-1", "aa");
+  join("web-2", "bb");
+  const renew = (agentId: string, from: string, fingerprint: string, days = 91) =>
+    apply({
+      type: "certifyAgent",
+      agentId,
+      certificate: { fingerprint, endsAtMs: days * DAY_MS },
+      shown: { certificate: from },
+    });
+
+  assert.match(why(renew("web-1", "bb", "xx")), /certificate of agent "web-1" is not registered/);
+  assert.ok(renew("web-1", "aa", "a2").isAccepted);
+  assert.match(why(renew("web-1", "aa", "a3")), /in the last 24 hours/);
+  // It could not keep that one, and tries again.
+  assert.ok(renew("web-1", "aa", "a3", 92).isAccepted);
+
+  const known = machine.view.joinedAgents.get("web-1") ?? [];
+  assert.deepEqual(
+    known.map(({ fingerprint }) => fingerprint),
+    ["a3", "aa"],
+  );
+});
+
+test("who removes an agent ends its certificate, which tidying up does not", () => {
+  const { machine, join, apply } = tierWith();
+  join("web-1", "aa");
+  const agent = { id: "web-1", bootId: "b", host: "web-1", zone: "", labels: {}, version: "1", proxies: [] };
+  apply({ type: "agentFound", agent });
+  const remove = { type: "removeAgent", agentId: "web-1", isForGood: true } as const;
+
+  assert.match(why(apply(remove)), /it is still connected/);
+  apply({ type: "agentLost", agentId: "web-1", bootId: "b", cause: "" });
+  apply({ type: "removeAgent", agentId: "web-1" });
+  assert.ok(machine.view.joinedAgents.has("web-1"));
+
+  apply({ type: "agentFound", agent });
+  assert.ok(apply({ ...remove, isConnectedToo: true }).isAccepted);
+  assert.ok(!machine.view.joinedAgents.has("web-1") && !machine.view.agents.has("web-1"));
+  // A host that was never heard of again has its name back, too.
+  join("web-2", "bb");
+  assert.ok(apply({ ...remove, agentId: "web-2" }).isAccepted);
+  assert.match(why(apply({ ...remove, agentId: "web-2" })), /Agent "web-2" not found/);
+});
+
+test("who joined with which token is in the audit trail, and stays in snapshots", () => {
+  const { machine, join } = tierWith();
+  join("web-1", "aa");
+
+  const lines = machine.view.audit.map(({ by, what }) => `${by}: ${what}`);
+  assert.ok(lines.includes('agent "x" at 10.0.0.7:1: join as agent web-1 with token t1'), lines.join("\n"));
+  assert.ok(lines.some((line) => line.endsWith('make a join token for up to 2 agents named "web-*"')));
+  assert.deepEqual(restore(snapshotOf(machine)).view.joinedAgents, machine.view.joinedAgents);
+});

@@ -1,0 +1,236 @@
+import { nodeKey } from "../../../common/model/node.js";
+import type { ClusterConfig, NodeConfig, ReplicatedConfig } from "../../../common/config/model.js";
+import { counted } from "../../../common/text/plural.js";
+import { ACCEPTED, refused } from "../context.js";
+import type { Context } from "../context.js";
+import { differenceOf, keepFormer, wordsOf } from "./config-history.js";
+import { asStored, configAtLevel } from "../migrate.js";
+import type { CommandResult, ConfigRecord, NodeRecord, StateView } from "../model.js";
+import {
+  changeAttributes,
+  configuredOverlay,
+  newNode,
+  overlayNode,
+  passesWithoutChecks,
+  sameAttributes,
+  UNCHECKED_CAUSE,
+} from "../nodes/nodes.js";
+import { beginRollouts } from "../proxies/rollouts.js";
+import { cancelOrphanedRuns } from "../triggers/runs.js";
+import { clusterConfig, clusterNodes, heldStateOf, stableJson } from "../state.js";
+
+type ApplyConfigCommand = {
+  readonly type: "applyConfig";
+  readonly config: ReplicatedConfig;
+  readonly yaml: string;
+  readonly source: "file" | "api";
+  /** Hash of the file's text if the source is "file", else empty. */
+  readonly fileHash: string;
+  /** Reject the command unless this is the current revision. */
+  readonly ifRevision: number | null;
+  /** Absent: the operator gave no reason. */
+  readonly reason?: string;
+};
+
+/**
+ * Makes a configuration the tier's. Nodes follow the *difference* between the old text and the new one:
+ * a node that the API removed stays away as long as its own line is unchanged, and nodes that the API or
+ * an agent added stay whatever the text says (docs/decisions/file-and-api-nodes.md).
+ */
+export function applyConfig(context: Context, command: ApplyConfigCommand): CommandResult {
+  const { state } = context;
+  const before = state.config;
+  if (command.ifRevision !== null && command.ifRevision !== before.revision) {
+    const message = `Cannot apply the configuration: it is based on revision ${command.ifRevision}, but the current revision is ${before.revision}`;
+    return refused("CONFLICT", message);
+  }
+  const fileHash = command.source === "file" ? command.fileHash : before.fileHash;
+  // Stored forms are compared so that every version derives the same revisions from one log.
+  const isSame =
+    before.revision > 0 &&
+    command.yaml === before.yaml &&
+    stableJson(asStored(command.config)) === stableJson(asStored(before.value));
+  if (isSame) {
+    state.config = { ...before, source: command.source, fileHash };
+    return ACCEPTED;
+  }
+  const { config: value, yaml, source } = command;
+  touchAll(context, Object.keys(before.value.clusters), Object.keys(value.clusters));
+  const { level } = state.featureLevel;
+  const difference = differenceOf(
+    configAtLevel(before.value, level).clusters,
+    configAtLevel(value, level).clusters,
+  );
+  const origin = keepFormer(context, command);
+  state.config = { revision: context.index, source, fileHash, yaml, value, ...origin };
+  removeClusters(context, before);
+  for (const cluster of Object.values(value.clusters)) {
+    applyCluster(context, cluster, clusterConfig({ config: before }, cluster.name));
+  }
+  cancelOrphanedRuns(context);
+  dropDeliveries(context, before.value.balancers);
+  beginRollouts(context, before.value.balancers);
+  const count = Object.keys(value.clusters).length;
+  const why = command.reason === undefined ? {} : { reason: command.reason };
+  context.emit({
+    type: "config",
+    message: [
+      `Applied a configuration with ${counted(count, "cluster")} from ${wordOf(context.by, source)}`,
+      ...wordsOf(difference),
+      ...Object.values(why),
+    ].join("; "),
+    data: {
+      revision: context.index,
+      replaced: before.revision,
+      source,
+      by: context.by,
+      ...difference,
+      ...why,
+    },
+  });
+  return ACCEPTED;
+}
+
+/** Whose word it was. Entries of older programs do not name the coordinator whose file it was. */
+function wordOf(by: string, source: "file" | "api"): string {
+  if (source === "api") return `the API (${by})`;
+  const [, coordinator] = /^file:(.+)$/.exec(by) ?? [];
+  return coordinator === undefined ? "the file" : `the file of coordinator "${coordinator}"`;
+}
+
+/**
+ * What users lose when a configuration is applied: clusters that go, those that are left with less than half of
+ * their nodes, and a living primary whose replicas stay. For whoever asks before.
+ */
+export function lossesOf(
+  state: Pick<StateView, "config" | "nodes">,
+  next: ReplicatedConfig,
+): readonly string[] {
+  return Object.values(state.config.value.clusters).flatMap((former) => {
+    const { name } = former;
+    const nodes = clusterNodes(state, name);
+    const wanted = clusterConfig({ config: { ...state.config, value: next } }, name);
+    if (wanted === undefined) {
+      return [`cluster "${name}"${nodes.length === 0 ? "" : ` with ${counted(nodes.length, "node")}`}`];
+    }
+    const listed = new Set(wanted.nodes.map(({ addr }) => addr));
+    const gone = former.nodes.filter(
+      ({ addr }) => !listed.has(addr) && state.nodes.get(nodeKey({ cluster: name, addr }))?.source === "file",
+    );
+    const formerly = new Set(former.nodes.map(({ addr }) => addr));
+    const added = wanted.nodes.filter(
+      ({ addr }) => !formerly.has(addr) && !state.nodes.has(nodeKey({ cluster: name, addr })),
+    ).length;
+    const isMost = (nodes.length - gone.length + added) * 2 < nodes.length;
+    if (isMost) return [`${gone.length} of ${counted(nodes.length, "node")} of cluster "${name}"`];
+    const primary = missedPrimary(nodes, new Set(gone.map(({ addr }) => addr)));
+    return primary === undefined ? [] : [`the primary ${primary.addr} of cluster "${name}"`];
+  });
+}
+
+/** No text says who leads by now, and nobody replaces a primary that lives. */
+function missedPrimary(nodes: readonly NodeRecord[], gone: ReadonlySet<string>): NodeRecord | undefined {
+  const primaries = nodes.filter((node) => node.role === "primary" && heldStateOf(node) !== "down");
+  const isFollowed = nodes.some(({ role, addr }) => role === "replica" && !gone.has(addr));
+  return isFollowed && primaries.every(({ addr }) => gone.has(addr)) ? primaries[0] : undefined;
+}
+
+function touchAll(context: Context, ...names: readonly (readonly string[])[]): void {
+  for (const name of names.flat()) context.touch(name);
+}
+
+function removeClusters(context: Context, before: ConfigRecord): void {
+  for (const name of Object.keys(before.value.clusters)) {
+    if (clusterConfig(context.state, name) !== undefined) continue;
+    for (const node of clusterNodes(context.state, name)) context.removeNode(node);
+  }
+}
+
+function applyCluster(context: Context, cluster: ClusterConfig, before: ClusterConfig | undefined): void {
+  const former = new Map((before?.nodes ?? []).map((node) => [node.addr, node]));
+  const listed = new Set(cluster.nodes.map((node) => node.addr));
+  for (const { addr } of former.values()) {
+    const node = context.state.nodes.get(nodeKey({ cluster: cluster.name, addr }));
+    if (!listed.has(addr) && node?.source === "file") context.removeNode(node);
+  }
+  for (const node of cluster.nodes) applyNode(context, cluster, node, former.get(node.addr));
+  if (passesWithoutChecks(cluster) && before !== undefined && !passesWithoutChecks(before)) {
+    trustAll(context, cluster);
+  }
+}
+
+function applyNode(
+  context: Context,
+  cluster: ClusterConfig,
+  wanted: NodeConfig,
+  former: NodeConfig | undefined,
+): void {
+  if (former !== undefined && isSameNode(former, wanted)) return;
+  const { addr, attributes } = wanted;
+  const overlay = configuredOverlay(wanted);
+  const existing = context.state.nodes.get(nodeKey({ cluster: cluster.name, addr }));
+  if (existing === undefined) {
+    context.addNode(
+      newNode(context, { cluster, addr, attributes, source: "file", declaredBy: null, overlay }),
+    );
+    return;
+  }
+  changeAttributes(context, { ...existing, source: "file", declaredBy: null }, attributes);
+  applyConfiguredOverlay(context, existing, wanted, former);
+}
+
+/** The text changes only an overlay that it set itself: an operator's word stays. */
+function applyConfiguredOverlay(
+  context: Context,
+  existing: NodeRecord,
+  wanted: NodeConfig,
+  former: NodeConfig | undefined,
+): void {
+  const before = former === undefined ? null : configuredOverlay(former);
+  const after = configuredOverlay(wanted);
+  if (before?.kind === after?.kind) return;
+  const isFromText = existing.overlay === null || existing.overlay.kind === before?.kind;
+  const node = context.state.nodes.get(nodeKey(existing));
+  if (!isFromText || node === undefined) return;
+  overlayNode(context, node, after, after?.reason ?? "changed in the configuration");
+}
+
+function trustAll(context: Context, cluster: ClusterConfig): void {
+  for (const node of clusterNodes(context.state, cluster.name)) {
+    if (node.state === "healthy") continue;
+    const { addr, state: from } = node;
+    context.replaceNode({
+      ...node,
+      state: "healthy",
+      heldState: "healthy",
+      cause: UNCHECKED_CAUSE,
+      isConclusive: false,
+      sinceMs: context.atMs,
+    });
+    context.transitions.push({ cluster: cluster.name, addr, from, to: "healthy", cause: UNCHECKED_CAUSE });
+    context.emit({
+      type: "state",
+      cluster: cluster.name,
+      addr,
+      message: `${from} → healthy: ${UNCHECKED_CAUSE}`,
+      data: { from, to: "healthy", cause: UNCHECKED_CAUSE, isConclusive: false },
+    });
+  }
+}
+
+function isSameNode(a: NodeConfig, b: NodeConfig): boolean {
+  return (
+    a.isDisabled === b.isDisabled && a.isSpare === b.isSpare && sameAttributes(a.attributes, b.attributes)
+  );
+}
+
+/** What proxies have taken says nothing of those of another type, or of those that others write to. */
+function dropDeliveries({ state }: Context, before: ReplicatedConfig["balancers"]): void {
+  const { deliveries, config } = state;
+  for (const [key, { balancer }] of deliveries) {
+    const [old, next] = [before, config.value.balancers].map((each) =>
+      Object.hasOwn(each, balancer) ? each[balancer] : undefined,
+    );
+    if (next === undefined || old?.type !== next.type || old.deliver !== next.deliver) deliveries.delete(key);
+  }
+}

@@ -1,0 +1,146 @@
+import { nodeKey } from "../../../common/model/node.js";
+import { MAX_FAILOVERS, MAX_FAILOVER_STEPS } from "../bounds.js";
+import { ACCEPTED, refused } from "../context.js";
+import type { Context } from "../context.js";
+import { reportBegin, reportEnd, reportLoss } from "./failover-events.js";
+import { allows } from "../features.js";
+import type {
+  CommandResult,
+  DatasetBackup,
+  FailoverEnd,
+  FailoverRecord,
+  FailoverStep,
+  NodeRecord,
+  ReplicationEvidence,
+  StateView,
+} from "../model.js";
+import { currentPrimary, primaryRecord } from "./primary.js";
+import { clusterConfig } from "../state.js";
+
+export function failoverUnderWay(
+  state: Pick<StateView, "failovers">,
+  cluster: string,
+): FailoverRecord | undefined {
+  return [...state.failovers.values()].find((each) => each.cluster === cluster && each.end === null);
+}
+
+/** The node has never replicated in its cluster. If it is a primary, its data belongs to something else. */
+export function isStranger(
+  state: Pick<StateView, "config" | "failovers" | "featureLevel">,
+  { cluster, addr, hasJoined }: NodeRecord,
+): boolean {
+  if (hasJoined === true || clusterConfig(state, cluster)?.failover !== "auto") return false;
+  return allows(state, "formation") && (primaryRecord(state, cluster)?.to ?? addr) !== addr;
+}
+
+/** A cluster has at most one failover in progress. */
+type BeginFailoverCommand = {
+  readonly type: "beginFailover";
+  readonly cluster: string;
+  readonly from: string | null;
+  readonly to: string;
+  readonly reason?: string;
+};
+
+export function beginFailover(
+  context: Context,
+  { cluster, from, to, reason }: BeginFailoverCommand,
+): CommandResult {
+  const { state, index, atMs, by } = context;
+  if (!state.nodes.has(nodeKey({ cluster, addr: to })))
+    return refused("NOT_FOUND", `Node ${to} not found in cluster "${cluster}"`);
+  const other = failoverUnderWay(state, cluster);
+  if (other !== undefined) {
+    const message = `Cluster "${cluster}" is already changing its primary to ${other.to}`;
+    return refused("CONFLICT", message);
+  }
+  const id = String(index);
+  const replaced = from ?? lostPrimary(context, cluster, to);
+  const details = allows(state, "replicationEvidence")
+    ? { ...(replaced === null ? {} : { replaced }), ...(reason === undefined ? {} : { reason }) }
+    : {};
+  const record = { id, cluster, from, to, by, beganAtMs: atMs, end: null, ...details };
+  state.failovers.set(id, record);
+  forgetOldest(state);
+  reportBegin(context, record);
+  return ACCEPTED;
+}
+
+/** Without `failover: auto` there may be no committed primary, or other tools may have changed the roles since. */
+function lostPrimary({ state }: Context, cluster: string, to: string): string | null {
+  const isManual = clusterConfig(state, cluster)?.failover !== "auto";
+  const observed = isManual ? currentPrimary(state, cluster)?.node.addr : undefined;
+  return observed !== undefined && observed !== to ? observed : (primaryRecord(state, cluster)?.to ?? null);
+}
+
+/** The newest completed record of a cluster names its primary, and is always kept. */
+function forgetOldest(state: Context["state"]): void {
+  const over = [...state.failovers.values()].filter(({ end }) => end !== null);
+  const inForce = new Map<string, string>();
+  if (allows(state, "keptPrimaries"))
+    for (const { id, cluster, end } of over)
+      if (end?.isDone === true && clusterConfig(state, cluster) !== undefined) inForce.set(cluster, id);
+  const history = over.filter(({ id, cluster }) => inForce.get(cluster) !== id);
+  for (const { id } of history.slice(0, -MAX_FAILOVERS)) state.failovers.delete(id);
+}
+
+type EndFailoverCommand = Omit<FailoverEnd, "atMs"> & {
+  readonly type: "endFailover";
+  readonly id: string;
+  readonly replication?: ReplicationEvidence;
+};
+
+export function endFailover(
+  context: Context,
+  { type: _type, id, replication, ...end }: EndFailoverCommand,
+): CommandResult {
+  const { state, atMs, index } = context;
+  const known = state.failovers.get(id);
+  if (known === undefined || known.end !== null)
+    return refused("CONFLICT", `Failover ${id} has already ended`);
+  const { cluster, to } = known;
+  const isNewPrimary = to !== primaryRecord(state, cluster)?.to;
+  const place = allows(state, "failoverEnds") ? { index } : {};
+  const record = {
+    ...known,
+    end: { ...end, ...place, atMs },
+    ...(replication === undefined ? {} : { replication }),
+  };
+  state.failovers.set(id, record);
+  const primary = state.nodes.get(nodeKey({ cluster, addr: to }));
+  if (end.isDone && primary !== undefined && allows(state, "formation"))
+    context.replaceNode({ ...primary, hasJoined: true });
+  reportEnd(context, record, { end, isNewPrimary });
+  return ACCEPTED;
+}
+
+/** Adds steps or the measured data loss to a failover's record. */
+type NoteFailoverCommand = {
+  readonly type: "noteFailover";
+  readonly id: string;
+  readonly steps: readonly FailoverStep[];
+  readonly lostBytes?: number;
+  readonly backup?: DatasetBackup;
+  readonly replication?: ReplicationEvidence;
+};
+
+export function noteFailover(
+  context: Context,
+  { id, steps, lostBytes, backup, replication }: NoteFailoverCommand,
+): CommandResult {
+  const { state } = context;
+  const known = state.failovers.get(id);
+  if (known === undefined) return refused("NOT_FOUND", `Failover ${id} is not in the failover history`);
+  const all = [...(known.steps ?? []), ...steps].slice(0, MAX_FAILOVER_STEPS);
+  state.failovers.set(id, {
+    ...known,
+    ...(replication === undefined ? {} : { replication }),
+    steps: all,
+    ...(lostBytes === undefined ? {} : { lostBytes }),
+    ...(backup === undefined
+      ? {}
+      : { backups: [...(known.backups ?? []), backup].slice(-MAX_FAILOVER_STEPS) }),
+  });
+  reportLoss(context, known, { lostBytes, backup });
+  return ACCEPTED;
+}

@@ -1,0 +1,61 @@
+/** The one rule for which node is the primary of a Redis cluster. Routing, discovery and failover all use it. */
+import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
+import type { FailoverPolicy } from "../../../common/config/model.js";
+import { nodeKey } from "../../../common/model/node.js";
+import type { FailoverEnd, FailoverRecord, NodeRecord, StateView } from "../model.js";
+import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
+
+/** The newest completed change of a cluster's primary. Its `to` is the committed primary. */
+export type PrimaryRecord = FailoverRecord & { readonly end: FailoverEnd };
+
+export function primaryRecord(
+  state: Pick<StateView, "failovers">,
+  cluster: string,
+): PrimaryRecord | undefined {
+  let newest: FailoverRecord | undefined;
+  for (const record of state.failovers.values())
+    if (record.cluster === cluster && record.end?.isDone === true) newest = record;
+  return newest as PrimaryRecord | undefined;
+}
+
+export type Primary = {
+  readonly node: NodeRecord;
+  /** False: the node is down, fenced or taken out by an operator, so it gets no traffic. */
+  readonly isServing: boolean;
+};
+
+/**
+ * With `failover: auto` the primary is the committed one, whatever other nodes claim. Otherwise operators or other
+ * tools may change roles, so a node that reports the primary role takes the place of a committed one that does not.
+ * Null: no node is known to be or to have been the primary.
+ */
+export function currentPrimary(
+  state: Pick<StateView, "config" | "nodes" | "failovers">,
+  cluster: string,
+): Primary | null {
+  const record = primaryRecord(state, cluster);
+  const committed = record === undefined ? undefined : state.nodes.get(nodeKey({ cluster, addr: record.to }));
+  if (committed !== undefined) {
+    // Health checks that predate the promotion describe a replica, perhaps a fenced one. Clients do not wait for newer ones.
+    const isRunning = record?.end.run !== undefined || heldStateOf(committed) !== "down";
+    const isJustPromoted = isRunning && committed.cutIndex < (record?.end.index ?? 0);
+    const isServing = isJustPromoted ? committed.overlay === null : servesAsPrimary(committed);
+    if (isServing || clusterConfig(state, cluster)?.failover === "auto")
+      return { node: committed, isServing };
+  }
+  const claimants = clusterNodes(state, cluster)
+    .filter(({ role }) => role === "primary")
+    .sort((left, right) => left.cutIndex - right.cutIndex);
+  const serving = claimants.find(servesAsPrimary);
+  if (serving !== undefined) return { node: serving, isServing: true };
+  const last = claimants.find((node) => node === committed) ?? claimants[0] ?? committed;
+  return last === undefined ? null : { node: last, isServing: false };
+}
+
+function servesAsPrimary(node: NodeRecord): boolean {
+  return node.role === "primary" && node.overlay === null && heldStateOf(node) !== "down";
+}
+
+export function failoverPolicyOf(state: Pick<StateView, "config">, cluster: string): FailoverPolicy {
+  return clusterConfig(state, cluster)?.failoverPolicy ?? CONFIG_DEFAULTS.failover;
+}

@@ -1,0 +1,252 @@
+import { canonicalAddress } from "../../../common/model/address.js";
+import type { ClusterConfig, NodeConfig } from "../../../common/config/model.js";
+import { messageOf } from "../../../common/errors.js";
+import { nodeKey } from "../../../common/model/node.js";
+import type { NodeAttributes, NodeRef, NodeSource, Overlay } from "../../../common/model/node.js";
+import { ACCEPTED, refused } from "../context.js";
+import type { Context } from "../context.js";
+import type { AgentRecord, CommandResult, NodeRecord } from "../model.js";
+import { firstRotation } from "./rotation.js";
+import { clusterConfig, declaredNodes, listed, stableJson } from "../state.js";
+import type { State } from "../state.js";
+
+export type NewNode = {
+  readonly cluster: ClusterConfig;
+  readonly addr: string;
+  readonly attributes: NodeAttributes;
+  readonly source: NodeSource;
+  readonly declaredBy: string | null;
+  readonly overlay: Overlay | null;
+};
+
+/** A node that enters the state: another one than any that had its address before. */
+export function newNode(context: Context, wish: NewNode): NodeRecord {
+  const isTrusted = passesWithoutChecks(wish.cluster);
+  const state = isTrusted ? "healthy" : "unknown";
+  return {
+    cluster: wish.cluster.name,
+    addr: wish.addr,
+    attributes: wish.attributes,
+    source: wish.source,
+    declaredBy: wish.declaredBy,
+    epoch: context.index,
+    state,
+    heldState: state,
+    cause: isTrusted ? UNCHECKED_CAUSE : "not checked yet",
+    isConclusive: false,
+    sinceMs: context.atMs,
+    cutIndex: 0,
+    overlay: wish.overlay,
+    rotation: firstRotation({ state, heldState: state }, context.atMs),
+    role: null,
+    standby: "",
+    zone: "",
+    damping: { penalty: 0, atMs: context.atMs },
+  };
+}
+
+export const UNCHECKED_CAUSE = "the cluster has no health checks, and pass_without_checks is set";
+
+export function passesWithoutChecks(cluster: ClusterConfig): boolean {
+  return cluster.checks.length === 0 && cluster.passWithoutChecks;
+}
+
+/** The overlay that a node's line in the configuration asks for. */
+export function configuredOverlay(node: NodeConfig): Overlay | null {
+  if (node.isDisabled) return { kind: "disabled", reason: "disabled in the configuration", untilMs: null };
+  if (node.isSpare) return { kind: "spare", reason: "spare in the configuration", untilMs: null };
+  return null;
+}
+
+/**
+ * Splits what a caller or an agent says of a node as the configuration's reader does: `disabled` and `spare`
+ * are no attributes to pass on, but the overlay that the node begins with.
+ */
+export function readWish(given: NodeAttributes, where: string): Pick<NewNode, "attributes" | "overlay"> {
+  const { disabled, spare, ...attributes } = given;
+  const kind = disabled === true ? "disabled" : spare === true ? "spare" : null;
+  return { attributes, overlay: kind === null ? null : { kind, reason: `${kind} ${where}`, untilMs: null } };
+}
+
+type AddNodeCommand = {
+  readonly type: "addNode";
+  readonly node: NodeRef;
+  readonly attributes: NodeAttributes;
+  /** Succeed if the node already exists with the same attributes. */
+  readonly isIdempotent: boolean;
+};
+
+export function addNode(context: Context, command: AddNodeCommand): CommandResult {
+  const { state } = context;
+  const { node } = command;
+  const { attributes, overlay } = readWish(command.attributes, "when it was added");
+  const cluster = clusterConfig(state, node.cluster);
+  if (cluster === undefined) return unknownCluster(state, `add node "${node.addr}"`, node.cluster);
+  const problem = addressProblem(node.addr);
+  if (problem !== null) return refused("INVALID_ARGUMENT", problem);
+  const existing = state.nodes.get(nodeKey(node));
+  if (existing !== undefined) {
+    if (command.isIdempotent && sameAttributes(existing.attributes, attributes)) return ACCEPTED;
+    const message = `Cannot add node "${node.addr}": it already exists in cluster "${node.cluster}" (source: ${sourceText(existing)})`;
+    return refused("CONFLICT", message);
+  }
+  context.addNode(
+    newNode(context, {
+      cluster,
+      addr: node.addr,
+      attributes,
+      source: "api",
+      declaredBy: null,
+      overlay,
+    }),
+  );
+  return ACCEPTED;
+}
+
+type RemoveNodeCommand = { readonly type: "removeNode"; readonly node: NodeRef; readonly reason: string };
+
+export function removeNode(context: Context, { node }: RemoveNodeCommand): CommandResult {
+  if (!context.state.nodes.has(nodeKey(node))) return unknownNode(context.state, "remove", node);
+  context.removeNode(node);
+  return ACCEPTED;
+}
+
+/** The complete list of an agent's nodes. Nodes that it declared earlier and omits now are removed. */
+type DeclareNodesCommand = {
+  readonly type: "declareNodes";
+  readonly agentId: string;
+  readonly nodes: readonly (NodeRef & { readonly attributes: NodeAttributes })[];
+};
+
+/**
+ * Nodes of clusters that are not configured are skipped, and an event says so: the rest of the agent's
+ * nodes must not wait for them.
+ */
+export function declareNodes(context: Context, command: DeclareNodesCommand): CommandResult {
+  const { state } = context;
+  const { agentId } = command;
+  for (const { addr } of command.nodes) {
+    const problem = addressProblem(addr);
+    if (problem !== null) return refused("INVALID_ARGUMENT", `Agent "${agentId}": ${problem}`);
+  }
+  const declared = new Set(command.nodes.map(nodeKey));
+  for (const node of declaredNodes(state, agentId))
+    if (node.source === "agent" && !declared.has(nodeKey(node))) context.removeNode(node);
+  for (const node of command.nodes) declareNode(context, agentId, node);
+  return ACCEPTED;
+}
+
+function declareNode(
+  context: Context,
+  agentId: string,
+  node: NodeRef & { readonly attributes: NodeAttributes },
+): void {
+  const { addr } = node;
+  const { attributes, overlay: own } = readWish(node.attributes, `as declared by agent "${agentId}"`);
+  const agent = context.state.agents.get(agentId);
+  const overlay = own ?? (agent === undefined ? null : hostOverlay(agent));
+  const cluster = clusterConfig(context.state, node.cluster);
+  if (cluster === undefined) {
+    context.emit({
+      type: "nodes",
+      cluster: node.cluster,
+      addr,
+      message: `Agent "${agentId}" declares node "${addr}" in cluster "${node.cluster}", which is not configured`,
+      data: { agent: agentId },
+    });
+    return;
+  }
+  const existing = context.state.nodes.get(nodeKey(node));
+  if (existing === undefined) {
+    context.addNode(
+      newNode(context, { cluster, addr, attributes, source: "agent", declaredBy: agentId, overlay }),
+    );
+    return;
+  }
+  // The file and the API keep what is theirs; a node that moved to another agent follows it.
+  if (existing.source !== "agent") return;
+  changeAttributes(context, { ...existing, declaredBy: agentId }, attributes);
+}
+
+/** Replaces a node's record, noting whether its attributes became others. Its state and epoch stay. */
+export function changeAttributes(context: Context, node: NodeRecord, attributes: NodeAttributes): void {
+  if (!sameAttributes(node.attributes, attributes)) context.touch(node.cluster).changed.push(node.addr);
+  context.replaceNode({ ...node, attributes });
+}
+
+type SetOverlayCommand = {
+  readonly type: "setOverlay";
+  readonly node: NodeRef;
+  readonly overlay: Overlay | null;
+  /** Reject the command unless the node's overlay expires at this time. Used to remove expired overlays. */
+  readonly ifUntilMs?: number;
+};
+
+export function setOverlay(context: Context, command: SetOverlayCommand): CommandResult {
+  const { node, overlay, ifUntilMs } = command;
+  const existing = context.state.nodes.get(nodeKey(node));
+  if (existing === undefined) return unknownNode(context.state, "change", node);
+  if (ifUntilMs !== undefined && existing.overlay?.untilMs !== ifUntilMs) {
+    return refused("CONFLICT", `The override of node "${node.addr}" was changed or removed in the meantime`);
+  }
+  if (overlay !== null && overlay.untilMs !== null && overlay.untilMs <= context.atMs) {
+    const message = `Cannot set ${overlay.kind} on node "${node.addr}": the end time is in the past`;
+    return refused("INVALID_ARGUMENT", message);
+  }
+  overlayNode(context, existing, overlay, overlay?.reason ?? "");
+  return ACCEPTED;
+}
+
+/** For nodes of a host that is drained, also for those that come while it is; null: it is not. */
+export function hostOverlay({ id, host, drain }: Pick<AgentRecord, "id" | "host" | "drain">): Overlay | null {
+  if (drain === undefined) return null;
+  const { reason, untilMs } = drain;
+  return { kind: "drain", reason: `host ${host}${reason === "" ? "" : `: ${reason}`}`, untilMs, host: id };
+}
+
+/** Puts an overlay on a node or takes it away, and says so. */
+export function overlayNode(context: Context, node: NodeRecord, overlay: Overlay | null, why: string): void {
+  if (stableJson(node.overlay) === stableJson(overlay)) return;
+  context.replaceNode({ ...node, overlay });
+  const what = overlay === null ? `override removed (was ${node.overlay?.kind ?? ""})` : overlay.kind;
+  context.emit({
+    type: "overlay",
+    cluster: node.cluster,
+    addr: node.addr,
+    message: why === "" ? what : `${what}: ${why}`,
+    data: { overlay, before: node.overlay, by: context.by },
+  });
+}
+
+export function sameAttributes(a: NodeAttributes, b: NodeAttributes): boolean {
+  return stableJson(a) === stableJson(b);
+}
+
+function addressProblem(addr: string): string | null {
+  try {
+    const canonical = canonicalAddress(addr);
+    return canonical === addr ? null : `Address "${addr}" must be written as "${canonical}"`;
+  } catch (thrown) {
+    return messageOf(thrown);
+  }
+}
+
+function sourceText(node: NodeRecord): string {
+  if (node.source === "agent") return `agent "${node.declaredBy ?? ""}"`;
+  return node.source === "file" ? "configuration" : "API";
+}
+
+function unknownCluster(state: State, action: string, cluster: string): CommandResult {
+  const known = listed(Object.keys(state.config.value.clusters).sort());
+  return refused("NOT_FOUND", `Cannot ${action}: cluster "${cluster}" not found; known clusters: ${known}`);
+}
+
+function unknownNode(state: State, action: string, node: NodeRef): CommandResult {
+  if (clusterConfig(state, node.cluster) === undefined) {
+    return unknownCluster(state, `${action} node "${node.addr}"`, node.cluster);
+  }
+  const known: string[] = [];
+  for (const each of state.nodes.values()) if (each.cluster === node.cluster) known.push(each.addr);
+  const message = `Cannot ${action} node "${node.addr}": not found in cluster "${node.cluster}"; known nodes: ${listed(known.sort())}`;
+  return refused("NOT_FOUND", message);
+}

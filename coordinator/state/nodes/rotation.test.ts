@@ -1,0 +1,228 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { nodeKey } from "../../../common/model/node.js";
+import type { Rotation } from "../../../common/model/node.js";
+import { POLICY, aCluster, aNode, aRecord, aState } from "../../../test/support/decision-fixtures.js";
+import type { NodeRecord } from "../model.js";
+import { clustersToRotate, dueRotations, firstRotation } from "./rotation.js";
+
+const NOW_MS = 1_000_000;
+
+/** A cluster whose rotation a test moves on in time. */
+class Pool {
+  readonly #state;
+  #atMs = NOW_MS;
+
+  constructor(records: readonly NodeRecord[], policy = POLICY) {
+    this.#state = aState([aCluster({ policy })], records);
+  }
+
+  change(index: number, changes: Partial<NodeRecord>): void {
+    const key = nodeKey(aNode(index));
+    const before = this.#state.nodes.get(key);
+    assert.ok(before !== undefined);
+    const heldState =
+      changes.state === undefined || changes.state === "unknown" ? before.heldState : changes.state;
+    this.#state.nodes.set(key, { ...before, heldState, ...changes });
+  }
+
+  panic(): void {
+    this.#state.panics.set("web", { sinceMs: this.#atMs, index: 1 });
+  }
+
+  /** `place/rule` of each node after `laterMs`. */
+  settle(laterMs = 0): readonly string[] {
+    this.#atMs += laterMs;
+    for (const node of dueRotations(this.#state, "web", this.#atMs))
+      this.#state.nodes.set(nodeKey(node), node);
+    assert.deepEqual(dueRotations(this.#state, "web", this.#atMs), [], "it settles at once");
+    return [...this.#state.nodes.values()].map(({ rotation }) => `${rotation.place}/${rotation.rule}`);
+  }
+
+  get waits(): boolean {
+    return clustersToRotate(this.#state, this.#atMs).length > 0;
+  }
+}
+
+function nodes(count: number, changes: Partial<NodeRecord> = {}): readonly NodeRecord[] {
+  return Array.from({ length: count }, (_, index) => aRecord(aNode(index), changes));
+}
+
+const NEW: Partial<NodeRecord> = {
+  state: "unknown",
+  heldState: "unknown",
+  rotation: { place: "out", rule: "new", sinceMs: 0 } satisfies Rotation,
+};
+const DOWN: Partial<NodeRecord> = { state: "down" };
+const count = (places: readonly string[], wanted: string): number =>
+  places.filter((place) => place === wanted).length;
+
+test("a new node is out until it is first healthy, whatever it was before", () => {
+  const pool = new Pool(nodes(1, NEW));
+
+  assert.deepEqual(pool.settle(), ["out/new"]);
+  pool.change(0, DOWN);
+  assert.deepEqual(pool.settle(), ["out/new"]);
+  pool.change(0, { state: "healthy" });
+  assert.deepEqual(pool.settle(), ["in/state"]);
+});
+
+test("not knowing moves no traffic in either direction", () => {
+  const pool = new Pool(nodes(2));
+  pool.change(0, DOWN);
+  assert.deepEqual(pool.settle(), ["out/state", "in/state"]);
+
+  pool.change(0, { state: "unknown" });
+  pool.change(1, { state: "unknown" });
+
+  assert.deepEqual(pool.settle(60_000), ["out/state", "in/state"]);
+});
+
+test("a node that nobody can judge is after an operator's word what it was before", () => {
+  const overlay = { kind: "disabled", reason: "", untilMs: null } as const;
+  const pool = new Pool(nodes(1));
+  pool.change(0, { state: "unknown", overlay });
+  assert.deepEqual(pool.settle(), ["out/overlay"]);
+
+  pool.change(0, { overlay: null });
+
+  assert.deepEqual(pool.settle(), ["in/state"]);
+});
+
+test("the budget lets a third of a cluster leave, one after the other, and the rest serve on", () => {
+  const pool = new Pool(nodes(10));
+  for (let index = 0; index < 5; index++) pool.change(index, DOWN);
+
+  assert.equal(count(pool.settle(), "out/state"), 1);
+  assert.equal(pool.waits, false);
+  assert.equal(count(pool.settle(1_999), "out/state"), 1);
+  assert.equal(count(pool.settle(1), "out/state"), 2);
+  const places = pool.settle(2_000);
+
+  assert.equal(count(places, "out/state"), 3);
+  assert.equal(count(places, "in/budget"), 2);
+  assert.deepEqual(pool.settle(600_000), places);
+});
+
+test("time that lets the next one leave is noticed", () => {
+  const pool = new Pool(nodes(10));
+  pool.change(0, DOWN);
+  pool.change(1, DOWN);
+  pool.settle();
+
+  assert.equal(pool.waits, false);
+  const state = aState(
+    [aCluster()],
+    [
+      aRecord(aNode(0), { ...DOWN, rotation: { place: "out", rule: "state", sinceMs: NOW_MS } }),
+      aRecord(aNode(1), { ...DOWN, rotation: { place: "in", rule: "pace", sinceMs: 0 } }),
+      ...nodes(10).slice(2),
+    ],
+  );
+
+  assert.deepEqual(clustersToRotate(state, NOW_MS + 1_999), []);
+  assert.deepEqual(clustersToRotate(state, NOW_MS + 2_000), ["web"]);
+});
+
+test("a large cluster loses a tenth at once, and a bad zone ten times slower", () => {
+  const pool = new Pool(nodes(40));
+  for (let index = 0; index < 10; index++) pool.change(index, DOWN);
+  assert.equal(count(pool.settle(), "out/state"), 4);
+  assert.equal(count(pool.settle(8_000), "out/state"), 8);
+
+  const zone = new Pool(
+    nodes(40, { zone: "a" }).map((node, at) => (at < 12 ? node : { ...node, zone: "b" })),
+  );
+  for (let index = 0; index < 10; index++) zone.change(index, DOWN);
+  assert.equal(count(zone.settle(), "out/state"), 4);
+  assert.equal(count(zone.settle(8_000), "out/state"), 4);
+  assert.equal(count(zone.settle(72_000), "out/state"), 8);
+});
+
+test("certain deaths leave at once and use up nothing", () => {
+  const pool = new Pool(nodes(10));
+  for (let index = 0; index < 4; index++) pool.change(index, { ...DOWN, isConclusive: true });
+  pool.change(9, DOWN);
+
+  const places = pool.settle();
+
+  assert.equal(count(places, "out/certain"), 4);
+  assert.equal(places[9], "out/state");
+});
+
+test("in panic all serve but those that are dead for certain, or were never healthy", () => {
+  const pool = new Pool([...nodes(3), aRecord(aNode(3), NEW)]);
+  pool.change(0, DOWN);
+  pool.settle();
+  pool.change(1, DOWN);
+  pool.change(2, { ...DOWN, isConclusive: true });
+  pool.change(3, DOWN);
+  pool.panic();
+
+  assert.deepEqual(pool.settle(), ["in/panic", "in/panic", "out/certain", "out/new"]);
+});
+
+test("a replica that refuses writes is out, uses up nothing, and its primary leaves unprotected", () => {
+  const replica = { role: "replica", standby: "it refuses writes" } as const;
+  const pool = new Pool([aRecord(aNode(0), { role: "primary" }), ...nodes(3).slice(1)]);
+  pool.change(1, replica);
+  pool.change(2, replica);
+  assert.deepEqual(pool.settle(), ["in/state", "out/standby", "out/standby"]);
+
+  pool.change(0, DOWN);
+  pool.panic();
+  assert.deepEqual(pool.settle(), ["out/state", "out/standby", "out/standby"]);
+
+  pool.change(1, { role: "primary", standby: "" });
+  assert.deepEqual(pool.settle(), ["out/state", "in/state", "out/standby"]);
+});
+
+test("a node that keeps failing returns later, but not where damping is off or most are down", () => {
+  const flapping = {
+    state: "healthy",
+    damping: { penalty: 3_000, atMs: NOW_MS },
+    rotation: { place: "out", rule: "state", sinceMs: NOW_MS },
+  } as const;
+  const pool = new Pool(nodes(1, flapping));
+
+  assert.deepEqual(pool.settle(), ["out/damping"]);
+  assert.deepEqual(pool.settle(119_000), ["out/damping"]);
+  assert.deepEqual(pool.settle(1_000), ["in/state"]);
+  assert.deepEqual(new Pool(nodes(1, flapping), { ...POLICY, isDampingEnabled: false }).settle(), [
+    "in/state",
+  ]);
+  const panicking = new Pool(nodes(1, flapping));
+  panicking.panic();
+  assert.deepEqual(panicking.settle(), ["in/state"]);
+});
+
+test("the committed Redis primary returns without damping, because no other node can take its traffic", () => {
+  const [primary] = nodes(1, {
+    state: "healthy",
+    role: "primary",
+    damping: { penalty: 3_000, atMs: NOW_MS },
+    rotation: { place: "out", rule: "state", sinceMs: NOW_MS },
+  }) as [NodeRecord];
+  const end = { atMs: 0, isDone: true, note: "", pauseMs: null };
+  const record = { id: "1", cluster: "web", from: null, to: primary.addr, by: "", beganAtMs: 0, end };
+  const state = {
+    ...aState([aCluster({ type: "redis", failover: "auto" })], [primary]),
+    failovers: new Map([["1", record]]),
+  };
+  const placeAt = (level: number) =>
+    dueRotations({ ...state, featureLevel: { level, version: "" } }, "web", NOW_MS)[0]?.rotation.place;
+
+  assert.deepEqual([placeAt(14), placeAt(15)], ["out", "in"]);
+});
+
+test("a node begins where its state puts it", () => {
+  const places = (["healthy", "down", "unknown"] as const).map((state) =>
+    firstRotation({ state, heldState: state }, 5),
+  );
+
+  assert.deepEqual(places, [
+    { place: "in", rule: "state", sinceMs: 5 },
+    { place: "out", rule: "state", sinceMs: 5 },
+    { place: "out", rule: "new", sinceMs: 5 },
+  ]);
+});

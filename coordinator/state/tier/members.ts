@@ -1,0 +1,100 @@
+import { forgetConditionsOf } from "./conditions.js";
+import { ACCEPTED, refused } from "../context.js";
+import type { Context } from "../context.js";
+import { levelRefusal } from "../features.js";
+import { spend, tokenRefusal } from "../access/join-tokens.js";
+import type { CommandResult, JoinTokenRecord, MemberRecord } from "../model.js";
+import { listed } from "../state.js";
+
+/** A coordinator joins, or updates its record. */
+type SetMemberCommand = {
+  readonly type: "setMember";
+  readonly member: Omit<MemberRecord, "sinceMs" | "removedAtMs">;
+  /** The leader updates its own record. It has the log, so its disk may have changed (a restored snapshot). */
+  readonly isLeader?: true;
+  /** The single-use token that the coordinator joins with. */
+  readonly token?: Pick<JoinTokenRecord, "id">;
+};
+
+/**
+ * A coordinator joins, or tells something new about itself. One that comes back under its id with an empty
+ * disk has forgotten which votes it gave: it is refused, or two leaders of one term could be elected.
+ */
+export function setMember(context: Context, { member, token, isLeader }: SetMemberCommand): CommandResult {
+  const { state, atMs } = context;
+  const known = state.members.get(member.id);
+  const refusal =
+    levelRefusal(context, member) ??
+    (token === undefined ? null : tokenRefusal(context, token.id, member, known)) ??
+    (known === undefined ? null : refusalOf(known, member, isLeader === true));
+  if (refusal !== null) return refusal;
+  if (token !== undefined) spend(context, token.id);
+  state.members.set(member.id, { ...member, sinceMs: known?.sinceMs ?? atMs, removedAtMs: null });
+  if (known !== undefined) return ACCEPTED;
+  const { id, raftAddress, version } = member;
+  context.emit({
+    type: "coordinator.added",
+    message: `Coordinator "${id}" at ${raftAddress} was added`,
+    data: { coordinator: id, raftAddress, version, by: context.by },
+  });
+  return ACCEPTED;
+}
+
+/** The ID of a removed coordinator is never used again. */
+type RemoveMemberCommand = { readonly type: "removeMember"; readonly memberId: string };
+
+/** Idempotent, as whoever leads makes sure of it. */
+export function removeMember(context: Context, { memberId }: RemoveMemberCommand): CommandResult {
+  const { state, atMs } = context;
+  const known = state.members.get(memberId);
+  if (known === undefined) {
+    const message = `Coordinator "${memberId}" not found; known coordinators: ${listed(currentIds(context))}`;
+    return refused("NOT_FOUND", message);
+  }
+  if (known.removedAtMs !== null) return ACCEPTED;
+  state.members.set(memberId, { ...known, removedAtMs: atMs });
+  forgetConditionsOf(state, memberId);
+  context.emit({
+    type: "coordinator.removed",
+    message: `Coordinator "${memberId}" at ${known.raftAddress} was removed`,
+    data: { coordinator: memberId, raftAddress: known.raftAddress, by: context.by },
+  });
+  return ACCEPTED;
+}
+
+function refusalOf(
+  known: MemberRecord,
+  member: Pick<MemberRecord, "id" | "diskId">,
+  isLeader: boolean,
+): CommandResult | null {
+  const remedy = "set a different coordinator.id on the new coordinator";
+  if (known.removedAtMs !== null) {
+    const when = new Date(known.removedAtMs).toISOString();
+    const message = `Coordinator "${known.id}" was removed at ${when}, and its ID cannot be reused: ${remedy}`;
+    return refused("CONFLICT", message);
+  }
+  if (known.diskId === member.diskId || isLeader) return null;
+  const message = `Coordinator "${known.id}" already exists with a different data directory. A coordinator that lost its data cannot rejoin under its old ID, because it could vote twice. Run duckctl coordinators remove ${known.id}, ${remedy}, and join again`;
+  return refused("CONFLICT", message);
+}
+
+function currentIds({ state }: Context): readonly string[] {
+  return [...state.members.values()]
+    .filter((member) => member.removedAtMs === null)
+    .map(({ id }) => id)
+    .sort();
+}
+
+type InitialiseCommand = { readonly type: "initialise"; readonly clusterId: string };
+
+export function initialise(context: Context, { clusterId }: InitialiseCommand): CommandResult {
+  const { state } = context;
+  if (state.clusterId !== "" && state.clusterId !== clusterId) {
+    return refused(
+      "CONFLICT",
+      `Cannot initialize the coordinators with ID ${clusterId}: they already have ID ${state.clusterId}`,
+    );
+  }
+  state.clusterId = clusterId;
+  return ACCEPTED;
+}

@@ -1,0 +1,129 @@
+import type { RecipientResult } from "../../../common/model/recipient.js";
+import {
+  MAX_FINISHED_RUNS_PER_CLUSTER,
+  MAX_FINISHED_RUNS_SIZE_PER_CLUSTER,
+  MAX_OUTPUT_TAIL,
+  RUNS_OF_GONE_KEPT_MS,
+} from "../bounds.js";
+import { ACCEPTED, refused } from "../context.js";
+import type { Context } from "../context.js";
+import { allows } from "../features.js";
+import type { CommandResult, RunRecord } from "../model.js";
+import { hostName } from "./run-records.js";
+import { clusterConfig } from "../state.js";
+
+type StartRunCommand = {
+  readonly type: "startRun";
+  readonly runId: string;
+  /** The run's commands end within this many milliseconds, even if the process that started them dies. */
+  readonly limitMs?: number;
+};
+
+/** The fence of a run: of all who want to start it, one gets "accepted". */
+export function startRun(context: Context, { runId, limitMs }: StartRunCommand): CommandResult {
+  const run = context.state.runs.get(runId);
+  if (run === undefined) return unknownRun(runId);
+  if (run.outcome !== "pending")
+    return refused("CONFLICT", `Cannot start run ${runId}: its outcome is "${run.outcome}", not "pending"`);
+  context.state.runs.set(runId, {
+    ...run,
+    outcome: "started",
+    startedAtMs: context.atMs,
+    attempts: run.attempts + 1,
+    startedBy: context.by,
+    ...(run.host === undefined ? {} : { startIndex: context.index }),
+    ...(limitMs === undefined ? {} : { limitMs }),
+  });
+  return ACCEPTED;
+}
+
+type FinishRunCommand = {
+  readonly type: "finishRun";
+  readonly runId: string;
+  /** Reject the command if another attempt has started since. */
+  readonly attempt?: number;
+  readonly exitCode: number | null;
+  readonly signal: string | null;
+  readonly outputTail: string;
+  readonly error: string;
+  readonly isSuccess: boolean;
+  /** When to retry, Unix milliseconds. Null: this was the last attempt. */
+  readonly retryAtMs: number | null;
+  /** For the next attempt. Absent: unchanged. */
+  readonly recipients?: readonly RecipientResult[];
+};
+
+export function finishRun(context: Context, command: FinishRunCommand): CommandResult {
+  const run = context.state.runs.get(command.runId);
+  if (run === undefined) return unknownRun(command.runId);
+  if (run.outcome !== "started") {
+    return refused("CONFLICT", `Cannot finish run ${run.id}: its outcome is "${run.outcome}", not "started"`);
+  }
+  const { exitCode, signal, error, isSuccess, retryAtMs, attempt } = command;
+  if (attempt !== undefined && attempt !== run.attempts) {
+    const message = `Cannot finish attempt ${attempt} of run ${run.id}: attempt ${run.attempts} is in progress`;
+    return refused("CONFLICT", message);
+  }
+  const finished: RunRecord = {
+    ...run,
+    outcome: isSuccess ? "succeeded" : retryAtMs === null ? "failed" : "pending",
+    notBeforeMs: isSuccess ? run.notBeforeMs : (retryAtMs ?? run.notBeforeMs),
+    finishedAtMs: context.atMs,
+    exitCode,
+    signal,
+    outputTail: command.outputTail.slice(-MAX_OUTPUT_TAIL),
+    error,
+  };
+  const { recipients } = command;
+  const progress = recipients !== undefined && allows(context.state, "mailRelays") ? { recipients } : {};
+  if (finished.outcome === "pending") context.state.runs.set(run.id, { ...finished, ...progress });
+  else settleRun(context, finished);
+  return ACCEPTED;
+}
+
+/** Runs that wait for a trigger which the configuration no longer has would wait for ever. */
+export function cancelOrphanedRuns(context: Context): void {
+  for (const run of [...context.state.runs.open.values()]) {
+    if (run.outcome !== "pending") continue;
+    const cluster = clusterConfig(context.state, run.cluster);
+    if (cluster?.triggers.some((trigger) => trigger.id === run.trigger) === true) continue;
+    failRun(context, run, "The trigger was removed from the configuration");
+  }
+}
+
+export function failRun(context: Context, run: RunRecord, error: string): void {
+  settleRun(context, { ...run, outcome: "failed", finishedAtMs: context.atMs, error });
+}
+
+function settleRun(context: Context, { recipients: _settled, ...run }: RunRecord): void {
+  const { id, cluster, trigger, outcome, exitCode, signal, attempts, error } = run;
+  const host = run.host === undefined ? null : hostName(run.host);
+  context.state.runs.set(id, allows(context.state, "boundedRuns") ? withoutAddrs(run) : run);
+  const maxSize = allows(context.state, "madeRoom") ? MAX_FINISHED_RUNS_SIZE_PER_CLUSTER : Infinity;
+  context.state.runs.dropOldest(cluster, MAX_FINISHED_RUNS_PER_CLUSTER, maxSize);
+  context.emit({
+    type: "run.finished",
+    cluster,
+    message: `Trigger "${trigger}" ${outcome}${host === null ? "" : ` on ${host}`}${error === "" ? "" : `: ${error}`}`,
+    data: { run: id, trigger, outcome, exitCode, signal, attempts, ...(host === null ? {} : { host }) },
+  });
+}
+
+/** Thousands of addresses, which nobody asks for any more. */
+function withoutAddrs(run: RunRecord): RunRecord {
+  return { ...run, event: { ...run.event, activeAddrs: [], allAddrs: [] } };
+}
+
+/** Of clusters that are no longer configured, once some time has passed. */
+export function dropRunsOfGone({ state, atMs }: Context): void {
+  if (!allows(state, "boundedRuns")) return;
+  for (const { id, cluster, finishedAtMs, outcome } of state.runs.values()) {
+    const isOver = outcome === "succeeded" || outcome === "failed";
+    const isOld = finishedAtMs !== null && finishedAtMs + RUNS_OF_GONE_KEPT_MS <= atMs;
+    if (isOver && isOld && clusterConfig(state, cluster) === undefined) state.runs.delete(id);
+  }
+}
+
+function unknownRun(runId: string): CommandResult {
+  return refused("NOT_FOUND", `Run "${runId}" not found: it never existed, or is too old to be kept`);
+}

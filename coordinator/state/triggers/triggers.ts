@@ -1,0 +1,299 @@
+import type { TriggerConfig } from "../../../common/config/model.js";
+import type { FailoverReport } from "../../../common/model/failover.js";
+import type { IncidentNews } from "../../../common/model/incident.js";
+import type { CertificateReport } from "../../../common/model/node-certificate.js";
+import { nodeKey } from "../../../common/model/node.js";
+import type { NodeRef } from "../../../common/model/node.js";
+import { MAX_WAITING_RUNS } from "../bounds.js";
+import { ACCEPTED, refused } from "../context.js";
+import type { Context } from "../context.js";
+import { allows } from "../features.js";
+import { createHostRuns, hostsOf } from "./host-runs.js";
+import type { CommandResult, RunRecord, TriggerEventData } from "../model.js";
+import { addrsOf, newRun, runIds } from "./new-run.js";
+import { primaryRecord } from "../failover/primary.js";
+import { clusterConfig, clusterNodes, isActive } from "../state.js";
+import type { State } from "../state.js";
+
+/** What can fire triggers, as `settle` has found it in one entry. */
+export type Firing =
+  | { readonly type: "nodes" | "active"; readonly cluster: string }
+  | {
+      readonly type: "state" | "primary";
+      readonly cluster: string;
+      readonly node: NonNullable<TriggerEventData["node"]>;
+      readonly failover?: FailoverReport;
+    };
+
+/**
+ * Makes the runs that an entry's events call for, alike on every member. A trigger on both `active` and
+ * `nodes` gets one run when both happened at once, and one per node on `state` or `primary`.
+ */
+export function createRuns(context: Context, firings: readonly Firing[]): void {
+  const newId = runIds(context);
+  const clusters = [...new Set(firings.map((firing) => firing.cluster))];
+  for (const name of clusters) {
+    const cluster = clusterConfig(context.state, name);
+    if (cluster === undefined) continue;
+    const inCluster = firings.filter((firing) => firing.cluster === name);
+    const [first] = inCluster;
+    // The same for all: thousands of nodes may have changed in this entry, and each run names all of them.
+    const addrs =
+      first?.type === "primary" ? addrsLedBy(context.state, first.node) : addrsOf(context.state, name);
+    for (const trigger of cluster.triggers) {
+      const fired = firingsOf(trigger, inCluster);
+      if (fired.length === 0) continue;
+      const hosts = hostsOf(context.state, trigger);
+      if (hosts !== null) {
+        const events = fired.map((firing) => eventData(context, firing, addrs));
+        createHostRuns(context, { trigger, hosts, events, newId });
+        continue;
+      }
+      const line = new WaitingRuns(context.state, name, trigger.id);
+      for (const firing of fired) {
+        const event = eventData(context, firing, addrs);
+        if (!line.join(event, context.index)) createRun(context, trigger, event, newId);
+      }
+    }
+  }
+}
+
+type RunTriggerCommand = { readonly type: "runTrigger"; readonly cluster: string; readonly trigger: string };
+
+/** Makes a run of its own for whoever asks, or one on each host, with the state as it is for an event. */
+export function runTrigger(context: Context, { cluster, trigger: id }: RunTriggerCommand): CommandResult {
+  const { state } = context;
+  const trigger = clusterConfig(state, cluster)?.triggers.find((each) => each.id === id);
+  if (trigger === undefined) {
+    return refused("NOT_FOUND", `Cannot run trigger "${id}": not found in cluster "${cluster}"`);
+  }
+  const event = eventData(context, askedFor(state, cluster, trigger), addrsOf(state, cluster));
+  const now = { ...trigger, throttleMs: 0 };
+  const hosts = hostsOf(state, trigger);
+  if (hosts?.length === 0)
+    return refused("CONFLICT", `Cannot run trigger "${id}": no agent has the labels in its run_on`);
+  if (hosts === null) createRun(context, now, event, runIds(context));
+  else createHostRuns(context, { trigger: now, hosts, events: [event], newId: runIds(context) });
+  return ACCEPTED;
+}
+
+/** Such an event as the trigger waits for; one node stands for all where it is about each. */
+function askedFor(state: State, cluster: string, { on }: TriggerConfig): Firing {
+  const type = (["active", "nodes"] as const).find((each) => on.includes(each));
+  const nodes = [...clusterNodes(state, cluster)].sort((a, b) => (a.addr < b.addr ? -1 : 1));
+  const [node] = nodes;
+  if (type !== undefined || node === undefined) return { type: type ?? "active", cluster };
+  const isOfPrimary = on.includes("primary");
+  const { addr, state: now } = nodes.find(({ role }) => isOfPrimary && role === "primary") ?? node;
+  return {
+    type: isOfPrimary ? "primary" : "state",
+    cluster,
+    node: { cluster, addr, from: now, to: now, cause: "manual run" },
+  };
+}
+
+function firingsOf(trigger: TriggerConfig, firings: readonly Firing[]): readonly Firing[] {
+  const isOn = (firing: Firing): boolean => trigger.on.includes(firing.type);
+  const perNode = firings.filter((firing) => "node" in firing && isOn(firing));
+  const active = firings.find((firing) => firing.type === "active" && isOn(firing));
+  const nodes = firings.find((firing) => firing.type === "nodes" && isOn(firing));
+  const ofCluster = active ?? nodes;
+  return ofCluster === undefined ? perNode : [...perNode, ofCluster];
+}
+
+/** The runs of one trigger that have not begun, when this entry came. */
+class WaitingRuns {
+  readonly #state: State;
+  /** The newest about each node; the key "" stands for those about the whole cluster. */
+  readonly #newest = new Map<string, string>();
+  readonly #isFull: boolean;
+
+  constructor(state: State, cluster: string, trigger: string) {
+    this.#state = state;
+    let count = 0;
+    for (const run of state.runs.open.values()) {
+      if (run.outcome !== "pending" || run.attempts > 0) continue;
+      if (run.cluster !== cluster || run.trigger !== trigger) continue;
+      this.#newest.set(run.event.node?.addr ?? "", run.id);
+      count++;
+    }
+    this.#isFull = count >= MAX_WAITING_RUNS && allows(state, "boundedRuns");
+  }
+
+  /** Where many wait already, one about the same takes the newest event: what it would have told has been overtaken. */
+  join(event: TriggerEventData, eventIndex: number): boolean {
+    const id = this.#newest.get(event.node?.addr ?? "");
+    const run = id === undefined || !this.#isFull ? undefined : this.#state.runs.get(id);
+    if (run === undefined) return false;
+    this.#state.runs.set(run.id, { ...run, event, eventIndex });
+    return true;
+  }
+}
+
+/**
+ * Tells triggers of an incident. Notifications do not wait for each other: each is a run, and one that could not be
+ * delivered yet takes the newest, which says it all.
+ */
+export function createIncidentRuns(
+  context: Context,
+  told: {
+    readonly cluster: string;
+    readonly triggers: readonly TriggerConfig[];
+    readonly news: IncidentNews;
+  },
+): void {
+  const { state, atMs, index } = context;
+  const { cluster, triggers, news } = told;
+  if (triggers.length === 0) return;
+  const event: TriggerEventData = {
+    type: "incident",
+    cluster,
+    index,
+    atMs,
+    ...addrsOf(state, cluster),
+    node: null,
+    incident: news,
+  };
+  const newId = runIds(context);
+  for (const each of triggers) {
+    const hosts = hostsOf(state, each);
+    if (hosts !== null) {
+      createHostRuns(context, { trigger: each, hosts, events: [event], newId });
+      continue;
+    }
+    const { id: trigger, actions } = each;
+    const isNotice = actions.every(({ type }) => type === "notify");
+    for (const action of isNotice ? actions.keys() : [undefined]) {
+      const line = pendingRuns(state, { cluster, trigger, action }).filter(
+        (run) => run.event.type !== "failover" && run.event.type !== "certificate",
+      );
+      const last = line.at(-1);
+      const isOvertaken = isNotice && last?.event.incident?.id === news.id;
+      if (last !== undefined && (isOvertaken || line.length >= MAX_WAITING_RUNS)) {
+        state.runs.set(last.id, { ...last, event, eventIndex: index });
+        continue;
+      }
+      const run = newRun({ id: newId(), trigger }, event, atMs);
+      state.runs.set(run.id, action === undefined ? run : { ...run, action });
+    }
+  }
+}
+
+/**
+ * Reports a failover through the `notify` actions of incident triggers, because most failovers are over before an
+ * incident opens. Other actions expect an incident, and escalations wait for one, so neither runs.
+ */
+export function createFailoverRuns(context: Context, failover: FailoverReport): void {
+  const { state, atMs, index } = context;
+  if (!allows(state, "failoverReports")) return;
+  const { cluster } = failover;
+  const addrs = addrsLedBy(state, { cluster, addr: primaryRecord(state, cluster)?.to ?? failover.to });
+  const event: TriggerEventData = { type: "failover", cluster, index, atMs, ...addrs, node: null, failover };
+  createReportRuns(
+    context,
+    event,
+    (waiting) =>
+      waiting.find((run) => run.event.failover?.id === failover.id) ??
+      (waiting.length >= MAX_WAITING_RUNS ? waiting.at(-1) : undefined),
+  );
+}
+
+/** Reports expiring node certificates to the same receivers as failovers. They are no incident: the nodes are healthy. */
+export function createCertificateRuns(context: Context, certificate: CertificateReport): void {
+  const { state, atMs, index } = context;
+  const { cluster, sinceMs, endsAtMs } = certificate;
+  const addrs = addrsOf(state, cluster);
+  const event: TriggerEventData = {
+    type: "certificate",
+    cluster,
+    index,
+    atMs,
+    ...addrs,
+    node: null,
+    certificate,
+  };
+  createReportRuns(context, event, (waiting) =>
+    waiting.find(
+      ({ event: { certificate: other } }) => other?.sinceMs === sinceMs && other.endsAtMs === endsAtMs,
+    ),
+  );
+}
+
+/** @param outdatedOf Picks the waiting run, if any, that takes this event in place of its own. */
+function createReportRuns(
+  context: Context,
+  event: TriggerEventData,
+  outdatedOf: (waiting: readonly RunRecord[]) => RunRecord | undefined,
+): void {
+  const { state, atMs, index } = context;
+  const { cluster } = event;
+  const newId = runIds(context);
+  for (const { id: trigger, on, escalateAfterMs, actions } of clusterConfig(state, cluster)?.triggers ?? []) {
+    if (!on.includes("incident") || escalateAfterMs !== undefined) continue;
+    for (const [action, { type }] of actions.entries()) {
+      if (type !== "notify") continue;
+      // Only reports of the same type are replaced: a replaced end of an incident would leave its alert open.
+      const waiting = pendingRuns(state, { cluster, trigger, action }).filter(
+        (run) => run.event.type === event.type,
+      );
+      const run = outdatedOf(waiting) ?? { ...newRun({ id: newId(), trigger }, event, atMs), action };
+      state.runs.set(run.id, { ...run, event, eventIndex: index });
+    }
+  }
+}
+
+function pendingRuns(
+  state: State,
+  lane: { readonly cluster: string; readonly trigger: string; readonly action: number | undefined },
+): readonly RunRecord[] {
+  return [...state.runs.values()].filter(
+    ({ outcome, cluster, trigger, action }) =>
+      outcome === "pending" && cluster === lane.cluster && trigger === lane.trigger && action === lane.action,
+  );
+}
+
+/** A run that has not begun yet may take the event instead. */
+function createRun(
+  context: Context,
+  trigger: TriggerConfig,
+  event: TriggerEventData,
+  newId: () => string,
+): void {
+  const { state, atMs, index } = context;
+  const { cluster } = event;
+  const previous = trigger.throttleMs > 0 ? lastRun(state, cluster, trigger.id) : undefined;
+  if (previous?.outcome === "pending" && previous.attempts === 0) {
+    state.runs.set(previous.id, { ...previous, event, eventIndex: index });
+    return;
+  }
+  const earliestMs =
+    previous === undefined ? 0 : (previous.startedAtMs ?? previous.notBeforeMs) + trigger.throttleMs;
+  const run = newRun({ id: newId(), trigger: trigger.id }, event, Math.max(atMs, earliestMs));
+  state.runs.set(run.id, run);
+}
+
+function lastRun(state: State, cluster: string, trigger: string): RunRecord | undefined {
+  return state.runs.ofCluster(cluster).findLast((run) => run.trigger === trigger);
+}
+
+function eventData(
+  { index, atMs }: Context,
+  firing: Firing,
+  addrs: ReturnType<typeof addrsOf>,
+): TriggerEventData {
+  const node = "node" in firing ? firing.node : null;
+  const details = "failover" in firing ? { failover: firing.failover } : {};
+  return { type: firing.type, cluster: firing.cluster, index, atMs, ...addrs, node, ...details };
+}
+
+/** Where traffic goes with a new primary. Until checks have seen it lead, the rotation has the old one, or nobody. */
+function addrsLedBy(state: State, primary: NodeRef): ReturnType<typeof addrsOf> {
+  const addrs = addrsOf(state, primary.cluster);
+  const leader = state.nodes.get(nodeKey(primary));
+  const isAhead = leader?.rotation.rule === "standby" && (leader.role !== "primary" || leader.standby === "");
+  if (!isAhead || !allows(state, "primaryAddrs")) return addrs;
+  const others = clusterNodes(state, primary.cluster).filter(
+    (each) => isActive(each) && each.role !== "primary",
+  );
+  return { ...addrs, activeAddrs: [leader, ...others].map(({ addr }) => addr).sort() };
+}
