@@ -6,7 +6,7 @@ import { nodeKey } from "../common/model/node.js";
 import type { ObservationReport } from "../common/model/observation.js";
 import { COMMIT, VERSION } from "../common/version.js";
 import type { Welcome } from "../proto/gen/clusterduck/v1/agent_pb.js";
-import type { Tier } from "../sentinel/records.js";
+import type { SentinelTier } from "../sentinel/records.js";
 import { withLocalAddresses } from "./address-history.js";
 import type { AddressHistory } from "./address-history.js";
 import { isSameAssignment, mergeAssignments } from "./stream/assignments.js";
@@ -202,8 +202,8 @@ export class Agent {
   }
 
   /** The live data that the Sentinel listener serves. */
-  sentinelView(): { readonly clusters: PrimariesTold["clusters"]; readonly tier: () => Tier } {
-    const tier = (): Tier => this.#primaries.tier(this.#identity, this.#coordinators.streams());
+  sentinelView(): { readonly clusters: PrimariesTold["clusters"]; readonly tier: () => SentinelTier } {
+    const tier = (): SentinelTier => this.#primaries.tier(this.#identity, this.#coordinators.streams());
     return { clusters: this.#primaries.clusters, tier };
   }
 

@@ -4,12 +4,12 @@ import { isOlder } from "../appliers/file/newest-wins.js";
 import type { Clock } from "../common/async/clock.js";
 import type { Fencing } from "../common/model/delivery.js";
 import { KnownClusters, withoutProgress } from "../sentinel/known-clusters.js";
-import { reachedFrom } from "../sentinel/records.js";
-import type { Tier } from "../sentinel/records.js";
-import type { ToldPrimaries } from "../sentinel/wire.js";
+import { reachableFrom } from "../sentinel/records.js";
+import type { SentinelTier } from "../sentinel/records.js";
+import type { PrimariesSnapshot } from "../sentinel/wire.js";
 
 /** What the agent stores, so that it can serve Sentinel clients after a restart without a coordinator. */
-export type KeptPrimaries = Omit<ToldPrimaries, "position">;
+export type KeptPrimaries = Omit<PrimariesSnapshot, "position">;
 
 export const NOTHING_TOLD: KeptPrimaries = { clusters: [], sentinels: [], quorum: 1 };
 
@@ -40,21 +40,24 @@ export class PrimariesTold {
   }
 
   /** Ignores a report that is older than the last one, so clients never go back. Returns whether `kept` changed. */
-  take({ position, ...told }: ToldPrimaries): boolean {
+  take({ position, ...told }: PrimariesSnapshot): boolean {
     if (isOlder(position, this.#position)) return false;
     const before = this.#kept;
     this.#position = position;
-    this.clusters.take(told.clusters);
+    this.clusters.update(told.clusters);
     this.#kept = { ...told, clusters: withoutProgress(this.clusters.all) };
     return !isDeepStrictEqual(before, this.#kept);
   }
 
-  tier(self: { readonly id: string; readonly networkIdentity: string }, streams: readonly Stream[]): Tier {
+  tier(
+    self: { readonly id: string; readonly networkIdentity: string },
+    streams: readonly Stream[],
+  ): SentinelTier {
     const { sentinels, quorum } = this.#kept;
     const connected = streams.filter(({ isConnected }) => isConnected).length;
     // A leader implies a majority, however few coordinators this agent reaches.
     const usable = streams.some(({ isDeciding }) => isDeciding) ? Math.max(connected, quorum) : 0;
-    const others = reachedFrom(self.networkIdentity, sentinels).map((sentinel) => ({
+    const others = reachableFrom(self.networkIdentity, sentinels).map((sentinel) => ({
       ...sentinel,
       downMs: this.#downMs(sentinel.id, streams),
     }));

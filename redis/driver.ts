@@ -3,38 +3,38 @@ import type { Clock } from "../common/async/clock.js";
 import type { CheckConfig } from "../common/config/model.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import { parseAddress } from "../common/model/address.js";
-import { endpointAs } from "./endpoint.js";
+import { endpointLoader } from "./endpoint.js";
 import { parseInfo } from "./info-text.js";
 import type { InfoFields } from "./info-text.js";
 import { ConnectionError, isHangUp } from "./resp/connection-error.js";
 import { RedisConnection } from "./resp/connection.js";
-import type { RedisLine } from "./resp/connection.js";
+import type { RedisChannel } from "./resp/connection.js";
 import { ReplyError } from "./resp/reply-reader.js";
-import type { Reply } from "./resp/reply-reader.js";
+import type { RedisReply } from "./resp/reply-reader.js";
 import { FENCE_TARGET, parseStatus } from "./status.js";
 import type { ServerStatus } from "./status.js";
 
 /** @param onLoss Called when the server closes an idle connection. */
-export type Connect = (addr: string, onLoss: () => void) => RedisLine;
+export type ConnectRedis = (addr: string, onLoss: () => void) => RedisChannel;
 
 export type DriverOptions = {
   readonly addr: string;
   /** The cluster's health checks, whose credentials and TLS settings the driver uses. */
   readonly checks: readonly CheckConfig[];
   readonly clock: Clock;
-  /** Null: wait indefinitely, so that commands stay queued for a server that is stopped. */
+  /** Null waits indefinitely, so that commands stay queued for a server that is stopped. */
   readonly timeoutMs: number | null;
   readonly onLoss?: () => void;
   /** Replaces the network in tests. */
-  readonly connect?: Connect | undefined;
+  readonly connect?: ConnectRedis | undefined;
 };
 
-export const RIGHTS_HINT =
+export const ACL_HINT =
   "Grant these ACL rights to the user of the cluster's health checks: ACL SETUSER NAME +info +replicaof +client|pause +client|unpause +client|kill +config|get +config|set +config|rewrite";
 
 /** Fencing closes all client connections: once by the agent, and once more by the leader. */
 const RECONNECTS_MAX = 2;
-/** Bounds the write pause of a restarted server if its fencer dies before lifting it. */
+/** Bounds the write pause of a restarted server if the process that fences it dies before lifting it. */
 const RESTART_PAUSE_MS = 1_000;
 
 /**
@@ -46,7 +46,7 @@ const RESTART_PAUSE_MS = 1_000;
 export class RedisDriver {
   readonly addr: string;
   readonly #options: DriverOptions;
-  #connection: RedisLine | null = null;
+  #connection: RedisChannel | null = null;
   /** ACLs written for Sentinel allow only the older name. */
   #roleCommand: "REPLICAOF" | "SLAVEOF" = "REPLICAOF";
   #isClosed = false;
@@ -64,20 +64,20 @@ export class RedisDriver {
     if (!this.#isClosed && (this.#connection === null || this.#connection.isEnded))
       this.#connection = this.#connect();
     const { clock, timeoutMs } = this.#options;
-    const ask = async (connection: RedisLine): Promise<Reply> => {
+    const sendInfo = async (connection: RedisChannel): Promise<RedisReply> => {
       if (!connection.isOpen) await connection.open();
       for (;;) {
         const sentMs = clock.monotonicMs();
         const reply = await connection.send("INFO", []);
-        // A reply that waited out a stall of this process is too old to act on.
+        // A reply that was buffered while this process was stalled is too old to act on.
         if (timeoutMs === null || clock.monotonicMs() - sentMs <= timeoutMs) return reply;
       }
     };
     try {
-      const reply = await this.#request("INFO", ask, "deadline");
+      const reply = await this.#request("INFO", sendInfo, "deadline");
       return parseInfo(String(reply));
     } catch (thrown) {
-      if (reconnects === 0 || this.#isClosed || !isHangUp(causeOf(thrown))) throw thrown;
+      if (reconnects === 0 || this.#isClosed || !isHangUp(driverCause(thrown))) throw thrown;
       return this.info(reconnects - 1);
     }
   }
@@ -169,7 +169,7 @@ export class RedisDriver {
    */
   async setMasterAuth(primary: RedisDriver): Promise<boolean> {
     try {
-      const { username = "", passwords } = await endpointAs(this.#options.checks, this.addr)();
+      const { username = "", passwords } = await endpointLoader(this.#options.checks, this.addr)();
       const password = await primary.#acceptedPassword(passwords);
       if (password === undefined) return false;
       const current = await this.getConfig("masterauth");
@@ -188,8 +188,8 @@ export class RedisDriver {
   }
 
   /**
-   * Which of the configured passwords the server accepts now. Undefined: it needs none.
-   * An open connection stays logged in when the password changes, so only a new one can tell.
+   * Which of the configured passwords the server accepts now, or undefined if it needs none. An open connection stays
+   * authenticated when the password changes, so this takes a new one.
    */
   async #acceptedPassword(passwords: readonly string[]): Promise<string | undefined> {
     if (passwords.every((each) => each === this.#connection?.password)) return passwords[0];
@@ -219,19 +219,19 @@ export class RedisDriver {
     }
   }
 
-  #send(name: string, ...args: readonly string[]): Promise<Reply> {
+  #send(name: string, ...args: readonly string[]): Promise<RedisReply> {
     return this.#request([name, ...args].join(" "), (connection) => connection.send(name, args));
   }
 
   /**
-   * @param timer Only a status has a deadline. For commands the timeout is a safety limit: it ends the sequence of a
-   *   leader that was stalled for so long that another one may have taken over.
+   * @param timer Only INFO uses a `deadline`, which a stall extends. For other commands the timeout is a safety limit:
+   * it stops a leader that was stalled for so long that another one may have taken over.
    */
   async #request(
     command: string,
-    send: (connection: RedisLine) => Promise<Reply>,
+    send: (connection: RedisChannel) => Promise<RedisReply>,
     timer: "after" | "deadline" = "after",
-  ): Promise<Reply> {
+  ): Promise<RedisReply> {
     const { clock, timeoutMs } = this.#options;
     const connection = this.#connection;
     if (connection === null) throw new ClusterduckError("UNREACHABLE", `Not connected to ${this.addr}`);
@@ -244,21 +244,21 @@ export class RedisDriver {
     try {
       return await send(connection);
     } catch (thrown) {
-      throw this.#explain(thrown, command);
+      throw this.#wrapError(thrown, command);
     } finally {
       cancel();
     }
   }
 
-  #connect(): RedisLine {
+  #connect(): RedisChannel {
     const { addr, checks, connect, onLoss = ignore } = this.#options;
-    return connect?.(addr, onLoss) ?? new RedisConnection(endpointAs(checks, addr), onLoss);
+    return connect?.(addr, onLoss) ?? new RedisConnection(endpointLoader(checks, addr), onLoss);
   }
 
-  #explain(cause: unknown, command: string): ClusterduckError {
+  #wrapError(cause: unknown, command: string): ClusterduckError {
     if (!(cause instanceof ReplyError))
       return new ClusterduckError("UNREACHABLE", `Cannot reach ${this.addr}: ${messageOf(cause)}`, { cause });
-    const hint = /^(NOPERM|NOAUTH|WRONGPASS)/.test(cause.message) ? { hint: RIGHTS_HINT } : {};
+    const hint = /^(NOPERM|NOAUTH|WRONGPASS)/.test(cause.message) ? { hint: ACL_HINT } : {};
     return new ClusterduckError("CONFLICT", `${this.addr} rejected ${command}: ${cause.message}`, {
       cause,
       ...hint,
@@ -267,13 +267,13 @@ export class RedisDriver {
 }
 
 /** The connection error or error reply behind an error of the driver. */
-export function causeOf(thrown: unknown): unknown {
+export function driverCause(thrown: unknown): unknown {
   return thrown instanceof ClusterduckError ? thrown.cause : thrown;
 }
 
-/** The server's error reply. Empty: the server did not reply. */
+/** The server's error reply. Empty if the server did not reply. */
 export function replyErrorOf(thrown: unknown): string {
-  const cause = causeOf(thrown);
+  const cause = driverCause(thrown);
   return cause instanceof ReplyError ? cause.message : "";
 }
 

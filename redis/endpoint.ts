@@ -11,7 +11,7 @@ import type { RedisEndpoint } from "./resp/connection.js";
 export type RedisOptions = Pick<InfoOptions, "username" | "password" | "password_file" | "tls" | "database">;
 
 /** Reads the files for every connection, so a rotated password applies from the next connection on. */
-export async function endpointOf(
+export async function loadEndpoint(
   { address, reach }: { readonly address: Address; readonly reach: Address },
   options: RedisOptions,
 ): Promise<Omit<RedisEndpoint, "isBrief">> {
@@ -29,14 +29,14 @@ export async function endpointOf(
 }
 
 /** Connects with the credentials and TLS settings of the cluster's health checks. */
-export function endpointAs(checks: readonly CheckConfig[], addr: string): () => Promise<RedisEndpoint> {
+export function endpointLoader(checks: readonly CheckConfig[], addr: string): () => Promise<RedisEndpoint> {
   const options = checks.find(({ type }) => type === "info" || type === "basic")?.options ?? {};
   const { username, password, password_file, tls, database } = options;
   const known = { username, password, password_file, tls, database };
   const given = Object.fromEntries(Object.entries(known).filter(([, value]) => value !== undefined));
   const address = parseAddress(addr);
   return async () => ({
-    ...(await endpointOf({ address, reach: address }, infoOptions.parse(given))),
+    ...(await loadEndpoint({ address, reach: address }, infoOptions.parse(given))),
     isBrief: false,
   });
 }

@@ -5,7 +5,7 @@
  */
 import { parseInfo } from "./info-text.js";
 import type { RedisConnection } from "./resp/connection.js";
-import { encodeCommand } from "./resp/encode-command.js";
+import { encodeRequest } from "./resp/encode-command.js";
 import { ReplyError } from "./resp/reply-reader.js";
 
 /** The connection must decode replies as latin1, which keeps every byte. */
@@ -27,7 +27,7 @@ export async function* exportDataset(
   nowMs: () => number,
 ): AsyncIterable<Buffer> {
   let hasHeader = false;
-  for await (const { bytes, version } of records(connection, nowMs)) {
+  for await (const { bytes, version } of chunks(connection, nowMs)) {
     if (!hasHeader) yield header(version);
     hasHeader = true;
     yield bytes;
@@ -37,9 +37,9 @@ export async function* exportDataset(
   yield Buffer.concat([Buffer.of(OPCODE.end), Buffer.alloc(8)]);
 }
 
-type Records = { readonly bytes: Buffer; readonly version: number };
+type RdbChunk = { readonly bytes: Buffer; readonly version: number };
 
-async function* records(connection: BinaryConnection, nowMs: () => number): AsyncIterable<Records> {
+async function* chunks(connection: BinaryConnection, nowMs: () => number): AsyncIterable<RdbChunk> {
   const functions = await connection.send("FUNCTION", ["DUMP"]).catch((thrown: unknown) => {
     // Redis 6 has no functions, and the keys matter more than an ACL that forbids this command.
     if (thrown instanceof ReplyError) return null;
@@ -53,7 +53,7 @@ async function* records(connection: BinaryConnection, nowMs: () => number): Asyn
       const entries = (await Promise.all(keys.map((key) => entryOf(connection, key, nowMs)))).flat();
       const [first] = entries;
       if (first === undefined) continue;
-      const select = [Buffer.of(OPCODE.selectDatabase), length(Number(database))];
+      const select = [Buffer.of(OPCODE.selectDatabase), encodeLength(Number(database))];
       yield {
         bytes: Buffer.concat([...select, ...entries.map(({ bytes }) => bytes)]),
         version: first.version,
@@ -76,14 +76,14 @@ async function* scan(connection: BinaryConnection): AsyncIterable<readonly strin
   } while (cursor !== "0");
 }
 
-/** Empty: the key has expired. */
+/** Empty if the key has expired. */
 async function entryOf(
   connection: BinaryConnection,
   key: string,
   nowMs: () => number,
-): Promise<readonly Records[]> {
+): Promise<readonly RdbChunk[]> {
   const [ttlMs, payload] = await Promise.all(
-    ["PTTL", "DUMP"].map((name) => connection.sendBytes(encodeCommand(name, [key], "latin1"))),
+    ["PTTL", "DUMP"].map((name) => connection.sendBytes(encodeRequest(name, [key], "latin1"))),
   );
   if (typeof payload !== "string") return [];
   const { bytes, version } = withoutFooter(payload);
@@ -93,14 +93,14 @@ async function entryOf(
   const parts = [
     expiry,
     bytes.subarray(0, 1),
-    length(key.length),
+    encodeLength(key.length),
     Buffer.from(key, "latin1"),
     bytes.subarray(1),
   ];
   return [{ bytes: Buffer.concat(parts), version }];
 }
 
-function withoutFooter(payload: string): Records {
+function withoutFooter(payload: string): RdbChunk {
   const bytes = Buffer.from(payload, "latin1");
   return {
     bytes: bytes.subarray(0, -FOOTER_BYTES),
@@ -114,7 +114,7 @@ function header(version: number): Buffer {
 }
 
 /** RDB's length encoding: one byte up to 63, otherwise a marker and 32 bits. */
-function length(value: number): Buffer {
+function encodeLength(value: number): Buffer {
   if (value < 64) return Buffer.of(value);
   const bytes = Buffer.alloc(5, 0x80);
   bytes.writeUInt32BE(value, 1);

@@ -14,7 +14,7 @@ export function parseInfo(text: string): InfoFields {
   return fields;
 }
 
-/** A field as a number; undefined when it is absent or none. */
+/** A field as a number. Undefined if it is absent or not a number. */
 export function numberOf(fields: InfoFields, name: string): number | undefined {
   const text = fields.get(name);
   const value = text === undefined || text === "" ? NaN : Number(text);

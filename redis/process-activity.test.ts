@@ -8,7 +8,7 @@ import { until } from "../test/support/until.js";
 import { parseInfo } from "./info-text.js";
 import { findRedisProcess } from "./process-activity.js";
 
-test("a running script, a stopped process and a sleeping process are told apart", async (t) => {
+test("a running script, a stopped process and a sleeping process are distinguished", async (t) => {
   const server = await startRedis();
   atEnd(t, () => server.stop());
   const client = new Redis(server.port, "127.0.0.1", { retryStrategy: () => null }).on(

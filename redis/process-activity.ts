@@ -27,7 +27,7 @@ type Stat = {
 };
 
 /**
- * Null: the process is not visible, for example because the agent runs in its own container.
+ * Null if the process is not visible, for example because the agent runs in its own container.
  * @param fields The `server` section of a recent INFO reply.
  */
 export function findRedisProcess(fields: InfoFields): RedisProcess | null {
@@ -93,7 +93,7 @@ function visiblePids(): readonly number[] {
   }
 }
 
-/** Empty: the process has exited, or /proc hides it. */
+/** Empty if the process has exited, or if /proc hides it. */
 function read(path: string): string {
   try {
     return readFileSync(path, "latin1");

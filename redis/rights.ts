@@ -1,16 +1,16 @@
-/** Finds out which commands a Redis user may run, without running any of them to effect. */
-import type { RedisLine } from "./resp/connection.js";
+/** Finds out which commands a Redis user may run, without side effects. */
+import type { RedisChannel } from "./resp/connection.js";
 import { ReplyError } from "./resp/reply-reader.js";
 
 /** `forbidden`: by an ACL rule. `missing`: renamed, disabled, or too new for the server. */
-export type Access = "allowed" | "forbidden" | "missing" | "unverified";
+export type CommandAccess = "allowed" | "forbidden" | "missing" | "unverified";
 
 /** Not expected to exist. ACL key patterns narrower than `~*` do not match it. */
 const PROBE_KEY = "{readiness-probe}clusterduck";
 
 /**
  * Redis checks that a command exists, then its arity, then the ACL, and only then its arguments. So an invalid argument
- * reveals the right and has no effect. Null: the command takes no argument that could be invalid.
+ * tests the permission and has no effect. Null if no argument could be invalid.
  */
 const PROBE_ARGUMENTS = {
   REPLICAOF: ["probe", "not-a-port"],
@@ -29,7 +29,7 @@ const PROBE_ARGUMENTS = {
 } as const;
 
 export type ProbedCommand = keyof typeof PROBE_ARGUMENTS;
-export type Rights = Readonly<Record<ProbedCommand | "MULTI", Access>>;
+export type Permissions = Readonly<Record<ProbedCommand | "MULTI", CommandAccess>>;
 
 /**
  * Queues the probes in a transaction that is never executed, which keeps them out of the server's command and error
@@ -38,12 +38,15 @@ export type Rights = Readonly<Record<ProbedCommand | "MULTI", Access>>;
  * @param earlier Commands that were denied then are not probed again, because each denial is recorded in ACL LOG.
  * @throws ConnectionError
  */
-export async function probeRights(line: RedisLine, earlier?: Rights): Promise<Rights> {
-  const probe = async (command: keyof Rights, args: readonly string[]): Promise<Access> => {
+export async function probePermissions(
+  connection: RedisChannel,
+  earlier?: Permissions,
+): Promise<Permissions> {
+  const probe = async (command: keyof Permissions, args: readonly string[]): Promise<CommandAccess> => {
     if (earlier !== undefined && isDenied(earlier[command])) return earlier[command];
     const [name = "", ...subcommand] = command.split(" ");
     try {
-      await line.send(name, [...subcommand, ...args]);
+      await connection.send(name, [...subcommand, ...args]);
       return "allowed";
     } catch (thrown) {
       if (!(thrown instanceof ReplyError)) throw thrown;
@@ -56,14 +59,14 @@ export async function probeRights(line: RedisLine, earlier?: Rights): Promise<Ri
     command,
     args === null && MULTI !== "allowed" ? "unverified" : await probe(command as ProbedCommand, args ?? []),
   ]);
-  return { MULTI, ...Object.fromEntries(await Promise.all(probed)) } as Rights;
+  return { MULTI, ...Object.fromEntries(await Promise.all(probed)) } as Permissions;
 }
 
-export function isDenied(access: Access): boolean {
+export function isDenied(access: CommandAccess): boolean {
   return access === "forbidden" || access === "missing";
 }
 
-/** Null: the error is not about the right to run the command. */
+/** Null if the error is not about the permission to run the command. */
 export function denialOf({ message }: ReplyError): "forbidden" | "missing" | null {
   if (/^(NOPERM|NOAUTH)/.test(message)) return "forbidden";
   return /^ERR unknown (sub)?command/i.test(message) ? "missing" : null;

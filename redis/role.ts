@@ -1,27 +1,27 @@
 import type { InfoFields } from "./info-text.js";
 
-/** What ROLE says. */
+/** A server's replication role, as ROLE reports it. */
 export type RedisRole =
   | { readonly kind: "primary"; readonly offset: number; readonly replicas: readonly ReplicaOfPrimary[] }
   | {
       readonly kind: "replica";
-      /** Empty: it has not told. */
+      /** The primary's address. Empty if the server did not report it. */
       readonly primary: string;
       /** `connect`, `connecting`, `handshake`, `sync` or `connected`. */
       readonly link: string;
       readonly offset: number;
     }
-  /** KeyDB's: it replicates from others and takes writes as they do. */
+  /** KeyDB's active replication: the server replicates from others and also accepts writes. */
   | { readonly kind: "active-replica" }
   | { readonly kind: "sentinel" }
   | { readonly kind: "unknown"; readonly text: string };
 
 export type ReplicaOfPrimary = { readonly addr: string; readonly offset: number };
 
-/** Reads ROLE's reply: nested arrays of text and numbers. */
+/** Parses the reply to ROLE. */
 export function parseRole(reply: unknown): RedisRole {
   const all: readonly unknown[] = Array.isArray(reply) ? reply : [];
-  // KeyDB lists the same for each of several primaries.
+  // KeyDB with several primaries returns one such array for each.
   const parts: readonly unknown[] = Array.isArray(all[0]) ? all[0] : all;
   switch (parts[0]) {
     case "master":
@@ -49,13 +49,13 @@ function replicasOf(part: unknown): readonly ReplicaOfPrimary[] {
   }));
 }
 
-/** An address from a host and a port as Redis tells them. */
+/** Joins a host and a port from a Redis reply, with brackets around an IPv6 address. */
 export function joinAddress(host: unknown, port: unknown): string {
   const name = String(host);
   return name.includes(":") ? `[${name}]:${String(port)}` : `${name}:${String(port)}`;
 }
 
-/** The same from INFO, for users whose ACL does not allow ROLE. */
+/** The role from INFO, for users whose ACL does not allow ROLE. */
 export function roleFromInfo(fields: InfoFields): RedisRole {
   switch (fields.get("role")) {
     case "master":
@@ -78,7 +78,7 @@ export function roleFromInfo(fields: InfoFields): RedisRole {
   }
 }
 
-/** The same from HELLO, which every user may ask: names and values in turn. */
+/** The role from HELLO, which every user may run. Its reply alternates names and values. */
 export function roleFromHello(reply: unknown): RedisRole {
   const parts: readonly unknown[] = Array.isArray(reply) ? reply : [];
   const valueOf = (name: string): string => {

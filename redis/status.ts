@@ -13,10 +13,10 @@ export type ServerStatus = {
   readonly uptimeMs: number;
   /** `fenced`: a replica without a primary. `other`: Redis Cluster, Sentinel or KeyDB's active replication. */
   readonly role: "primary" | "replica" | "fenced" | "other";
-  /** The address that a replica replicates from, as the replica spells it. Empty for other roles. */
+  /** The address that a replica replicates from, as the replica reports it. Empty for other roles. */
   readonly source: string;
   readonly isLinkUp: boolean;
-  /** Zero while the link is up. Null: the server has not been connected to a primary since it started. */
+  /** Zero while the link is up. Null if the server has not connected to a primary since it started. */
   readonly linkDownMs: number | null;
   readonly replicationId: string;
   /** Bytes of the replication stream. */

@@ -1,15 +1,18 @@
-import type { Answer } from "./answer.js";
-import type { Client } from "./commands.js";
-import { endpointOf, nameOf } from "./known-clusters.js";
-import type { Instance, News, Watched } from "./known-clusters.js";
-import type { Tier } from "./records.js";
+import type { RespValue } from "./answer.js";
+import type { SentinelClient } from "./commands.js";
+import { clientEndpoint, instanceName } from "./known-clusters.js";
+import type { Instance, SentinelEvent, MonitoredCluster } from "./known-clusters.js";
+import type { SentinelTier } from "./records.js";
 
 export type Announcement = { readonly channel: string; readonly text: string };
 
 /** Sentinel's events in its order. Some clients act on `+switch-master`, others only on the `+slave` after it. */
-export function announcementsOf(news: News, { quorum }: Pick<Tier, "quorum">): readonly Announcement[] {
-  if (news.kind === "switched") {
-    const { from, to } = news;
+export function announcementsOf(
+  event: SentinelEvent,
+  { quorum }: Pick<SentinelTier, "quorum">,
+): readonly Announcement[] {
+  if (event.kind === "switched") {
+    const { from, to } = event;
     return [
       {
         channel: "+switch-master",
@@ -18,11 +21,11 @@ export function announcementsOf(news: News, { quorum }: Pick<Tier, "quorum">): r
       ...to.replicas.map((replica) => ({ channel: "+slave", text: describe(replica, to) })),
     ];
   }
-  const { kind, instance, of } = news;
-  const text = describe(instance, of);
+  const { kind, instance, of: cluster } = event;
+  const text = describe(instance, cluster);
   if (kind === "joined") return [{ channel: "+slave", text }];
   const subjective = { channel: kind === "down" ? "+sdown" : "-sdown", text };
-  if (instance !== of.primary) return [subjective];
+  if (instance !== cluster.primary) return [subjective];
   return [
     subjective,
     kind === "down"
@@ -31,25 +34,25 @@ export function announcementsOf(news: News, { quorum }: Pick<Tier, "quorum">): r
   ];
 }
 
-/** What a subscriber gets: once for its channel, and once for each pattern. */
-export function messagesFor(client: Client, { channel, text }: Announcement): readonly Answer[] {
-  const direct: readonly Answer[] = client.channels.has(channel)
+/** The Pub/Sub messages for one client: one for the channel, and one for each matching pattern. */
+export function messagesFor(client: SentinelClient, { channel, text }: Announcement): readonly RespValue[] {
+  const direct: readonly RespValue[] = client.channels.has(channel)
     ? [{ push: ["message", channel, text] }]
     : [];
   const matching = [...client.patterns].filter(([, channels]) => channels.has(channel));
   return [
     ...direct,
-    ...matching.map(([pattern]): Answer => ({ push: ["pmessage", pattern, channel, text] })),
+    ...matching.map(([pattern]): RespValue => ({ push: ["pmessage", pattern, channel, text] })),
   ];
 }
 
-function describe(instance: Instance, of: Watched): string {
-  const primary = `${of.name} ${addressOf(of.primary, of)}`;
-  if (instance === of.primary) return `master ${primary}`;
-  return `slave ${nameOf(endpointOf(instance, of))} ${addressOf(instance, of)} @ ${primary}`;
+function describe(instance: Instance, cluster: MonitoredCluster): string {
+  const primary = `${cluster.name} ${addressOf(cluster.primary, cluster)}`;
+  if (instance === cluster.primary) return `master ${primary}`;
+  return `slave ${instanceName(clientEndpoint(instance, cluster))} ${addressOf(instance, cluster)} @ ${primary}`;
 }
 
-function addressOf(instance: Instance, of: Watched): string {
-  const { host, port } = endpointOf(instance, of);
+function addressOf(instance: Instance, cluster: MonitoredCluster): string {
+  const { host, port } = clientEndpoint(instance, cluster);
   return `${host} ${port}`;
 }

@@ -1,5 +1,5 @@
-/** What clients of the Redis protocol are answered: https://redis.io/docs/latest/develop/reference/protocol-spec/ */
-export type Answer =
+/** A reply to a client. Source: https://redis.io/docs/latest/develop/reference/protocol-spec/ */
+export type RespValue =
   | string
   | number
   /** The null array in RESP2. */
@@ -7,39 +7,39 @@ export type Answer =
   | typeof NULL_STRING
   | { readonly status: string }
   | { readonly error: string }
-  | readonly Answer[]
-  /** A flat array to those that speak RESP2. */
-  | { readonly record: Readonly<Record<string, Answer>> }
-  /** What a subscriber did not ask for; an array in RESP2. */
-  | { readonly push: readonly Answer[] };
+  | readonly RespValue[]
+  /** A map in RESP3, a flat array in RESP2. */
+  | { readonly record: Readonly<Record<string, RespValue>> }
+  /** A Pub/Sub message: a push in RESP3, an array in RESP2. */
+  | { readonly push: readonly RespValue[] };
 
 export const OK = { status: "OK" } as const;
 /** RESP2 has two nulls, and clients expect the right one. */
 export const NULL_STRING = { isNullString: true } as const;
 
-export type Protocol = 2 | 3;
+export type RespVersion = 2 | 3;
 
-export function encodeAnswer(answer: Answer, protocol: Protocol): string {
-  if (answer === null) return protocol === 3 ? "_\r\n" : "*-1\r\n";
-  if (typeof answer === "number") return `:${answer}\r\n`;
-  if (typeof answer === "string") return `$${Buffer.byteLength(answer)}\r\n${answer}\r\n`;
-  if (isList(answer)) return list("*", answer, protocol);
-  if ("isNullString" in answer) return protocol === 3 ? "_\r\n" : "$-1\r\n";
-  if ("status" in answer) return `+${answer.status}\r\n`;
-  if ("error" in answer) return `-${answer.error.replaceAll(/[\r\n]/g, " ")}\r\n`;
-  if ("push" in answer) return list(protocol === 3 ? ">" : "*", answer.push, protocol);
-  const entries = Object.entries(answer.record);
-  if (protocol === 2) return list("*", entries.flat(), protocol);
+export function encodeResp(value: RespValue, protocol: RespVersion): string {
+  if (value === null) return protocol === 3 ? "_\r\n" : "*-1\r\n";
+  if (typeof value === "number") return `:${value}\r\n`;
+  if (typeof value === "string") return `$${Buffer.byteLength(value)}\r\n${value}\r\n`;
+  if (isList(value)) return encodeList("*", value, protocol);
+  if ("isNullString" in value) return protocol === 3 ? "_\r\n" : "$-1\r\n";
+  if ("status" in value) return `+${value.status}\r\n`;
+  if ("error" in value) return `-${value.error.replaceAll(/[\r\n]/g, " ")}\r\n`;
+  if ("push" in value) return encodeList(protocol === 3 ? ">" : "*", value.push, protocol);
+  const entries = Object.entries(value.record);
+  if (protocol === 2) return encodeList("*", entries.flat(), protocol);
   return `%${entries.length}\r\n${entries
     .flat()
-    .map((each) => encodeAnswer(each, protocol))
+    .map((each) => encodeResp(each, protocol))
     .join("")}`;
 }
 
-function list(mark: string, items: readonly Answer[], protocol: Protocol): string {
-  return `${mark}${items.length}\r\n${items.map((each) => encodeAnswer(each, protocol)).join("")}`;
+function encodeList(prefix: string, items: readonly RespValue[], protocol: RespVersion): string {
+  return `${prefix}${items.length}\r\n${items.map((each) => encodeResp(each, protocol)).join("")}`;
 }
 
-function isList(answer: Answer): answer is readonly Answer[] {
-  return Array.isArray(answer);
+function isList(value: RespValue): value is readonly RespValue[] {
+  return Array.isArray(value);
 }

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { systemClock } from "../common/async/clock.js";
-import { change } from "./changes.js";
-import type { Operations } from "./changes.js";
+import { runAdminCommand } from "./changes.js";
+import type { SentinelOperations } from "./changes.js";
 import { KnownClusters } from "./known-clusters.js";
 import type { Instance } from "./known-clusters.js";
 
@@ -16,15 +16,15 @@ test("SENTINEL FAILOVER prefers the lowest replica-priority, and never promotes 
   ]);
   const view = { id: "c1", others: [], quorum: 1, usable: 1, clusters, nowMs: 0 };
   let offered: readonly string[] = [];
-  const operations: Operations = {
+  const operations: SentinelOperations = {
     failOver: async (_cluster, candidates) => {
       offered = candidates.map(({ host }) => host);
       return "done";
     },
-    lookAgain: () => undefined,
+    recheck: () => undefined,
   };
 
-  await change("sentinel|failover", ["cache"], { view, operations, from: "client:1" });
+  await runAdminCommand("sentinel|failover", ["cache"], { view, operations, from: "client:1" });
 
   assert.deepEqual(offered, ["first", "default", "last"]);
 });

@@ -1,13 +1,13 @@
-/** The SENTINEL subcommands with which operators change something. */
+/** SENTINEL FAILOVER, RESET and SET: the subcommands that change something. */
 import { messageOf } from "../common/errors.js";
 import { OK } from "./answer.js";
-import type { Answer } from "./answer.js";
-import type { Endpoint, Instance, Watched } from "./known-clusters.js";
-import { isMatch } from "./pattern.js";
+import type { RespValue } from "./answer.js";
+import type { HostAndPort, Instance, MonitoredCluster } from "./known-clusters.js";
+import { matchesGlob } from "./pattern.js";
 import { NO_SUCH_MASTER, cannotSet } from "./questions.js";
-import { DEFAULT_PRIORITY, primaryRecord } from "./records.js";
-import type { InstanceRecord, View } from "./records.js";
-import type { ChangeName } from "./syntax.js";
+import { DEFAULT_PRIORITY, masterRecord } from "./records.js";
+import type { InstanceRecord, SentinelView } from "./records.js";
+import type { AdminCommandName } from "./syntax.js";
 
 const FAILOVER_REPLIES = {
   done: OK,
@@ -16,7 +16,7 @@ const FAILOVER_REPLIES = {
 } as const;
 
 /** Executes the commands of authenticated clients. */
-export interface Operations {
+export interface SentinelOperations {
   /**
    * Switches over to the first of `candidates` that can be promoted, and resolves when that is complete.
    * @param from The client's address.
@@ -24,29 +24,29 @@ export interface Operations {
    */
   failOver(
     cluster: string,
-    candidates: readonly Endpoint[],
+    candidates: readonly HostAndPort[],
     from: string,
   ): Promise<keyof typeof FAILOVER_REPLIES>;
   /**
    * Checks the nodes of these clusters immediately.
    * @param from The client's address.
    */
-  lookAgain(clusters: readonly string[], from: string): void;
+  recheck(clusters: readonly string[], from: string): void;
 }
 
-export async function change(
-  name: ChangeName,
+export async function runAdminCommand(
+  name: AdminCommandName,
   [target = "", ...args]: readonly string[],
-  { view, operations, from }: { view: View; operations: Operations; from: string },
-): Promise<Answer> {
+  { view, operations, from }: { view: SentinelView; operations: SentinelOperations; from: string },
+): Promise<RespValue> {
   if (name === "sentinel|reset") {
-    const matching = view.clusters.all.flatMap((each) => (isMatch(target, each.name) ? [each.name] : []));
-    operations.lookAgain(matching, from);
+    const matching = view.clusters.all.flatMap((each) => (matchesGlob(target, each.name) ? [each.name] : []));
+    operations.recheck(matching, from);
     return matching.length;
   }
   const cluster = view.clusters.all.find((each) => each.name === target);
   if (cluster === undefined) return NO_SUCH_MASTER;
-  if (name === "sentinel|set") return set(args, primaryRecord(cluster, view));
+  if (name === "sentinel|set") return set(args, masterRecord(cluster, view));
   // Every switchover is coordinated with the old primary, so Valkey's option changes nothing.
   if (!args.every((option) => /^coordinated$/i.test(option)))
     return { error: "ERR Unknown failover option specified" };
@@ -58,7 +58,7 @@ export async function change(
 }
 
 /** As in Sentinel, the lowest `replica-priority` comes first, and 0 means "never promote". */
-function candidatesOf({ replicas }: Watched): readonly Endpoint[] {
+function candidatesOf({ replicas }: MonitoredCluster): readonly HostAndPort[] {
   const priorityOf = ({ info }: Instance): number => info?.priority ?? DEFAULT_PRIORITY;
   return replicas
     .filter((replica) => priorityOf(replica) > 0)
@@ -80,7 +80,7 @@ const SET_OPTIONS = new Set([
 ]);
 
 /** Accepts only the present values, so that idempotent scripts work while the configuration stays in one place. */
-function set(args: readonly string[], { record }: InstanceRecord): Answer {
+function set(args: readonly string[], { record }: InstanceRecord): RespValue {
   for (let at = 0; at < args.length; at += 2) {
     const [option = "", value] = args.slice(at, at + 2);
     if (value === undefined || !SET_OPTIONS.has(option.toLowerCase()))

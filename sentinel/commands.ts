@@ -1,24 +1,24 @@
 /** Executes one client's commands: connection setup and Pub/Sub here, SENTINEL subcommands elsewhere. */
 import { NULL_STRING, OK } from "./answer.js";
-import type { Answer, Protocol } from "./answer.js";
-import { change } from "./changes.js";
-import type { Operations } from "./changes.js";
+import type { RespValue, RespVersion } from "./answer.js";
+import { runAdminCommand } from "./changes.js";
+import type { SentinelOperations } from "./changes.js";
 import { CHANNELS } from "./channels.js";
-import type { Door } from "./door.js";
-import { VERSION, info } from "./info.js";
+import type { SentinelAuth } from "./door.js";
+import { REDIS_VERSION, infoReply } from "./info.js";
 import type { ServerStats } from "./info.js";
-import { isMatch } from "./pattern.js";
-import { answerQuestion } from "./questions.js";
-import type { View } from "./records.js";
+import { matchesGlob } from "./pattern.js";
+import { runQuery } from "./questions.js";
+import type { SentinelView } from "./records.js";
 import { isInteger, parseCommand } from "./syntax.js";
-import type { ChangeName, Command } from "./syntax.js";
+import type { AdminCommandName, ParsedCommand } from "./syntax.js";
 
 /** The state of one connection. */
-export type Client = {
+export type SentinelClient = {
   readonly id: number;
   /** The peer's address. */
   readonly from: string;
-  protocol: Protocol;
+  protocol: RespVersion;
   /** Set by CLIENT SETNAME. */
   name: string;
   /** Set by CLIENT SETINFO LIB-NAME. */
@@ -27,30 +27,30 @@ export type Client = {
   /** Each pattern with the channels it matches, so that publishing needs no pattern matching. */
   readonly patterns: Map<string, ReadonlySet<string>>;
   isAuthenticated: boolean;
-  /** It has sent INFO or a SENTINEL subcommand. */
+  /** The client has sent INFO or a SENTINEL subcommand. */
   hasQueried: boolean;
   /** The connection closes after the next reply. */
   isClosing: boolean;
 };
 
 export type Context = {
-  readonly door: Door;
-  readonly view: View;
+  readonly auth: SentinelAuth;
+  readonly view: SentinelView;
   readonly stats: ServerStats;
   /** Null on agents, which are read-only. */
-  readonly operations: Operations | null;
+  readonly operations: SentinelOperations | null;
 };
 
 const SUBSCRIPTIONS_MAX = 100;
-/** The length of a channel, pattern or client name. Characters. */
+/** The maximum length of a channel, pattern or client name, in characters. */
 const NAME_MAX = 200;
 
 /** The checks run in Redis's order: syntax, authentication, subscriber mode. */
-export async function answersTo(
+export async function handleCommand(
   words: readonly string[],
-  client: Client,
+  client: SentinelClient,
   context: Context,
-): Promise<readonly Answer[]> {
+): Promise<readonly RespValue[]> {
   const command = parseCommand(words);
   if ("error" in command) return [command];
   const { name, sentAs, args } = command;
@@ -68,19 +68,19 @@ export async function answersTo(
 }
 
 function execute(
-  name: Exclude<Command["name"], `${string}subscribe`>,
+  name: Exclude<ParsedCommand["name"], `${string}subscribe`>,
   args: readonly string[],
-  client: Client,
+  client: SentinelClient,
   context: Context,
-): Answer | Promise<Answer> {
-  const { door, view, stats } = context;
+): RespValue | Promise<RespValue> {
+  const { auth, view, stats } = context;
   switch (name) {
     case "ping":
       return isInSubscriberMode(client) ? ["pong", args[0] ?? ""] : (args[0] ?? { status: "PONG" });
     case "hello":
-      return hello(args, client, door);
+      return hello(args, client, auth);
     case "auth":
-      return auth(args, client, door);
+      return authCommand(args, client, auth);
     case "client|id":
       return client.id;
     case "client|getname":
@@ -95,35 +95,39 @@ function execute(
     case "publish":
       return { error: "ERR Only HELLO messages are accepted by Sentinel instances." };
     case "info":
-      return info(args, view, stats);
+      return infoReply(args, view, stats);
     case "role":
       return ["sentinel", view.clusters.all.map((each) => each.name)];
     case "sentinel|failover":
     case "sentinel|reset":
     case "sentinel|set":
-      return changeIfAllowed(name, args, client, context);
+      return runAdminIfAllowed(name, args, client, context);
     default:
-      return answerQuestion(name, args, view);
+      return runQuery(name, args, view);
   }
 }
 
-function changeIfAllowed(
-  name: ChangeName,
+function runAdminIfAllowed(
+  name: AdminCommandName,
   args: readonly string[],
-  { from }: Client,
-  { door, view, operations }: Context,
-): Answer | Promise<Answer> {
+  { from }: SentinelClient,
+  { auth, view, operations }: Context,
+): RespValue | Promise<RespValue> {
   const title = name.replace("|", " ").toUpperCase();
   if (operations === null)
     return { error: `NOPERM ${title} is not available on an agent. Send it to a coordinator` };
-  if (door.isOpen)
+  if (auth.isDisabled)
     return {
       error: `NOPERM ${title} requires authentication. Set coordinator.sentinel.password_file in the configuration`,
     };
-  return change(name, args, { view, operations, from });
+  return runAdminCommand(name, args, { view, operations, from });
 }
 
-async function hello([wanted, ...options]: readonly string[], client: Client, door: Door): Promise<Answer> {
+async function hello(
+  [wanted, ...options]: readonly string[],
+  client: SentinelClient,
+  auth: SentinelAuth,
+): Promise<RespValue> {
   if (wanted !== undefined && !isInteger(wanted))
     return { error: "ERR Protocol version is not an integer or out of range" };
   const protocol = wanted === undefined ? client.protocol : Number(wanted);
@@ -133,7 +137,7 @@ async function hello([wanted, ...options]: readonly string[], client: Client, do
     const length = /^auth$/i.test(option) ? 2 : /^setname$/i.test(option) ? 1 : 0;
     if (length === 0 || at + length >= options.length)
       return { error: `ERR Syntax error in HELLO option '${option}'` };
-    const refusal = length === 2 ? await logIn(client, door, second, first) : setName(first, client);
+    const refusal = length === 2 ? await logIn(client, auth, second, first) : setName(first, client);
     if (refusal !== null) return refusal;
     at += length;
   }
@@ -146,7 +150,7 @@ async function hello([wanted, ...options]: readonly string[], client: Client, do
   return {
     record: {
       server: "redis",
-      version: VERSION,
+      version: REDIS_VERSION,
       proto: protocol,
       id: client.id,
       mode: "sentinel",
@@ -155,41 +159,50 @@ async function hello([wanted, ...options]: readonly string[], client: Client, do
   };
 }
 
-async function auth(args: readonly string[], client: Client, door: Door): Promise<Answer> {
+async function authCommand(
+  args: readonly string[],
+  client: SentinelClient,
+  auth: SentinelAuth,
+): Promise<RespValue> {
   const [first = "", second] = args;
   if (args.length > 2) return { error: "ERR syntax error" };
   // Some clients recognise this text and continue without a password.
-  if (second === undefined && door.isOpen)
+  if (second === undefined && auth.isDisabled)
     return {
       error:
         "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?",
     };
-  return (await logIn(client, door, second ?? first, second === undefined ? undefined : first)) ?? OK;
+  return (await logIn(client, auth, second ?? first, second === undefined ? undefined : first)) ?? OK;
 }
 
 /** Returns the error, or null on success. */
-async function logIn(client: Client, door: Door, password: string, username?: string): Promise<Answer> {
-  if (!(await door.admits(password, username)))
+async function logIn(
+  client: SentinelClient,
+  auth: SentinelAuth,
+  password: string,
+  username?: string,
+): Promise<RespValue> {
+  if (!(await auth.verify(password, username)))
     return { error: "WRONGPASS invalid username-password pair or user is disabled." };
   client.isAuthenticated = true;
   return null;
 }
 
 /** Returns the error, or null on success. */
-function setName(name: string, client: Client): Answer {
+function setName(name: string, client: SentinelClient): RespValue {
   if (/[^!-~]/.test(name))
     return { error: "ERR Client names cannot contain spaces, newlines or special characters." };
   client.name = name.slice(0, NAME_MAX);
   return null;
 }
 
-function setInfo([attribute = "", value = ""]: readonly string[], client: Client): Answer {
+function setInfo([attribute = "", value = ""]: readonly string[], client: SentinelClient): RespValue {
   if (!/^lib-(name|ver)$/i.test(attribute)) return { error: `ERR Unrecognized option '${attribute}'` };
   if (/^lib-name$/i.test(attribute)) client.library = value.slice(0, NAME_MAX);
   return OK;
 }
 
-function subscribe(kind: string, names: readonly string[], client: Client): readonly Answer[] {
+function subscribe(kind: string, names: readonly string[], client: SentinelClient): readonly RespValue[] {
   const { channels, patterns } = client;
   if (
     subscriptions(client) + names.length > SUBSCRIPTIONS_MAX ||
@@ -204,12 +217,12 @@ function subscribe(kind: string, names: readonly string[], client: Client): read
   }
   return names.map((name) => {
     if (kind === "subscribe") channels.add(name);
-    else patterns.set(name, new Set(CHANNELS.filter((channel) => isMatch(name, channel))));
+    else patterns.set(name, new Set(CHANNELS.filter((channel) => matchesGlob(name, channel))));
     return { push: [kind, name, subscriptions(client)] };
   });
 }
 
-function unsubscribe(kind: string, args: readonly string[], client: Client): readonly Answer[] {
+function unsubscribe(kind: string, args: readonly string[], client: SentinelClient): readonly RespValue[] {
   const subscribed = kind === "unsubscribe" ? client.channels : client.patterns;
   const names = args.length === 0 ? [...subscribed.keys()] : args;
   if (names.length === 0) return [{ push: [kind, NULL_STRING, subscriptions(client)] }];
@@ -219,11 +232,11 @@ function unsubscribe(kind: string, args: readonly string[], client: Client): rea
   });
 }
 
-function subscriptions({ channels, patterns }: Client): number {
+function subscriptions({ channels, patterns }: SentinelClient): number {
   return channels.size + patterns.size;
 }
 
 /** RESP3 marks messages as pushes, so only RESP2 restricts a subscribed connection. */
-function isInSubscriberMode(client: Client): boolean {
+function isInSubscriberMode(client: SentinelClient): boolean {
   return client.protocol === 2 && subscriptions(client) > 0;
 }

@@ -3,11 +3,11 @@ import { createHash, timingSafeEqual } from "node:crypto";
 import type { SentinelConfig } from "../common/config/model.js";
 import { readSecretFile } from "../common/system/secret-file.js";
 
-/** Whom clients are when they name nobody. */
+/** The user for AUTH without a username. */
 const DEFAULT_USER = "default";
 
-/** Who may ask: everybody, or whoever knows a password. */
-export class Door {
+/** Checks the passwords of Sentinel clients. Without a password file, no authentication is required. */
+export class SentinelAuth {
   readonly #username: string;
   readonly #file: string | null;
   #passwords: readonly string[] = [];
@@ -18,34 +18,34 @@ export class Door {
   }
 
   /** @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID */
-  static async open(config: SentinelConfig): Promise<Door> {
-    const door = new Door(config);
-    await door.#read();
-    return door;
+  static async open(config: SentinelConfig): Promise<SentinelAuth> {
+    const auth = new SentinelAuth(config);
+    await auth.#loadPasswords();
+    return auth;
   }
 
-  get isOpen(): boolean {
+  get isDisabled(): boolean {
     return this.#file === null;
   }
 
   /** The file is read each time, so that passwords change without a restart. */
-  async admits(password: string, username = DEFAULT_USER): Promise<boolean> {
-    // As with Redis, a user without a password may say any.
-    if (this.isOpen) return username === this.#username;
-    await this.#read().catch(() => undefined);
-    const isRight = this.#passwords.filter((each) => isSame(each, password)).length > 0;
-    return isRight && username === this.#username;
+  async verify(password: string, username = DEFAULT_USER): Promise<boolean> {
+    // As in Redis, a `nopass` user accepts any password.
+    if (this.isDisabled) return username === this.#username;
+    await this.#loadPasswords().catch(() => undefined);
+    const isValid = this.#passwords.filter((each) => isSameSecret(each, password)).length > 0;
+    return isValid && username === this.#username;
   }
 
-  async #read(): Promise<void> {
+  async #loadPasswords(): Promise<void> {
     if (this.#file === null) return;
     const text = await readSecretFile(this.#file, "password_file");
     this.#passwords = text.split(/\r?\n/).filter((line) => line !== "");
   }
 }
 
-/** Takes as long for what is nearly right. */
-function isSame(left: string, right: string): boolean {
+/** Compares in constant time, to prevent timing attacks. */
+function isSameSecret(left: string, right: string): boolean {
   const [one, other] = [left, right].map((text) => createHash("sha256").update(text).digest());
   return one !== undefined && other !== undefined && timingSafeEqual(one, other);
 }

@@ -67,7 +67,7 @@ async function start(t: TestContext) {
     clusters,
     tier: () => ({ id: "c1", others: [], quorum: 1, usable: 1 }),
     operations: null,
-    // A longer probe keeps a loaded machine from taking a running server for a silent one.
+    // A longer probe timeout keeps a loaded machine from mistaking a running server for a silent one.
     clock: {
       ...systemClock,
       sleep,
@@ -100,5 +100,13 @@ async function start(t: TestContext) {
   const subscriber = new Redis(port, "127.0.0.1");
   atEnd(t, () => subscriber.disconnect());
   await subscriber.subscribe("+switch-master");
-  return { old, next, client, subscriber, gate, delays, switchOver: () => clusters.take(withPrimary(next)) };
+  return {
+    old,
+    next,
+    client,
+    subscriber,
+    gate,
+    delays,
+    switchOver: () => clusters.update(withPrimary(next)),
+  };
 }

@@ -10,29 +10,29 @@
 import { connect } from "node:net";
 
 import type { Clock } from "../common/async/clock.js";
-import type { Client } from "./commands.js";
-import type { Endpoint } from "./known-clusters.js";
+import type { SentinelClient } from "./commands.js";
+import type { HostAndPort } from "./known-clusters.js";
 
 /** An old primary that neither replies nor refuses within this time is silent. */
 const PROBE_TIMEOUT_MS = 200;
 
 const DELAYS_MS = {
   silent: 0,
-  /** It was demoted and has closed its client connections. The event is the fallback in case it has not. */
+  /** The old primary was demoted and has closed its clients. The event is a fallback in case it has not. */
   running: 2_000,
   /** Longer than the 5.2 s that ioredis waits at most between two attempts by default. */
   exited: 6_000,
 } as const;
 
 /** Other ioredis subscribers send INFO as their ready check, or subscribe to more. */
-export function isFailoverDetector({ library, hasQueried, channels, patterns }: Client): boolean {
+export function isFailoverDetector({ library, hasQueried, channels, patterns }: SentinelClient): boolean {
   const isOnlySwitch = channels.size === 1 && channels.has("+switch-master") && patterns.size === 0;
   return isOnlySwitch && !hasQueried && /^io(redis|valkey)\b/.test(library);
 }
 
 /** Resolves when the detectors can safely be notified, or early when `signal` aborts. Never rejects. */
 export async function waitForReconnects(
-  oldPrimary: Endpoint,
+  oldPrimary: HostAndPort,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
@@ -40,7 +40,7 @@ export async function waitForReconnects(
 }
 
 /** Needs no credentials or TLS: an error reply or a closed connection also shows that the server runs. */
-function probe({ host, port }: Endpoint, clock: Clock): Promise<keyof typeof DELAYS_MS> {
+function probe({ host, port }: HostAndPort, clock: Clock): Promise<keyof typeof DELAYS_MS> {
   return new Promise((resolve) => {
     const socket = connect({ host, port }, () => socket.write("PING\r\n"));
     const settle = (result: keyof typeof DELAYS_MS): void => {

@@ -1,10 +1,10 @@
 /** The reply to INFO. Fields that describe Redis's own build, keyspace or event loop are left out. */
-import { endpointOf, nameOf } from "./known-clusters.js";
+import { clientEndpoint, instanceName } from "./known-clusters.js";
 import { runIdOf } from "./records.js";
-import type { View } from "./records.js";
+import type { SentinelView } from "./records.js";
 
 /** The Redis version whose Sentinel the replies match. */
-export const VERSION = "7.0.15";
+export const REDIS_VERSION = "7.0.15";
 
 export type ServerStats = {
   readonly port: number;
@@ -17,7 +17,7 @@ export type ServerStats = {
 
 const SECONDS_PER_DAY = 86_400;
 
-export function info(requested: readonly string[], view: View, stats: ServerStats): string {
+export function infoReply(requested: readonly string[], view: SentinelView, stats: ServerStats): string {
   const names = requested.map((name) => name.toLowerCase());
   const isAll = names.length === 0 || names.some((name) => /^(all|default|everything)$/.test(name));
   return Object.entries(sectionsOf(view, stats))
@@ -30,19 +30,19 @@ export function info(requested: readonly string[], view: View, stats: ServerStat
 }
 
 function sectionsOf(
-  { id, clusters, others }: View,
+  { id, clusters, others }: SentinelView,
   stats: ServerStats,
 ): Record<string, Record<string, string | number>> {
   const uptimeSeconds = Math.floor(stats.uptimeMs / 1_000);
   const cpu = process.cpuUsage();
   const primaries = clusters.all.map((cluster, at): [string, string] => {
     const { name, primary, replicas } = cluster;
-    const state = `status=${primary.isDown ? "odown" : "ok"},address=${nameOf(endpointOf(primary, cluster))}`;
+    const state = `status=${primary.isDown ? "odown" : "ok"},address=${instanceName(clientEndpoint(primary, cluster))}`;
     return [`master${at}`, `name=${name},${state},slaves=${replicas.length},sentinels=${others.length + 1}`];
   });
   return {
     Server: {
-      redis_version: VERSION,
+      redis_version: REDIS_VERSION,
       redis_mode: "sentinel",
       // Valkey's name for `redis_mode`.
       server_mode: "sentinel",

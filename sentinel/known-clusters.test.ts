@@ -4,21 +4,21 @@ import { test } from "node:test";
 import { systemClock } from "../common/async/clock.js";
 import { announcementsOf } from "./announcements.js";
 import { KnownClusters } from "./known-clusters.js";
-import type { Watched } from "./known-clusters.js";
+import type { MonitoredCluster } from "./known-clusters.js";
 
 const [a, b, c] = [1, 2, 3].map((port) => ({ host: "h", port, isDown: false })) as [never, never, never];
 
-test("each change is announced in Sentinel's words, after the answers are new", () => {
+test("each change is published as Sentinel's events, after the replies have been updated", () => {
   const clusters = new KnownClusters(systemClock);
-  const heard: string[] = [];
-  clusters.onChange((news) => {
-    if (news.length === 0) return;
-    const words = news
+  const published: string[] = [];
+  clusters.onChange((events) => {
+    if (events.length === 0) return;
+    const messages = events
       .flatMap((each) => announcementsOf(each, { quorum: 2 }))
       .map(({ channel, text }) => `${channel} ${text}`);
-    heard.push(`h:${clusters.all[0]?.primary.port}`, ...words);
+    published.push(`h:${clusters.all[0]?.primary.port}`, ...messages);
   });
-  const first: Watched = { name: "cache", primary: a, replicas: [b], epoch: 0, downAfterMs: 1_000 };
+  const first: MonitoredCluster = { name: "cache", primary: a, replicas: [b], epoch: 0, downAfterMs: 1_000 };
   const gone = { host: "h", port: 1, isDown: true };
 
   for (const next of [
@@ -28,9 +28,9 @@ test("each change is announced in Sentinel's words, after the answers are new", 
     { ...first, primary: b, replicas: [gone, c] },
     { ...first, primary: b, replicas: [a, c] },
   ])
-    clusters.take([next]);
+    clusters.update([next]);
 
-  assert.deepEqual(heard, [
+  assert.deepEqual(published, [
     "h:1",
     "+slave slave h:3 h 3 @ cache h 1",
     "h:1",

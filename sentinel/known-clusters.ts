@@ -3,10 +3,10 @@ import { isDeepStrictEqual } from "node:util";
 
 import type { Clock } from "../common/async/clock.js";
 
-export type Endpoint = { readonly host: string; readonly port: number };
+export type HostAndPort = { readonly host: string; readonly port: number };
 
 /** One Redis server. Its `host` and `port` are the node's configured address, and identify it. */
-export type Instance = Endpoint & {
+export type Instance = HostAndPort & {
   readonly isDown: boolean;
   /** It is down because requests time out, not because it refuses connections. */
   readonly isSilent?: true;
@@ -20,14 +20,14 @@ export type ServerInfo = {
   readonly runId: string;
   readonly isPrimary: boolean;
   /** The server that it replicates from. Null for a primary. */
-  readonly source: Endpoint | null;
+  readonly source: HostAndPort | null;
   readonly isLinkUp: boolean;
   /** `replica-priority` */
   readonly priority: number;
   /** `replica-announced` */
   readonly isAnnounced: boolean;
-  /** `replica-announce-ip` and `replica-announce-port`. Null: neither is set. */
-  readonly announcedAs: Endpoint | null;
+  /** `replica-announce-ip` and `replica-announce-port`. Null if neither is set. */
+  readonly announcedAs: HostAndPort | null;
 };
 
 /** Values that change with every health check. They are never written to the log or to disk. */
@@ -39,7 +39,7 @@ export type Progress = {
   readonly repliedAtMs: number;
 };
 
-export type Watched = {
+export type MonitoredCluster = {
   readonly name: string;
   readonly primary: Instance;
   readonly replicas: readonly Instance[];
@@ -48,83 +48,83 @@ export type Watched = {
   readonly downAfterMs: number;
   /** The primary was a replica before, so clients know it by the address that it announces. */
   readonly isPromoted?: true;
-  /** The failover in progress. `to` is the `nameOf()` of the replica that is being promoted. */
+  /** The failover in progress. `to` is the `instanceName()` of the replica that is being promoted. */
   readonly failover?: { readonly to: string; readonly isPlanned: boolean };
 };
 
 /** A change that is published to subscribers. */
-export type News =
-  | { readonly kind: "switched"; readonly from: Watched; readonly to: Watched }
-  | { readonly kind: "down" | "up" | "joined"; readonly instance: Instance; readonly of: Watched };
+export type SentinelEvent =
+  | { readonly kind: "switched"; readonly from: MonitoredCluster; readonly to: MonitoredCluster }
+  | { readonly kind: "down" | "up" | "joined"; readonly instance: Instance; readonly of: MonitoredCluster };
 
-/** When this process first saw an instance's present state, on its monotonic clock. */
-export type Since = { readonly stateMs: number; readonly roleMs: number };
+/** When this process first saw an instance's current state and role, on its monotonic clock. */
+export type StateSince = { readonly stateMs: number; readonly roleMs: number };
 
-type Seen = Since & { readonly instance: Instance };
+type TrackedInstance = StateSince & { readonly instance: Instance };
 
 /** Holds the current view of the clusters, and notifies listeners when anything but `progress` changes. */
 export class KnownClusters {
   readonly #clock: Pick<Clock, "monotonicMs">;
-  readonly #listeners = new Set<(news: readonly News[]) => void>();
-  #all: readonly Watched[] = [];
-  #seen = new Map<string, Seen>();
+  readonly #listeners = new Set<(events: readonly SentinelEvent[]) => void>();
+  #all: readonly MonitoredCluster[] = [];
+  #tracked = new Map<string, TrackedInstance>();
 
-  constructor(clock: Pick<Clock, "monotonicMs">, all: readonly Watched[] = []) {
+  constructor(clock: Pick<Clock, "monotonicMs">, all: readonly MonitoredCluster[] = []) {
     this.#clock = clock;
-    this.take(all);
+    this.update(all);
   }
 
-  get all(): readonly Watched[] {
+  get all(): readonly MonitoredCluster[] {
     return this.#all;
   }
 
-  since(cluster: string, instance: Instance): Since {
+  since(cluster: string, instance: Instance): StateSince {
     const nowMs = this.#clock.monotonicMs();
-    return this.#seen.get(keyOf(cluster, instance)) ?? { stateMs: nowMs, roleMs: nowMs };
+    return this.#tracked.get(keyOf(cluster, instance)) ?? { stateMs: nowMs, roleMs: nowMs };
   }
 
   /** Replies change before listeners are notified, because clients query immediately after an event. */
-  take(clusters: readonly Watched[]): void {
+  update(clusters: readonly MonitoredCluster[]): void {
     const before = this.#all;
-    const seen = new Map<string, Seen>();
+    const tracked = new Map<string, TrackedInstance>();
     this.#all = mapInstances(clusters, (instance, cluster) => {
       const key = keyOf(cluster, instance);
-      const next = update(this.#seen.get(key), instance, this.#clock.monotonicMs());
-      seen.set(key, next);
+      const next = track(this.#tracked.get(key), instance, this.#clock.monotonicMs());
+      tracked.set(key, next);
       return next.instance;
     });
-    this.#seen = seen;
+    this.#tracked = tracked;
     if (isDeepStrictEqual(withoutProgress(before), withoutProgress(this.#all))) return;
     const byName = new Map(before.map((each) => [each.name, each]));
-    const news = this.#all.flatMap((each) => newsOf(byName.get(each.name), each));
-    for (const listener of this.#listeners) listener(news);
+    const events = this.#all.flatMap((each) => eventsOf(byName.get(each.name), each));
+    for (const listener of this.#listeners) listener(events);
   }
 
   /** Returns the function that unsubscribes. */
-  onChange(listener: (news: readonly News[]) => void): () => void {
+  onChange(listener: (events: readonly SentinelEvent[]) => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }
 }
 
-export function nameOf({ host, port }: Endpoint): string {
+export function instanceName({ host, port }: HostAndPort): string {
   return `${host}:${port}`;
 }
 
 /** The address that clients are given. Like Sentinel, it honours what a server announced as a replica. */
-export function endpointOf(instance: Instance, cluster: Watched): Endpoint {
+export function clientEndpoint(instance: Instance, cluster: MonitoredCluster): HostAndPort {
   const wasReplica = instance !== cluster.primary || cluster.isPromoted === true;
   return (wasReplica ? instance.info?.announcedAs : null) ?? instance;
 }
 
-export function withoutProgress(clusters: readonly Watched[]): readonly Watched[] {
+export function withoutProgress(clusters: readonly MonitoredCluster[]): readonly MonitoredCluster[] {
   return mapInstances(clusters, ({ progress: _, ...instance }) => instance);
 }
 
 function mapInstances(
-  clusters: readonly Watched[],
+  clusters: readonly MonitoredCluster[],
   map: (instance: Instance, cluster: string) => Instance,
-): readonly Watched[] {
+): readonly MonitoredCluster[] {
   return clusters.map((cluster) => ({
     ...cluster,
     primary: map(cluster.primary, cluster.name),
@@ -133,10 +133,10 @@ function mapInstances(
 }
 
 function keyOf(cluster: string, instance: Instance): string {
-  return `${cluster} ${nameOf(instance)}`;
+  return `${cluster} ${instanceName(instance)}`;
 }
 
-function update(last: Seen | undefined, reported: Instance, nowMs: number): Seen {
+function track(last: TrackedInstance | undefined, reported: Instance, nowMs: number): TrackedInstance {
   if (last === undefined) return { instance: reported, stateMs: nowMs, roleMs: nowMs };
   const { info, isDown } = last.instance;
   // A coordinator that has just started has no INFO yet. That must not reveal hidden replicas or change addresses.
@@ -148,12 +148,13 @@ function update(last: Seen | undefined, reported: Instance, nowMs: number): Seen
   };
 }
 
-function newsOf(last: Watched | undefined, now: Watched): readonly News[] {
+function eventsOf(last: MonitoredCluster | undefined, now: MonitoredCluster): readonly SentinelEvent[] {
   if (last === undefined) return [];
-  if (nameOf(last.primary) !== nameOf(now.primary)) return [{ kind: "switched", from: last, to: now }];
-  const before = new Map([last.primary, ...last.replicas].map((each) => [nameOf(each), each]));
-  return [now.primary, ...now.replicas].flatMap((instance): readonly News[] => {
-    const known = before.get(nameOf(instance));
+  if (instanceName(last.primary) !== instanceName(now.primary))
+    return [{ kind: "switched", from: last, to: now }];
+  const before = new Map([last.primary, ...last.replicas].map((each) => [instanceName(each), each]));
+  return [now.primary, ...now.replicas].flatMap((instance): readonly SentinelEvent[] => {
+    const known = before.get(instanceName(instance));
     if (known === undefined) return [{ kind: "joined", instance, of: now }];
     if (known.isDown === instance.isDown) return [];
     return [{ kind: instance.isDown ? "down" : "up", instance, of: now }];

@@ -7,13 +7,12 @@ import type { Clock } from "../common/async/clock.js";
 import type { SentinelConfig } from "../common/config/model.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 
-/** Whoever renews certificates every few weeks need tell nobody. Milliseconds. */
-const LOOK_EVERY_MS = 60_000;
-/** A caller that takes longer to shake hands, milliseconds, is gone or means no good. */
+/** How often the certificate files are reloaded, so that a renewal needs no restart. */
+const RELOAD_EVERY_MS = 60_000;
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 
 /**
- * A server for plain connections, or for TLS from the first byte, as Redis has it. It follows the files of its certificate.
+ * Creates a TCP server, or a TLS server that reloads its certificate periodically.
  * @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID
  */
 export async function createListener(
@@ -22,7 +21,7 @@ export async function createListener(
   onSocket: (socket: Socket) => void,
 ): Promise<{ readonly server: Server; readonly stop: () => void }> {
   if (tls === null) return { server: createServer(onSocket), stop: () => undefined };
-  const certificate = await read(tls);
+  const certificate = await readCertificate(tls);
   let server: ReturnType<typeof createTlsServer>;
   try {
     server = createTlsServer({ ...certificate, handshakeTimeout: HANDSHAKE_TIMEOUT_MS }, onSocket);
@@ -34,20 +33,20 @@ export async function createListener(
   }
   server.on("tlsClientError", (_error, socket) => socket.destroy());
   let cancel: () => void;
-  const look = (): void => {
-    cancel = clock.after(LOOK_EVERY_MS, () => {
-      // Two files may not fit for a moment while they are replaced: those from before go on.
-      read(tls)
+  const scheduleReload = (): void => {
+    cancel = clock.after(RELOAD_EVERY_MS, () => {
+      // The certificate and key may not match while they are being replaced. The old pair then stays in use.
+      readCertificate(tls)
         .then((next) => server.setSecureContext(next))
         .catch(() => undefined);
-      look();
+      scheduleReload();
     });
   };
-  look();
+  scheduleReload();
   return { server, stop: () => cancel() };
 }
 
-async function read({ cert, key }: NonNullable<SentinelConfig["tls"]>) {
+async function readCertificate({ cert, key }: NonNullable<SentinelConfig["tls"]>) {
   try {
     return { cert: await readFile(cert), key: await readFile(key), minVersion: "TLSv1.2" } as const;
   } catch (cause) {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { isMatch } from "./pattern.js";
+import { matchesGlob } from "./pattern.js";
 
-test("patterns mean what they mean to Redis", () => {
+test("glob patterns match as in Redis", () => {
   for (const [pattern, ...texts] of [
     ["*", "", "+slave"],
     ["+s*e*", "+slave", "+see"],
@@ -14,7 +14,7 @@ test("patterns mean what they mean to Redis", () => {
     [String.raw`\*`, "*"],
     ["a.c", "a.c"],
   ] as const)
-    for (const text of texts) assert.ok(isMatch(pattern, text), `${pattern} ${text}`);
+    for (const text of texts) assert.ok(matchesGlob(pattern, text), `${pattern} ${text}`);
   for (const [pattern, text] of [
     ["slave", "+slave"],
     ["+s*x", "+slave"],
@@ -23,13 +23,13 @@ test("patterns mean what they mean to Redis", () => {
     [String.raw`\*`, "a"],
     ["a.c", "abc"],
   ] as const)
-    assert.ok(!isMatch(pattern, text), `${pattern} ${text}`);
+    assert.ok(!matchesGlob(pattern, text), `${pattern} ${text}`);
 });
 
-test("no pattern takes long", () => {
+test("a pattern with many stars does not cause catastrophic backtracking", () => {
   const beganMs = process.cpuUsage().user / 1_000;
 
-  for (let count = 0; count < 1_000; count++) assert.ok(!isMatch("*a".repeat(99), "a".repeat(98)));
+  for (let count = 0; count < 1_000; count++) assert.ok(!matchesGlob("*a".repeat(99), "a".repeat(98)));
 
   assert.ok(process.cpuUsage().user / 1_000 - beganMs < 2_000);
 });

@@ -1,20 +1,20 @@
 type Part = "any" | ((character: string) => boolean);
 
-/** What is asked about here has short names. Characters. */
+/** Longer patterns never match. Channel and cluster names are short. */
 const PATTERN_MAX = 200;
 
-/** Redis's patterns: `*`, `?`, `[…]` and `\` before a character that stands for itself. */
-export function isMatch(pattern: string, text: string): boolean {
+/** Matches Redis's glob-style patterns: `*`, `?`, `[…]`, and `\` to escape a character. */
+export function matchesGlob(pattern: string, text: string): boolean {
   if (pattern.length > PATTERN_MAX) return false;
   const parts = partsOf(pattern);
   let [at, next] = [0, 0];
-  // The last star, and where it ends so far: those before it never have to be tried again.
-  let [star, until] = [-1, 0];
+  // The last `*` and the end of its match so far. Backtracking never has to return to an earlier `*`.
+  let [star, starEnd] = [-1, 0];
   while (at < text.length) {
     const part = parts[next];
-    if (part === "any") [star, until, next] = [next, at, next + 1];
+    if (part === "any") [star, starEnd, next] = [next, at, next + 1];
     else if (part?.(text[at] ?? "") === true) [at, next] = [at + 1, next + 1];
-    else if (star >= 0) [until, at, next] = [until + 1, until + 1, star + 1];
+    else if (star >= 0) [starEnd, at, next] = [starEnd + 1, starEnd + 1, star + 1];
     else return false;
   }
   return parts.slice(next).every((part) => part === "any");

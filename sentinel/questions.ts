@@ -1,27 +1,27 @@
-/** The SENTINEL subcommands that change nothing. */
+/** The read-only SENTINEL subcommands. */
 import { OK } from "./answer.js";
-import type { Answer } from "./answer.js";
-import { endpointOf, nameOf } from "./known-clusters.js";
-import type { Watched } from "./known-clusters.js";
-import { isMatch } from "./pattern.js";
-import { primaryRecord, replicaRecords, runIdOf, sentinelRecords } from "./records.js";
-import type { View } from "./records.js";
+import type { RespValue } from "./answer.js";
+import { clientEndpoint, instanceName } from "./known-clusters.js";
+import type { MonitoredCluster } from "./known-clusters.js";
+import { matchesGlob } from "./pattern.js";
+import { masterRecord, replicaRecords, runIdOf, sentinelRecords } from "./records.js";
+import type { SentinelView } from "./records.js";
 import { isInteger, sentinelHelp } from "./syntax.js";
-import type { ChangeName, CommandName } from "./syntax.js";
+import type { AdminCommandName, CommandName } from "./syntax.js";
 
-type QuestionName = Exclude<Extract<CommandName, `sentinel|${string}`>, ChangeName>;
+type QueryName = Exclude<Extract<CommandName, `sentinel|${string}`>, AdminCommandName>;
 
-export const NO_SUCH_MASTER: Answer = { error: "ERR No such master with that name" };
+export const NO_SUCH_MASTER: RespValue = { error: "ERR No such master with that name" };
 
-export function answerQuestion(name: QuestionName, args: readonly string[], view: View): Answer {
+export function runQuery(name: QueryName, args: readonly string[], view: SentinelView): RespValue {
   const cluster = view.clusters.all.find((each) => each.name === args[0]);
   switch (name) {
     case "sentinel|get-master-addr-by-name":
       return cluster === undefined ? null : primaryAddress(cluster);
     case "sentinel|masters":
-      return view.clusters.all.map((each) => primaryRecord(each, view));
+      return view.clusters.all.map((each) => masterRecord(each, view));
     case "sentinel|master":
-      return cluster === undefined ? NO_SUCH_MASTER : primaryRecord(cluster, view);
+      return cluster === undefined ? NO_SUCH_MASTER : masterRecord(cluster, view);
     case "sentinel|replicas":
       return cluster === undefined ? NO_SUCH_MASTER : replicaRecords(cluster, view);
     case "sentinel|sentinels":
@@ -44,13 +44,13 @@ export function answerQuestion(name: QuestionName, args: readonly string[], view
   }
 }
 
-function primaryAddress(cluster: Watched): Answer {
-  const { host, port } = endpointOf(cluster.primary, cluster);
+function primaryAddress(cluster: MonitoredCluster): RespValue {
+  const { host, port } = clientEndpoint(cluster.primary, cluster);
   return [host, String(port)];
 }
 
 /** The quorum is always the majority, so both of Sentinel's conditions fail together. */
-function checkQuorum({ usable, quorum }: View): Answer {
+function checkQuorum({ usable, quorum }: SentinelView): RespValue {
   if (usable >= quorum)
     return { status: `OK ${usable} usable Sentinels. Quorum and failover authorization can be reached` };
   const lack = "Not enough available Sentinels to reach the";
@@ -60,10 +60,14 @@ function checkQuorum({ usable, quorum }: View): Answer {
 }
 
 /** Never grants a vote: a real Sentinel must not win an election with the coordinators' help. */
-function isPrimaryDown([host, port = "", epoch = ""]: readonly string[], all: readonly Watched[]): Answer {
+function isPrimaryDown(
+  [host, port = "", epoch = ""]: readonly string[],
+  all: readonly MonitoredCluster[],
+): RespValue {
   if (!isInteger(port) || !isInteger(epoch)) return { error: "ERR value is not an integer or out of range" };
   const isDown = all.some(
-    (cluster) => cluster.primary.isDown && nameOf(endpointOf(cluster.primary, cluster)) === `${host}:${port}`,
+    (cluster) =>
+      cluster.primary.isDown && instanceName(clientEndpoint(cluster.primary, cluster)) === `${host}:${port}`,
   );
   return [isDown ? 1 : 0, "*", 0];
 }
@@ -78,10 +82,10 @@ const SETTINGS: Readonly<Record<string, string>> = {
   "sentinel-pass": "",
 };
 
-function config([verb = "", ...args]: readonly string[]): Answer {
+function config([verb = "", ...args]: readonly string[]): RespValue {
   if (/^get$/i.test(verb) && args.length > 0) {
     const found = args.flatMap((pattern) =>
-      Object.entries(SETTINGS).filter(([name]) => isMatch(pattern.toLowerCase(), name)),
+      Object.entries(SETTINGS).filter(([name]) => matchesGlob(pattern.toLowerCase(), name)),
     );
     return { record: Object.fromEntries(found) };
   }
@@ -93,7 +97,7 @@ function config([verb = "", ...args]: readonly string[]): Answer {
   return args.length === 2 && SETTINGS[option.toLowerCase()] === value ? OK : cannotSet(option);
 }
 
-export function cannotSet(option: string): Answer {
+export function cannotSet(option: string): RespValue {
   return {
     error: `ERR Cannot set '${option}': clusterduck takes its settings from its configuration (duckctl config edit)`,
   };

@@ -5,32 +5,34 @@
 import { createHash } from "node:crypto";
 
 import { isLoopbackHost } from "../common/net/loopback.js";
-import { endpointOf, nameOf } from "./known-clusters.js";
-import type { Endpoint, Instance, KnownClusters, Watched } from "./known-clusters.js";
+import { clientEndpoint, instanceName } from "./known-clusters.js";
+import type { HostAndPort, Instance, KnownClusters, MonitoredCluster } from "./known-clusters.js";
 
 /** A coordinator that serves the Sentinel protocol. */
-export type Sentinel = Endpoint & {
+export type SentinelPeer = HostAndPort & {
   readonly id: string;
   /** Equal for processes that share a loopback interface. */
   readonly networkIdentity: string;
 };
 
 /** The coordinators, as far as the replying process knows them. */
-export type Tier = {
+export type SentinelTier = {
   /** The ID of the replying coordinator or agent. */
   readonly id: string;
-  readonly others: readonly (Sentinel & {
-    /** For how long the coordinator has been unreachable. Null: it is not known to be. */
+  readonly others: readonly (SentinelPeer & {
+    /** For how long the coordinator has been unreachable. Null unless it is known to be unreachable. */
     readonly downMs: number | null;
   })[];
-  /** How many coordinators have to agree. */
   readonly quorum: number;
-  /** How many coordinators take part now. */
+  /** How many coordinators are available now. */
   readonly usable: number;
 };
 
 /** Everything that a reply is made from. `nowMs` is monotonic. */
-export type View = Tier & { readonly clusters: Pick<KnownClusters, "all" | "since">; readonly nowMs: number };
+export type SentinelView = SentinelTier & {
+  readonly clusters: Pick<KnownClusters, "all" | "since">;
+  readonly nowMs: number;
+};
 
 type Fields = Readonly<Record<string, string | number>>;
 export type InstanceRecord = { readonly record: Readonly<Record<string, string>> };
@@ -39,7 +41,7 @@ export type InstanceRecord = { readonly record: Readonly<Record<string, string>>
 const UNUSED_SETTINGS = { "failover-timeout": 180_000, "parallel-syncs": 1 };
 export const DEFAULT_PRIORITY = 100;
 
-export function primaryRecord(cluster: Watched, view: View): InstanceRecord {
+export function masterRecord(cluster: MonitoredCluster, view: SentinelView): InstanceRecord {
   return toRecord({
     ...serverFields(cluster.primary, cluster, view),
     "config-epoch": cluster.epoch,
@@ -50,7 +52,7 @@ export function primaryRecord(cluster: Watched, view: View): InstanceRecord {
   });
 }
 
-export function replicaRecords(cluster: Watched, view: View): readonly InstanceRecord[] {
+export function replicaRecords(cluster: MonitoredCluster, view: SentinelView): readonly InstanceRecord[] {
   const announced = cluster.replicas.filter(({ info }) => info?.isAnnounced !== false);
   return announced.map((replica) => {
     const { info, progress } = replica;
@@ -70,7 +72,10 @@ export function replicaRecords(cluster: Watched, view: View): readonly InstanceR
   });
 }
 
-export function sentinelRecords({ downAfterMs }: Watched, { others }: View): readonly InstanceRecord[] {
+export function sentinelRecords(
+  { downAfterMs }: MonitoredCluster,
+  { others }: SentinelView,
+): readonly InstanceRecord[] {
   return others.map(({ id, host, port, downMs }) =>
     toRecord({
       name: runIdOf(id),
@@ -94,22 +99,29 @@ export function runIdOf(id: string): string {
 }
 
 /** Leaves out loopback addresses of other hosts, because clients connect to every listed Sentinel. */
-export function reachedFrom(networkIdentity: string, sentinels: readonly Sentinel[]): readonly Sentinel[] {
+export function reachableFrom(
+  networkIdentity: string,
+  sentinels: readonly SentinelPeer[],
+): readonly SentinelPeer[] {
   return sentinels.filter((each) => !isLoopbackHost(each.host) || each.networkIdentity === networkIdentity);
 }
 
 /** These describe Sentinel's own connection to an instance. The values are those of an idle one. */
 const LINK = { "link-pending-commands": 0, "link-refcount": 1 };
 
-function serverFields(instance: Instance, cluster: Watched, { clusters, nowMs }: View): Fields {
+function serverFields(
+  instance: Instance,
+  cluster: MonitoredCluster,
+  { clusters, nowMs }: SentinelView,
+): Fields {
   const { isDown, info, progress } = instance;
   const isPrimary = instance === cluster.primary;
-  const endpoint = endpointOf(instance, cluster);
+  const endpoint = clientEndpoint(instance, cluster);
   const since = clusters.since(cluster.name, instance);
   const downMs = isDown ? nowMs - since.stateMs : null;
   const repliedMs = progress === undefined ? (downMs ?? 0) : nowMs - progress.repliedAtMs;
   return {
-    name: isPrimary ? cluster.name : nameOf(endpoint),
+    name: isPrimary ? cluster.name : instanceName(endpoint),
     ip: endpoint.host,
     port: endpoint.port,
     runid: info?.runId ?? "",
@@ -134,7 +146,7 @@ function pingFields(repliedMs: number, downMs: number | null): Fields {
   };
 }
 
-function flagsOf(instance: Instance, { primary, failover }: Watched): string {
+function flagsOf(instance: Instance, { primary, failover }: MonitoredCluster): string {
   const { isDown, isSilent } = instance;
   const isPrimary = instance === primary;
   const flags = {
@@ -145,7 +157,7 @@ function flagsOf(instance: Instance, { primary, failover }: Watched): string {
     slave: !isPrimary,
     disconnected: isDown && isSilent !== true,
     failover_in_progress: isPrimary && failover !== undefined,
-    promoted: failover?.to === nameOf(instance),
+    promoted: failover?.to === instanceName(instance),
     force_failover: isPrimary && failover?.isPlanned === true,
   };
   return Object.entries(flags)

@@ -21,7 +21,7 @@ export function createRequestReader(): (bytes: Buffer) => Requests {
   }, COMMAND_BYTES_MAX);
 
   const isResp = (firstByte: number | undefined): boolean =>
-    inline === "" && (firstByte === ASTERISK || !reader.isBetween);
+    inline === "" && (firstByte === ASTERISK || !reader.isIdle);
 
   /** A command can end only at a line end, so that is where the other form may begin. Returns the problem. */
   const readLine = (line: Buffer): string | null => {

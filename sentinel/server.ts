@@ -7,42 +7,42 @@ import { ClusterduckError, messageOf } from "../common/errors.js";
 import { limitConnections } from "../common/net/connection-limit.js";
 import { isLoopbackHost } from "../common/net/loopback.js";
 import { announcementsOf, messagesFor } from "./announcements.js";
-import { encodeAnswer } from "./answer.js";
-import type { Answer } from "./answer.js";
-import type { Operations } from "./changes.js";
-import { answersTo } from "./commands.js";
-import type { Client } from "./commands.js";
-import { Door } from "./door.js";
+import { encodeResp } from "./answer.js";
+import type { RespValue } from "./answer.js";
+import type { SentinelOperations } from "./changes.js";
+import { handleCommand } from "./commands.js";
+import type { SentinelClient } from "./commands.js";
+import { SentinelAuth } from "./door.js";
 import { isFailoverDetector, waitForReconnects } from "./failover-detectors.js";
-import type { KnownClusters, News } from "./known-clusters.js";
+import type { KnownClusters, SentinelEvent } from "./known-clusters.js";
 import { createListener } from "./listener.js";
-import type { Tier } from "./records.js";
+import type { SentinelTier } from "./records.js";
 import { createRequestReader } from "./request-reader.js";
 
 export type SentinelOptions = {
   readonly config: SentinelConfig;
   readonly clusters: KnownClusters;
-  readonly tier: () => Tier;
-  /** Null: it answers questions only. */
-  readonly operations: Operations | null;
+  readonly tier: () => SentinelTier;
+  /** Null makes the server read-only. */
+  readonly operations: SentinelOperations | null;
   readonly clock: Clock;
 };
 
 export type SentinelServer = { readonly port: number; close(): Promise<void> };
 
 const CONNECTIONS_MAX = 2_000;
-/** Of what was sent to somebody who does not read it. */
+/** A client that leaves more output than this unread is disconnected. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
 
 /**
- * Answers clients of Redis Sentinel, which then need no other setting than the address: who the primary is, and when it is
- * another one. @throws ClusterduckError LISTEN_FAILED, and what is wrong with the password's file or the certificate
+ * Serves the Redis Sentinel protocol, so that unmodified clients find the primary and learn of failovers.
+ * @throws ClusterduckError LISTEN_FAILED, or an error about the password file or the certificate.
  */
 export async function startSentinel(options: SentinelOptions): Promise<SentinelServer> {
   const { config, clusters, tier, operations, clock } = options;
   const { listen } = config;
-  const door = await Door.open(config);
-  const clients = new Map<Socket, Client>();
+  const auth = await SentinelAuth.open(config);
+  const clients = new Map<Socket, SentinelClient>();
   const closing = new AbortController();
   // One listener for each cluster whose failover detectors are waiting.
   setMaxListeners(0, closing.signal);
@@ -50,14 +50,14 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
   let lastId = 0;
   let commandsTotal = 0;
 
-  const send = (socket: Socket, client: Client, answers: readonly Answer[]): void => {
-    if (answers.length === 0 || !socket.writable) return;
-    socket.write(answers.map((answer) => encodeAnswer(answer, client.protocol)).join(""));
+  const send = (socket: Socket, client: SentinelClient, replies: readonly RespValue[]): void => {
+    if (replies.length === 0 || !socket.writable) return;
+    socket.write(replies.map((reply) => encodeResp(reply, client.protocol)).join(""));
     if (socket.writableLength > UNREAD_BYTES_MAX) socket.destroy();
     else if (client.isClosing) socket.end();
   };
   const serve = (socket: Socket): void => {
-    const client: Client = {
+    const client: SentinelClient = {
       id: ++lastId,
       from: `${socket.remoteAddress ?? ""}:${socket.remotePort ?? ""}`,
       protocol: 2,
@@ -65,7 +65,7 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
       library: "",
       channels: new Set(),
       patterns: new Map(),
-      isAuthenticated: door.isOpen,
+      isAuthenticated: auth.isDisabled,
       hasQueried: false,
       isClosing: false,
     };
@@ -73,7 +73,7 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
     socket.setNoDelay(true);
     socket.on("error", () => undefined).once("close", () => clients.delete(socket));
     const read = createRequestReader();
-    const take = async (bytes: Buffer): Promise<void> => {
+    const onData = async (bytes: Buffer): Promise<void> => {
       const { commands, problem } = read(bytes);
       for (const command of commands) {
         if (client.isClosing || socket.destroyed) return;
@@ -86,52 +86,52 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
           connectionsTotal: lastId,
           commandsTotal: commandsTotal++,
         };
-        send(socket, client, await answersTo(command, client, { door, view, stats, operations }));
+        send(socket, client, await handleCommand(command, client, { auth, view, stats, operations }));
       }
       if (problem === null) return;
       client.isClosing = true;
       send(socket, client, [{ error: `ERR Protocol error: ${problem}` }]);
     };
     socket.on("data", (bytes) => {
-      // Clients write on before they are answered: each command waits for the one before it, and more is read after them.
+      // Back pressure: pipelined commands run in order, and reading resumes after the last one.
       socket.pause();
-      take(bytes).then(
+      onData(bytes).then(
         () => socket.resume(),
         (thrown: unknown) => socket.destroy(thrown as Error),
       );
     });
   };
 
-  const publish = (news: News, receivers: readonly (readonly [Socket, Client])[]): void => {
-    for (const announcement of announcementsOf(news, tier()))
+  const publish = (event: SentinelEvent, receivers: readonly (readonly [Socket, SentinelClient])[]): void => {
+    for (const announcement of announcementsOf(event, tier()))
       for (const [socket, client] of receivers) send(socket, client, messagesFor(client, announcement));
   };
-  const announce = (news: News): void => {
+  const announce = (event: SentinelEvent): void => {
     const all = [...clients];
     const detectors = all.filter(([, client]) => isFailoverDetector(client));
-    if (news.kind !== "switched" || detectors.length === 0) return publish(news, all);
+    if (event.kind !== "switched" || detectors.length === 0) return publish(event, all);
     publish(
-      news,
+      event,
       all.filter(([, client]) => !isFailoverDetector(client)),
     );
-    void waitForReconnects(news.from.primary, clock, closing.signal).then(() =>
+    void waitForReconnects(event.from.primary, clock, closing.signal).then(() =>
       publish(
-        news,
+        event,
         detectors.filter(([socket]) => clients.has(socket)),
       ),
     );
   };
-  const unsubscribe = clusters.onChange((news) => news.forEach(announce));
+  const unsubscribe = clusters.onChange((events) => events.forEach(announce));
   const { server, stop } = await createListener(config.tls, clock, serve);
   const isLoopback = isLoopbackHost(listen.host);
   limitConnections(server, { connectionsMax: CONNECTIONS_MAX, isLoopback });
   await new Promise<void>((resolve, reject) => {
-    const place = `${listen.host}:${listen.port}`;
+    const endpoint = `${listen.host}:${listen.port}`;
     server.once("error", (cause) =>
       reject(
         new ClusterduckError(
           "LISTEN_FAILED",
-          `Cannot listen for Sentinel clients on ${place}: ${messageOf(cause)}`,
+          `Cannot listen for Sentinel clients on ${endpoint}: ${messageOf(cause)}`,
           { cause },
         ),
       ),

@@ -1,5 +1,5 @@
 /** The commands that are served, and Redis's errors for unknown names and wrong argument counts. */
-import type { Answer } from "./answer.js";
+import type { RespValue } from "./answer.js";
 
 type Arity = readonly [min: number, max: number];
 const ANY = Infinity;
@@ -41,7 +41,7 @@ const ARITIES = {
 
 export type CommandName = keyof typeof ARITIES;
 /** The subcommands that change something. */
-export type ChangeName = "sentinel|failover" | "sentinel|reset" | "sentinel|set";
+export type AdminCommandName = "sentinel|failover" | "sentinel|reset" | "sentinel|set";
 
 /** Valkey's names, and the one from before Redis 5. */
 const ALIASES: ReadonlyMap<string, CommandName> = new Map([
@@ -52,7 +52,7 @@ const ALIASES: ReadonlyMap<string, CommandName> = new Map([
   ["sentinel|slaves", "sentinel|replicas"],
 ]);
 
-export type Command<Name extends CommandName = CommandName> = {
+export type ParsedCommand<Name extends CommandName = CommandName> = {
   readonly name: Name;
   /** The name before aliases were resolved, for errors. */
   readonly sentAs: string;
@@ -62,7 +62,9 @@ export type Command<Name extends CommandName = CommandName> = {
 /** Redis quotes at most this many characters of a request in an error. */
 const QUOTED_MAX = 128;
 
-export function parseCommand([first = "", ...rest]: readonly string[]): Command | { readonly error: string } {
+export function parseCommand([first = "", ...rest]: readonly string[]):
+  | ParsedCommand
+  | { readonly error: string } {
   const container = /^(sentinel|client)$/i.test(first) ? first.toLowerCase() : null;
   const [subcommand, ...subcommandArgs] = rest;
   if (container !== null && subcommand === undefined) return wrongArity(container);
@@ -79,7 +81,7 @@ export function parseCommand([first = "", ...rest]: readonly string[]): Command 
 }
 
 /** The reply to SENTINEL HELP. */
-export function sentinelHelp(): Answer {
+export function sentinelHelp(): RespValue {
   const subcommands = [...Object.keys(ARITIES), ...ALIASES.keys()]
     .filter((name) => name.startsWith("sentinel|"))
     .map((name) => name.slice("sentinel|".length).toUpperCase());

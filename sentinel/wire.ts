@@ -12,25 +12,24 @@ import type {
   RedisInstanceSchema,
   RedisServerInfo,
 } from "../proto/gen/clusterduck/v1/agent_pb.js";
-import type { Endpoint, Instance, ServerInfo, Watched } from "./known-clusters.js";
-import type { Sentinel } from "./records.js";
+import type { HostAndPort, Instance, ServerInfo, MonitoredCluster } from "./known-clusters.js";
+import type { SentinelPeer } from "./records.js";
 
-/** What an agent is told, to answer as the coordinators do. */
-export type ToldPrimaries = {
-  /** Where in the log this was so. */
+/** The state that coordinators send to an agent, so that it gives Sentinel clients the same replies. */
+export type PrimariesSnapshot = {
+  /** The log position of this state. */
   readonly position: Fencing;
-  readonly clusters: readonly Watched[];
-  readonly sentinels: readonly Sentinel[];
-  /** How many coordinators have to agree. */
+  readonly clusters: readonly MonitoredCluster[];
+  readonly sentinels: readonly SentinelPeer[];
   readonly quorum: number;
 };
 
-/** Monotonic clocks differ between processes, so times travel as ages. `nowMs` is the caller's monotonic time. */
+/** Monotonic clocks differ between processes, so times are sent as ages. `nowMs` is monotonic. */
 export function encodePrimaries(
-  told: ToldPrimaries,
+  snapshot: PrimariesSnapshot,
   nowMs: number,
 ): MessageInitShape<typeof PrimariesSchema> {
-  const { position, clusters, sentinels, quorum } = told;
+  const { position, clusters, sentinels, quorum } = snapshot;
   return {
     term: toUint64(position.term),
     index: toUint64(position.index),
@@ -70,7 +69,7 @@ function toInstance(
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
-export function decodePrimaries(wire: Primaries, nowMs: number): ToldPrimaries {
+export function decodePrimaries(wire: Primaries, nowMs: number): PrimariesSnapshot {
   return {
     position: { term: fromUint64(wire.term, "the term"), index: fromUint64(wire.index, "the index") },
     clusters: wire.clusters.map((cluster) => fromCluster(cluster, nowMs)),
@@ -84,7 +83,7 @@ export function decodePrimaries(wire: Primaries, nowMs: number): ToldPrimaries {
   };
 }
 
-function fromCluster(wire: RedisCluster, nowMs: number): Watched {
+function fromCluster(wire: RedisCluster, nowMs: number): MonitoredCluster {
   return {
     name: fromName(wire.name, "a cluster's name"),
     primary: fromInstance(wire.primary, nowMs),
@@ -129,6 +128,6 @@ function fromInfo(wire: RedisServerInfo): ServerInfo {
   };
 }
 
-function fromEndpoint(wire: RedisEndpoint | undefined): Endpoint | null {
+function fromEndpoint(wire: RedisEndpoint | undefined): HostAndPort | null {
   return wire === undefined ? null : { host: wire.host, port: wire.port };
 }

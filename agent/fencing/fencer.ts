@@ -4,7 +4,7 @@ import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { FAILSAFE_MS, LEASE_MS } from "../../common/model/lease.js";
 import type { FencingState, FencingReport } from "../../common/model/lease.js";
-import { RIGHTS_HINT, replyErrorOf } from "../../redis/driver.js";
+import { ACL_HINT, replyErrorOf } from "../../redis/driver.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { Failsafe } from "./failsafe.js";
 import type { LocalRedis } from "./local-redis.js";
@@ -268,7 +268,7 @@ export class Fencer {
     if (reply === "" || /^(LOADING|BUSY)/.test(reply)) return;
     const { addr, logger } = this.#options;
     if (this.#state !== "unable")
-      logger.warn("guard.unable", { addr, message: messageOf(thrown), hint: RIGHTS_HINT });
+      logger.warn("guard.unable", { addr, message: messageOf(thrown), hint: ACL_HINT });
     this.#become("unable");
   }
 

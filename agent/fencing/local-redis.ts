@@ -1,12 +1,12 @@
 /** The Redis on the agent's own host: how to observe it, fence it, and tell why it does not respond. */
 import type { Clock } from "../../common/async/clock.js";
 import type { Activity, Liveness } from "../../common/model/lease.js";
-import { RedisDriver, causeOf, isForbidden, replyErrorOf } from "../../redis/driver.js";
+import { RedisDriver, driverCause, isForbidden, replyErrorOf } from "../../redis/driver.js";
 import type { DriverOptions } from "../../redis/driver.js";
 import type { InfoFields } from "../../redis/info-text.js";
 import { findRedisProcess } from "../../redis/process-activity.js";
 import type { RedisProcess } from "../../redis/process-activity.js";
-import { isHangUp, isRefused } from "../../redis/resp/connection-error.js";
+import { isHangUp, isConnectionRefused } from "../../redis/resp/connection-error.js";
 import { parseStatus } from "../../redis/status.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { MemoryCell } from "./memory.js";
@@ -73,7 +73,7 @@ export class LocalRedis {
   async status(): Promise<ServerStatus> {
     this.#askedMs ??= this.#clock.monotonicMs();
     const fields = await this.#driver.info().catch((thrown: unknown) => {
-      this.#isGone = isRefused(causeOf(thrown)) || isHangUp(causeOf(thrown));
+      this.#isGone = isConnectionRefused(driverCause(thrown)) || isHangUp(driverCause(thrown));
       if (replyErrorOf(thrown).startsWith("BUSY")) this.#busyMs = this.#clock.monotonicMs();
       throw thrown;
     });

@@ -2,9 +2,9 @@
  * Protects a replica from a primary that restarts. Redis reconnects by itself and copies whatever the restarted primary
  * has loaded, even nothing. The agent therefore keeps its own connection to the primary and notices when it exits.
  */
-import { causeOf } from "../../redis/driver.js";
+import { driverCause } from "../../redis/driver.js";
 import type { RedisDriver } from "../../redis/driver.js";
-import { isHangUp, isRefused } from "../../redis/resp/connection-error.js";
+import { isHangUp, isConnectionRefused } from "../../redis/resp/connection-error.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { MemoryCell } from "./memory.js";
 
@@ -54,7 +54,9 @@ export class UpstreamWatch {
     this.#isWatching = true;
     const primary = await driver.status().catch((thrown: unknown) => {
       // A container's proxy accepts the connection and closes it when the server behind it is gone.
-      return isRefused(causeOf(thrown)) || isHangUp(causeOf(thrown)) ? "exited" : "unreachable";
+      return isConnectionRefused(driverCause(thrown)) || isHangUp(driverCause(thrown))
+        ? "exited"
+        : "unreachable";
     });
     if (driver !== this.#driver) return;
     const known = memory.read().upstream?.runId;

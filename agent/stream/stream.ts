@@ -26,7 +26,7 @@ import { NO_SERVICES } from "../../common/model/services.js";
 import type { Services } from "../../common/model/services.js";
 import { decodeServices, digestOf } from "../../common/wire/services.js";
 import { decodePrimaries } from "../../sentinel/wire.js";
-import type { ToldPrimaries } from "../../sentinel/wire.js";
+import type { PrimariesSnapshot } from "../../sentinel/wire.js";
 import { decodeOrder } from "../../triggers/order.js";
 import type { RunOrder } from "../../triggers/order.js";
 import type { HeldAssignment } from "./assignments.js";
@@ -76,7 +76,7 @@ export type StreamHandlers = {
   readonly onWelcome: (address: string, welcome: Welcome) => void;
   /** A coordinator tells who else there is now. */
   readonly onMembers: (address: string, told: Pick<Welcome, "coordinatorId" | "members">) => void;
-  readonly onPrimaries: (told: ToldPrimaries) => void;
+  readonly onPrimaries: (told: PrimariesSnapshot) => void;
   readonly onPoolOrders: (orders: PoolOrders) => void;
   /** What is known from before of where new traffic may go; null: nothing. */
   readonly services: () => Services | null;

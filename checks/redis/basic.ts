@@ -8,7 +8,7 @@ import {
 import type { Check, CheckContext } from "../check.js";
 import { parseOptions } from "../parse-options.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
-import { encodeCommand } from "../../redis/resp/encode-command.js";
+import { encodeRequest } from "../../redis/resp/encode-command.js";
 import { askOtherwise } from "./other-questions.js";
 import { findingOfError, isRedirect, isWrongQuestion, type Finding } from "./replies.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
@@ -107,7 +107,7 @@ function toStep(command: BasicOptions["commands"][number]): Step {
   const [name = "PING", ...args] = words;
   return {
     name: name.toUpperCase(),
-    bytes: encodeCommand(name, args),
+    bytes: encodeRequest(name, args),
     text: name,
     mismatch: matcherOf(expected),
   };

@@ -1,5 +1,5 @@
 import type { RedisConnection } from "../../redis/resp/connection.js";
-import type { Reply } from "../../redis/resp/reply-reader.js";
+import type { RedisReply } from "../../redis/resp/reply-reader.js";
 import { isWrongQuestion } from "./replies.js";
 
 const deniedOn = new WeakMap<RedisConnection, Set<string>>();
@@ -13,7 +13,7 @@ export async function sendOptional(
   connection: RedisConnection,
   name: string,
   args: readonly string[] = [],
-): Promise<Reply | undefined> {
+): Promise<RedisReply | undefined> {
   if (deniedOn.get(connection)?.has(name) === true) return undefined;
   try {
     return await connection.send(name, args);

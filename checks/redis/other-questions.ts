@@ -3,7 +3,7 @@ import { messageOf } from "../../common/errors.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
 import { judgeInfo } from "./judge-info.js";
 import { findingOfError, isRedirect, isWrongQuestion, standby, type Finding } from "./replies.js";
-import type { Reply } from "../../redis/resp/reply-reader.js";
+import type { RedisReply } from "../../redis/resp/reply-reader.js";
 import { parseRole, roleFromHello, type RedisRole } from "../../redis/role.js";
 
 /**
@@ -76,7 +76,7 @@ export async function unlessRefused(
   connection: RedisConnection,
   name: string,
   args: readonly string[] = [],
-): Promise<Reply | undefined> {
+): Promise<RedisReply | undefined> {
   try {
     return await connection.send(name, args);
   } catch (thrown) {

@@ -3,7 +3,7 @@ import type { Observation } from "../../common/model/observation.js";
 import { CertificateCheck } from "../certificate.js";
 import type { CheckContext } from "../check.js";
 import { abortHandlerOf } from "../abort-handler.js";
-import { endpointOf, type RedisOptions } from "../../redis/endpoint.js";
+import { loadEndpoint, type RedisOptions } from "../../redis/endpoint.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { ConnectionPool, gaveUp, type Lease } from "./connection-pool.js";
 import { RedisConnection, type RedisEndpoint } from "../../redis/resp/connection.js";
@@ -33,7 +33,7 @@ export class RedisSession {
     clock: Clock,
   ) {
     const load = async (): Promise<RedisEndpoint> => ({
-      ...(await endpointOf(context, options)),
+      ...(await loadEndpoint(context, options)),
       isBrief: this.#isBrief,
     });
     const onLost = context.onConnectionLost;

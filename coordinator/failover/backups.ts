@@ -5,7 +5,7 @@ import type { Clock } from "../../common/async/clock.js";
 import type { CheckConfig, FailoverPolicy } from "../../common/config/model.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { endpointAs } from "../../redis/endpoint.js";
+import { endpointLoader } from "../../redis/endpoint.js";
 import { exportDataset } from "../../redis/export-dataset.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { RedisConnection } from "../../redis/resp/connection.js";
@@ -66,7 +66,7 @@ async function write(path: string, folder: string, request: BackupRequest, clock
   const { node, checks, policy, signal } = request;
   const { bavail, bsize } = await statfs(folder);
   const replies = { bytesMax: REPLY_BYTES_MAX, encoding: "latin1" } as const;
-  const connection = new RedisConnection(endpointAs(checks, node.addr), () => undefined, replies);
+  const connection = new RedisConnection(endpointLoader(checks, node.addr), () => undefined, replies);
   const abandon = (): void =>
     connection.destroy(new ConnectionError("socket", "the server stopped responding"));
   const file = await open(path, "w", 0o600);

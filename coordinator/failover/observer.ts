@@ -5,7 +5,7 @@ import type { CheckConfig } from "../../common/config/model.js";
 import { LEASE_MS } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import { RedisDriver } from "../../redis/driver.js";
-import type { Connect } from "../../redis/driver.js";
+import type { ConnectRedis } from "../../redis/driver.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { Replica } from "../replica/replica.js";
 import { failoverUnderWay, isStranger } from "../state/failover/failovers.js";
@@ -26,7 +26,7 @@ export type ObserverOptions = {
   readonly replica: Pick<Replica, "state">;
   readonly leases: Leases;
   readonly clock: Clock;
-  readonly connect?: Connect | undefined;
+  readonly connect?: ConnectRedis | undefined;
   readonly onChange: () => void;
 };
 

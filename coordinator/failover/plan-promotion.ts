@@ -1,7 +1,7 @@
 /** The steps from a choice to a promotion. No node is promoted while another one may accept writes. */
 import { FAILSAFE_MS } from "../../common/model/lease.js";
 import { knownLossBytes } from "./candidates.js";
-import { hasExited, hasRestarted, hasFreshReport } from "./primary-health.js";
+import { isProcessGone, hasRestarted, hasFreshReport } from "./primary-health.js";
 import { unfencedWriter } from "./problems.js";
 import { isLive, serverAt, wait } from "./view.js";
 import type { FailoverAction, PrimaryChoice, ClusterView, ServerView } from "./view.js";
@@ -75,7 +75,7 @@ export function mayAcceptWrites(view: ClusterView, server: ServerView): boolean 
   if (status === null)
     return (
       (server === view.primary || server.wasCandidate || (node.role === "primary" && !server.isForeign)) &&
-      !hasExited(view, server)
+      !isProcessGone(view, server)
     );
   return (
     server === view.primary && status.role === "fenced" && isFenceable(server) && !hasRestarted(view, status)

@@ -41,7 +41,7 @@ export type Diagnosis =
 export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
   const { policy, nowMs } = view;
   const { addr, agent, failure, node, respondedMs } = primary;
-  if (hasExited(view, primary))
+  if (isProcessGone(view, primary))
     return { kind: "failed", reason: `${addr} is down: ${causeWords(node.cause)}` };
   const after = (timeoutMs: number, sinceMs: number, what: string): Diagnosis =>
     nowMs - sinceMs >= timeoutMs
@@ -74,7 +74,7 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
 }
 
 /** Health checks proved the process gone. A verdict from before the last promotion needs confirming. */
-export function hasExited({ record }: ClusterView, { node, status, failure }: ServerView): boolean {
+export function isProcessGone({ record }: ClusterView, { node, status, failure }: ServerView): boolean {
   if (status !== null || node.state !== "down" || !node.isConclusive) return false;
   return failure?.kind === "refused" || node.cutIndex > (record?.end.index ?? 0);
 }

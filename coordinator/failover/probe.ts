@@ -1,9 +1,9 @@
 import type { Clock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import { messageOf } from "../../common/errors.js";
-import { causeOf, replyErrorOf } from "../../redis/driver.js";
+import { driverCause, replyErrorOf } from "../../redis/driver.js";
 import type { RedisDriver } from "../../redis/driver.js";
-import { isHangUp, isRefused } from "../../redis/resp/connection-error.js";
+import { isHangUp, isConnectionRefused } from "../../redis/resp/connection-error.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ProbeFailure, ServerView } from "./view.js";
 
@@ -64,7 +64,7 @@ export class Probe {
         status.role === "primary" && status.hasFailedToPersist && (await this.driver.isRejectingWrites());
       this.#succeed(status, isRejectingWrites);
     } catch (thrown) {
-      this.#fail({ kind: kindOf(thrown), message: messageOf(causeOf(thrown)) });
+      this.#fail({ kind: kindOf(thrown), message: messageOf(driverCause(thrown)) });
     } finally {
       this.#pending = null;
     }
@@ -93,5 +93,5 @@ export class Probe {
 function kindOf(thrown: unknown): ProbeFailure["kind"] {
   const reply = replyErrorOf(thrown);
   if (reply !== "") return reply.startsWith("BUSY") ? "busy" : "rejected";
-  return isRefused(causeOf(thrown)) || isHangUp(causeOf(thrown)) ? "refused" : "silent";
+  return isConnectionRefused(driverCause(thrown)) || isHangUp(driverCause(thrown)) ? "refused" : "silent";
 }

@@ -19,8 +19,8 @@ import { Sessions } from "../api/access/sessions.js";
 import { Stays } from "../api/access/stays.js";
 import type { ControlContext } from "../api/context.js";
 import { controlService } from "../api/control-service.js";
-import { operationsOf } from "../sentinel/operations.js";
-import { tierOf } from "../sentinel/tier.js";
+import { sentinelOperations } from "../sentinel/operations.js";
+import { sentinelTierOf } from "../sentinel/tier.js";
 import type { Closers } from "./closers.js";
 import { identify } from "../../common/process/processes.js";
 import { committedLedger } from "../deliver/ledger.js";
@@ -217,12 +217,12 @@ async function answerSentinel(
     config,
     clusters: supervision.redisClusters.known,
     clock: options.clock,
-    tier: () => tierOf({ self: identity.self(), state: replica.state, log, watch }),
-    operations: operationsOf({
+    tier: () => sentinelTierOf({ self: identity.self(), state: replica.state, log, watch }),
+    operations: sentinelOperations({
       state: replica.state,
       control,
       audit: (caller, what, why) => notes.add({ by: byOf(caller), what, why, isRefused: false }),
-      look: (nodes) => supervision.decisions.look(nodes),
+      checkNow: (nodes) => supervision.decisions.look(nodes),
     }),
   });
   closers.add(() => server.close());

@@ -16,7 +16,7 @@ import type { OwnIdentity } from "../members/identity.js";
 import { FleetServer } from "../fleet/agent-streams.js";
 import { Declarations } from "../fleet/declarations.js";
 import { Readiness } from "../readiness/readiness.js";
-import { primariesFor } from "../sentinel/primaries.js";
+import { primariesSource } from "../sentinel/primaries.js";
 import { RedisClusters } from "../sentinel/redis-clusters.js";
 import { AgentRuns } from "../triggers/agent-runs.js";
 import { AlertResender } from "../triggers/alert-resender.js";
@@ -194,7 +194,7 @@ function startFleet(
       );
       return [{ id, agentAddress: identity.agentAddress }, ...others];
     },
-    primaries: primariesFor({ clusters, replica, log, identity, clock: options.clock }),
+    primaries: primariesSource({ clusters, replica, log, identity, clock: options.clock }),
     services,
     isLed: () => log.leadership().leaderId !== null,
     onDeclared: (agent, nodes) => declarations.declare(agent, nodes),

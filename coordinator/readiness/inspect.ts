@@ -5,15 +5,15 @@ import type { Clock } from "../../common/async/clock.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import { messageOf } from "../../common/errors.js";
-import { endpointAs } from "../../redis/endpoint.js";
+import { endpointLoader } from "../../redis/endpoint.js";
 import { parseInfo } from "../../redis/info-text.js";
 import type { InfoFields } from "../../redis/info-text.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { RedisConnection } from "../../redis/resp/connection.js";
 import type { RedisEndpoint } from "../../redis/resp/connection.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
-import { denialOf, isDenied, probeRights } from "../../redis/rights.js";
-import type { Rights } from "../../redis/rights.js";
+import { denialOf, isDenied, probePermissions } from "../../redis/rights.js";
+import type { Permissions } from "../../redis/rights.js";
 
 /** The limit for all commands on one connection together. */
 const TIMEOUT_MS = 2_000;
@@ -33,7 +33,7 @@ export type InspectedServer = {
   /** The Redis user of the cluster's health checks. */
   readonly user: string;
   readonly info: InfoFields;
-  readonly rights: Rights;
+  readonly rights: Permissions;
   /** Empty if CONFIG GET is denied. */
   readonly settings: Readonly<Partial<Record<(typeof SETTINGS)[number], string>>>;
   /** `replica-announce-ip` is set and names another host than `addr` does. */
@@ -91,7 +91,7 @@ async function inspectServer(
   options: InspectOptions,
 ): Promise<ServerWithLogin | UninspectedServer> {
   try {
-    const endpoint = await endpointAs(options.checks, addr)();
+    const endpoint = await endpointLoader(options.checks, addr)();
     const found = await withConnection(endpoint, options, async (connection) => {
       const info = parseInfo(String(await connection.send("INFO", [])));
       const known = options.earlier?.servers.find((server) => server.addr === addr);
@@ -101,7 +101,7 @@ async function inspectServer(
       return {
         info,
         settings,
-        rights: await probeRights(connection, earlier),
+        rights: await probePermissions(connection, earlier),
         password: connection.password,
       };
     });

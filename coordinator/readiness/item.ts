@@ -40,7 +40,7 @@ export function warning(message: string, hint: string): CheckFinding {
   return { result: "warning", message, hint, isInStatus: true };
 }
 
-export function failure(message: string, hint: string): CheckFinding {
+export function blocker(message: string, hint: string): CheckFinding {
   return { result: "failed", message, hint, isInStatus: true };
 }
 

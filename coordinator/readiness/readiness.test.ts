@@ -55,7 +55,7 @@ test("a short first sync is never reported, a lasting one is, and its end clears
   assert.deepEqual(problems(), []);
 });
 
-test("an unguarded primary is reported until its agent can fence it again", async () => {
+test("a primary without fencing is reported until its agent can fence it again", async () => {
   const { clock, world, problems } = await setUp();
   await clock.advance(2_000);
 
@@ -128,7 +128,7 @@ test("a request does not fail because a replica was slow to respond once", async
   assert.equal((await checked).wouldPromote, REPLICA);
 });
 
-test("an agent that cannot see the Redis process is said to delay a failover, not to cause one", async () => {
+test("the message for an agent that cannot see the Redis process says that failover is delayed, not caused", async () => {
   const { world, configure, readiness } = await setUp();
   world.isProcessVisible = false;
 

@@ -10,7 +10,7 @@ import { clusterConfig } from "../state/state.js";
 import type { Checklist } from "./checklist.js";
 import { ClusterMonitor } from "./cluster-monitor.js";
 import type { MonitorOptions } from "./cluster-monitor.js";
-import { failure } from "./item.js";
+import { blocker } from "./item.js";
 import type { ReadinessItem } from "./item.js";
 
 export type ReadinessOptions = Omit<MonitorOptions, "replica" | "signal"> & {
@@ -46,7 +46,7 @@ export class Readiness {
   async check({ name, type }: ClusterConfig): Promise<Checklist> {
     if (CLUSTER_TYPES[type].hasFailover)
       return (this.#monitors.get(name) ?? new ClusterMonitor(name, this.#options)).checkNow();
-    const finding = failure(
+    const finding = blocker(
       `The cluster has type ${type}: only Redis clusters fail over`,
       "duckctl clusters list",
     );

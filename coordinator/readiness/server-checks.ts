@@ -5,7 +5,7 @@ import { numberOf } from "../../redis/info-text.js";
 import { aclRule, isDenied } from "../../redis/rights.js";
 import type { ProbedCommand } from "../../redis/rights.js";
 import type { Inspection, InspectedServer } from "./inspect.js";
-import { AFFECTED, advice, checkEach, failure, passed, warning } from "./item.js";
+import { AFFECTED, advice, checkEach, blocker, passed, warning } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";
 
 export function serverChecks(
@@ -34,7 +34,7 @@ function checkConnections({ name }: ClusterConfig, { servers, uninspected }: Ins
     return servers.length === 0 ? [] : [passed("connection", "Every node responds to INFO")];
   return checkEach("connection", uninspected, "", ({ addr, error, isDenied: isRejected }) =>
     isRejected
-      ? failure(
+      ? blocker(
           `Failover needs INFO, which is denied on ${AFFECTED}: ${error}`,
           "Check the username and password of the cluster's health check, and allow the command: ACL SETUSER USER +info",
         )
@@ -44,7 +44,7 @@ function checkConnections({ name }: ClusterConfig, { servers, uninspected }: Ins
 
 function checkMode({ info }: InspectedServer): CheckFinding | [] {
   if (info.get("cluster_enabled") !== "1") return [];
-  return failure(
+  return blocker(
     `Redis Cluster mode is enabled on ${AFFECTED}. Redis Cluster does its own failover and rejects REPLICAOF`,
     "Set `failover: off` for this cluster",
   );
@@ -66,7 +66,7 @@ function checkCommands(server: InspectedServer): CheckFinding[] {
           server,
           ["REPLICAOF"],
           "nodes cannot be promoted, demoted or fenced (SLAVEOF is denied too)",
-          failure,
+          blocker,
         )
       : []),
     ...(isOlderThan(server, 6, 2)
@@ -122,7 +122,7 @@ function checkReadOnly({ settings, info, rights, user }: InspectedServer): Check
     );
   if (setting !== "no" && reported !== "0") return [];
   if (!canOverride)
-    return failure(
+    return blocker(
       `replica-read-only is "no" on ${AFFECTED} and CONFIG SET is denied: fencing cannot stop writes, so two nodes could accept them`,
       `${hint}, or allow the change: ACL SETUSER ${user} +config|set`,
     );
@@ -136,7 +136,7 @@ function checkReplicationAuth({ replicationLogin: login }: InspectedServer): Che
   const hint =
     "Set masterauth (and masteruser) on every node, the primary included, to a user with +psync +replconf +ping";
   if (login.kind === "rejected")
-    return failure(
+    return blocker(
       `After a failover, replication would fail to authenticate from ${AFFECTED}: ${login.error}`,
       hint,
     );
@@ -181,7 +181,7 @@ function checkPersistence({ checks }: ClusterConfig, servers: readonly Inspected
   });
 }
 
-/** Null: not known. */
+/** Null if unknown. */
 function isPersistent({ info, settings }: InspectedServer): boolean | null {
   if (info.get("aof_enabled") === "1") return true;
   return settings.save === undefined ? null : settings.save !== "";

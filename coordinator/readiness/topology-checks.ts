@@ -4,7 +4,7 @@ import { formatDuration } from "../../common/text/duration.js";
 import type { Assessment } from "../failover/assessment.js";
 import type { AgentRecord } from "../state/model.js";
 import type { Inspection } from "./inspect.js";
-import { AFFECTED, advice, checkEach, failure, passed, warning } from "./item.js";
+import { AFFECTED, advice, checkEach, blocker, passed, warning } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";
 
 export type Topology = Omit<Assessment, "nodes"> & { readonly nodes: readonly TopologyNode[] };
@@ -12,7 +12,7 @@ export type Topology = Omit<Assessment, "nodes"> & { readonly nodes: readonly To
 type TopologyNode = Assessment["nodes"][number] & {
   /** The agent on its host. */
   readonly agent: Pick<AgentRecord, "id" | "state"> | undefined;
-  /** It is down, or an operator has taken it out of rotation. Status reports that already. */
+  /** The node is down, or an operator has taken it out of rotation. Status reports that already. */
   readonly isOut: boolean;
 };
 
@@ -57,10 +57,10 @@ function checkReplicas({ name }: ClusterConfig, { primary, wouldPromote, nodes }
   const reasons = ineligible.map(({ addr, ineligibleBecause }) => `${addr} ${ineligibleBecause}`).join("; ");
   const finding =
     primary === null
-      ? failure("The cluster has no primary", hint)
+      ? blocker("The cluster has no primary", hint)
       : replicas.length === 0
-        ? failure(`No eligible replica: ${primary} is the only node`, `duckctl nodes add ${name} ADDR`)
-        : failure(
+        ? blocker(`No eligible replica: ${primary} is the only node`, `duckctl nodes add ${name} ADDR`)
+        : blocker(
             `No eligible replica, so ${primary} would not be replaced automatically (${reasons})`,
             hint,
           );

@@ -7,7 +7,7 @@ import { parseAddress } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { PromoteNodeRequestSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import type { Operations } from "../../sentinel/changes.js";
+import type { SentinelOperations } from "../../sentinel/changes.js";
 import { failoverUnderWay } from "../state/failover/failovers.js";
 import type { StateView } from "../state/model.js";
 import { clusterNodes, heldStateOf, listed } from "../state/state.js";
@@ -16,20 +16,19 @@ type Promote = Pick<ServiceHandlers<typeof ControlService>, "promoteNode">["prom
 
 const CALLER = "client of Redis Sentinel";
 
-/** What Sentinel's operators ask for, done as `duckctl` has it done: by the leader, and noted in the audit trail. */
-export function operationsOf({
+/** Runs SENTINEL FAILOVER and RESET. As with `duckctl`, the leader fails over, and both are audited. */
+export function sentinelOperations({
   state,
   control,
   audit,
-  look,
+  checkNow,
 }: {
   readonly state: StateView;
-  /** As it is offered to callers. */
+  /** The control service as API clients reach it. */
   readonly control: BoundService;
-  /** Adds a record to the audit log. */
   readonly audit: (caller: Pick<Caller, "name" | "from">, what: string, why: string) => void;
-  readonly look: (nodes: readonly NodeRef[]) => void;
-}): Operations {
+  readonly checkNow: (nodes: readonly NodeRef[]) => void;
+}): SentinelOperations {
   const promote = control.handlers["promoteNode"] as Promote;
   return {
     failOver: async (cluster, candidates, from) => {
@@ -51,16 +50,16 @@ export function operationsOf({
           await promote(create(PromoteNodeRequestSchema, { node: { cluster, addr: node.addr } }), call);
           return "done";
         } catch (thrown) {
-          // Another replica may have what this one lacks.
+          // This replica cannot be promoted, but the next one may be.
           if (!(thrown instanceof ClusterduckError && thrown.code === "CONFLICT")) throw thrown;
         }
       }
       return "noReplica";
     },
-    lookAgain: (clusters, from) => {
+    recheck: (clusters, from) => {
       if (clusters.length === 0) return;
       audit({ name: CALLER, from }, `check the nodes of ${listed(clusters)}`, "SENTINEL RESET");
-      look(clusters.flatMap((cluster) => clusterNodes(state, cluster)));
+      checkNow(clusters.flatMap((cluster) => clusterNodes(state, cluster)));
     },
   };
 }

@@ -11,8 +11,8 @@ import { sentinelsOf } from "./tier.js";
 /** How often agents get offsets and reply times. Sentinel itself refreshes offsets every 10 s. */
 const PROGRESS_EVERY_MS = 5_000;
 
-/** What agents that answer clients of Redis Sentinel have to know. */
-export function primariesFor({
+/** The state that is streamed to agents, so that they can serve Sentinel clients. */
+export function primariesSource({
   clusters,
   replica,
   log,
@@ -43,7 +43,7 @@ export function primariesFor({
         listener();
       };
       let cancel = clock.after(PROGRESS_EVERY_MS, sendProgress);
-      const ends = [
+      const cleanups = [
         () => cancel(),
         clusters.known.onChange(listener),
         log.onLeadership(listener),
@@ -52,7 +52,7 @@ export function primariesFor({
         }),
       ];
       return () => {
-        for (const end of ends) end();
+        for (const cleanup of cleanups) cleanup();
       };
     },
   };

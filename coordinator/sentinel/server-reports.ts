@@ -2,11 +2,11 @@
 import type { NodeRef } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
 import { parseAddress } from "../../common/model/address.js";
-import type { Endpoint, Progress, ServerInfo } from "../../sentinel/known-clusters.js";
+import type { HostAndPort, Progress, ServerInfo } from "../../sentinel/known-clusters.js";
 
 export type ServerReport = { readonly info: ServerInfo; readonly progress: Progress };
 
-/** Null: no `info` health check has reached the server. */
+/** Null if no `info` health check has reached the server. */
 export function serverReport(node: NodeRef, facts: Facts, repliedAtMs: number): ServerReport | null {
   const runId = facts["run_id"];
   if (runId === undefined) return null;
@@ -32,13 +32,13 @@ export function serverReport(node: NodeRef, facts: Facts, repliedAtMs: number): 
 }
 
 /** Not `parseAddress()`, because a fenced server replicates from port 0. */
-function sourceOf(addr: string): Endpoint | null {
+function sourceOf(addr: string): HostAndPort | null {
   const colon = addr.lastIndexOf(":");
   if (colon === -1) return null;
   return { host: addr.slice(0, colon).replace(/^\[(.*)\]$/, "$1"), port: portOf(addr.slice(colon + 1)) };
 }
 
-function announcedEndpoint(node: NodeRef, facts: Facts): Endpoint | null {
+function announcedEndpoint(node: NodeRef, facts: Facts): HostAndPort | null {
   const host = facts["replica_announce_ip"];
   const port = portOf(facts["replica_announce_port"]);
   const address = parseAddress(node.addr);

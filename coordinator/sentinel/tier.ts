@@ -1,14 +1,14 @@
 import { parseAddress } from "../../common/model/address.js";
-import { reachedFrom } from "../../sentinel/records.js";
-import type { Sentinel, Tier } from "../../sentinel/records.js";
+import { reachableFrom } from "../../sentinel/records.js";
+import type { SentinelPeer, SentinelTier } from "../../sentinel/records.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { LivingMember } from "../members/identity.js";
 import { quorumOf } from "../members/tier-health.js";
 import type { TierWatch } from "../members/tier-watch.js";
 import type { StateView } from "../state/model.js";
 
-/** The coordinators that answer clients of Redis Sentinel. */
-export function sentinelsOf(state: Pick<StateView, "members">, self: LivingMember): readonly Sentinel[] {
+/** The coordinators that serve the Sentinel protocol. */
+export function sentinelsOf(state: Pick<StateView, "members">, self: LivingMember): readonly SentinelPeer[] {
   const others = [...state.members.values()].filter(
     ({ id, removedAtMs }) => id !== self.id && removedAtMs === null,
   );
@@ -18,8 +18,8 @@ export function sentinelsOf(state: Pick<StateView, "members">, self: LivingMembe
   });
 }
 
-/** The coordinators as Sentinels, as far as this one knows. */
-export function tierOf({
+/** The coordinators as Sentinels, as seen from this one. */
+export function sentinelTierOf({
   self,
   state,
   log,
@@ -29,13 +29,13 @@ export function tierOf({
   readonly state: Pick<StateView, "members">;
   readonly log: Pick<ReplicatedLog, "leadership">;
   readonly watch: Pick<TierWatch, "members">;
-}): Tier {
+}): SentinelTier {
   const members = watch.members();
   const { answering, voters, missing, needed } = quorumOf(members);
-  // Whoever follows a leader hears of nobody else, and that a majority is there.
+  // A follower hears only from the leader, which implies a quorum. So count all that are not known to be missing.
   const usable = log.leadership().leaderId === null ? answering : voters - missing;
   const others = sentinelsOf(state, self).filter(({ id }) => id !== self.id);
-  const listed = reachedFrom(self.networkIdentity, others).map((other) => {
+  const listed = reachableFrom(self.networkIdentity, others).map((other) => {
     const health = members.find(({ id }) => id === other.id);
     return { ...other, downMs: health?.state === "missing" ? (health.silentMs ?? 0) : null };
   });

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { endpointOf } from "../../sentinel/known-clusters.js";
+import { clientEndpoint } from "../../sentinel/known-clusters.js";
 import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { FailoverRecord, NodeRecord, StateView } from "../state/model.js";
 import { serverReport } from "./server-reports.js";
-import { watch } from "./watch.js";
+import { monitoredClusters } from "./watch.js";
 
 const DEAD = { state: "down", heldState: "down", isConclusive: true } as const;
 
@@ -22,12 +22,12 @@ function stateOf(
   } as unknown as StateView;
 }
 
-test("a primary that died is told until another one leads, also by a coordinator that has just started", () => {
+test("a dead primary is reported until another one is promoted, also by a coordinator that has just started", () => {
   const state = stateOf({ "a:1": { role: "primary", ...DEAD }, "b:1": { role: "replica" } });
 
-  const [told] = watch(state, [], new Map());
+  const [cluster] = monitoredClusters(state, [], new Map());
 
-  assert.deepEqual(told, {
+  assert.deepEqual(cluster, {
     name: "cache",
     epoch: 0,
     downAfterMs: 1_000,
@@ -36,23 +36,35 @@ test("a primary that died is told until another one leads, also by a coordinator
   });
 });
 
-test("nobody is told of another primary before it leads", () => {
+test("a new primary is not reported before its failover is committed as done", () => {
   const nodes = { "a:1": { role: "primary" }, "b:1": { role: "replica" } } as const;
-  const before = watch(stateOf(nodes), [], new Map());
+  const before = monitoredClusters(stateOf(nodes), [], new Map());
   const begun = { id: "7", from: "a:1", to: "b:1", end: null };
   const done = { ...begun, end: { index: 1_000, atMs: 999_999, isDone: true, note: "", pauseMs: 3 } };
 
-  const during = watch(stateOf({ ...nodes, "b:1": { role: "primary" } }, [begun]), before, new Map());
-  const after = watch(stateOf(nodes, [done]), during, new Map());
+  const during = monitoredClusters(
+    stateOf({ ...nodes, "b:1": { role: "primary" } }, [begun]),
+    before,
+    new Map(),
+  );
+  const after = monitoredClusters(stateOf(nodes, [done]), during, new Map());
 
   assert.equal(during[0]?.primary.host, "a");
   assert.deepEqual([after[0]?.primary.host, after[0]?.epoch], ["b", 7]);
 });
 
 test("the last primary stays announced while every node reports the replica role", () => {
-  const before = watch(stateOf({ "a:1": { role: "replica" }, "b:1": { role: "primary" } }), [], new Map());
+  const before = monitoredClusters(
+    stateOf({ "a:1": { role: "replica" }, "b:1": { role: "primary" } }),
+    [],
+    new Map(),
+  );
 
-  const after = watch(stateOf({ "a:1": { role: "replica" }, "b:1": { role: "replica" } }), before, new Map());
+  const after = monitoredClusters(
+    stateOf({ "a:1": { role: "replica" }, "b:1": { role: "replica" } }),
+    before,
+    new Map(),
+  );
 
   assert.equal(after[0]?.primary.host, "b");
 });
@@ -70,8 +82,8 @@ test("a promoted replica keeps the address that it announces", () => {
   };
   const state = stateOf({ "a:1": { role: "primary", ...DEAD }, "b:1": { role: "replica" } }, [done]);
 
-  const [cluster] = watch(state, [], new Map([["cache/b:1", report]]));
+  const [cluster] = monitoredClusters(state, [], new Map([["cache/b:1", report]]));
 
   assert.ok(cluster !== undefined);
-  assert.deepEqual(endpointOf(cluster.primary, cluster), { host: "public", port: 7 });
+  assert.deepEqual(clientEndpoint(cluster.primary, cluster), { host: "public", port: 7 });
 });

@@ -1,8 +1,8 @@
 import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import { parseAddress } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
-import { nameOf } from "../../sentinel/known-clusters.js";
-import type { Instance, Watched } from "../../sentinel/known-clusters.js";
+import { instanceName } from "../../sentinel/known-clusters.js";
+import type { Instance, MonitoredCluster } from "../../sentinel/known-clusters.js";
 import { failoverUnderWay } from "../state/failover/failovers.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { currentPrimary, failoverPolicyOf, primaryRecord } from "../state/failover/primary.js";
@@ -14,21 +14,30 @@ type State = Pick<StateView, "config" | "nodes" | "failovers">;
 type Reports = ReadonlyMap<string, ServerReport>;
 
 /** The Redis clusters as Sentinel clients see them. `before` is the previous result. */
-export function watch(state: State, before: readonly Watched[], reports: Reports): readonly Watched[] {
+export function monitoredClusters(
+  state: State,
+  before: readonly MonitoredCluster[],
+  reports: Reports,
+): readonly MonitoredCluster[] {
   const clusters = Object.values(state.config.value.clusters).filter(
     ({ type }) => CLUSTER_TYPES[type].speaksResp,
   );
   const known = new Map(before.map((each) => [each.name, each]));
-  return clusters.flatMap(({ name }) => watchOne(state, name, known.get(name), reports) ?? []);
+  return clusters.flatMap(({ name }) => clusterOf(state, name, known.get(name), reports) ?? []);
 }
 
-function watchOne(state: State, name: string, last: Watched | undefined, reports: Reports): Watched | null {
+function clusterOf(
+  state: State,
+  name: string,
+  last: MonitoredCluster | undefined,
+  reports: Reports,
+): MonitoredCluster | null {
   const instances = new Map(clusterNodes(state, name).flatMap((node) => entriesOf(node, reports)));
   const current = currentPrimary(state, name)?.node.addr;
   const lastPrimary = [...instances.values()].find(
-    (each) => last !== undefined && nameOf(each) === nameOf(last.primary),
+    (each) => last !== undefined && instanceName(each) === instanceName(last.primary),
   );
-  // The protocol cannot say "no primary", so the last announcement stands while every node is a replica.
+  // The protocol cannot express "no primary", so the last one stays while every node is a replica.
   const primary = current === undefined ? lastPrimary : instances.get(current);
   if (primary === undefined) return null;
 
@@ -47,11 +56,11 @@ function watchOne(state: State, name: string, last: Watched | undefined, reports
     ...(isPromoted ? { isPromoted } : {}),
     ...(target === undefined || target === primary
       ? {}
-      : { failover: { to: nameOf(target), isPlanned: pending?.from !== null } }),
+      : { failover: { to: instanceName(target), isPlanned: pending?.from !== null } }),
   };
 }
 
-/** Empty for a node at a Unix socket, which the protocol cannot name. */
+/** Empty for a node at a Unix socket, which the protocol cannot express. */
 function entriesOf(node: NodeRecord, reports: Reports): readonly (readonly [addr: string, Instance])[] {
   const address = parseAddress(node.addr);
   if (address.kind !== "tcp") return [];

@@ -1,6 +1,6 @@
 import { messageOf } from "../../common/errors.js";
 
-/** The connection broke, or what arrived is not Redis. `cause` is what the socket said. */
+/** The connection failed, or the peer does not speak RESP. `cause` is the socket's error. */
 export class ConnectionError extends Error {
   override readonly name = "ConnectionError";
   readonly kind: "closed" | "socket" | "protocol" | "tooLarge";
@@ -11,22 +11,20 @@ export class ConnectionError extends Error {
   }
 }
 
-/** What a socket's error, or one of our own, means. */
 export function toConnectionError(thrown: unknown): ConnectionError {
   if (thrown instanceof ConnectionError) return thrown;
-  // Happy eyeballs gathers one error per address tried.
+  // Happy Eyeballs collects one error per address tried.
   const message = thrown instanceof AggregateError ? "cannot connect" : messageOf(thrown);
   return new ConnectionError("socket", message, thrown);
 }
 
-/** The other side had taken the connection, and has ended it. */
+/** The peer accepted the connection and then closed or reset it. */
 export function isHangUp(thrown: unknown): boolean {
   if (!(thrown instanceof ConnectionError)) return false;
   return thrown.kind === "closed" || ["ECONNRESET", "EPIPE"].includes(codeOf(thrown));
 }
 
-/** Nobody listens there. */
-export function isRefused(thrown: unknown): boolean {
+export function isConnectionRefused(thrown: unknown): boolean {
   return thrown instanceof ConnectionError && codeOf(thrown) === "ECONNREFUSED";
 }
 

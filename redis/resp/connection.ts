@@ -6,62 +6,64 @@ import { sharedReads } from "../../common/net/shared-reads.js";
 import type { TlsMaterial } from "../../common/tls/client-options.js";
 import { certificateEnd } from "../../common/tls/client-options.js";
 import { ConnectionError, toConnectionError } from "./connection-error.js";
-import { encodeCommand } from "./encode-command.js";
-import { ReplyError, ReplyReader, type Reply } from "./reply-reader.js";
+import { encodeRequest } from "./encode-command.js";
+import { ReplyError, ReplyReader, type RedisReply } from "./reply-reader.js";
 
 export type RedisEndpoint = {
   readonly address: Address;
   readonly username: string | undefined;
-  /** The newest first: it may have heard of an older one only. Empty: none is shown. */
+  /** Tried in order, newest first, because the server may still have an older one. Empty skips AUTH. */
   readonly passwords: readonly string[];
   readonly database: number;
   readonly tls: TlsMaterial | undefined;
-  /** Ask nothing but what the check names and PING: proxies hang up on what they do not know. */
+  /** Send only PING and the check's own commands, because Redis proxies disconnect on unknown ones. */
   readonly isBrief: boolean;
 };
 
-/** A connection for one command after the other. */
-export type RedisLine = Pick<
+/** The part of `RedisConnection` that tests replace. */
+export type RedisChannel = Pick<
   RedisConnection,
   "isOpen" | "isEnded" | "password" | "open" | "send" | "destroy"
 >;
 
-/** Shows in CLIENT LIST whose connections these are. */
+/** Identifies our connections in CLIENT LIST. */
 const CLIENT_NAME = "clusterduck-check";
-/** A connect that nobody gives up on ends by itself after this long. */
-const CONNECT_LIMIT_MS = 30_000;
+/** The connect timeout, in case the caller does not give up earlier. */
+const CONNECT_TIMEOUT_MS = 30_000;
 
-/** Somebody who waits for a reply. */
-type Waiter = { readonly resolve: (reply: Reply) => void; readonly reject: (error: Error) => void };
+type PendingReply = {
+  readonly resolve: (reply: RedisReply) => void;
+  readonly reject: (error: Error) => void;
+};
 
 /**
- * One connection to one Redis, as thin as a check needs it: it neither hides nor mends anything, so it does not
- * reconnect, queue, resend, or wait for a server that is loading. RESP2, because HELLO would only add to the
- * handshake, and old servers and proxies do not know it.
+ * A minimal connection to one Redis server. A health check must see every failure, so it does not reconnect, queue,
+ * resend, or wait for a server that is loading. It uses RESP2, because HELLO would lengthen the handshake, and old
+ * servers and proxies do not support it.
  */
 export class RedisConnection {
   readonly #load: () => Promise<RedisEndpoint>;
   readonly #onIdleLoss: () => void;
   readonly #reader: ReplyReader;
-  /** In the order of their commands, which is that of the replies. */
-  #waiters: Waiter[] = [];
+  /** One per command in flight, oldest first. Redis replies in the same order. */
+  #waiters: PendingReply[] = [];
   #socket: Socket | null = null;
   #opening: Promise<void> | null = null;
   #failure: ConnectionError | null = null;
   #isConnected = false;
   #isOpen = false;
   #isEnded = false;
-  /** What the service said in the handshake that does not keep it from serving. */
+  /** A problem found during the handshake that does not make the server unhealthy. */
   warning: string | null = null;
   /** When the server's certificate expires, in Unix milliseconds. Null without TLS. */
   certificateEndMs: number | null = null;
-  /** Which of the passwords it took; undefined: it needs none. */
+  /** The password that the server accepted. Undefined if it needs none. */
   password: string | undefined;
   #isBrief = false;
 
   /**
    * @param load Reads the endpoint, with its password and TLS files, when the connection opens.
-   * @param onIdleLoss The service ended the connection while nobody waited for a reply.
+   * @param onIdleLoss Called when the server closes the connection while no command is in flight.
    * @param replies For large or binary replies.
    */
   constructor(
@@ -74,12 +76,12 @@ export class RedisConnection {
     this.#onIdleLoss = onIdleLoss;
   }
 
-  /** Connected, and the handshake is over. */
+  /** Connected, and the handshake is complete. */
   get isOpen(): boolean {
     return this.#isOpen && !this.#isEnded;
   }
 
-  /** The service took the connection, whatever has come of it since. */
+  /** The server accepted the connection. Stays true after it closes. */
   get isConnected(): boolean {
     return this.#isConnected;
   }
@@ -88,7 +90,7 @@ export class RedisConnection {
     return this.#isBrief;
   }
 
-  /** Replies that are still due. */
+  /** The number of commands in flight. */
   get pending(): number {
     return this.#waiters.length;
   }
@@ -98,38 +100,34 @@ export class RedisConnection {
   }
 
   /**
-   * Connects, authenticates and selects the database; the same promise for every caller.
-   * @throws ConnectionError, the server's ReplyError when it refuses the handshake, or ClusterduckError
-   * for a file that cannot be read.
+   * Connects, authenticates and selects the database. Idempotent.
+   * @throws ConnectionError, ReplyError if the handshake is rejected, or ClusterduckError for an unreadable file.
    */
   open(): Promise<void> {
     this.#opening ??= this.#connect();
     return this.#opening;
   }
 
-  /**
-   * Sends one command of an open connection. Replies come in the order of sending.
-   * @throws ConnectionError, or the server's ReplyError.
-   */
-  send(name: string, args: readonly string[]): Promise<Reply> {
-    return this.sendBytes(encodeCommand(name, args));
+  /** Sends a command on an open connection. @throws ConnectionError, or the server's ReplyError. */
+  send(name: string, args: readonly string[]): Promise<RedisReply> {
+    return this.sendBytes(encodeRequest(name, args));
   }
 
-  /** The same for a command that is sent again and again, encoded once. */
-  sendBytes(command: Buffer): Promise<Reply> {
+  /** Like `send`, for a command that is encoded once and sent repeatedly. */
+  sendBytes(command: Buffer): Promise<RedisReply> {
     return new Promise((resolve, reject) => {
       const socket = this.#socket;
-      if (socket === null || this.#isEnded || this.#failure !== null) return reject(this.#whyBroken());
+      if (socket === null || this.#isEnded || this.#failure !== null) return reject(this.#closeReason());
       if (this.#waiters.length === 0) this.#reader.resetLimit();
       this.#waiters.push({ resolve, reject });
       socket.write(command);
     });
   }
 
-  /** Ends the connection at once; whoever waits for a reply gets `why`, or a ConnectionError. Idempotent. */
-  destroy(why: ConnectionError | null = null): void {
+  /** Closes the connection now. Commands in flight reject with `reason` or a default error. Idempotent. */
+  destroy(reason: ConnectionError | null = null): void {
     if (this.#isEnded) return;
-    this.#failure ??= why;
+    this.#failure ??= reason;
     this.#isEnded = true;
     this.#socket?.destroy();
     this.#rejectAll();
@@ -138,9 +136,9 @@ export class RedisConnection {
   async #connect(): Promise<void> {
     try {
       const endpoint = await this.#load();
-      if (this.#isEnded) throw this.#whyBroken();
-      await this.#start(endpoint);
-      await this.#greet(endpoint);
+      if (this.#isEnded) throw this.#closeReason();
+      await this.#openSocket(endpoint);
+      await this.#handshake(endpoint);
       if (this.#failure !== null) throw this.#failure;
       this.#isOpen = true;
     } catch (thrown) {
@@ -150,7 +148,7 @@ export class RedisConnection {
   }
 
   /** Resolves when commands can be sent. */
-  #start({ address, tls }: RedisEndpoint): Promise<void> {
+  #openSocket({ address, tls }: RedisEndpoint): Promise<void> {
     const where =
       address.kind === "tcp" ? { host: address.host, port: address.port } : { path: address.path };
     const onBytes = (bytes: Buffer): void => this.#onBytes(bytes);
@@ -160,7 +158,7 @@ export class RedisConnection {
         : connectTls({ ...where, ...tls }).on("data", onBytes);
     this.#socket = socket;
     socket.setNoDelay(true);
-    const cancelDeadline = systemClock.deadline(CONNECT_LIMIT_MS, () =>
+    const cancelDeadline = systemClock.deadline(CONNECT_TIMEOUT_MS, () =>
       this.#fail(toConnectionError(Object.assign(new Error("connect ETIMEDOUT"), { code: "ETIMEDOUT" }))),
     );
     socket.on("error", (error) => (this.#failure ??= toConnectionError(error)));
@@ -175,7 +173,7 @@ export class RedisConnection {
       socket.once("close", () => {
         cancelDeadline();
         this.#onClose();
-        reject(this.#whyBroken());
+        reject(this.#closeReason());
       });
     });
   }
@@ -185,15 +183,15 @@ export class RedisConnection {
     try {
       this.#reader.push(bytes);
     } catch (thrown) {
-      // Nothing that it says can be trusted any more.
+      // After a protocol error the rest of the stream cannot be parsed.
       this.#fail(toConnectionError(thrown));
     }
   }
 
-  #onReply(reply: Reply): void {
+  #onReply(reply: RedisReply): void {
     const waiter = this.#waiters.shift();
     if (waiter === undefined) {
-      // How a server with too many clients says so.
+      // A server that has reached maxclients sends an unsolicited error.
       const text = reply instanceof ReplyError ? reply.message : JSON.stringify(reply).slice(0, 120);
       throw new ConnectionError("protocol", text);
     }
@@ -211,16 +209,16 @@ export class RedisConnection {
   #rejectAll(): void {
     const waiters = this.#waiters;
     this.#waiters = [];
-    for (const { reject } of waiters) reject(this.#whyBroken());
+    for (const { reject } of waiters) reject(this.#closeReason());
   }
 
-  async #greet(endpoint: RedisEndpoint): Promise<void> {
+  async #handshake(endpoint: RedisEndpoint): Promise<void> {
     const { passwords, database, isBrief } = endpoint;
     this.#isBrief = isBrief;
     const steps: Promise<unknown>[] = [];
     if (passwords.length > 0) {
       const authentication = this.#authenticate(endpoint);
-      // What follows it would be refused after a password that was.
+      // Do not pipeline: commands sent after a rejected password would fail too.
       if (passwords.length > 1) await authentication;
       steps.push(authentication);
     }
@@ -228,7 +226,7 @@ export class RedisConnection {
     steps.push(
       (isBrief ? this.send("PING", []) : this.send("CLIENT", ["SETNAME", CLIENT_NAME])).catch(
         (thrown: unknown) => {
-          // A name that the server does not take is no reason to judge it, unless it takes no client at all.
+          // A rejected SETNAME is harmless, unless the server rejects the connection itself.
           if (!(thrown instanceof ReplyError) || isRefusalToConnect(thrown.message)) throw thrown;
           if (thrown.message.startsWith("NOAUTH"))
             this.warning =
@@ -255,12 +253,12 @@ export class RedisConnection {
     }
   }
 
-  /** A password where none is needed: the service works, and its operator should know. */
+  /** An unnecessary password only causes a warning, because the server works. */
   #tolerateOpenServer(thrown: unknown): void {
-    const isNeedless =
+    const isUnneeded =
       thrown instanceof ReplyError &&
       /without any password configured|no password is set/.test(thrown.message);
-    if (!isNeedless) throw thrown;
+    if (!isUnneeded) throw thrown;
     this.warning = "the health check has a password, but the server requires none";
   }
 
@@ -269,8 +267,8 @@ export class RedisConnection {
     this.destroy();
   }
 
-  /** The first cause known. */
-  #whyBroken(): ConnectionError {
+  /** The first known cause of the failure. */
+  #closeReason(): ConnectionError {
     return this.#failure ?? new ConnectionError("closed", "the server closed the connection");
   }
 }

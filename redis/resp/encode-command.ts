@@ -1,5 +1,5 @@
-/** A command as Redis reads it: an array of texts, each with its length in bytes. */
-export function encodeCommand(
+/** Encodes a command as a RESP array of bulk strings. */
+export function encodeRequest(
   name: string,
   args: readonly string[],
   encoding: "utf8" | "latin1" = "utf8",

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ConnectionError } from "./connection-error.js";
-import { encodeCommand } from "./encode-command.js";
-import { MAX_REPLY_BYTES, ReplyError, ReplyReader, type Reply } from "./reply-reader.js";
+import { encodeRequest } from "./encode-command.js";
+import { MAX_REPLY_BYTES, ReplyError, ReplyReader, type RedisReply } from "./reply-reader.js";
 import { fc } from "../../test/support/properties.js";
 
-function read(chunks: readonly Buffer[]): readonly Reply[] {
-  const replies: Reply[] = [];
+function read(chunks: readonly Buffer[]): readonly RedisReply[] {
+  const replies: RedisReply[] = [];
   const reader = new ReplyReader((reply) => replies.push(reply));
   const shared = Buffer.alloc(MAX_REPLY_BYTES);
   for (const chunk of chunks) {
-    // As a socket does: the next chunk overwrites this one.
+    // Like a socket with a shared read buffer: the next chunk overwrites this one.
     chunk.copy(shared);
     reader.push(shared.subarray(0, chunk.length));
     shared.fill(0x78, 0, chunk.length);
@@ -28,15 +28,15 @@ function problemWith(chunks: readonly Buffer[]): string {
   return "none";
 }
 
-/** The same bytes in pieces that end where `cuts` say. */
-function cut(bytes: Buffer, cuts: readonly number[]): readonly Buffer[] {
+/** Splits the bytes at the offsets in `cuts`. */
+function split(bytes: Buffer, cuts: readonly number[]): readonly Buffer[] {
   const bounds = [...new Set([0, ...cuts.map((at) => at % (bytes.length + 1)), bytes.length])];
   bounds.sort((a, b) => a - b);
   return bounds.slice(1).map((end, index) => bytes.subarray(bounds[index], end));
 }
 
 /** A reply as a server writes it. */
-function encode(reply: Reply): string {
+function encode(reply: RedisReply): string {
   if (reply === null) return "$-1\r\n";
   if (typeof reply === "number") return `:${reply}\r\n`;
   if (typeof reply === "string") return `$${Buffer.byteLength(reply)}\r\n${reply}\r\n`;
@@ -44,7 +44,7 @@ function encode(reply: Reply): string {
   return `*${reply.length}\r\n${reply.map(encode).join("")}`;
 }
 
-const { reply: anyReply } = fc.letrec<{ reply: Reply }>((tie) => ({
+const { reply: anyReply } = fc.letrec<{ reply: RedisReply }>((tie) => ({
   reply: fc.oneof(
     { maxDepth: 3 },
     fc.constant(null),
@@ -57,19 +57,19 @@ const { reply: anyReply } = fc.letrec<{ reply: Reply }>((tie) => ({
 }));
 const anyCuts = fc.array(fc.nat(), { maxLength: 12 });
 
-test("replies are read as they were written, however they are cut", () => {
+test("replies are parsed correctly however they are split into chunks", () => {
   fc.assert(
     fc.property(fc.array(anyReply, { maxLength: 5 }), anyCuts, (replies, cuts) => {
-      assert.deepEqual(read(cut(Buffer.from(replies.map(encode).join("")), cuts)), replies);
+      assert.deepEqual(read(split(Buffer.from(replies.map(encode).join("")), cuts)), replies);
     }),
   );
 });
 
-test("a status is a text, and absent values and absent arrays are nil", () => {
+test("a simple string is parsed as a string, and null bulk strings and null arrays as null", () => {
   assert.deepEqual(read([Buffer.from("+PONG\r\n$-1\r\n*-1\r\n*0\r\n:-7\r\n")]), ["PONG", null, null, [], -7]);
 });
 
-test("whatever arrives is read or refused, and never anything else", () => {
+test("arbitrary input is either parsed or rejected with a ConnectionError", () => {
   const bytes = fc.oneof(
     fc.uint8Array(),
     fc
@@ -78,12 +78,12 @@ test("whatever arrives is read or refused, and never anything else", () => {
   );
   fc.assert(
     fc.property(bytes, anyCuts, (garbage, cuts) => {
-      assert.match(problemWith(cut(Buffer.from(garbage), cuts)), /^(none|protocol|tooLarge)/);
+      assert.match(problemWith(split(Buffer.from(garbage), cuts)), /^(none|protocol|tooLarge)/);
     }),
   );
 });
 
-test("what no server may send is refused however it is cut: huge arrays, deep ones, other protocols", () => {
+test("huge arrays, deep nesting and other protocols are rejected however they are split", () => {
   const bad = {
     "+OK\r\n*2\r\n*30000000\r\n": /^protocol: .*million elements/,
     ["*1\r\n".repeat(100)]: /^protocol: .*deep/,
@@ -97,14 +97,14 @@ test("what no server may send is refused however it is cut: huge arrays, deep on
   for (const [text, expected] of Object.entries(bad)) {
     fc.assert(
       fc.property(anyCuts, (cuts) => {
-        assert.match(problemWith(cut(Buffer.from(text), cuts)), expected);
+        assert.match(problemWith(split(Buffer.from(text), cuts)), expected);
       }),
       { numRuns: 20 },
     );
   }
 });
 
-test("more bytes than one run may receive are refused, and a new run counts from zero", () => {
+test("replies beyond the size limit are rejected, and resetLimit restarts the count", () => {
   const reader = new ReplyReader(() => undefined);
   const full = Buffer.from("+OK\r\n".repeat(Math.floor(MAX_REPLY_BYTES / 5)));
 
@@ -115,6 +115,6 @@ test("more bytes than one run may receive are refused, and a new run counts from
   assert.throws(() => reader.push(full), { name: "ConnectionError", kind: "tooLarge" });
 });
 
-test("a command is written with the length of each word in bytes", () => {
-  assert.equal(encodeCommand("SET", ["ключ", ""]).toString(), "*3\r\n$3\r\nSET\r\n$8\r\nключ\r\n$0\r\n\r\n");
+test("a command is encoded with the length of each argument in bytes", () => {
+  assert.equal(encodeRequest("SET", ["ключ", ""]).toString(), "*3\r\n$3\r\nSET\r\n$8\r\nключ\r\n$0\r\n\r\n");
 });

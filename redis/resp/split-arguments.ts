@@ -2,7 +2,7 @@ const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", b
 
 /**
  * Splits a line as Redis splits inline commands and configuration directives: at whitespace, with backslash escapes in
- * double quotes and only `\'` in single quotes. Null: a quote is not closed, or is followed by more text.
+ * double quotes and only `\'` in single quotes. Null if a quote is unclosed or followed by text.
  */
 export function splitArguments(line: string): readonly string[] | null {
   // `\xHH` denotes a byte, so the line is processed as bytes and each argument is decoded at the end.

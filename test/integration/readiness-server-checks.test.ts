@@ -10,7 +10,7 @@ import { inspectCluster } from "../../coordinator/readiness/inspect.js";
 import type { Inspection } from "../../coordinator/readiness/inspect.js";
 import type { CheckName, ReadinessItem } from "../../coordinator/readiness/item.js";
 import { serverChecks } from "../../coordinator/readiness/server-checks.js";
-import { endpointAs } from "../../redis/endpoint.js";
+import { endpointLoader } from "../../redis/endpoint.js";
 import { RedisConnection } from "../../redis/resp/connection.js";
 import { atEnd } from "../support/at-end.js";
 import { clusterOf } from "../support/cluster-config.js";
@@ -213,7 +213,7 @@ function only(items: readonly ReadinessItem[], name: CheckName): ReadinessItem {
 }
 
 async function send(server: RedisServer | undefined, name: string, ...args: string[]): Promise<string> {
-  const connection = new RedisConnection(endpointAs([], server?.addr ?? ""), () => undefined);
+  const connection = new RedisConnection(endpointLoader([], server?.addr ?? ""), () => undefined);
   try {
     await connection.open();
     return String(await connection.send(name, args));

@@ -1,6 +1,6 @@
 /** The commands that coordinators and agents send to a simulated server. */
 import { ReplyError } from "../../../redis/resp/reply-reader.js";
-import type { Reply } from "../../../redis/resp/reply-reader.js";
+import type { RedisReply } from "../../../redis/resp/reply-reader.js";
 import { infoReply, roleReply } from "./redis-info.js";
 import type { InfoSource } from "./redis-info.js";
 
@@ -11,7 +11,7 @@ export type ClientSession = {
   readonly isStranger?: true;
   isBlocked: boolean;
   readonly queue: (() => void)[];
-  readonly reply: (reply: Reply) => void;
+  readonly reply: (reply: RedisReply) => void;
   readonly hangUp: () => void;
   /** The client has stopped waiting for replies. */
   readonly isAbandoned: () => boolean;
@@ -49,7 +49,7 @@ export function execute(
 }
 
 /** Handles read-only commands. Returns null if the command changes something or is unknown. */
-function query(redis: CommandTarget, name: string, args: readonly string[]): Reply {
+function query(redis: CommandTarget, name: string, args: readonly string[]): RedisReply {
   if (name === "PING") return "PONG";
   if (name === "ROLE") return roleReply(redis);
   if (name === "DBSIZE") return redis.entries.length;
@@ -63,7 +63,12 @@ function query(redis: CommandTarget, name: string, args: readonly string[]): Rep
   return null;
 }
 
-function change(redis: CommandTarget, session: ClientSession, name: string, args: readonly string[]): Reply {
+function change(
+  redis: CommandTarget,
+  session: ClientSession,
+  name: string,
+  args: readonly string[],
+): RedisReply {
   const [first = "", second = "", third = ""] = args;
   if (name === "REPLICAOF" || name === "SLAVEOF") return replicaOf(redis, session, first, second);
   redis.note([name, ...args].join(" "));
@@ -87,7 +92,7 @@ function change(redis: CommandTarget, session: ClientSession, name: string, args
   }
 }
 
-function replicaOf(redis: CommandTarget, session: ClientSession, host: string, port: string): Reply {
+function replicaOf(redis: CommandTarget, session: ClientSession, host: string, port: string): RedisReply {
   const isNoOne = `${host} ${port}`.toUpperCase() === "NO ONE";
   if (!isNoOne && !(/^\d+$/.test(port) && Number(port) <= 65_535))
     return new ReplyError("ERR Invalid master port");
@@ -105,7 +110,7 @@ function killClients(redis: CommandTarget, session: ClientSession, type: string)
   return length;
 }
 
-function configGet({ config, disk }: CommandTarget, names: readonly string[]): Reply {
+function configGet({ config, disk }: CommandTarget, names: readonly string[]): RedisReply {
   const defaults: Readonly<Record<string, string>> = {
     "replica-read-only": "yes",
     "slave-read-only": "yes",

@@ -1,17 +1,17 @@
 import { ConnectionError } from "../../../redis/resp/connection-error.js";
-import type { RedisLine } from "../../../redis/resp/connection.js";
+import type { RedisChannel } from "../../../redis/resp/connection.js";
 import { ReplyError } from "../../../redis/resp/reply-reader.js";
-import type { Reply } from "../../../redis/resp/reply-reader.js";
+import type { RedisReply } from "../../../redis/resp/reply-reader.js";
 import { Pipe } from "./network.js";
 import type { FailoverNetwork } from "./network.js";
 import type { SimulatedProcess } from "./process.js";
 import type { ClientSession } from "./redis-commands.js";
 import type { SimulatedRedis } from "./redis.js";
 
-type Waiter = { readonly resolve: (reply: Reply) => void; readonly reject: (error: Error) => void };
+type Waiter = { readonly resolve: (reply: RedisReply) => void; readonly reject: (error: Error) => void };
 
 /** A `RedisConnection` to a simulated server. Commands already sent still arrive after the connection closes. */
-export class SimulatedRedisConnection implements RedisLine {
+export class SimulatedRedisConnection implements RedisChannel {
   readonly #client: SimulatedProcess;
   readonly #redis: SimulatedRedis;
   readonly #up: Pipe;
@@ -48,7 +48,7 @@ export class SimulatedRedisConnection implements RedisLine {
     return this.#opening;
   }
 
-  send(name: string, args: readonly string[]): Promise<Reply> {
+  send(name: string, args: readonly string[]): Promise<RedisReply> {
     return new Promise((resolve, reject) => {
       if (this.isEnded) return reject(new ConnectionError("closed", "the server closed the connection"));
       this.#waiters.push({ resolve, reject });
@@ -86,7 +86,7 @@ export class SimulatedRedisConnection implements RedisLine {
     if (isIdleLoss) this.#onIdleLoss();
   }
 
-  #deliverReply(reply: Reply): void {
+  #deliverReply(reply: RedisReply): void {
     const waiter = this.#waiters.shift();
     if (reply instanceof ReplyError) waiter?.reject(reply);
     else waiter?.resolve(reply);

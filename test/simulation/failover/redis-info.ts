@@ -1,5 +1,5 @@
 /** The replies to INFO and ROLE. Source: `genRedisInfoString` and `roleCommand` in Redis 7.0. */
-import type { Reply } from "../../../redis/resp/reply-reader.js";
+import type { RedisReply } from "../../../redis/resp/reply-reader.js";
 import type { RedisDisk } from "./redis-disk.js";
 import { WRITE_BYTES } from "./redis-replication.js";
 import type { ReplicationHost } from "./redis-replication.js";
@@ -41,7 +41,7 @@ export function infoReply(redis: InfoSource, sections: readonly string[]): strin
     .join("\r\n");
 }
 
-export function roleReply({ replication }: InfoSource): Reply {
+export function roleReply({ replication }: InfoSource): RedisReply {
   const { primary, link, offset, replicas } = replication;
   if (primary === null) {
     const online = replicas.filter(({ state }) => state === "online");
