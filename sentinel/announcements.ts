@@ -1,4 +1,4 @@
-import type { RespValue } from "./answer.js";
+import type { RespValue } from "./resp-value.js";
 import type { SentinelClient } from "./commands.js";
 import { clientEndpoint, instanceName } from "./known-clusters.js";
 import type { Instance, SentinelEvent, MonitoredCluster } from "./known-clusters.js";

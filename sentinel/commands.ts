@@ -1,14 +1,14 @@
 /** Executes one client's commands: connection setup and Pub/Sub here, SENTINEL subcommands elsewhere. */
-import { NULL_STRING, OK } from "./answer.js";
-import type { RespValue, RespVersion } from "./answer.js";
-import { runAdminCommand } from "./changes.js";
-import type { SentinelOperations } from "./changes.js";
+import { NULL_STRING, OK } from "./resp-value.js";
+import type { RespValue, RespVersion } from "./resp-value.js";
+import { runAdminCommand } from "./admin-commands.js";
+import type { SentinelOperations } from "./admin-commands.js";
 import { CHANNELS } from "./channels.js";
-import type { SentinelAuth } from "./door.js";
+import type { SentinelAuth } from "./sentinel-auth.js";
 import { REDIS_VERSION, infoReply } from "./info.js";
 import type { ServerStats } from "./info.js";
 import { matchesGlob } from "./pattern.js";
-import { runQuery } from "./questions.js";
+import { runQuery } from "./queries.js";
 import type { SentinelView } from "./records.js";
 import { isInteger, parseCommand } from "./syntax.js";
 import type { AdminCommandName, ParsedCommand } from "./syntax.js";

@@ -1,5 +1,5 @@
 /** The commands that are served, and Redis's errors for unknown names and wrong argument counts. */
-import type { RespValue } from "./answer.js";
+import type { RespValue } from "./resp-value.js";
 
 type Arity = readonly [min: number, max: number];
 const ANY = Infinity;

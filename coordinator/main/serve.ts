@@ -20,7 +20,7 @@ import { Stays } from "../api/access/stays.js";
 import type { ControlContext } from "../api/context.js";
 import { controlService } from "../api/control-service.js";
 import { sentinelOperations } from "../sentinel/operations.js";
-import { sentinelTierOf } from "../sentinel/tier.js";
+import { sentinelTierOf } from "../sentinel/sentinel-peers.js";
 import type { Closers } from "./closers.js";
 import { identify } from "../../common/process/processes.js";
 import { committedLedger } from "../deliver/ledger.js";

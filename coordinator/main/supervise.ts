@@ -16,7 +16,7 @@ import type { OwnIdentity } from "../members/identity.js";
 import { FleetServer } from "../fleet/agent-streams.js";
 import { Declarations } from "../fleet/declarations.js";
 import { Readiness } from "../readiness/readiness.js";
-import { primariesSource } from "../sentinel/primaries.js";
+import { primariesSource } from "../sentinel/primaries-source.js";
 import { RedisClusters } from "../sentinel/redis-clusters.js";
 import { AgentRuns } from "../triggers/agent-runs.js";
 import { AlertResender } from "../triggers/alert-resender.js";

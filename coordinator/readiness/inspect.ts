@@ -12,8 +12,8 @@ import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { RedisConnection } from "../../redis/resp/connection.js";
 import type { RedisEndpoint } from "../../redis/resp/connection.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
-import { denialOf, isDenied, probePermissions } from "../../redis/rights.js";
-import type { Permissions } from "../../redis/rights.js";
+import { denialOf, isDenied, probePermissions } from "../../redis/acl-probe.js";
+import type { Permissions } from "../../redis/acl-probe.js";
 
 /** The limit for all commands on one connection together. */
 const TIMEOUT_MS = 2_000;

@@ -2,8 +2,8 @@
 import type { ClusterConfig, FailoverPolicy } from "../../common/config/model.js";
 import { parseAddress } from "../../common/model/address.js";
 import { numberOf } from "../../redis/info-text.js";
-import { aclRule, isDenied } from "../../redis/rights.js";
-import type { ProbedCommand } from "../../redis/rights.js";
+import { aclRule, isDenied } from "../../redis/acl-probe.js";
+import type { ProbedCommand } from "../../redis/acl-probe.js";
 import type { Inspection, InspectedServer } from "./inspect.js";
 import { AFFECTED, advice, checkEach, blocker, passed, warning } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";

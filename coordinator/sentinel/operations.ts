@@ -7,7 +7,7 @@ import { parseAddress } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { PromoteNodeRequestSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import type { SentinelOperations } from "../../sentinel/changes.js";
+import type { SentinelOperations } from "../../sentinel/admin-commands.js";
 import { failoverUnderWay } from "../state/failover/failovers.js";
 import type { StateView } from "../state/model.js";
 import { clusterNodes, heldStateOf, listed } from "../state/state.js";

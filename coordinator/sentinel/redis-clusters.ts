@@ -7,7 +7,7 @@ import type { Replica } from "../replica/replica.js";
 import { clusterNodes } from "../state/state.js";
 import { serverReport } from "./server-reports.js";
 import type { ServerReport } from "./server-reports.js";
-import { monitoredClusters } from "./watch.js";
+import { monitoredClusters } from "./monitored-clusters.js";
 
 type Options = {
   readonly replica: Pick<Replica, "state" | "onApplied" | "onReplaced">;

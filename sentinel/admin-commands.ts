@@ -1,10 +1,10 @@
 /** SENTINEL FAILOVER, RESET and SET: the subcommands that change something. */
 import { messageOf } from "../common/errors.js";
-import { OK } from "./answer.js";
-import type { RespValue } from "./answer.js";
+import { OK } from "./resp-value.js";
+import type { RespValue } from "./resp-value.js";
 import type { HostAndPort, Instance, MonitoredCluster } from "./known-clusters.js";
 import { matchesGlob } from "./pattern.js";
-import { NO_SUCH_MASTER, cannotSet } from "./questions.js";
+import { NO_SUCH_MASTER, cannotSet } from "./queries.js";
 import { DEFAULT_PRIORITY, masterRecord } from "./records.js";
 import type { InstanceRecord, SentinelView } from "./records.js";
 import type { AdminCommandName } from "./syntax.js";

@@ -6,7 +6,7 @@ import type { Replica } from "../replica/replica.js";
 import type { OwnIdentity } from "../members/identity.js";
 import type { PrimariesSource } from "../fleet/agent-publisher.js";
 import type { RedisClusters } from "./redis-clusters.js";
-import { sentinelsOf } from "./tier.js";
+import { sentinelsOf } from "./sentinel-peers.js";
 
 /** How often agents get offsets and reply times. Sentinel itself refreshes offsets every 10 s. */
 const PROGRESS_EVERY_MS = 5_000;

@@ -1,6 +1,6 @@
 /** The read-only SENTINEL subcommands. */
-import { OK } from "./answer.js";
-import type { RespValue } from "./answer.js";
+import { OK } from "./resp-value.js";
+import type { RespValue } from "./resp-value.js";
 import { clientEndpoint, instanceName } from "./known-clusters.js";
 import type { MonitoredCluster } from "./known-clusters.js";
 import { matchesGlob } from "./pattern.js";

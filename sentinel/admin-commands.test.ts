@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { systemClock } from "../common/async/clock.js";
-import { runAdminCommand } from "./changes.js";
-import type { SentinelOperations } from "./changes.js";
+import { runAdminCommand } from "./admin-commands.js";
+import type { SentinelOperations } from "./admin-commands.js";
 import { KnownClusters } from "./known-clusters.js";
 import type { Instance } from "./known-clusters.js";
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { systemClock } from "../common/async/clock.js";
 import { KnownClusters } from "./known-clusters.js";
-import { runQuery } from "./questions.js";
+import { runQuery } from "./queries.js";
 import { parseCommand } from "./syntax.js";
 
 const clusters = new KnownClusters(systemClock, [
