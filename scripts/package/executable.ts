@@ -47,7 +47,7 @@ export async function buildExecutable(file: string, work: string): Promise<void>
   execFileSync(process.execPath, ["--experimental-sea-config", join(work, "sea.json")], { stdio: "pipe" });
   await copyFile(process.execPath, file);
   await chmod(file, 0o755);
-  // Debug symbols are a sixth of the binary. If binutils is not installed, they stay.
+  // The symbol table is a sixth of the binary and is not needed. If binutils is not installed, it stays.
   spawnSync("strip", [file]);
   // Run postject as a child process to hide its warnings about section names.
   const postject = join(ROOT, "node_modules/postject/dist/cli.js");

@@ -9,7 +9,7 @@ import java.util.stream.Stream;
 import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.RedisSentinelClient;
 
-/** Writes one key after the other, and says which were acknowledged (`+3`) and what went wrong (`-text`). */
+/** Writes keys sequentially. Prints `+NUMBER` for each acknowledged write and `-MESSAGE` for each error. */
 class Writer {
   static final String MASTER = System.getenv("MASTER");
 

@@ -1,4 +1,4 @@
-"""Writes one key after the other, and says which were acknowledged (`+3`) and what went wrong (`-text`)."""
+"""Writes keys sequentially. Prints `+NUMBER` for each acknowledged write and `-MESSAGE` for each error."""
 
 import os
 import time
