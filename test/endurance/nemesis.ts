@@ -133,8 +133,12 @@ const HOST_FAULTS = {
   },
 } satisfies Record<string, Fault>;
 
-export type FaultName = keyof typeof NETWORK_FAULTS | keyof typeof HOST_FAULTS;
-export type InjectedFault = { readonly name: FaultName; readonly fromMs: number; readonly toMs: number };
+export type NemesisFaultName = keyof typeof NETWORK_FAULTS | keyof typeof HOST_FAULTS;
+export type InjectedFault = {
+  readonly name: NemesisFaultName;
+  readonly fromMs: number;
+  readonly toMs: number;
+};
 
 export type NemesisOptions = {
   readonly tier: NamespaceTier;
@@ -159,7 +163,7 @@ export async function injectFaults(options: NemesisOptions): Promise<readonly In
     // Run each fault once, in seeded order, before repeating any, so that a short run covers many kinds.
     for (let order: string[] = []; !signal.aborted;) {
       if (order.length === 0) order = [...shuffled(Object.keys(faults).sort(), random)];
-      const name = order.pop() as FaultName;
+      const name = order.pop() as NemesisFaultName;
       const lastsMs = LASTS_MS.least + random() * LASTS_MS.more;
       const pauseMs = PAUSE_MS.least + random() * PAUSE_MS.more;
       const fromMs = performance.now() - startedAtMs;

@@ -13,7 +13,7 @@ import { Clients, clustersFor } from "./clients.js";
 import { memberIdsOf, startNamespaceTier } from "./namespace-tier.js";
 import type { NamespaceMember, NamespaceTier } from "./namespace-tier.js";
 import { injectFaults } from "./nemesis.js";
-import type { FaultName } from "./nemesis.js";
+import type { NemesisFaultName } from "./nemesis.js";
 
 export type EnduranceOptions = {
   readonly seed: number;
@@ -31,7 +31,7 @@ export type EnduranceReport = {
   readonly operations: number;
   readonly acknowledgedWrites: number;
   /** Number of injected faults of each kind. */
-  readonly faults: Partial<Record<FaultName, number>>;
+  readonly faults: Partial<Record<NemesisFaultName, number>>;
   readonly terms: number;
   /** The longest interval between two acknowledged writes of any clients. */
   readonly longestGapMs: number;

@@ -46,8 +46,8 @@ export async function startFuzzTarget(t: Pick<TestContext, "after">, seed: numbe
   atEnd(t, () => authority.remove());
   const services = createAuthority();
   atEnd(t, () => services.remove());
-  const well = await startWebServer();
-  atEnd(t, () => well.stop());
+  const healthyServer = await startWebServer();
+  atEnd(t, () => healthyServer.stop());
   const clusters = await startFuzzedServices(t, seed, services.issue(["IP:127.0.0.1"]));
   const watchFolder = await temporaryFolder(t, "duck-fuzz-");
   const sentinels = await freePorts(3);
@@ -61,7 +61,7 @@ export async function startFuzzTarget(t: Pick<TestContext, "after">, seed: numbe
     coordinator: (id) => `, stream_workers: 1, sentinel: "127.0.0.1:${sentinels[Number(id.slice(1)) - 1]}"`,
     yaml: `
 clusters:
-  well: {type: http, nodes: ["${well.addr}"], health_checks: [{type: http, url: /health, every: 500ms, timeout: 10s}]}
+  well: {type: http, nodes: ["${healthyServer.addr}"], health_checks: [{type: http, url: /health, every: 500ms, timeout: 10s}]}
   web: {type: http, nodes: ["127.0.0.1:7001", "127.0.0.1:7002"], agents: "*", balancers: [{type: envoy, name: edge, bind: "127.0.0.1:${edge}"}, {type: haproxy, name: inner, deliver: agents}]}
 ${clusters}
 `,
@@ -77,9 +77,9 @@ ${clusters}
   const agent = runProgram("duck-agent", ["-c", agentFile], watchedEnvironment(watchFolder));
   atEnd(t, () => agent.kill());
   const { id: leader } = await tier.leader();
-  const played = tier.members.find(({ id }) => id !== leader)?.id ?? "";
-  await tier.of(played).program().kill();
-  const members = tier.members.filter(({ id }) => id !== played);
+  const impersonatedId = tier.members.find(({ id }) => id !== leader)?.id ?? "";
+  await tier.of(impersonatedId).program().kill();
+  const members = tier.members.filter(({ id }) => id !== impersonatedId);
   await succeed(tier, "wait", "nodes", "well", "--timeout", "1m");
   const { token } = JSON.parse(
     await succeed(tier, "access", "create", "fuzz", "--role", "admin", "-o", "json"),
@@ -95,14 +95,14 @@ ${clusters}
   }
   return {
     tier,
-    played,
+    played: impersonatedId,
     members,
     programs,
     pids,
     watchFolder,
     clusterId,
     token,
-    well: well.addr,
+    well: healthyServer.addr,
     sentinelPort: sentinels[0] ?? 0,
     discovery: { dns, http, agentCheck },
     certificate: async (role, name) => {

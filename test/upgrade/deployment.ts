@@ -27,7 +27,7 @@ import { THIS_CHECKOUT } from "./old-checkout.js";
 type Context = Pick<TestContext, "after">;
 
 /** `port` is HAProxy's. The first server starts as the primary. */
-export type RedisCluster = {
+export type DeployedRedisCluster = {
   readonly name: string;
   readonly port: number;
   readonly servers: readonly RedisServer[];
@@ -37,7 +37,7 @@ export type Deployment = {
   readonly tier: CoordinatorTier;
   readonly agentIds: readonly string[];
   readonly web: { readonly port: number; readonly servers: WebServer[] };
-  readonly redis: readonly RedisCluster[];
+  readonly redis: readonly DeployedRedisCluster[];
   /** Runs the duckctl of a checkout and returns its output. @throws Error if it fails. */
   readonly duckctlOf: (checkout: string, ...args: readonly string[]) => Promise<string>;
   /** Stops a coordinator or an agent with SIGTERM. */
@@ -55,7 +55,7 @@ export async function startDeployment(
 ): Promise<Deployment> {
   const web = { port: await freePort(), servers: await Promise.all(HOSTS.map(() => startWebServer())) };
   atEnd(context, () => Promise.all(web.servers.map((server) => server.stop())));
-  const redis: RedisCluster[] = [];
+  const redis: DeployedRedisCluster[] = [];
   for (const name of redisNames) redis.push(await startRedisCluster(context, name));
 
   const tls = await createTlsTier();
@@ -127,7 +127,7 @@ export async function startDeployment(
   };
 }
 
-async function startRedisCluster(context: Context, name: string): Promise<RedisCluster> {
+async function startRedisCluster(context: Context, name: string): Promise<DeployedRedisCluster> {
   const servers: RedisServer[] = [];
   while (servers.length < HOSTS.length) {
     const role = servers[0] === undefined ? {} : { replicaof: `127.0.0.1 ${servers[0].port}` };
@@ -138,7 +138,7 @@ async function startRedisCluster(context: Context, name: string): Promise<RedisC
   return { name, port: await freePort(), servers };
 }
 
-function clustersYaml(webPort: number, redis: readonly RedisCluster[]): string {
+function clustersYaml(webPort: number, redis: readonly DeployedRedisCluster[]): string {
   const check = "{type: info, require_role: primary, every: 1s}";
   return `
 clusters:

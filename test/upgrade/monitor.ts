@@ -19,7 +19,7 @@ type Node = { cluster: string; addr: string; state: string; active: boolean };
 type Failover = { id: string; cluster: string; outcome: string };
 
 /** Sends traffic through HAProxy, injects failures, and verifies that nothing else goes wrong. */
-export class Monitor {
+export class UpgradeMonitor {
   readonly #context: Context;
   readonly #deployment: Deployment;
   readonly #loads: SteadyLoad[] = [];
@@ -29,15 +29,15 @@ export class Monitor {
   /** The clusters whose primary was killed. */
   readonly #failedOver: string[] = [];
 
-  static async start(context: Context, deployment: Deployment): Promise<Monitor> {
-    await converged(deployment, []);
+  static async start(context: Context, deployment: Deployment): Promise<UpgradeMonitor> {
+    await waitUntilConverged(deployment, []);
     const records = await eventually("every Redis cluster has a chosen primary", async () => {
-      const failovers = await query<Failover[]>(deployment, "failovers", "list");
+      const failovers = await queryDuckctl<Failover[]>(deployment, "failovers", "list");
       const isChosen = (name: string) =>
         failovers.some(({ cluster, outcome }) => cluster === name && outcome === "done");
       return deployment.redis.every(({ name }) => isChosen(name)) && failovers.map(({ id }) => id);
     });
-    return new Monitor(context, deployment, records);
+    return new UpgradeMonitor(context, deployment, records);
   }
 
   private constructor(context: Context, deployment: Deployment, initialRecords: readonly string[]) {
@@ -50,8 +50,8 @@ export class Monitor {
   }
 
   async verify(): Promise<void> {
-    await converged(this.#deployment, []);
-    await Promise.all(this.#writers.map((writer) => written(writer, WRITES_PER_STEP)));
+    await waitUntilConverged(this.#deployment, []);
+    await Promise.all(this.#writers.map((writer) => waitForWrites(writer, WRITES_PER_STEP)));
     assertNone(
       this.#loads.flatMap(({ fresh, kept }) => [...fresh.failures, ...kept.failures]),
       "failed HTTP requests",
@@ -60,7 +60,7 @@ export class Monitor {
       assertNone(writer.failures, "failed Redis writes");
       assertNone(await writer.lost(), "lost Redis writes");
     }
-    const failovers = await query<Failover[]>(this.#deployment, "failovers", "list");
+    const failovers = await queryDuckctl<Failover[]>(this.#deployment, "failovers", "list");
     const added = failovers.filter(({ id }) => !this.#initialRecords.includes(id));
     assert.equal(failovers.length - added.length, this.#initialRecords.length, "failover records were lost");
     const [actual, planned] = [
@@ -94,7 +94,7 @@ export class Monitor {
     await this.#loads.at(-1)?.stop();
     await server.stop();
     this.#startLoad();
-    await converged(this.#deployment, [server.addr]);
+    await waitUntilConverged(this.#deployment, [server.addr]);
     const restarted = await startWebServer(server.port);
     servers.push(restarted);
     await asked(restarted, 10);
@@ -109,9 +109,9 @@ export class Monitor {
     writer.isOutageExpected = true;
     this.#failedOver.push(cluster.name);
     await primary.kill("SIGKILL");
-    await written(writer, 10);
+    await waitForWrites(writer, 10);
     writer.isOutageExpected = false;
-    await converged(this.#deployment, [primary.addr]);
+    await waitUntilConverged(this.#deployment, [primary.addr]);
     const restarted = await startRedis({ port: primary.port, config: { replicaof: "127.0.0.1 0" } });
     atEnd(this.#context, () => restarted.stop());
   }
@@ -121,7 +121,7 @@ function assertNone(items: readonly string[], what: string): void {
   assert.ok(items.length === 0, `${what}: ${items.length}, starting with ${items[0]}`);
 }
 
-async function written(writer: RedisWriter, count: number): Promise<void> {
+async function waitForWrites(writer: RedisWriter, count: number): Promise<void> {
   const goal = writer.acknowledged.length + count;
   await until(
     () => writer.acknowledged.length >= goal,
@@ -130,16 +130,16 @@ async function written(writer: RedisWriter, count: number): Promise<void> {
 }
 
 /** Waits until all programs are connected, exactly the given nodes are down, and HAProxy has the current configuration. */
-async function converged(deployment: Deployment, down: readonly string[]): Promise<void> {
+async function waitUntilConverged(deployment: Deployment, down: readonly string[]): Promise<void> {
   const { web, redis } = deployment;
   const all = async (state: string, kind: string) =>
-    (await query<{ state: string }[]>(deployment, kind, "list")).every((each) => each.state === state);
+    (await queryDuckctl<{ state: string }[]>(deployment, kind, "list")).every((each) => each.state === state);
   await eventually("all coordinators answer", () => all("answers", "coordinators"));
   await eventually("all agents are connected", () => all("connected", "agents"));
   await eventually(
     `only [${down.join(", ")}] are down, and every Redis cluster has one primary`,
     async () => {
-      const nodes = await query<Node[]>(deployment, "nodes", "list");
+      const nodes = await queryDuckctl<Node[]>(deployment, "nodes", "list");
       const isRight = (addr: string) =>
         nodes.some(
           (node) =>
@@ -153,12 +153,19 @@ async function converged(deployment: Deployment, down: readonly string[]): Promi
     },
   );
   await eventually("HAProxy has the current configuration", async () => {
-    const [balancer] = await query<{ proxies: { state: string }[] }[]>(deployment, "balancers", "list");
+    const [balancer] = await queryDuckctl<{ proxies: { state: string }[] }[]>(
+      deployment,
+      "balancers",
+      "list",
+    );
     return balancer?.proxies[0]?.state === "converged";
   });
 }
 
-export async function query<Result>({ tier }: Deployment, ...args: readonly string[]): Promise<Result> {
+export async function queryDuckctl<Result>(
+  { tier }: Deployment,
+  ...args: readonly string[]
+): Promise<Result> {
   // `status` exits with an error code while a node is down, so only the output counts.
   return JSON.parse(
     await eventually(args.join(" "), async () => (await tier.duckctl(...args, "-o", "json")).out || null),

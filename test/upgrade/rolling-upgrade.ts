@@ -6,7 +6,7 @@ import { VERSION } from "../../common/version.js";
 import { FEATURE_LEVEL } from "../../coordinator/state/features.js";
 import { succeed } from "../support/duckctl.js";
 import { startDeployment } from "./deployment.js";
-import { Monitor, query } from "./monitor.js";
+import { UpgradeMonitor, queryDuckctl } from "./monitor.js";
 import { THIS_CHECKOUT } from "./old-checkout.js";
 import { createOperatorState, readOperatorState } from "./operator-state.js";
 
@@ -17,10 +17,10 @@ export async function rollingUpgrade(context: Pick<TestContext, "after">, old: s
   const deployment = await startDeployment(context, old, REDIS_CLUSTERS);
   const { tier, agentIds, stop, startUpgraded, duckctlOf } = deployment;
   const oldDuckctl = (...args: readonly string[]) => duckctlOf(old, ...args);
-  const monitor = await Monitor.start(context, deployment);
+  const monitor = await UpgradeMonitor.start(context, deployment);
   await createOperatorState(oldDuckctl);
   const state = await readOperatorState(oldDuckctl);
-  const level = async () => (await query<{ featureLevel: number }>(deployment, "status")).featureLevel;
+  const level = async () => (await queryDuckctl<{ featureLevel: number }>(deployment, "status")).featureLevel;
   const oldLevel = await level();
   const step = async (title: string, action: () => Promise<unknown>): Promise<void> => {
     await action();
@@ -55,7 +55,7 @@ export async function rollingUpgrade(context: Pick<TestContext, "after">, old: s
     `all programs are ${VERSION}; the old and the new duckctl show the same state as before`,
     async () => {
       for (const kind of ["coordinators", "agents"]) {
-        const programs = await query<{ version: string }[]>(deployment, kind, "list");
+        const programs = await queryDuckctl<{ version: string }[]>(deployment, kind, "list");
         assert.deepEqual(new Set(programs.map(({ version }) => version)), new Set([VERSION]), kind);
       }
       for (const checkout of [old, THIS_CHECKOUT])

@@ -6,7 +6,7 @@ import { restart, restartCoordinator, restartSeveral } from "./restarts.js";
 import type { FailoverWorld } from "./world.js";
 
 /** Each fault ends by itself, and returns a description for the trace. */
-export const FAULTS = {
+export const FAILOVER_FAULTS = {
   /** A server hangs: a slow disk, a debugger, SIGSTOP. */
   freeze: (world) => {
     const redis = pick(world.random, world.servers);
@@ -160,7 +160,7 @@ export const FAULTS = {
   },
 } satisfies Record<string, (world: FailoverWorld) => string>;
 
-export type FaultName = keyof typeof FAULTS;
+export type FailoverFaultName = keyof typeof FAILOVER_FAULTS;
 
 /** Resumes, restarts and reconnects everything. */
 export function heal(world: FailoverWorld): void {

@@ -1,10 +1,10 @@
 import { must, Violation } from "../raft/violation.js";
 import { pick } from "./fault-timing.js";
-import { FAULTS, heal } from "./faults.js";
-import type { FaultName } from "./faults.js";
+import { FAILOVER_FAULTS, heal } from "./faults.js";
+import type { FailoverFaultName } from "./faults.js";
 import { FailoverWorld } from "./world.js";
 
-const NAMES = Object.keys(FAULTS) as FaultName[];
+const NAMES = Object.keys(FAILOVER_FAULTS) as FailoverFaultName[];
 const FAULT_PHASE_MS = 20_000;
 /** Time for the cluster to become healthy. It covers the operator's delay and Redis's `repl-timeout`. */
 const RECOVERY_TIMEOUT_MS = 120_000;
@@ -84,7 +84,7 @@ async function runFaults(world: FailoverWorld): Promise<void> {
   while (clock.monotonicMs() < untilMs) {
     await world.run(random() * 2 * everyMs);
     const name = pick(random, names);
-    world.note("fault", name, FAULTS[name](world));
+    world.note("fault", name, FAILOVER_FAULTS[name](world));
   }
   if (random() < 0.5) while (clock.monotonicMs() < world.faultsEndMs) await world.run(500);
   network.maxDelayMs = 2;
@@ -133,7 +133,7 @@ async function loseOne(world: FailoverWorld): Promise<void> {
       ...(isHost ? [] : ["crashCoordinator" as const]),
     ] as const;
     const name = pick(random, kinds);
-    world.note("fault", name, FAULTS[name](world));
+    world.note("fault", name, FAILOVER_FAULTS[name](world));
   }
   await runUntilHealthy(world, `without ${lost.addr}`);
   heal(world);

@@ -3,7 +3,7 @@ import type { MembershipChange } from "../../../coordinator/log/raft/membership.
 import type { Random } from "../../../common/async/random.js";
 import { encodeKeyValueCommand } from "./key-value-store.js";
 import type { SimulatedRaftMember } from "./member.js";
-import type { Tier } from "./tier.js";
+import type { SimulatedRaftGroup } from "./tier.js";
 
 export type RaftFaultName = keyof typeof RAFT_FAULTS;
 
@@ -12,12 +12,12 @@ const MAX_MEMBERS = 8;
 
 /** Faults and operator actions. Each schedules its own recovery. */
 export const RAFT_FAULTS = {
-  split: (tier: Tier) => {
+  split: (tier: SimulatedRaftGroup) => {
     const some = tier.ids.filter(() => tier.random() < 0.5);
     const others = tier.ids.filter((id) => !some.includes(id));
     cutTemporarily(tier, linksBetween(some, others));
   },
-  isolateLeader: (tier: Tier) => {
+  isolateLeader: (tier: SimulatedRaftGroup) => {
     const id = tier.leader()?.id ?? pickRandom(tier.random, tier.ids);
     const others = tier.ids.filter((other) => other !== id);
     const way = tier.random();
@@ -27,47 +27,47 @@ export const RAFT_FAULTS = {
     );
     if (tier.random() < 0.7) burst(tier);
   },
-  burst: (tier: Tier) => burst(tier),
+  burst: (tier: SimulatedRaftGroup) => burst(tier),
   /** Two halves that are connected only through one member. */
-  bridge: (tier: Tier) => {
+  bridge: (tier: SimulatedRaftGroup) => {
     const bridge = pickRandom(tier.random, tier.ids);
     const rest = tier.ids.filter((id) => id !== bridge);
     const left = rest.filter((_, at) => at % 2 === 0);
     const right = rest.filter((_, at) => at % 2 === 1);
     cutTemporarily(tier, linksBetween(left, right));
   },
-  oneWay: (tier: Tier) => {
+  oneWay: (tier: SimulatedRaftGroup) => {
     const links = linksBetween(tier.ids, tier.ids).filter(() => tier.random() < 0.25);
     cutTemporarily(tier, links);
   },
-  loss: (tier: Tier) => {
+  loss: (tier: SimulatedRaftGroup) => {
     tier.network.dropRate = tier.random() * 0.4;
     after(tier, 8, () => (tier.network.dropRate = 0));
   },
-  stragglers: (tier: Tier) => {
+  stragglers: (tier: SimulatedRaftGroup) => {
     tier.network.stragglerRate = tier.random() * 0.1;
     after(tier, 8, () => (tier.network.stragglerRate = 0));
   },
-  crash: (tier: Tier) => {
+  crash: (tier: SimulatedRaftGroup) => {
     const member = victim(tier);
     member?.crash();
     after(tier, 6, () => member?.start());
   },
   /** A power loss of the whole site. */
-  crashAll: (tier: Tier) => {
+  crashAll: (tier: SimulatedRaftGroup) => {
     for (const member of tier.members.values()) {
       member.crash();
       after(tier, 3, () => member.start());
     }
   },
   /** Crashes the leader within 10 ms, while its messages may be in flight. */
-  crashLeaderSoon: (tier: Tier) => {
+  crashLeaderSoon: (tier: SimulatedRaftGroup) => {
     const member = tier.leader();
     tier.timeline.in(tier.random() * 10, () => member?.crash());
     after(tier, 6, () => member?.start());
   },
   /** Connections close although no process exits, as after a firewall reset or a certificate rotation. */
-  disconnect: (tier: Tier) => {
+  disconnect: (tier: SimulatedRaftGroup) => {
     const id = tier.random() < 0.7 ? (tier.leader()?.id ?? "") : pickRandom(tier.random, tier.ids);
     const share = tier.random();
     for (const member of tier.members.values()) {
@@ -75,16 +75,16 @@ export const RAFT_FAULTS = {
       tier.timeline.in(tier.random() * 5, () => member.disconnected(id));
     }
   },
-  pause: (tier: Tier) => {
+  pause: (tier: SimulatedRaftGroup) => {
     const member = victim(tier);
     member?.pause();
     after(tier, 6, () => member?.resume());
   },
-  slowDisk: (tier: Tier) => degradeDisk(tier, "slow"),
-  hungDisk: (tier: Tier) => degradeDisk(tier, "hung"),
-  fullDisk: (tier: Tier) => degradeDisk(tier, "full"),
+  slowDisk: (tier: SimulatedRaftGroup) => degradeDisk(tier, "slow"),
+  hungDisk: (tier: SimulatedRaftGroup) => degradeDisk(tier, "hung"),
+  fullDisk: (tier: SimulatedRaftGroup) => degradeDisk(tier, "full"),
   /** A write fails. The process exits, because the content of the disk is then unknown. */
-  failedWrite: (tier: Tier) => {
+  failedWrite: (tier: SimulatedRaftGroup) => {
     const member = victim(tier);
     member?.disk.setMode("hung");
     tier.timeline.in(5, () => {
@@ -93,21 +93,21 @@ export const RAFT_FAULTS = {
     });
     after(tier, 6, () => member?.start());
   },
-  snapshot: (tier: Tier) => {
+  snapshot: (tier: SimulatedRaftGroup) => {
     tier.members.get(pickRandom(tier.random, tier.ids))?.snapshot();
   },
-  transfer: (tier: Tier) => {
+  transfer: (tier: SimulatedRaftGroup) => {
     const leader = tier.leader();
     const to = tier.random() < 0.3 ? undefined : pickRandom(tier.random, tier.ids);
     leader?.ask("transfers", (core) => core.transferLeadership(to));
   },
-  membership: (tier: Tier) => {
+  membership: (tier: SimulatedRaftGroup) => {
     if (hasDamage(tier)) return;
     const change = chooseChange(tier);
     if (change !== null) propose(tier, change);
   },
   /** Disk corruption: the member refuses to start, and the operator replaces it. */
-  bitFlip: (tier: Tier) => {
+  bitFlip: (tier: SimulatedRaftGroup) => {
     const member = pickRandom(tier.random, [...tier.members.values()]);
     if (hasDamage(tier) || !canLoseMember(tier)) return;
     member.crash();
@@ -115,13 +115,13 @@ export const RAFT_FAULTS = {
     tier.trace.add(tier.timeline.nowMs, member.id, "is damaged");
     replace(tier, member.id);
   },
-} satisfies Record<string, (tier: Tier) => void>;
+} satisfies Record<string, (tier: SimulatedRaftGroup) => void>;
 
 export const FAULT_NAMES = Object.keys(RAFT_FAULTS).sort() as readonly RaftFaultName[];
 
 /** Injects the named faults at random intervals until `untilMs`. */
 export function injectFaultsUntil(
-  tier: Tier,
+  tier: SimulatedRaftGroup,
   names: readonly RaftFaultName[],
   meanPauseMs: number,
   untilMs: number,
@@ -151,7 +151,7 @@ export function linksBetween(
 }
 
 /** Proposes a burst of commands on every member that believes it is the leader. They may never be replicated. */
-export function burst(tier: Tier): void {
+export function burst(tier: SimulatedRaftGroup): void {
   const count = 1 + Math.floor(tier.random() * 8);
   for (const member of tier.members.values()) {
     if (!member.isLeader) continue;
@@ -163,7 +163,7 @@ export function burst(tier: Tier): void {
   }
 }
 
-function cutTemporarily(tier: Tier, links: readonly (readonly [string, string])[]): void {
+function cutTemporarily(tier: SimulatedRaftGroup, links: readonly (readonly [string, string])[]): void {
   for (const [from, to] of links) tier.network.cut(from, to);
   after(tier, 8, () => {
     for (const [from, to] of links) tier.network.restore(from, to);
@@ -171,27 +171,27 @@ function cutTemporarily(tier: Tier, links: readonly (readonly [string, string])[
 }
 
 /** Runs `run` after a random delay of up to `elections` election timeouts. */
-function after(tier: Tier, elections: number, run: () => void): void {
+function after(tier: SimulatedRaftGroup, elections: number, run: () => void): void {
   tier.timeline.in(tier.random() ** 2 * elections * tier.electionMs, run);
 }
 
-function degradeDisk(tier: Tier, mode: "slow" | "hung" | "full"): void {
+function degradeDisk(tier: SimulatedRaftGroup, mode: "slow" | "hung" | "full"): void {
   const disk = victim(tier)?.disk;
   disk?.setMode(mode);
   after(tier, 8, () => disk?.setMode("works"));
 }
 
 /** A random member, biased towards the leader. */
-function victim(tier: Tier): SimulatedRaftMember | undefined {
+function victim(tier: SimulatedRaftGroup): SimulatedRaftMember | undefined {
   return tier.random() < 0.4 ? tier.leader() : tier.members.get(pickRandom(tier.random, tier.ids));
 }
 
-function propose(tier: Tier, change: MembershipChange): void {
+function propose(tier: SimulatedRaftGroup, change: MembershipChange): void {
   if (change.kind === "add") (tier.members.get(change.id) ?? tier.add(change.id)).start();
   tier.leader()?.ask(`proposes ${JSON.stringify(change)}`, (core) => core.proposeMembership(change));
 }
 
-function chooseChange(tier: Tier): MembershipChange | null {
+function chooseChange(tier: SimulatedRaftGroup): MembershipChange | null {
   const { random } = tier;
   const membership = tier.leader()?.core?.membership;
   if (membership === undefined || membership.length === 0) return null;
@@ -214,19 +214,19 @@ function addition(id: string): MembershipChange {
   return { kind: "add", id, address: `${id}:7400` };
 }
 
-function hasDamage(tier: Tier): boolean {
+function hasDamage(tier: SimulatedRaftGroup): boolean {
   return [...tier.members.values()].some(({ disk }) => disk.isDamaged);
 }
 
 /** Whether all members agree on a membership of three or more voters, so that losing one leaves a quorum. */
-function canLoseMember(tier: Tier): boolean {
+function canLoseMember(tier: SimulatedRaftGroup): boolean {
   const known = [...tier.members.values()].map(({ core }) => core?.membership);
   const texts = new Set(known.map((membership) => JSON.stringify(membership)));
   return texts.size === 1 && voterIds(known[0] ?? []).length >= 3;
 }
 
 /** Replaces a permanently failed member as an operator would: remove, add, promote, retrying each step. */
-function replace(tier: Tier, id: string): void {
+function replace(tier: SimulatedRaftGroup, id: string): void {
   const fresh = `m${tier.members.size + 1}`;
   const step = (): void => {
     const membership = tier.leader()?.core?.membership ?? [];

@@ -3,8 +3,8 @@
  * Prints one JSON line with the violation or the totals. Exits with 1 on a violation.
  */
 import { performance } from "node:perf_hooks";
-import { run, SimulationFailure } from "./run.js";
-import type { Mode } from "./run.js";
+import { runRaftSeed, RaftSimulationFailure } from "./run.js";
+import type { RaftSimulationMode } from "./run.js";
 
 const [mode = "", from = "1", to = "1"] = process.argv.slice(2);
 if (mode !== "safety" && mode !== "liveness") {
@@ -12,19 +12,19 @@ if (mode !== "safety" && mode !== "liveness") {
   process.exitCode = 2;
 } else process.exitCode = hunt(mode, Number(from), Number(to));
 
-function hunt(chosen: Mode, first: number, last: number): number {
+function hunt(chosen: RaftSimulationMode, first: number, last: number): number {
   const totals = { seeds: 0, operations: 0, acknowledged: 0, committed: 0, terms: 0 };
   const startedMs = performance.now();
   for (let seed = first; seed <= last; seed++) {
     try {
-      const report = run(chosen, seed);
+      const report = runRaftSeed(chosen, seed);
       totals.seeds++;
       totals.operations += report.operations;
       totals.acknowledged += report.acknowledged;
       totals.committed += report.committed;
       totals.terms += report.terms;
     } catch (thrown) {
-      if (!(thrown instanceof SimulationFailure)) throw thrown;
+      if (!(thrown instanceof RaftSimulationFailure)) throw thrown;
       process.stdout.write(`${JSON.stringify({ found: thrown.rule, seed, text: thrown.message })}\n`);
       return 1;
     }

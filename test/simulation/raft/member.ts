@@ -14,7 +14,7 @@ import { MemberDisk } from "./disk.js";
 import { encodeKeyValueCommand, KeyValueStore } from "./key-value-store.js";
 import type { KeyValueCommand, KeyValueResult } from "./key-value-store.js";
 import type { RaftNetwork } from "./network.js";
-import type { Observed, Observer } from "./observer.js";
+import type { CheckedMember, RaftInvariantChecker } from "./observer.js";
 import { Violation } from "./violation.js";
 import type { Trace } from "./trace.js";
 
@@ -24,7 +24,7 @@ export type SimulatedRaftMemberOptions = {
   readonly timeline: EventQueue;
   readonly random: Random;
   readonly network: RaftNetwork;
-  readonly observer: Observer;
+  readonly observer: RaftInvariantChecker;
   readonly trace: Trace;
   /** The length of one tick of this member's clock. */
   readonly tickMs: number;
@@ -48,7 +48,7 @@ type PendingRead = {
 };
 
 /** One simulated member: the real Raft core, and a runner that implements the `Ready` contract in virtual time. */
-export class SimulatedRaftMember implements Observed {
+export class SimulatedRaftMember implements CheckedMember {
   readonly id: string;
   readonly disk: MemberDisk;
   core: RaftCore | null = null;
@@ -105,7 +105,7 @@ export class SimulatedRaftMember implements Observed {
       () => new RaftCore({ ...config, id: this.id, random }, { hardState, base, entries: [...entries] }),
     );
     this.core = core;
-    this.#options.observer.stepped(this);
+    this.#options.observer.onStep(this);
     const tick = (): void => {
       if (incarnation !== this.#incarnation) return;
       if (this.#isPaused) this.#missedTicks++;
@@ -133,7 +133,7 @@ export class SimulatedRaftMember implements Observed {
     this.#reads.clear();
     this.#readsAt = [];
     this.disk.crash(this.#options.random);
-    this.#options.observer.persisted(this);
+    this.#options.observer.onPersisted(this);
     this.#options.onCrash(this.id);
   }
 
@@ -266,7 +266,7 @@ export class SimulatedRaftMember implements Observed {
     const { core } = this;
     if (core === null) return;
     this.#catchInvariants(() => work(core));
-    this.#options.observer.stepped(this);
+    this.#options.observer.onStep(this);
     if (this.#isReadyDue) return;
     const { lazyMs, random, timeline } = this.#options;
     if (lazyMs === 0 || random() < 0.7) {
@@ -286,7 +286,7 @@ export class SimulatedRaftMember implements Observed {
     for (let rounds = 0; this.core !== null; rounds++) {
       const { core } = this;
       const ready = this.#catchInvariants(() => core.ready());
-      this.#options.observer.stepped(this);
+      this.#options.observer.onStep(this);
       if (isIdle(ready)) return;
       if (rounds > 1000) throw new Violation("ready ends", `${this.id} always wants more`);
       this.#handleReady(ready);
@@ -296,7 +296,7 @@ export class SimulatedRaftMember implements Observed {
   #handleReady(ready: Ready): void {
     const { observer } = this.#options;
     if (ready.leadership !== null) this.#log("becomes", ready.leadership);
-    if (ready.write !== null) observer.writing(this, ready.write);
+    if (ready.write !== null) observer.onWrite(this, ready.write);
     for (const message of ready.messages) this.#send(message);
     if (ready.write !== null) this.#write(ready.write);
     this.#toApply.push(...ready.committed);
@@ -307,7 +307,7 @@ export class SimulatedRaftMember implements Observed {
 
   #send(message: RaftMessage): void {
     const { network, observer } = this.#options;
-    observer.sending(this, message);
+    observer.onSend(this, message);
     if (message.kind !== "installSnapshot") {
       network.send(message);
       return;
@@ -333,7 +333,7 @@ export class SimulatedRaftMember implements Observed {
     this.#log("writes", write);
     const data = write.snapshot === undefined ? null : this.#dataOf(write.snapshot);
     this.disk.write(write, data, () => {
-      this.#options.observer.persisted(this);
+      this.#options.observer.onPersisted(this);
       if (incarnation !== this.#incarnation) return;
       this.#whenAwake(() => {
         if (data !== null) this.#restore(data);
@@ -388,7 +388,7 @@ export class SimulatedRaftMember implements Observed {
     const entries = this.#toApply;
     this.#toApply = [];
     for (const entry of entries) {
-      observer.applying(this, entry, this.machine.appliedIndex);
+      observer.onApply(this, entry, this.machine.appliedIndex);
       const result = this.machine.apply(entry);
       for (const { term, answer } of this.#waiting.get(entry.index) ?? [])
         answer(
@@ -413,7 +413,7 @@ export class SimulatedRaftMember implements Observed {
       read.answer({ kind: "refused", leaderId: this.core?.leaderId ?? null });
       return;
     }
-    this.#options.observer.reading(this.id, outcome.index, read.commitBefore);
+    this.#options.observer.onRead(this.id, outcome.index, read.commitBefore);
     this.#readsAt.push({ index: outcome.index, read });
     this.#completeReads();
   }

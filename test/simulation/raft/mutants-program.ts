@@ -9,7 +9,7 @@ import { withMutatedTree, runNode, ROOT } from "../mutant-tree.js";
 import type { MutatedSource } from "../mutant-tree.js";
 import { mutate, MUTANTS } from "./mutants.js";
 import type { Mutant } from "./mutants.js";
-import type { Mode } from "./run.js";
+import type { RaftSimulationMode } from "./run.js";
 
 const SCENARIOS = ["elections.test.ts", "replication.test.ts", "members.test.ts"];
 const HUNT = "test/simulation/raft/hunt-program.ts";
@@ -56,7 +56,7 @@ async function hunt({ mode, name }: Mutant, source: MutatedSource): Promise<Dete
   return withMutatedTree(source, (folder) => runScenario(folder, name));
 }
 
-async function simulate(folder: string, mode: Mode): Promise<Detection | null> {
+async function simulate(folder: string, mode: RaftSimulationMode): Promise<Detection | null> {
   const line = JSON.parse(await runNode(folder, [HUNT, mode, "1", String(SEEDS)])) as {
     readonly found: string | null;
     readonly seed?: number;

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { join } from "node:path";
 import type { MutatedSource } from "../mutant-tree.js";
-import type { Mode } from "./run.js";
+import type { RaftSimulationMode } from "./run.js";
 
 /**
  * Known bugs of other Raft implementations, injected into ours by text replacement. `from` must occur exactly once in
@@ -18,7 +18,7 @@ export type Mutant = {
   readonly from: string;
   readonly to: string;
   /** The test that must catch it. `scenarios` means that random faults rarely trigger it, so a scripted one must. */
-  readonly mode: Mode | "scenarios";
+  readonly mode: RaftSimulationMode | "scenarios";
 };
 
 /** Null if `from` does not occur exactly once, which means that the mutant is out of date. */

@@ -6,53 +6,53 @@ import type { RaftRole, RaftWrite } from "../../../coordinator/log/raft/ready.js
 import type { MemberDisk } from "./disk.js";
 import { must } from "./violation.js";
 
-/** What can be seen of a running core from outside. */
+/** The observable state of a running Raft core. */
 export interface CoreView {
   readonly term: number;
   readonly role: RaftRole;
   readonly commit: number;
   readonly last: Position;
-  /** What the first entry in memory follows. */
+  /** The position just before the first entry in memory. */
   readonly base: Position;
   entry(index: number): RaftEntry | undefined;
-  /** Null where the log does not reach. */
+  /** Null if the index is outside the log. */
   termAt(index: number): number | null;
   readonly membership: Membership;
 }
 
-/** One member as the observer knows it; `core` is null while it is down. */
-export interface Observed {
+/** One member as the checker sees it. `core` is null while the member is down. */
+export interface CheckedMember {
   readonly id: string;
   readonly disk: MemberDisk;
   readonly core: CoreView | null;
 }
 
-type Known = { term: number; commit: number; role: RaftRole };
-/** `inTerm`: of the leader that decided it, which may be later than the entry's own. */
+type LastSeen = { term: number; commit: number; role: RaftRole };
+/** `inTerm` is the term of the leader that committed the entry, which may be later than the entry's own term. */
 type Committed = { readonly term: number; readonly text: string; readonly inTerm: number };
 
 const DECODER = new TextDecoder();
 
 /**
- * Sees all members at once, after every step, and knows what Raft promises: each rule that does not hold
- * is a `Violation`. Its memory outlives the members' crashes.
+ * Checks Raft's safety properties across all members after every step, and throws a `Violation` when one fails. Its
+ * records survive the members' crashes.
  */
-export class Observer {
-  readonly #member: (id: string) => Observed | undefined;
+export class RaftInvariantChecker {
+  readonly #member: (id: string) => CheckedMember | undefined;
   readonly #leaders = new Map<number, string>();
   /** Durable votes by term and voter. */
   readonly #votes = new Map<string, string>();
-  /** By index and term: the content of every entry that was ever about to be written. */
+  /** The content of every entry that any member has started to write, by index and term. */
   readonly #entries = new Map<string, { readonly text: string; readonly previousTerm: number | null }>();
-  /** By index; [0] is before all entries. */
+  /** The committed entries by index. Index 0 is a placeholder before the first entry. */
   readonly #committed: Committed[] = [{ term: 0, text: "", inTerm: 0 }];
-  readonly #known = new WeakMap<CoreView, Known>();
+  readonly #lastSeen = new WeakMap<CoreView, LastSeen>();
 
-  constructor(member: (id: string) => Observed | undefined) {
+  constructor(member: (id: string) => CheckedMember | undefined) {
     this.#member = member;
   }
 
-  /** Highest index that any member has told its runner to be committed. */
+  /** The highest commit index that any member has reached. */
   get commit(): number {
     return this.#committed.length - 1;
   }
@@ -65,48 +65,48 @@ export class Observer {
     return this.#leaders.get(term);
   }
 
-  /** Entries that a new tier begins with, committed from the beginning. */
-  founded(entries: readonly RaftEntry[]): void {
+  /** Registers the initial entries of a new group, which count as committed. */
+  onBootstrap(entries: readonly RaftEntry[]): void {
     for (const entry of entries) {
       this.#register(entry, this.#committed.at(-1)?.term ?? 0);
       this.#committed.push({ term: entry.term, text: textOf(entry), inTerm: entry.term });
     }
   }
 
-  /** Call it after every call into a core. */
-  stepped(member: Observed): void {
+  /** Call this after every call into a core. */
+  onStep(member: CheckedMember): void {
     const { core, id } = member;
     if (core === null) return;
-    const known = this.#known.get(core) ?? { term: 0, commit: 0, role: "follower" };
-    must(core.term >= known.term, "term never goes back", () => `${id}: ${known.term} → ${core.term}`);
+    const lastSeen = this.#lastSeen.get(core) ?? { term: 0, commit: 0, role: "follower" };
+    must(core.term >= lastSeen.term, "term never goes back", () => `${id}: ${lastSeen.term} → ${core.term}`);
     must(
-      core.commit >= known.commit,
+      core.commit >= lastSeen.commit,
       "commit never goes back",
-      () => `${id}: ${known.commit} → ${core.commit}`,
+      () => `${id}: ${lastSeen.commit} → ${core.commit}`,
     );
     must(
       core.commit <= core.last.index,
       "commit is within the log",
       () => `${id}: ${core.commit} > ${core.last.index}`,
     );
-    const isNewLeader = core.role === "leader" && (known.role !== "leader" || known.term !== core.term);
-    if (isNewLeader) this.#elected(member, core);
-    if (core.commit > known.commit) this.#advanced(member, core, known);
-    known.term = core.term;
-    known.commit = core.commit;
-    known.role = core.role;
-    this.#known.set(core, known);
+    const isNewLeader = core.role === "leader" && (lastSeen.role !== "leader" || lastSeen.term !== core.term);
+    if (isNewLeader) this.#checkElection(member, core);
+    if (core.commit > lastSeen.commit) this.#checkCommitAdvance(member, core, lastSeen);
+    lastSeen.term = core.term;
+    lastSeen.commit = core.commit;
+    lastSeen.role = core.role;
+    this.#lastSeen.set(core, lastSeen);
   }
 
-  /** A write is about to begin: every entry passes here before anybody else can have it. */
-  writing(member: Observed, write: RaftWrite): void {
+  /** Call this before a write starts. Every entry passes through here before another member can receive it. */
+  onWrite(member: CheckedMember, write: RaftWrite): void {
     const { core, id, disk } = member;
-    if (write.truncateAfter !== undefined) this.#truncating(member, write.truncateAfter);
+    if (write.truncateAfter !== undefined) this.#checkTruncation(member, write.truncateAfter);
     let previous = core === null ? null : core.termAt((write.entries[0]?.index ?? 1) - 1);
     for (const entry of write.entries) {
       this.#register(entry, previous);
       previous = entry.term;
-      if (entry.kind === "members" && core !== null) this.#changing(member, core, entry);
+      if (entry.kind === "members" && core !== null) this.#checkMembershipChange(member, core, entry);
     }
     const hardState = write.hardState;
     if (hardState === undefined) return;
@@ -125,8 +125,8 @@ export class Observer {
     );
   }
 
-  /** Call it whenever a disk has changed. */
-  persisted({ id, disk }: Observed): void {
+  /** Call this whenever a disk has changed. */
+  onPersisted({ id, disk }: CheckedMember): void {
     const { term, vote } = disk.hardState;
     if (vote === null) return;
     const name = `${term} ${id}`;
@@ -139,20 +139,20 @@ export class Observer {
     this.#votes.set(name, vote);
   }
 
-  /** A message leaves its sender. */
-  sending(member: Observed, message: RaftMessage): void {
+  /** Call this before a message is sent. */
+  onSend(member: CheckedMember, message: RaftMessage): void {
     const { disk, id } = member;
     if (message.kind === "voteReply" && message.isGranted) {
       const { term, vote } = disk.hardState;
-      const isKept = term > message.term || (term === message.term && vote === message.to);
+      const isDurable = term > message.term || (term === message.term && vote === message.to);
       must(
-        isKept,
+        isDurable,
         "a vote leaves after it is durable",
         () => `${id} for ${message.to} in term ${message.term}; on disk: ${vote} in ${term}`,
       );
     }
     if (message.kind === "appendReply" && message.isAccepted)
-      this.#acknowledging(member, message.term, message.to, message.match);
+      this.#checkAcknowledgement(member, message.term, message.to, message.match);
     if (message.kind === "append" || message.kind === "heartbeat" || message.kind === "timeoutNow") {
       const leader = this.#leaders.get(message.term);
       must(
@@ -163,8 +163,8 @@ export class Observer {
     }
   }
 
-  /** An entry reaches a state machine. */
-  applying(member: Observed, entry: RaftEntry, afterIndex: number): void {
+  /** Call this before an entry is applied to a state machine. */
+  onApply(member: CheckedMember, entry: RaftEntry, afterIndex: number): void {
     must(
       entry.index === afterIndex + 1,
       "applied without a hole",
@@ -179,8 +179,8 @@ export class Observer {
     this.#mustBeCommitted(member.id, entry, "state machine safety");
   }
 
-  /** A member's read was confirmed; `commitBefore` is `commit` as of when it was asked. */
-  reading(id: string, index: number, commitBefore: number): void {
+  /** Call this when a read is confirmed. `commitBefore` is `commit` at the time of the read request. */
+  onRead(id: string, index: number, commitBefore: number): void {
     must(
       index >= commitBefore,
       "a read sees what was committed before",
@@ -188,8 +188,8 @@ export class Observer {
     );
   }
 
-  /** By the time of the write another entry may be committed in the place, but never the one on the disk. */
-  #truncating({ id, disk }: Observed, after: number): void {
+  /** A truncated index may have been committed meanwhile with another entry, but never with the entry on this disk. */
+  #checkTruncation({ id, disk }: CheckedMember, after: number): void {
     for (let index = after + 1; index <= Math.min(this.commit, disk.last.index); index++) {
       const isCommitted = disk.termAt(index) === this.#committed[index]?.term;
       must(
@@ -200,7 +200,7 @@ export class Observer {
     }
   }
 
-  #elected(member: Observed, core: CoreView): void {
+  #checkElection(member: CheckedMember, core: CoreView): void {
     const { id } = member;
     const { term } = core;
     const other = this.#leaders.get(term);
@@ -219,7 +219,7 @@ export class Observer {
     );
     for (let index = core.base.index; index < this.#committed.length; index++) {
       const committed = this.#committed[index];
-      // A late winner need not have what a later leader has decided since.
+      // A candidate that wins late need not have entries that the leader of a later term has since committed.
       if (committed === undefined || committed.inTerm >= term) break;
       must(
         core.termAt(index) === committed.term,
@@ -229,7 +229,7 @@ export class Observer {
     }
   }
 
-  #advanced(member: Observed, core: CoreView, known: Known): void {
+  #checkCommitAdvance(member: CheckedMember, core: CoreView, lastSeen: LastSeen): void {
     const { id } = member;
     const base = this.#committed[core.base.index];
     must(
@@ -237,16 +237,17 @@ export class Observer {
       "committed entries are equal",
       () => `${id} begins after ${JSON.stringify(core.base)}; committed: term ${base?.term}`,
     );
-    // One that commits its own removal steps down in the same moment.
-    const isDeciding = core.role === "leader" || (known.role === "leader" && known.term === core.term);
-    const inTerm = core.role === "leader" ? core.term : known.term;
-    if (isDeciding && core.commit >= this.#committed.length) this.#mustBeOnQuorum(id, core);
-    for (let index = Math.max(known.commit, core.base.index) + 1; index <= core.commit; index++) {
+    // A leader that commits its own removal steps down in the same step.
+    const isCommittingAsLeader =
+      core.role === "leader" || (lastSeen.role === "leader" && lastSeen.term === core.term);
+    const inTerm = core.role === "leader" ? core.term : lastSeen.term;
+    if (isCommittingAsLeader && core.commit >= this.#committed.length) this.#mustBeOnQuorum(id, core);
+    for (let index = Math.max(lastSeen.commit, core.base.index) + 1; index <= core.commit; index++) {
       const entry = core.entry(index);
       must(entry !== undefined, "commit is within the log", () => `${id} has no entry ${index}`);
       if (index === this.#committed.length) {
         must(
-          isDeciding,
+          isCommittingAsLeader,
           "only a leader decides what is committed",
           () => `${id} commits ${index} as ${core.role}`,
         );
@@ -255,7 +256,7 @@ export class Observer {
     }
   }
 
-  /** What a leader counts as committed. */
+  /** Checks that a leader's new commit index is of its own term and durable on a quorum. */
   #mustBeOnQuorum(id: string, core: CoreView): void {
     const position = { index: core.commit, term: core.termAt(core.commit) ?? -1 };
     must(
@@ -283,7 +284,10 @@ export class Observer {
     );
   }
 
-  /** Log matching: an index and a term name one entry, after one other. By induction logs agree before it. */
+  /**
+   * Log matching: an index and a term determine the entry and its predecessor's term. By induction, logs agree up to
+   * it.
+   */
   #register(entry: RaftEntry, previousTerm: number | null): void {
     const name = `${entry.index} ${entry.term}`;
     const text = textOf(entry);
@@ -301,7 +305,7 @@ export class Observer {
     if (before === undefined) this.#entries.set(name, { text, previousTerm });
   }
 
-  #acknowledging({ id, disk }: Observed, term: number, leaderId: string, match: number): void {
+  #checkAcknowledgement({ id, disk }: CheckedMember, term: number, leaderId: string, match: number): void {
     const diskTerm = Math.max(disk.hardState.term, disk.last.term);
     must(
       diskTerm >= term,
@@ -310,19 +314,19 @@ export class Observer {
     );
     const leader = this.#member(leaderId)?.core;
     if (leader === null || leader === undefined || leader.term !== term || leader.role !== "leader") return;
-    // Once it has learned of a later term, a later leader may have replaced what it acknowledges.
+    // If the follower has seen a later term, a later leader may have replaced the acknowledged entries.
     if (diskTerm > term) return;
     const position = { index: match, term: leader.termAt(match) ?? -1 };
-    const isThere = position.term === -1 ? disk.last.index >= match : disk.holds(position);
+    const isDurable = position.term === -1 ? disk.last.index >= match : disk.holds(position);
     must(
-      isThere,
+      isDurable,
       "an acknowledgement leaves after it is durable",
       () =>
         `${id} acknowledges ${match} of term ${position.term} to ${leaderId}; on disk: ${JSON.stringify(disk.last)}`,
     );
   }
 
-  #changing({ id }: Observed, core: CoreView, entry: RaftEntry): void {
+  #checkMembershipChange({ id }: CheckedMember, core: CoreView, entry: RaftEntry): void {
     if (core.role !== "leader" || entry.term !== core.term) return;
     const after = JSON.parse(DECODER.decode(entry.payload)) as Membership;
     for (let index = entry.index - 1; index > core.commit; index--) {

@@ -4,27 +4,27 @@ import { judge } from "../../support/linearizability/checker.js";
 import { formatHistory } from "../../support/linearizability/history.js";
 import { burst, FAULT_NAMES, linksBetween, pickRandom, injectFaultsUntil } from "./faults.js";
 import type { RaftFaultName } from "./faults.js";
-import { Tier } from "./tier.js";
+import { SimulatedRaftGroup } from "./tier.js";
 import { must, Violation } from "./violation.js";
 
-export type Mode = "safety" | "liveness";
+export type RaftSimulationMode = "safety" | "liveness";
 
-/** What one seed has shown. */
-export type Report = {
+/** The counts of one seed. */
+export type RaftSeedReport = {
   readonly operations: number;
   readonly acknowledged: number;
   readonly committed: number;
   readonly terms: number;
 };
 
-/** A seed that broke a rule, with all that is needed to look into it. */
-export class SimulationFailure extends Error {
+/** A seed that violated an invariant. The message has the replay command, the members' state and the latest events. */
+export class RaftSimulationFailure extends Error {
   override readonly name = "SimulationFailure";
-  readonly mode: Mode;
+  readonly mode: RaftSimulationMode;
   readonly seed: number;
   readonly rule: string;
 
-  constructor(mode: Mode, seed: number, cause: unknown, tier: Tier) {
+  constructor(mode: RaftSimulationMode, seed: number, cause: unknown, tier: SimulatedRaftGroup) {
     const rule = cause instanceof Violation ? cause.rule : "no error";
     const text = cause instanceof Error ? cause.message : String(cause);
     super(
@@ -39,13 +39,13 @@ export class SimulationFailure extends Error {
   }
 }
 
-/** Election timeouts: of the time under faults, and for everything to be well again afterwards. */
+/** The length of the fault phase and the limit for recovery, in election timeouts. */
 const FAULTY_ELECTIONS = 30;
 const RECOVERY_ELECTIONS = 60;
-/** Within this an operation must succeed as long as a quorum is connected. */
+/** While a quorum is connected, an operation must succeed within this many election timeouts. */
 const PROGRESS_ELECTIONS = 30;
-/** Faults that the liveness mode begins with. */
-const SHORT_FAULTS: readonly RaftFaultName[] = [
+/** The transient faults with which the liveness mode starts. */
+const TRANSIENT_FAULTS: readonly RaftFaultName[] = [
   "split",
   "crash",
   "pause",
@@ -54,22 +54,26 @@ const SHORT_FAULTS: readonly RaftFaultName[] = [
   "crashLeaderSoon",
 ];
 
-/** @throws SimulationFailure */
-export function run(mode: Mode, seed: number, echo?: (line: string) => void): Report {
-  const tier = makeTier(mode, seed, echo);
+/** Runs one seed and checks that the clients' history is linearizable. @throws RaftSimulationFailure */
+export function runRaftSeed(
+  mode: RaftSimulationMode,
+  seed: number,
+  echo?: (line: string) => void,
+): RaftSeedReport {
+  const tier = createRandomTier(mode, seed, echo);
   try {
     if (mode === "safety") runSafety(tier);
     else runLiveness(tier);
     mustBeLinearizable(tier);
   } catch (thrown) {
-    throw new SimulationFailure(mode, seed, thrown, tier);
+    throw new RaftSimulationFailure(mode, seed, thrown, tier);
   }
   const { history, acknowledged, observer } = tier;
   return { operations: history.length, acknowledged, committed: observer.commit, terms: observer.terms };
 }
 
-/** Everything at once, then peace: whatever happened, nothing that was promised is broken, and all recover. */
-function runSafety(tier: Tier): void {
+/** Injects a random mix of faults, then removes them. The invariants must hold throughout, and all members recover. */
+function runSafety(tier: SimulatedRaftGroup): void {
   const { random, network, electionMs } = tier;
   const some = FAULT_NAMES.filter(() => random() < 0.4);
   const names = some.length === 0 ? FAULT_NAMES : some;
@@ -80,7 +84,7 @@ function runSafety(tier: Tier): void {
   injectFaultsUntil(tier, names, electionMs * (0.3 + random() * 3), electionMs * FAULTY_ELECTIONS);
   tier.run(electionMs * FAULTY_ELECTIONS);
   network.maxDelayMs = 2;
-  // Whoever is about to crash does so.
+  // Let the crashes that are already scheduled happen before healing.
   tier.run(20);
   tier.heal();
   for (const client of tier.clients) client.stop();
@@ -88,13 +92,16 @@ function runSafety(tier: Tier): void {
   mustBeEqual(tier);
 }
 
-/** Faults that stay, but leave a quorum connected: operations must go on. */
-function runLiveness(tier: Tier): void {
+/** Injects permanent faults that leave a quorum connected. Operations must still succeed. */
+function runLiveness(tier: SimulatedRaftGroup): void {
   const { random, electionMs } = tier;
   tier.startClients(2, electionMs * 0.2);
-  injectFaultsUntil(tier, SHORT_FAULTS, electionMs, electionMs * 10);
+  injectFaultsUntil(tier, TRANSIENT_FAULTS, electionMs, electionMs * 10);
   tier.run(electionMs * (10 + random() * 4));
-  const quorum = strikeForGood(tier, random() < 0.7 ? divide(tier) : pickRandom(random, tier.ids));
+  const quorum = injectPermanentFaults(
+    tier,
+    random() < 0.7 ? createDivergentLogs(tier) : pickRandom(random, tier.ids),
+  );
   for (const client of tier.clients) client.stop();
   const probes = tier.clients.length;
   tier.startClients(1, electionMs * 0.1, () => quorum);
@@ -117,10 +124,10 @@ function runLiveness(tier: Tier): void {
 }
 
 /**
- * Two leaders in a row with logs that differ: the first is cut off with commands that nobody else gets.
- * @returns the second, or whoever leads.
+ * Creates two successive leaders with diverging logs, by partitioning the first with unreplicated commands. Returns the
+ * id of the second leader, or of another member if none is elected.
  */
-function divide(tier: Tier): string {
+function createDivergentLogs(tier: SimulatedRaftGroup): string {
   const { random, network, electionMs } = tier;
   tier.heal();
   const before = tier.leader();
@@ -133,8 +140,8 @@ function divide(tier: Tier): string {
   return tier.leader()?.id ?? before.id;
 }
 
-/** @param last is likely to be left out. @returns a quorum whose members are well and reach each other; whatever else is broken, they must go on. */
-function strikeForGood(tier: Tier, last: string): readonly string[] {
+/** Injects permanent faults into a minority, which usually includes `last`. Returns the healthy, connected quorum. */
+function injectPermanentFaults(tier: SimulatedRaftGroup, last: string): readonly string[] {
   const { random, network } = tier;
   tier.heal();
   const isLast = (id: string): boolean => id === last;
@@ -199,7 +206,11 @@ function strikeForGood(tier: Tier, last: string): readonly string[] {
   return quorum;
 }
 
-function makeTier(mode: Mode, seed: number, echo?: (line: string) => void): Tier {
+function createRandomTier(
+  mode: RaftSimulationMode,
+  seed: number,
+  echo?: (line: string) => void,
+): SimulatedRaftGroup {
   const random = seededRandom(seed * 7919 + (mode === "safety" ? 0 : 1));
   const chance = random();
   const members =
@@ -216,7 +227,7 @@ function makeTier(mode: Mode, seed: number, echo?: (line: string) => void): Tier
             : chance < 0.75
               ? 4
               : 5;
-  return new Tier({
+  return new SimulatedRaftGroup({
     seed,
     members,
     tickMs: 10,
@@ -236,7 +247,7 @@ function makeTier(mode: Mode, seed: number, echo?: (line: string) => void): Tier
   });
 }
 
-function mustBeEqual(tier: Tier): void {
+function mustBeEqual(tier: SimulatedRaftGroup): void {
   const leader = tier.leader();
   const ids = leader?.core?.membership.map(({ id }) => id) ?? [];
   const digests = ids
@@ -252,16 +263,16 @@ function mustBeEqual(tier: Tier): void {
   }
 }
 
-function mustBeLinearizable(tier: Tier): void {
+function mustBeLinearizable(tier: SimulatedRaftGroup): void {
   for (const client of tier.clients) client.end();
-  const judgement = judge(tier.history);
-  if (judgement.kind === "linearizable") return;
-  // A history that nobody has judged proves nothing.
-  if (judgement.kind === "tooHard") {
-    const { key, steps } = judgement;
+  const result = judge(tier.history);
+  if (result.kind === "linearizable") return;
+  // A history that the checker could not decide proves nothing, so it fails too.
+  if (result.kind === "tooHard") {
+    const { key, steps } = result;
     throw new Violation("the history can be judged", `key ${key}: no answer after ${steps} steps`);
   }
-  const { key, stuckAt, order } = judgement;
+  const { key, stuckAt, order } = result;
   throw new Violation(
     "the history is linearizable",
     `key ${key}; no order holds ${formatHistory([stuckAt])}after\n${formatHistory(order.slice(-8))}`,

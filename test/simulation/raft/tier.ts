@@ -11,42 +11,42 @@ import { KeyValueClient } from "./client.js";
 import type { KeyValueService } from "./client.js";
 import { bootstrapDisk, SimulatedRaftMember } from "./member.js";
 import { RaftNetwork } from "./network.js";
-import { Observer } from "./observer.js";
+import { RaftInvariantChecker } from "./observer.js";
 import { Trace } from "./trace.js";
 import { Violation } from "./violation.js";
 
-export type TierOptions = {
+export type SimulatedRaftGroupOptions = {
   readonly seed: number;
-  /** Founding voters. */
+  /** The number of initial voters. */
   readonly members: number;
   readonly config?: Partial<Omit<RaftConfig, "id" | "random">>;
-  /** Milliseconds of one tick; each member's clock is up to `clockSkew` (a share) faster or slower. */
+  /** The length of a tick. Each member's clock is faster or slower by a fraction of up to `clockSkew`. */
   readonly tickMs?: number;
   readonly clockSkew?: number;
   readonly lazyMs?: number;
   readonly snapshotEntries?: number;
   readonly catchUpTicks?: number;
-  /** Gets every event as it happens. */
+  /** Receives every trace event as it happens. */
   readonly echo?: (line: string) => void;
 };
 
 const KEYS = ["r1", "r2", "l1"];
 
-/** A whole tier in virtual time: members, what lies between them, clients, and somebody who watches. */
-export class Tier {
+/** A Raft group in virtual time: the members, the network, the clients and the invariant checker. */
+export class SimulatedRaftGroup {
   readonly timeline = new EventQueue();
   readonly random: Random;
   readonly trace: Trace;
   readonly network: RaftNetwork;
-  readonly observer: Observer;
+  readonly observer: RaftInvariantChecker;
   readonly members = new Map<string, SimulatedRaftMember>();
   readonly clients: KeyValueClient[] = [];
   readonly history: Operation[] = [];
-  readonly options: TierOptions;
+  readonly options: SimulatedRaftGroupOptions;
   readonly config: Omit<RaftConfig, "id" | "random">;
   readonly tickMs: number;
 
-  constructor(options: TierOptions) {
+  constructor(options: SimulatedRaftGroupOptions) {
     this.options = options;
     this.random = seededRandom(options.seed);
     this.trace = new Trace(options.echo);
@@ -58,19 +58,19 @@ export class Tier {
       carry: wireRoundTrip,
       deliver: (message, attachment) => this.members.get(message.to)?.receive(message, attachment),
     });
-    this.observer = new Observer((id) => this.members.get(id));
+    this.observer = new RaftInvariantChecker((id) => this.members.get(id));
     const membership: Membership = Array.from({ length: options.members }, (_, at) => ({
       id: `m${at + 1}`,
       role: "voter" as const,
       address: `m${at + 1}:7400`,
     }));
     const entries = [foundingEntry(membership)];
-    this.observer.founded(entries);
+    this.observer.onBootstrap(entries);
     for (const { id } of membership) bootstrapDisk(this.add(id).disk, entries);
     for (const member of this.members.values()) member.start();
   }
 
-  /** The shortest election timeout; faults and bounds are measured in it. */
+  /** The shortest election timeout, which is the unit for fault durations and time limits. */
   get electionMs(): number {
     return this.config.electionTicks * this.tickMs;
   }
@@ -85,7 +85,7 @@ export class Tier {
     return member;
   }
 
-  /** Makes a member with an empty disk that is not started. */
+  /** Creates a member with an empty disk, without starting it. */
   add(id: string): SimulatedRaftMember {
     const { clockSkew = 0.05, lazyMs = 0, snapshotEntries = 50, catchUpTicks = 5 } = this.options;
     const { timeline, random, network, observer, trace, config } = this;
@@ -102,21 +102,21 @@ export class Tier {
       lazyMs,
       snapshotEntries,
       catchUpTicks,
-      onCrash: (crashed) => this.#tellOfEnd(crashed),
+      onCrash: (crashed) => this.#closeConnections(crashed),
     });
     this.members.set(id, member);
     return member;
   }
 
-  /** The connections of a process end with it: most of those who had one see that soon. */
-  #tellOfEnd(id: string): void {
+  /** A crash closes the member's connections. Most reachable peers notice that within a few milliseconds. */
+  #closeConnections(id: string): void {
     for (const other of this.members.values()) {
       if (other.id === id || !this.network.isOpen(id, other.id) || this.random() < 0.2) continue;
       this.timeline.in(this.random() * 5, () => other.disconnected(id));
     }
   }
 
-  /** Whoever leads in the highest term; it may not know yet that it ceased to. */
+  /** The leader with the highest term. It may have lost its quorum without knowing it yet. */
   leader(): SimulatedRaftMember | undefined {
     const leaders = [...this.members.values()].filter((member) => member.isLeader);
     return leaders.sort((a, b) => (b.core?.term ?? 0) - (a.core?.term ?? 0))[0];
@@ -127,7 +127,7 @@ export class Tier {
     return this;
   }
 
-  /** Runs until it holds. @throws Violation of `rule` when it does not within the time. */
+  /** Runs until `isTrue` returns true. @throws Violation of `rule` after `limitMs`. */
   runUntil(
     isTrue: () => boolean,
     limitMs: number,
@@ -143,7 +143,7 @@ export class Tier {
     return this;
   }
 
-  /** Adds clients that talk to these members, or to all. */
+  /** Adds clients that send their requests to the given members, by default to all. */
   startClients(count: number, thinkMs: number, memberIds: () => readonly string[] = () => this.ids): void {
     for (let at = 0; at < count; at++) {
       const client = new KeyValueClient({
@@ -162,12 +162,12 @@ export class Tier {
     }
   }
 
-  /** Operations that were acknowledged to clients. */
+  /** The number of operations acknowledged to all clients. */
   get acknowledged(): number {
     return this.clients.reduce((sum, client) => sum + client.acknowledged, 0);
   }
 
-  /** Ends every fault that can end, and starts who is down. */
+  /** Removes all faults except disk corruption, and restarts crashed members. */
   heal(): void {
     const { network } = this;
     network.heal();
@@ -179,7 +179,7 @@ export class Tier {
     }
   }
 
-  /** Whether there is a leader, and whoever belongs to the tier and can run has what the leader has. */
+  /** Whether there is a leader, and every member with an intact disk has applied the leader's whole log. */
   isSettled(): boolean {
     const leader = this.leader();
     if (leader?.core == null || leader.core.commit !== leader.core.last.index) return false;

@@ -1,31 +1,36 @@
-type Event = { readonly atMs: number; readonly who: string; readonly what: string; readonly detail: unknown };
+type TraceEvent = {
+  readonly atMs: number;
+  readonly who: string;
+  readonly what: string;
+  readonly detail: unknown;
+};
 
-const KEPT = 50;
+const EVENTS_MAX = 50;
 
-/** The latest events, made into text only when somebody asks. */
+/** A ring buffer of the latest events, which are formatted only on demand. */
 export class Trace {
-  readonly #events: Event[] = [];
+  readonly #events: TraceEvent[] = [];
   readonly #echo: ((line: string) => void) | null;
   #next = 0;
 
-  /** @param echo gets every event as it happens, for the replay of one seed. */
+  /** @param echo Receives every event as it happens, when one seed is replayed. */
   constructor(echo: ((line: string) => void) | null = null) {
     this.#echo = echo;
   }
 
   add(atMs: number, who: string, what: string, detail: unknown = null): void {
     const event = { atMs, who, what, detail };
-    this.#events[this.#next++ % KEPT] = event;
+    this.#events[this.#next++ % EVENTS_MAX] = event;
     this.#echo?.(format(event));
   }
 
   lines(): readonly string[] {
-    const from = this.#next % KEPT;
+    const from = this.#next % EVENTS_MAX;
     return [...this.#events.slice(from), ...this.#events.slice(0, from)].map(format);
   }
 }
 
-function format({ atMs, who, what, detail }: Event): string {
+function format({ atMs, who, what, detail }: TraceEvent): string {
   const text = detail === null ? "" : ` ${JSON.stringify(detail, shorten)}`;
   return `${atMs.toFixed(1).padStart(9)} ${who.padEnd(8)} ${what}${text}`;
 }

@@ -1,4 +1,4 @@
-/** Something happened that Raft excludes. `rule` is a short name, the same for every seed. */
+/** A violated invariant. `rule` is its short name, which is the same for every seed. */
 export class Violation extends Error {
   override readonly name = "Violation";
   readonly rule: string;
@@ -9,7 +9,7 @@ export class Violation extends Error {
   }
 }
 
-/** @throws Violation unless `condition` holds. The message is made only then. */
+/** @throws Violation unless `condition` holds. The message is built only on failure. */
 export function must(condition: boolean, rule: string, message: () => string): asserts condition {
   if (!condition) throw new Violation(rule, message());
 }

@@ -8,24 +8,24 @@ import type { FailoverNetwork } from "../failover/network.js";
 import { SimulatedProcess } from "../failover/process.js";
 import type { SimulatedHost } from "./host.js";
 
-/** Who has lost a stream opens another one after so long. Milliseconds. */
+/** The interval at which agents reconnect lost streams. */
 const CONNECT_EVERY_MS = 300;
-/** What an agent's own file allows. */
-export const COMMAND = "note";
+/** The one command that the agents' local configuration allows. */
+export const ALLOWED_COMMAND = "note";
 
-/** Between one life of a coordinator and one of an agent. */
+/** A stream between one coordinator process and one agent process. */
 type Stream = {
   readonly coordinator: Coordinator;
-  readonly agent: SimulatedAgent;
-  readonly agentLife: SimulatedProcess;
+  readonly agent: TriggerAgent;
+  readonly agentProcess: SimulatedProcess;
   readonly down: Pipe;
   readonly up: Pipe;
 };
 type Coordinator = { readonly process: SimulatedProcess; listener: FleetListener };
 
-/** The agents of a tier, and their streams to each of its coordinators. */
+/** The simulated agents and their streams to every coordinator. */
 export class SimulatedFleet {
-  readonly agents: readonly SimulatedAgent[];
+  readonly agents: readonly TriggerAgent[];
   readonly #network: FailoverNetwork;
   readonly #coordinators = new Map<string, Coordinator>();
   #streams: readonly Stream[] = [];
@@ -33,12 +33,13 @@ export class SimulatedFleet {
   constructor(hosts: ReadonlyMap<string, SimulatedHost>, network: FailoverNetwork) {
     this.#network = network;
     this.agents = [...hosts].map(
-      ([id, host]) => new SimulatedAgent(id, host, network.clock, (agent, end) => this.#tell(agent, end)),
+      ([id, host]) =>
+        new TriggerAgent(id, host, network.clock, (agent, end) => this.#reportRunEnd(agent, end)),
     );
     this.#connect();
   }
 
-  /** As a new life of a coordinator sees it. */
+  /** The fleet as a newly started coordinator process sees it. */
   of(process: SimulatedProcess): Pick<Fleet, "sessions" | "run" | "listen"> {
     const coordinator: Coordinator = { process, listener: {} };
     this.#coordinators.set(process.host, coordinator);
@@ -48,11 +49,15 @@ export class SimulatedFleet {
       sessions: () =>
         this.agents.map(
           ({ id }) =>
-            ({ id, commands: [COMMAND], isConnected: streamTo(id) !== undefined }) as unknown as AgentSession,
+            ({
+              id,
+              commands: [ALLOWED_COMMAND],
+              isConnected: streamTo(id) !== undefined,
+            }) as unknown as AgentSession,
         ),
       run: (agentId, order) => {
         const stream = streamTo(agentId);
-        stream?.down.send(() => stream.agentLife.run(() => stream.agent.runs?.take(order)));
+        stream?.down.send(() => stream.agentProcess.run(() => stream.agent.runs?.take(order)));
         return stream !== undefined;
       },
       listen: (listener) => {
@@ -62,7 +67,7 @@ export class SimulatedFleet {
     };
   }
 
-  #tell(agent: SimulatedAgent, end: RunEnd): void {
+  #reportRunEnd(agent: TriggerAgent, end: RunEnd): void {
     for (const { up, coordinator, ...stream } of this.#streams) {
       if (stream.agent !== agent) continue;
       up.send(() => coordinator.process.run(() => coordinator.listener.onRunEnded?.(agent.id, end)));
@@ -71,27 +76,27 @@ export class SimulatedFleet {
 
   #connect(): void {
     const { clock } = this.#network;
-    const isWhole = ({ coordinator, agent, agentLife }: Stream): boolean =>
+    const isAlive = ({ coordinator, agent, agentProcess }: Stream): boolean =>
       this.#coordinators.get(coordinator.process.host) === coordinator &&
       !coordinator.process.isDead &&
-      !agentLife.isDead &&
+      !agentProcess.isDead &&
       this.#network.connects(coordinator.process.host, agent.id);
-    for (const { down, up } of this.#streams.filter((stream) => !isWhole(stream))) {
+    for (const { down, up } of this.#streams.filter((stream) => !isAlive(stream))) {
       down.close();
       up.close();
     }
-    this.#streams = this.#streams.filter(isWhole);
+    this.#streams = this.#streams.filter(isAlive);
     for (const coordinator of this.#coordinators.values()) {
       for (const agent of this.agents) {
         const host = coordinator.process.host;
-        const agentLife = agent.process;
+        const agentProcess = agent.process;
         const isKnown = this.#streams.some(
-          (each) => each.coordinator === coordinator && each.agentLife === agentLife,
+          (each) => each.coordinator === coordinator && each.agentProcess === agentProcess,
         );
-        const mayConnect = coordinator.process.isRunning && agentLife.isRunning && agent.runs !== null;
+        const mayConnect = coordinator.process.isRunning && agentProcess.isRunning && agent.runs !== null;
         if (isKnown || !mayConnect || !this.#network.connects(host, agent.id)) continue;
         const [down, up] = [new Pipe(this.#network, host, agent.id), new Pipe(this.#network, agent.id, host)];
-        this.#streams = [...this.#streams, { coordinator, agent, agentLife, down, up }];
+        this.#streams = [...this.#streams, { coordinator, agent, agentProcess, down, up }];
         coordinator.listener.onStream?.(agent.id);
       }
     }
@@ -99,22 +104,22 @@ export class SimulatedFleet {
   }
 }
 
-/** An agent's part in triggers, and its host's disk. */
-export class SimulatedAgent {
+/** Runs an agent's real trigger code. Its record of started runs survives a restart. */
+export class TriggerAgent {
   readonly id: string;
   readonly #host: SimulatedHost;
   readonly #clock: Clock;
-  readonly #onEnded: (agent: SimulatedAgent, end: RunEnd) => void;
-  #begun: string | null = null;
+  readonly #onEnded: (agent: TriggerAgent, end: RunEnd) => void;
+  #startedRunsFile: string | null = null;
   process: SimulatedProcess;
-  /** Null until it has read its disk. */
+  /** Null until the agent has loaded its state from disk. */
   runs: TriggerRuns | null = null;
 
   constructor(
     id: string,
     host: SimulatedHost,
     clock: Clock,
-    onEnded: (agent: SimulatedAgent, end: RunEnd) => void,
+    onEnded: (agent: TriggerAgent, end: RunEnd) => void,
   ) {
     this.id = id;
     this.#host = host;
@@ -124,7 +129,7 @@ export class SimulatedAgent {
     this.start();
   }
 
-  /** A new life of its program. */
+  /** Starts a new agent process. */
   start(): void {
     const process = new SimulatedProcess(this.#clock, this.id);
     this.process = process;
@@ -135,14 +140,14 @@ export class SimulatedAgent {
       env: {},
       clock: process,
       logger: silentLogger,
-      commands: () => ({ [COMMAND]: command }),
+      commands: () => ({ [ALLOWED_COMMAND]: command }),
       onEnded: (end) => this.#onEnded(this, end),
       keeping: this.#host.keeping(process),
       begun: {
-        read: async () => this.#begun,
+        read: async () => this.#startedRunsFile,
         write: async (text) => {
           await process.sleep(2);
-          this.#begun = text;
+          this.#startedRunsFile = text;
           await process.sleep(2);
         },
       },

@@ -8,32 +8,32 @@ import type { SimulatedProcess } from "../failover/process.js";
 
 const SUCCEEDED: ActionOutcome = { ...NOTHING_DONE, exitCode: 0 };
 const WITHDRAWN: ActionOutcome = { ...NOTHING_DONE, isSuccess: false, error: "its order was withdrawn" };
-const LOOK_EVERY_MS = 200;
-/** Most commands are quick. Milliseconds. */
+const POLL_INTERVAL_MS = 200;
+/** The longest duration of a command. Most are much shorter. */
 const COMMAND_MAX_MS = 4_000;
 
-/** A run that its keeper has taken. */
-type Note = { outcome: ActionOutcome | null };
-/** Told from all others by itself alone. */
+/** The record of a run that the supervisor process has started. */
+type RunRecord = { outcome: ActionOutcome | null };
+/** The permission to start a run. Orders are compared by object identity, so replacing one withdraws it. */
 type Order = { readonly run: string };
 
-/** Commands on a coordinator's host, what keeps them, and the notes about them: all outlive its program. */
+/** Models the running commands of a host, their supervisor and their records. All survive a daemon restart. */
 export class SimulatedHost {
   readonly #clock: Clock;
   readonly #random: Random;
-  readonly #onBegun: (input: string) => void;
+  readonly #onStarted: (input: string) => void;
   readonly #orders = new Map<string, Order>();
-  readonly #notes = new Map<string, Note>();
+  readonly #records = new Map<string, RunRecord>();
 
-  constructor(clock: Clock, random: Random, onBegun: (input: string) => void) {
+  constructor(clock: Clock, random: Random, onStarted: (input: string) => void) {
     this.#clock = clock;
     this.#random = random;
-    this.#onBegun = onBegun;
+    this.#onStarted = onStarted;
   }
 
-  /** For one life of the program. */
+  /** The interface to the supervisor for one daemon process. */
   keeping(process: SimulatedProcess): RunKeeping & { readonly leave: () => void } {
-    const [orders, notes] = [this.#orders, this.#notes];
+    const [orders, records] = [this.#orders, this.#records];
     const order = async (run: Attempt): Promise<void> => {
       await process.sleep(this.#random() * 5);
       orders.set(nameOf(run), { run: run.id });
@@ -46,38 +46,39 @@ export class SimulatedHost {
       run: async (run, { input }) => {
         const name = nameOf(run);
         if (!orders.has(name)) await order(run);
-        const told = orders.get(name);
+        const sentOrder = orders.get(name);
         await process.sleep(this.#random() * 5);
         let outcome: ActionOutcome | null = null;
-        // The message is on its way, and its sender may die.
+        // The start request is in flight, and the daemon that sent it may die meanwhile.
         this.#clock.after(this.#random() * 50, () => {
-          if (told !== undefined && orders.get(name) === told) this.#take(name, input);
+          if (sentOrder !== undefined && orders.get(name) === sentOrder) this.#startCommand(name, input);
           else outcome = WITHDRAWN;
         });
-        while ((outcome ??= notes.get(name)?.outcome ?? null) === null) await process.sleep(LOOK_EVERY_MS);
+        while ((outcome ??= records.get(name)?.outcome ?? null) === null)
+          await process.sleep(POLL_INTERVAL_MS);
         return outcome;
       },
       inherited: async (run, signal) => {
         const name = nameOf(run);
-        if (orders.has(name) && !notes.has(name)) {
-          // Whoever was told to take the other one finds it gone.
+        if (orders.has(name) && !records.has(name)) {
+          // Replace the order, so that a start request from the previous daemon process finds it withdrawn.
           orders.set(name, { run: run.id });
           return { kind: "notBegun" };
         }
         while (!signal.aborted) {
-          const note = notes.get(name);
-          if (note === undefined) return { kind: "unknown" };
-          if (note.outcome !== null) return { kind: "ended", outcome: note.outcome };
-          await process.sleep(LOOK_EVERY_MS, signal);
+          const record = records.get(name);
+          if (record === undefined) return { kind: "unknown" };
+          if (record.outcome !== null) return { kind: "ended", outcome: record.outcome };
+          await process.sleep(POLL_INTERVAL_MS, signal);
         }
         return { kind: "stillRunning" };
       },
       forget: async (run) => {
-        for (const known of [orders, notes]) known.delete(nameOf(run));
+        for (const known of [orders, records]) known.delete(nameOf(run));
       },
       keepOnly: (runs) => {
         const kept = new Set(runs.map(nameOf));
-        for (const known of [orders, notes])
+        for (const known of [orders, records])
           for (const name of known.keys()) if (!kept.has(name)) known.delete(name);
       },
       close: async () => undefined,
@@ -85,13 +86,13 @@ export class SimulatedHost {
     };
   }
 
-  #take(name: string, input: string): void {
-    const note: Note = { outcome: null };
+  #startCommand(name: string, input: string): void {
+    const record: RunRecord = { outcome: null };
     this.#orders.delete(name);
-    this.#notes.set(name, note);
-    this.#onBegun(input);
+    this.#records.set(name, record);
+    this.#onStarted(input);
     this.#clock.after(this.#random() ** 4 * COMMAND_MAX_MS, () => {
-      note.outcome = SUCCEEDED;
+      record.outcome = SUCCEEDED;
     });
   }
 }

@@ -16,16 +16,16 @@ import { TierModel } from "../failover/tier-model.js";
 import type { MemberModel } from "../failover/tier-model.js";
 import { must } from "../raft/violation.js";
 import { Trace } from "../raft/trace.js";
-import { COMMAND, SimulatedFleet } from "./fleet.js";
+import { ALLOWED_COMMAND, SimulatedFleet } from "./fleet.js";
 import { SimulatedHost } from "./host.js";
 
-const FAULTY_MS = 20_000;
-/** For everything to have ended afterwards: retries wait for up to a minute. Milliseconds. */
-const SETTLED_MS = 600_000;
-/** Clusters with a trigger each, whose commands run once. */
-const LANES = ["a", "b", "c", "d"];
+const FAULT_PHASE_MS = 20_000;
+/** The limit for all runs to finish after the last fault. It is long because retries wait for up to a minute. */
+const RECOVERY_TIMEOUT_MS = 600_000;
+/** Clusters with one trigger each, whose command runs once per event. */
+const RUN_ONCE_CLUSTERS = ["a", "b", "c", "d"];
 const AGENTS = ["a1", "a2"];
-/** Where ten runs of a trigger wait, later events join them. */
+/** Stay below ten queued runs per trigger, beyond which later events are merged into a queued run. */
 const WAITING_MAX = 8;
 const ACTION: ActionConfig = {
   type: "shell",
@@ -38,24 +38,30 @@ const ACTION: ActionConfig = {
   retries: 0,
 };
 
-/** Clusters whose triggers run on each of these hosts: by their ids. */
-const SPREAD: Readonly<Record<string, { readonly runOn: RunOn; readonly hosts: readonly string[] }>> = {
+/** Clusters whose trigger runs on every one of the listed hosts. */
+const PER_HOST_CLUSTERS: Readonly<
+  Record<string, { readonly runOn: RunOn; readonly hosts: readonly string[] }>
+> = {
   coordinators: { runOn: { kind: "coordinators" }, hosts: ["c1", "c2", "c3"] },
   agents: {
-    runOn: { kind: "agents", labels: {}, commands: [{ name: COMMAND, retries: 0 }] },
+    runOn: { kind: "agents", labels: {}, commands: [{ name: ALLOWED_COMMAND, retries: 0 }] },
     hosts: AGENTS,
   },
 };
 
-export type Report = { readonly events: number; readonly faults: number };
+export type TriggerSeedReport = { readonly events: number; readonly faults: number };
 
 /**
- * Coordinators and agents die, stand still and lose each other while nodes come and go. Each event's command has to begin once,
- * in the order of the events; and where each host runs a trigger's command, each gets the newest state, and nothing twice.
- * @throws Error that says how to replay it.
+ * Runs one seed. Coordinators and agents crash, freeze and are partitioned while nodes are added and removed. Each
+ * event's command must start exactly once, in event order. For a trigger that runs on several hosts, each host must get
+ * the newest state, and no event twice.
+ * @throws Error with the replay command.
  */
-export async function run(seed: number, echo?: (line: string) => void): Promise<Report> {
-  const world = new World(seed, echo);
+export async function runTriggerSeed(
+  seed: number,
+  echo?: (line: string) => void,
+): Promise<TriggerSeedReport> {
+  const world = new TriggerWorld(seed, echo);
   try {
     return await world.play();
   } catch (thrown) {
@@ -67,20 +73,22 @@ export async function run(seed: number, echo?: (line: string) => void): Promise<
   }
 }
 
-class World {
+class TriggerWorld {
   readonly clock = new VirtualClock({ turns: 0 });
   readonly trace: Trace;
   readonly #random: () => number;
   readonly #network: FailoverNetwork;
   readonly #tier: TierModel;
   readonly #hosts: ReadonlyMap<MemberModel, SimulatedHost>;
-  /** Indexes of the entries whose events call for a run, by lane; and of those whose command has begun. */
-  readonly #wanted = new Map([...LANES, ...Object.keys(SPREAD)].map((lane) => [lane, [] as number[]]));
-  readonly #begun = new Map(LANES.map((lane) => [lane, [] as number[]]));
-  /** The newest event that each host has begun something for, by cluster and host. */
+  /** By cluster, the log indexes of the events that require a run, and of those whose command has started. */
+  readonly #expected = new Map(
+    [...RUN_ONCE_CLUSTERS, ...Object.keys(PER_HOST_CLUSTERS)].map((cluster) => [cluster, [] as number[]]),
+  );
+  readonly #started = new Map(RUN_ONCE_CLUSTERS.map((cluster) => [cluster, [] as number[]]));
+  /** The index of the newest event for which a command has started, by cluster and host. */
   readonly #newest = new Map<string, number>();
   readonly #fleet: SimulatedFleet;
-  #lives = 0;
+  #processCount = 0;
   #failure: Error | null = null;
 
   constructor(seed: number, echo?: (line: string) => void) {
@@ -89,7 +97,7 @@ class World {
     this.#network = new FailoverNetwork(this.clock, this.#random);
     this.#tier = new TierModel(["c1", "c2", "c3"], this.#network, (who, what) => this.#note(who, what));
     const hostOf = (id: string): SimulatedHost =>
-      new SimulatedHost(this.clock, this.#random, (input) => this.#onBegun(id, input));
+      new SimulatedHost(this.clock, this.#random, (input) => this.#onStarted(id, input));
     this.#hosts = new Map(this.#tier.members.map((member) => [member, hostOf(member.id)]));
     this.#fleet = new SimulatedFleet(new Map(AGENTS.map((id) => [id, hostOf(id)])), this.#network);
     for (const member of this.#tier.members) this.#start(member);
@@ -107,12 +115,12 @@ class World {
     }
     for (const id of AGENTS) {
       const place = { bootId: id, host: id, zone: "", labels: {}, version: VERSION, proxies: [] };
-      this.#execute({ type: "agentFound", agent: { id, ...place, commands: [COMMAND] } });
+      this.#execute({ type: "agentFound", agent: { id, ...place, commands: [ALLOWED_COMMAND] } });
     }
     const trigger: TriggerConfig = { ...triggerOf("t", ["nodes"]), actions: [ACTION] };
     const clusters = Object.fromEntries(
-      [...this.#wanted.keys()].map((name) => {
-        const spread = SPREAD[name];
+      [...this.#expected.keys()].map((name) => {
+        const spread = PER_HOST_CLUSTERS[name];
         const runOn = spread === undefined ? {} : { runOn: spread.runOn };
         return [name, clusterOf({ name, triggers: [{ ...trigger, ...runOn }] })] as const;
       }),
@@ -121,45 +129,45 @@ class World {
     this.#execute({ type: "applyConfig", config, yaml: "", source: "file", fileHash: "", ifRevision: null });
   }
 
-  async play(): Promise<Report> {
+  async play(): Promise<TriggerSeedReport> {
     const everyMs = 300 + this.#random() * 3_000;
-    const untilMs = this.clock.monotonicMs() + FAULTY_MS;
+    const untilMs = this.clock.monotonicMs() + FAULT_PHASE_MS;
     let faults = 0;
-    for (let strikeMs = 0; this.clock.monotonicMs() < untilMs;) {
-      await this.#pass(this.#random() * 100);
-      this.#change(pick(this.#random, [...this.#wanted.keys()]));
-      if (this.clock.monotonicMs() < strikeMs) continue;
-      this.#strike();
+    for (let nextFaultMs = 0; this.clock.monotonicMs() < untilMs;) {
+      await this.#advance(this.#random() * 100);
+      this.#toggleNode(pick(this.#random, [...this.#expected.keys()]));
+      if (this.clock.monotonicMs() < nextFaultMs) continue;
+      this.#injectFault();
       faults++;
-      strikeMs = this.clock.monotonicMs() + this.#random() * 2 * everyMs;
+      nextFaultMs = this.clock.monotonicMs() + this.#random() * 2 * everyMs;
     }
     this.#note("fault", "none any more");
-    const endMs = this.clock.monotonicMs() + SETTLED_MS;
+    const endMs = this.clock.monotonicMs() + RECOVERY_TIMEOUT_MS;
     while (!this.#isSettled()) {
       must(this.clock.monotonicMs() < endMs, "no run is lost", () => this.#describe());
-      await this.#pass(200);
+      await this.#advance(200);
     }
-    return { faults, events: [...this.#wanted.values()].reduce((sum, { length }) => sum + length, 0) };
+    return { faults, events: [...this.#expected.values()].reduce((sum, { length }) => sum + length, 0) };
   }
 
-  async #pass(durationMs: number): Promise<void> {
+  async #advance(durationMs: number): Promise<void> {
     await this.clock.advance(durationMs);
     if (this.#failure !== null) throw this.#failure;
   }
 
-  /** A new life of a coordinator's program. */
+  /** Starts the trigger code in a new coordinator process. */
   #start(member: MemberModel): void {
     const { process, log, replica, id } = member;
     const startedMs = process.monotonicMs();
-    const heardMs = new Map<string, number>();
+    const lastContactMs = new Map<string, number>();
     const presenceOf = (other: string) => {
       const isConnected =
         this.#tier.members.some((each) => each.id === other && each.process.isRunning) &&
         this.#network.connects(id, other);
-      if (isConnected) heardMs.set(other, process.monotonicMs());
-      return { bootId: "", isConnected, sinceMs: heardMs.get(other) ?? startedMs };
+      if (isConnected) lastContactMs.set(other, process.monotonicMs());
+      return { bootId: "", isConnected, sinceMs: lastContactMs.get(other) ?? startedMs };
     };
-    let ledSinceMs = startedMs;
+    let leaderSinceMs = startedMs;
     const isLeader = (): boolean => log.leadership().isLeader;
     const runner = startTriggerRunner({
       replica,
@@ -168,13 +176,13 @@ class World {
       logger: silentLogger,
       env: {},
       dir: "",
-      owner: `coordinator:${id}#${++this.#lives}`,
+      owner: `coordinator:${id}#${++this.#processCount}`,
       placeOf: (each) =>
         placeOfRun(each, {
           ownId: id,
           isLeader: isLeader(),
           presenceOf,
-          leadingMs: process.monotonicMs() - ledSinceMs,
+          leadingMs: process.monotonicMs() - leaderSinceMs,
           nowMs: process.monotonicMs(),
         }),
       keeping: this.#hosts.get(member)?.keeping(process),
@@ -184,11 +192,11 @@ class World {
       isLeader,
       clock: process,
       logger: silentLogger,
-      owner: `coordinator:${id}#${this.#lives}`,
+      owner: `coordinator:${id}#${this.#processCount}`,
       fleet: this.#fleet.of(process),
     });
     log.onLeadership(() => {
-      ledSinceMs = process.monotonicMs();
+      leaderSinceMs = process.monotonicMs();
       process.run(() => {
         runner.wake();
         agentRuns.wake();
@@ -196,23 +204,24 @@ class World {
     });
   }
 
-  /** The lane's node comes or goes. */
-  #change(cluster: string): void {
-    const wanted = this.#wanted.get(cluster) ?? [];
-    const waiting = cluster in SPREAD ? 0 : wanted.length - (this.#begun.get(cluster)?.length ?? 0);
+  /** Adds or removes the cluster's node, which fires its trigger. */
+  #toggleNode(cluster: string): void {
+    const expected = this.#expected.get(cluster) ?? [];
+    const waiting =
+      cluster in PER_HOST_CLUSTERS ? 0 : expected.length - (this.#started.get(cluster)?.length ?? 0);
     if (this.#tier.leader === null || waiting >= WAITING_MAX) return;
     const node = { cluster, addr: "10.0.0.1:80" };
     const index = this.#execute(
-      wanted.length % 2 === 0
+      expected.length % 2 === 0
         ? { type: "addNode", node, attributes: {}, isIdempotent: false }
         : { type: "removeNode", node, reason: "" },
     );
-    wanted.push(index);
+    expected.push(index);
   }
 
-  #strike(): void {
+  #injectFault(): void {
     if (this.#random() < 0.3) {
-      this.#strikeAgent();
+      this.#injectAgentFault();
       return;
     }
     const { members, leader } = this.#tier;
@@ -240,7 +249,7 @@ class World {
     }
   }
 
-  #strikeAgent(): void {
+  #injectAgentFault(): void {
     const agent = pick(this.#random, this.#fleet.agents);
     const coordinator = pick(this.#random, this.#tier.members);
     const isKilled = this.#random() < 0.5;
@@ -254,10 +263,10 @@ class World {
     });
   }
 
-  #onBegun(host: string, input: string): void {
-    const { run: id, cluster, index } = JSON.parse(input) as Begun;
+  #onStarted(host: string, input: string): void {
+    const { run: id, cluster, index } = JSON.parse(input) as CommandInput;
     this.#note(host, `begins run ${id}`, { cluster, index });
-    if (cluster in SPREAD) {
+    if (cluster in PER_HOST_CLUSTERS) {
       const place = `${cluster} ${host}`;
       this.#expect(
         (this.#newest.get(place) ?? 0) < index,
@@ -266,16 +275,16 @@ class World {
       this.#newest.set(place, index);
       return;
     }
-    const begun = this.#begun.get(cluster) ?? [];
-    const wanted = this.#wanted.get(cluster)?.[begun.length];
-    begun.push(index);
-    this.#expect(wanted === index, "each event's command begins once, in order");
+    const started = this.#started.get(cluster) ?? [];
+    const expected = this.#expected.get(cluster)?.[started.length];
+    started.push(index);
+    this.#expect(expected === index, "each event's command begins once, in order");
   }
 
-  /** Who is told of a failure here is none who could end the simulation. */
-  #expect(isSo: boolean, what: string): void {
+  /** Records the failure for the main loop, because a throw here would reach only the code under test. */
+  #expect(condition: boolean, what: string): void {
     try {
-      must(isSo, what, () => this.#describe());
+      must(condition, what, () => this.#describe());
     } catch (thrown) {
       this.#failure ??= thrown as Error;
     }
@@ -283,21 +292,26 @@ class World {
 
   #isSettled(): boolean {
     const state = this.#tier.leader?.state;
-    const isOver = [...(state?.runs.values() ?? [])].every(({ outcome }) => outcome === "succeeded");
-    const isNewest = Object.entries(SPREAD).every(([cluster, { hosts }]) =>
-      hosts.every((host) => this.#newest.get(`${cluster} ${host}`) === this.#wanted.get(cluster)?.at(-1)),
+    const allSucceeded = [...(state?.runs.values() ?? [])].every(({ outcome }) => outcome === "succeeded");
+    const isNewest = Object.entries(PER_HOST_CLUSTERS).every(([cluster, { hosts }]) =>
+      hosts.every((host) => this.#newest.get(`${cluster} ${host}`) === this.#expected.get(cluster)?.at(-1)),
     );
-    return state !== undefined && isOver && isNewest && LANES.every((lane) => this.#missingOf(lane) === 0);
+    return (
+      state !== undefined &&
+      allSucceeded &&
+      isNewest &&
+      RUN_ONCE_CLUSTERS.every((cluster) => this.#missingOf(cluster) === 0)
+    );
   }
 
-  #missingOf(lane: string): number {
-    return (this.#wanted.get(lane)?.length ?? 0) - (this.#begun.get(lane)?.length ?? 0);
+  #missingOf(cluster: string): number {
+    return (this.#expected.get(cluster)?.length ?? 0) - (this.#started.get(cluster)?.length ?? 0);
   }
 
   #describe(): string {
-    const lanes = LANES.map((lane) => {
-      const [wanted = [], begun = []] = [this.#wanted.get(lane), this.#begun.get(lane)];
-      return `${lane}: ${wanted.slice(-12).join()} were to begin, and ${begun.slice(-12).join()} did`;
+    const lanes = RUN_ONCE_CLUSTERS.map((cluster) => {
+      const [expected = [], started = []] = [this.#expected.get(cluster), this.#started.get(cluster)];
+      return `${cluster}: ${expected.slice(-12).join()} were to begin, and ${started.slice(-12).join()} did`;
     });
     const spread = [...this.#newest].map(([place, index]) => `${place}: ${index} is the newest`);
     const open = [...(this.#tier.leader?.state.runs.values() ?? [])]
@@ -316,4 +330,4 @@ class World {
   }
 }
 
-type Begun = { readonly run: string; readonly cluster: string; readonly index: number };
+type CommandInput = { readonly run: string; readonly cluster: string; readonly index: number };

@@ -1,11 +1,11 @@
-/** Bugs of other implementations that made two leaders, or the wrong one. Each is a test with the bug's name. */
+/** Election bugs of other Raft implementations, replayed against ours. Each title starts with the bug's id. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Tier } from "../../../support/raft/tier.js";
-import { at, awaitLeader, command, from, kinds, leaders, led } from "./steps.js";
+import { at, awaitLeader, commandEntry, from, messageKinds, leaderIds, tierWithLeader } from "./steps.js";
 
-test("hashicorp-raft-695: a term that arrives while the leader writes does not get into its entries", () => {
-  const tier = led();
+test("hashicorp-raft-695: a higher term that arrives during a write does not leak into the leader's entries", () => {
+  const tier = tierWithLeader();
   tier.member("a").isDiskSlow = true;
   tier.propose("a", "x");
 
@@ -13,13 +13,13 @@ test("hashicorp-raft-695: a term that arrives while the leader writes does not g
   tier.member("a").persist();
   const appends = tier.queue.filter((message) => message.from === "a" && message.kind === "append");
 
-  assert.deepEqual(leaders(tier), []);
+  assert.deepEqual(leaderIds(tier), []);
   assert.equal(tier.core("a").termAt(2), 1);
   assert.ok(appends.length > 0 && appends.every((message) => message.term === 1));
 });
 
-test("eliben-raft-13: a retired leader sends nothing under the term that it has just learned", () => {
-  const tier = led();
+test("eliben-raft-13: a deposed leader sends no heartbeats or appends in the term that it has just learned", () => {
+  const tier = tierWithLeader();
 
   tier.give(from("c", "a", 5, { kind: "heartbeatReply", round: 0, commit: 0 }));
   tier.tick(["a"], 5);
@@ -31,19 +31,19 @@ test("eliben-raft-13: a retired leader sends nothing under the term that it has 
   );
 });
 
-test("nodedb-161: a vote leaves after it is saved, and a restart remembers it", () => {
+test("nodedb-161: a vote is sent only after it is saved, and survives a restart", () => {
   const tier = new Tier({ voters: ["a", "b", "c"] });
   tier.member("b").isDiskSlow = true;
-  const ask = (candidate: string): boolean =>
+  const requestVote = (candidate: string): boolean =>
     tier.give(from(candidate, "b", 1, { kind: "vote", last: at(0, 0), isTransfer: false }));
 
-  ask("a");
+  requestVote("a");
   assert.equal(tier.queue.length, 0);
   tier.member("b").persist();
-  assert.deepEqual(kinds(tier.drop()), ["voteReply"]);
+  assert.deepEqual(messageKinds(tier.drop()), ["voteReply"]);
   tier.crash("b");
   tier.restart("b");
-  ask("c");
+  requestVote("c");
 
   assert.deepEqual(
     tier.queue.map((message) => message.kind === "voteReply" && message.isGranted),
@@ -51,7 +51,7 @@ test("nodedb-161: a vote leaves after it is saved, and a restart remembers it", 
   );
 });
 
-test("nodedb-161: a vote that was not saved before the crash was never told to anybody", () => {
+test("nodedb-161: a vote that was not saved before a crash is never sent", () => {
   const tier = new Tier({ voters: ["a", "b", "c"] });
   tier.member("b").isDiskSlow = true;
 
@@ -61,8 +61,8 @@ test("nodedb-161: a vote that was not saved before the crash was never told to a
   assert.deepEqual(tier.queue, []);
 });
 
-test("canonical-raft-386: two leaders of one term cannot be, and whoever met them would stop", () => {
-  const tier = led();
+test("canonical-raft-386: a member refuses a second vote in a term, and stops if it sees two leaders of one term", () => {
+  const tier = tierWithLeader();
   tier.crash("b");
   tier.restart("b");
 
@@ -76,7 +76,7 @@ test("canonical-raft-386: two leaders of one term cannot be, and whoever met the
   assert.throws(() => tier.give(from("c", "b", 1, { kind: "heartbeat", round: 0 })), /two leaders/);
 });
 
-test("databend-16175: a higher term that a vote's reply brings is no vote", () => {
+test("databend-16175: a vote reply with a higher term does not count as a vote", () => {
   const tier = new Tier({ voters: ["a", "b", "c"] });
   tier.at("a", (core) => core.campaign());
   tier.drop();
@@ -103,7 +103,7 @@ test("nuraft-185: a candidate with a stale log is not elected, and nothing commi
   assert.deepEqual(tier.terms("a").slice(0, 3), [1, 1, 2]);
 });
 
-test("tikv-9579: a member that knows no tier has no vote to give", () => {
+test("tikv-9579: a member without a membership does not vote", () => {
   const tier = new Tier({ voters: ["a", "b", "c"] });
   tier.start("d");
 
@@ -114,7 +114,7 @@ test("tikv-9579: a member that knows no tier has no vote to give", () => {
   assert.equal(tier.core("d").status().vote, null);
 });
 
-test("tikv-9579: votes count by the candidate's own members, each once", () => {
+test("tikv-9579: a candidate counts only votes from its own membership", () => {
   const tier = new Tier({ voters: ["a", "b", "c"] });
   tier.at("a", (core) => core.campaign());
   tier.drop();
@@ -126,8 +126,8 @@ test("tikv-9579: votes count by the candidate's own members, each once", () => {
   assert.equal(tier.core("a").role, "candidate");
 });
 
-test("dragonboat-256: a wiped member that returns under its old id cannot vote its memory away", () => {
-  const tier = led();
+test("dragonboat-256: a wiped member with its old id does not help elect a leader that lacks committed entries", () => {
+  const tier = tierWithLeader();
   tier.isolate("b");
   tier.propose("a", "x");
   tier.settle();
@@ -138,19 +138,19 @@ test("dragonboat-256: a wiped member that returns under its old id cannot vote i
   tier.heal();
   tier.pass(100);
 
-  assert.deepEqual(leaders(tier), []);
+  assert.deepEqual(leaderIds(tier), []);
   tier.restart("a");
   assert.notEqual(awaitLeader(tier, 60), null);
   assert.equal(tier.core("a").termAt(2), 1);
 });
 
-test("nebula-2419: the same candidate gets the same vote again, for the answer may be lost", () => {
+test("nebula-2419: a repeated vote request is granted again, because the first reply may be lost", () => {
   const tier = new Tier({ voters: ["a", "b", "c"] });
-  const ask = from("a", "b", 1, { kind: "vote", last: at(0, 0), isTransfer: false });
+  const requestVote = from("a", "b", 1, { kind: "vote", last: at(0, 0), isTransfer: false });
 
-  tier.give(ask);
+  tier.give(requestVote);
   tier.drop();
-  tier.give(ask);
+  tier.give(requestVote);
 
   assert.deepEqual(
     tier.queue.map((message) => message.kind === "voteReply" && message.isGranted),
@@ -158,7 +158,7 @@ test("nebula-2419: the same candidate gets the same vote again, for the answer m
   );
 });
 
-test("etcd-8243: a member of a lower term with a longer log is told the term, and somebody is elected", () => {
+test("etcd-8243: a member with a lower term and a longer log learns the current term and is elected", () => {
   const tier = new Tier({ voters: ["a", "b", "c"] });
   tier.given("a", 6, [1, 1], "c");
   tier.given("b", 5, [1, 1, 5, 5]);
@@ -169,7 +169,7 @@ test("etcd-8243: a member of a lower term with a longer log is told the term, an
   assert.equal(leader, "b");
 });
 
-test("etcd-8501: one that reached a high term without asking first does not keep the others from electing", () => {
+test("etcd-8501: a member that reached a high term without pre-vote does not block the election", () => {
   const tier = new Tier({ voters: ["a", "b", "c"] });
   tier.given("a", 5, [1, 5]);
   tier.given("b", 5, [1, 5]);
@@ -179,11 +179,11 @@ test("etcd-8501: one that reached a high term without asking first does not keep
   tier.pass(20);
 
   assert.ok(leader === "a" || leader === "b");
-  assert.deepEqual(leaders(tier).length, 1);
+  assert.deepEqual(leaderIds(tier).length, 1);
   assert.ok(tier.members.every(({ core }) => core.commit === tier.core(leader).last.index));
 });
 
-test("openraft-1796: a long log of a low term and a short one of a high term do not block each other", () => {
+test("openraft-1796: a long log with a low term and a short log with a high term do not block each other", () => {
   const tier = new Tier({ voters: ["a", "b", "c"] });
   tier.given("a", 2, [1, 2, 2, 2, 2]);
   tier.given("b", 3, [1, 3]);
@@ -194,8 +194,8 @@ test("openraft-1796: a long log of a low term and a short one of a high term do 
   assert.equal(leader, "b");
 });
 
-test("openraft-2080: an old leader that reaches only one member does not hold up a connected quorum", () => {
-  const tier = led({}, ["a", "b", "c", "d", "e"]);
+test("openraft-2080: an old leader that reaches only one member does not block a connected quorum", () => {
+  const tier = tierWithLeader({}, ["a", "b", "c", "d", "e"]);
   for (const other of ["c", "d", "e"]) tier.cut("a", other);
 
   const leader = awaitLeader(tier, 100, (id) => id !== "a");
@@ -206,15 +206,15 @@ test("openraft-2080: an old leader that reaches only one member does not hold up
   assert.equal(tier.core(leader).commit, tier.core(leader).last.index);
 });
 
-test("redpanda-30815: a rejected append shows that the leader is there", () => {
-  const tier = led();
+test("redpanda-30815: a rejected append still resets the follower's election timer", () => {
+  const tier = tierWithLeader();
   for (let tick = 0; tick < 60; tick++) {
     tier.tick(["c"]);
     tier.give(
-      from("a", "c", 1, { kind: "append", previous: at(50, 1), entries: [command(51, 1)], commit: 1 }),
+      from("a", "c", 1, { kind: "append", previous: at(50, 1), entries: [commandEntry(51, 1)], commit: 1 }),
     );
   }
 
   assert.equal(tier.core("c").role, "follower");
-  assert.deepEqual([...new Set(kinds(tier.queue))], ["appendReply"]);
+  assert.deepEqual([...new Set(messageKinds(tier.queue))], ["appendReply"]);
 });

@@ -1,16 +1,19 @@
-/** Bugs of other implementations around members, transfers, reads and forwarding. Each is a test with the bug's name. */
+/**
+ * Bugs of other Raft implementations in membership changes, leadership transfers, reads and forwarding, replayed
+ * against ours. Each title starts with the bug's id.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { voterIds } from "../../../../coordinator/log/raft/membership.js";
 import type { MembershipChange } from "../../../../coordinator/log/raft/membership.js";
 import { Tier as HandledTier } from "../../../support/raft/tier.js";
-import { Tier } from "../tier.js";
-import { awaitLeader, forget, kinds, leaders, led } from "./steps.js";
+import { SimulatedRaftGroup } from "../tier.js";
+import { awaitLeader, discardEvents, messageKinds, leaderIds, tierWithLeader } from "./steps.js";
 
 const READ = { client: "r", sequence: 1 };
 
 test("hydro-3192: a second removal waits until the first is committed", () => {
-  const tier = led({}, ["a", "b", "c", "d"]);
+  const tier = tierWithLeader({}, ["a", "b", "c", "d"]);
   const change = (id: string): unknown =>
     tier.at("a", (core) => {
       const result = core.proposeMembership({ kind: "remove", id });
@@ -24,14 +27,14 @@ test("hydro-3192: a second removal waits until the first is committed", () => {
   assert.equal(change("c"), "accepted");
 });
 
-test("redisraft-44: under a partition two halves do not both change the members and lead", () => {
+test("redisraft-44: membership changes during a partition do not give each half its own leader", () => {
   for (let seed = 1; seed <= 20; seed++) {
-    const tier = new Tier({ seed, members: 4, lazyMs: 2 });
+    const tier = new SimulatedRaftGroup({ seed, members: 4, lazyMs: 2 });
     tier.startClients(2, 20);
     tier.runUntil(() => tier.leader() !== undefined, 3_000, "a leader is elected");
     const leader = tier.leader();
-    const friend = tier.ids.find((id) => id !== leader?.id) ?? "";
-    const half = [leader?.id ?? "", friend];
+    const peer = tier.ids.find((id) => id !== leader?.id) ?? "";
+    const half = [leader?.id ?? "", peer];
     const others = tier.ids.filter((id) => !half.includes(id));
     for (const one of half)
       for (const other of others) {
@@ -46,19 +49,19 @@ test("redisraft-44: under a partition two halves do not both change the members 
     }
     tier.run(500);
     for (const member of tier.members.values())
-      member.ask("removes", (core) => core.proposeMembership({ kind: "remove", id: friend }));
+      member.ask("removes", (core) => core.proposeMembership({ kind: "remove", id: peer }));
     tier.run(1_000);
     tier.heal();
     for (const client of tier.clients) client.stop();
 
-    // The observer has watched every step: one leader a term, one log.
+    // The invariant checker has verified at every step that there is one leader per term and one log.
     tier.runUntil(() => tier.isSettled(), 5_000, "all members recover");
     const ids = tier.leader()?.core?.membership.map(({ id }) => id) ?? [];
     assert.equal(new Set(ids.map((id) => tier.member(id).machine.digest())).size, 1, `seed ${seed}`);
   }
 });
 
-test("etcd-12359: an own removal that is in no other log does not keep its author from campaigning", () => {
+test("etcd-12359: a member whose own removal is not replicated still campaigns", () => {
   const tier = new HandledTier({ voters: ["a", "b"] });
   tier.elect("a");
   tier.pass(2);
@@ -66,19 +69,19 @@ test("etcd-12359: an own removal that is in no other log does not keep its autho
   tier.at("a", (core) => core.proposeMembership({ kind: "remove", id: "a" }));
   tier.drop();
   tier.pass(15);
-  assert.deepEqual(leaders(tier), []);
+  assert.deepEqual(leaderIds(tier), []);
   tier.heal();
 
   const leader = awaitLeader(tier, 200);
   tier.pass(60);
 
   assert.notEqual(leader, null);
-  assert.deepEqual(leaders(tier), ["b"]);
+  assert.deepEqual(leaderIds(tier), ["b"]);
   assert.deepEqual(voterIds(tier.core("b").membership), ["b"]);
 });
 
-test("hashicorp-raft-696: an interrupted transfer leaves no flag behind that refuses proposals", () => {
-  const tier = led();
+test("hashicorp-raft-696: the leader accepts proposals again after an interrupted transfer", () => {
+  const tier = tierWithLeader();
   tier.isolate("b");
   tier.at("a", (core) => core.transferLeadership("b"));
   assert.deepEqual(tier.propose("a", "x"), { isAccepted: false, reason: "transferring" });
@@ -88,8 +91,8 @@ test("hashicorp-raft-696: an interrupted transfer leaves no flag behind that ref
   assert.equal(tier.propose("a", "x").isAccepted, true);
 });
 
-test("redisraft-18: after a restart of all, a read waits for an entry of the leader's own term", () => {
-  const tier = led();
+test("redisraft-18: after all members restart, a read waits for an entry of the leader's own term", () => {
+  const tier = tierWithLeader();
   tier.propose("a", "x");
   tier.pass(2);
   for (const id of ["a", "b", "c"]) tier.crash(id);
@@ -99,7 +102,7 @@ test("redisraft-18: after a restart of all, a read waits for an entry of the lea
   }
   tier.at("b", (core) => core.campaign());
   while (tier.core("b").role !== "leader") tier.deliver();
-  forget(tier);
+  discardEvents(tier);
 
   tier.at("b", (core) => core.readIndex(READ));
   tier.settle();
@@ -111,15 +114,15 @@ test("redisraft-18: after a restart of all, a read waits for an entry of the lea
   assert.deepEqual(reads, [{ kind: "read", outcome: { request: READ, kind: "confirmed", index: 3 } }]);
 });
 
-test("sofa-jraft-25: a leader that was cut off answers no read, whatever its clock says", () => {
-  const tier = led();
+test("sofa-jraft-25: a partitioned leader confirms no read, regardless of its clock", () => {
+  const tier = tierWithLeader();
   tier.isolate("a");
   tier.tick(["b", "c"], 12);
   tier.settle();
   tier.propose("b", "x");
   tier.settle();
-  assert.deepEqual(leaders(tier), ["a", "b"]);
-  forget(tier);
+  assert.deepEqual(leaderIds(tier), ["a", "b"]);
+  discardEvents(tier);
 
   tier.at("a", (core) => core.readIndex(READ));
   tier.pass(20);
@@ -131,11 +134,11 @@ test("sofa-jraft-25: a leader that was cut off answers no read, whatever its clo
   assert.deepEqual(reads, [{ kind: "read", outcome: { request: READ, kind: "failed" } }]);
 });
 
-test("d-engine-381: a read is confirmed by heartbeats that were sent after it was asked", () => {
-  const tier = led();
+test("d-engine-381: a read is confirmed only by heartbeats sent after the read request", () => {
+  const tier = tierWithLeader();
   tier.tick(["a"]);
   const isEarly = new Set(tier.queue);
-  forget(tier);
+  discardEvents(tier);
 
   tier.at("a", (core) => core.readIndex(READ));
   tier.deliver((message) => isEarly.has(message));
@@ -152,20 +155,20 @@ test("d-engine-381: a read is confirmed by heartbeats that were sent after it wa
   );
 });
 
-test("redisraft-13: a forwarded command travels once, also to somebody who does not lead any more", () => {
-  const tier = led();
+test("redisraft-13: a command forwarded to a former leader is not forwarded again", () => {
+  const tier = tierWithLeader();
   tier.isolate("b");
   tier.at("a", (core) => core.transferLeadership("c"));
   tier.settle();
   tier.pass(3);
-  assert.deepEqual(leaders(tier), ["c"]);
+  assert.deepEqual(leaderIds(tier), ["c"]);
   tier.heal();
 
-  // b has not heard of c yet, and passes it on to a.
+  // b does not know yet that c is the leader, so it forwards the command to a.
   tier.at("b", (core) => core.forward(READ, new TextEncoder().encode("x")));
   const delivered = tier.settle();
 
-  assert.equal(kinds(delivered).filter((kind) => kind === "propose").length, 1);
+  assert.equal(messageKinds(delivered).filter((kind) => kind === "propose").length, 1);
   const results = tier
     .member("b")
     .takeHappenings()

@@ -1,8 +1,20 @@
-/** Bugs of other implementations that lost or forked entries. Each is a test with the bug's name. */
+/**
+ * Bugs of other Raft implementations that lost or forked entries, replayed against ours. Each title starts with the
+ * bug's id.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Tier } from "../../../support/raft/tier.js";
-import { applied, at, awaitLeader, command, forget, from, leaders, led } from "./steps.js";
+import {
+  takeAppliedCommands,
+  at,
+  awaitLeader,
+  commandEntry,
+  discardEvents,
+  from,
+  leaderIds,
+  tierWithLeader,
+} from "./steps.js";
 
 test("logcabin-44: an entry of an earlier term is not committed by counting (figure 8)", () => {
   const tier = new Tier({ voters: ["a", "b", "c", "d", "e"], config: { maxAppendBytes: 1 } });
@@ -14,7 +26,7 @@ test("logcabin-44: an entry of an earlier term is not committed by counting (fig
   tier.crash("e");
   tier.at("a", (core) => core.campaign());
 
-  // Everything but the entry that opens the leader's own term gets through.
+  // Deliver everything except the no-op entry of the leader's own term.
   for (let round = 0; round < 60; round++) {
     tier.drop(
       (message) =>
@@ -25,7 +37,7 @@ test("logcabin-44: an entry of an earlier term is not committed by counting (fig
     tier.deliver();
     if (round % 6 === 5) tier.tick(["a"]);
   }
-  assert.deepEqual(leaders(tier), ["a"]);
+  assert.deepEqual(leaderIds(tier), ["a"]);
   const holders = ["a", "b", "c", "d"].filter((id) => tier.core(id).termAt(2) === 2);
   assert.ok(holders.length >= 3, holders.join());
   assert.ok(tier.core("a").commit < 2, `commit ${tier.core("a").commit}`);
@@ -36,20 +48,20 @@ test("logcabin-44: an entry of an earlier term is not committed by counting (fig
 
 test("etcd-14370: a single member acknowledges after its own sync", () => {
   const tier = new Tier({ voters: ["a"] });
-  assert.deepEqual(leaders(tier), ["a"]);
+  assert.deepEqual(leaderIds(tier), ["a"]);
   tier.member("a").isDiskSlow = true;
-  forget(tier);
+  discardEvents(tier);
 
   tier.propose("a", "x");
   assert.equal(tier.core("a").commit, 1);
-  assert.deepEqual(applied(tier, "a"), []);
+  assert.deepEqual(takeAppliedCommands(tier, "a"), []);
   tier.member("a").persist();
 
-  assert.deepEqual(applied(tier, "a"), ["x"]);
+  assert.deepEqual(takeAppliedCommands(tier, "a"), ["x"]);
 });
 
-test("etcd-1690: a late report of a write does not mark the entries durable that took its entries' place", () => {
-  const tier = led();
+test("etcd-1690: the late completion of a write does not mark the entries that replaced it as durable", () => {
+  const tier = tierWithLeader();
   tier.isolate("a");
   tier.member("a").isDiskSlow = true;
   tier.propose("a", "x", "y", "z");
@@ -61,19 +73,19 @@ test("etcd-1690: a late report of a write does not mark the entries durable that
   tier.tick(["b"]);
   tier.settle();
   assert.deepEqual(tier.terms("a"), [1, 2, 2]);
-  forget(tier);
+  discardEvents(tier);
 
   tier.member("a").persist();
 
   assert.ok(tier.core("a").status().persisted <= 1, `${tier.core("a").status().persisted}`);
-  assert.deepEqual(applied(tier, "a"), []);
+  assert.deepEqual(takeAppliedCommands(tier, "a"), []);
   tier.member("a").persist();
   tier.pass(2);
-  assert.deepEqual(applied(tier, "a"), ["p"]);
+  assert.deepEqual(takeAppliedCommands(tier, "a"), ["p"]);
 });
 
-test("canonical-raft-320: while a write is not durable its index and term go to no other entry", () => {
-  const tier = led();
+test("canonical-raft-320: the index and term of a write in flight are not reused for another entry", () => {
+  const tier = tierWithLeader();
   tier.member("a").isDiskSlow = true;
 
   const first = tier.propose("a", "x");
@@ -97,7 +109,7 @@ test("scylladb-9965: a follower commits nothing beyond what the message has veri
 });
 
 test("ra-508: an ex-leader acknowledges and commits only what it has compared with the new leader's log", () => {
-  const tier = led();
+  const tier = tierWithLeader();
   tier.isolate("a");
   tier.propose("a", "x", "y");
   tier.drop();
@@ -114,16 +126,18 @@ test("ra-508: an ex-leader acknowledges and commits only what it has compared wi
   );
 });
 
-test("ccf-5674: an old, shorter append cuts off nothing that it agrees with", () => {
+test("ccf-5674: a stale, shorter append does not truncate matching entries", () => {
   const tier = new Tier({ voters: ["a", "b", "c"] });
   tier.given("a", 1, [1, 1, 1, 1]);
 
-  tier.give(from("b", "a", 2, { kind: "append", previous: at(1, 1), entries: [command(2, 1)], commit: 0 }));
+  tier.give(
+    from("b", "a", 2, { kind: "append", previous: at(1, 1), entries: [commandEntry(2, 1)], commit: 0 }),
+  );
 
   assert.deepEqual(tier.terms("a"), [1, 1, 1, 1]);
 });
 
-test("camunda-6092: an old snapshot leaves the newer entries behind it", () => {
+test("camunda-6092: a stale snapshot keeps the entries after it", () => {
   const tier = new Tier({ voters: ["a", "b", "c"] });
   const membership = tier.founders;
   tier.given("b", 1, [1, 1, 1, 1, 1]);
@@ -134,17 +148,17 @@ test("camunda-6092: an old snapshot leaves the newer entries behind it", () => {
   assert.equal(tier.core("b").commit, 3);
 });
 
-test("yugabyte-32876: entries that are known already do not hide a conflict behind them", () => {
+test("yugabyte-32876: matching entries at the start of an append do not hide a later conflict", () => {
   const tier = new Tier({ voters: ["a", "b", "c"] });
   tier.given("c", 1, [1, 1, 1, 1]);
 
-  const entries = [command(2, 1), command(3, 2)];
+  const entries = [commandEntry(2, 1), commandEntry(3, 2)];
   tier.give(from("a", "c", 2, { kind: "append", previous: at(1, 1), entries, commit: 0 }));
 
   assert.deepEqual(tier.terms("c"), [1, 1, 2]);
 });
 
-test("hashicorp-raft-697: a snapshot takes the place of a conflicting log, and is sent once", () => {
+test("hashicorp-raft-697: a snapshot replaces a conflicting log, and is sent only once", () => {
   const tier = new Tier({ voters: ["a", "b", "c"] });
   for (const id of ["a", "c"]) tier.given(id, 2, [1, 2, 2, 2]);
   tier.given("b", 1, [1, 1, 1, 1, 1, 1, 1]);
@@ -165,7 +179,7 @@ test("hashicorp-raft-697: a snapshot takes the place of a conflicting log, and i
   assert.equal(tier.core("b").commit, tier.core("a").commit);
 });
 
-test("camunda-10202: after a snapshot from the leader the log goes on behind it, whatever it held", () => {
+test("camunda-10202: after a snapshot from the leader, the log continues at the snapshot's index", () => {
   const tier = new Tier({ voters: ["a", "b", "c"] });
   for (const id of ["a", "c"]) tier.given(id, 2, [1, 2, 2, 2, 2, 2]);
   tier.given("b", 1, [1, 1]);
@@ -188,21 +202,21 @@ test("camunda-10202: after a snapshot from the leader the log goes on behind it,
   assert.equal(tier.core("b").last.index, 8);
 });
 
-test("openraft-1246: a single member that restarts applies again what was committed", () => {
+test("openraft-1246: a single member reapplies its committed entries after a restart", () => {
   const tier = new Tier({ voters: ["a"] });
   tier.propose("a", "x");
   tier.propose("a", "y");
-  assert.deepEqual(applied(tier, "a"), ["x", "y"]);
+  assert.deepEqual(takeAppliedCommands(tier, "a"), ["x", "y"]);
 
   tier.crash("a");
   tier.restart("a");
   tier.pass(2);
 
-  assert.deepEqual(applied(tier, "a"), ["x", "y"]);
+  assert.deepEqual(takeAppliedCommands(tier, "a"), ["x", "y"]);
 });
 
-test("hashicorp-raft-503: a leader whose disk hangs gives way, although its heartbeats would go on", () => {
-  const tier = led();
+test("hashicorp-raft-503: a leader whose disk hangs steps down even though it can still send heartbeats", () => {
+  const tier = tierWithLeader();
   tier.member("a").isDiskSlow = true;
   tier.propose("a", "x");
   tier.settle();
@@ -210,15 +224,15 @@ test("hashicorp-raft-503: a leader whose disk hangs gives way, although its hear
   const leader = awaitLeader(tier, 100, (id) => id !== "a");
 
   assert.ok(leader !== null);
-  assert.deepEqual(leaders(tier), [leader]);
+  assert.deepEqual(leaderIds(tier), [leader]);
   tier.propose(leader, "y");
   tier.pass(2);
   assert.equal(tier.core(leader).commit, tier.core(leader).last.index);
 });
 
-test("hashicorp-raft-503: a follower whose disk hangs is no part of the quorum that keeps a leader", () => {
-  const tier = led({}, ["a", "b", "c", "d", "e"]);
-  // With b and c the leader reaches a quorum, but c can write nothing: b, d and e could, if b let them.
+test("hashicorp-raft-503: a follower whose disk hangs does not count towards the leader's quorum", () => {
+  const tier = tierWithLeader({}, ["a", "b", "c", "d", "e"]);
+  // The leader reaches b and c, but c cannot write. b, d and e form a working quorum only if the leader steps down.
   for (const other of ["d", "e"]) tier.cut("a", other);
   tier.member("c").isDiskSlow = true;
   tier.propose("a", "x");
