@@ -14,7 +14,7 @@ import { MemberDisk } from "./disk.js";
 import { encodeKeyValueCommand, KeyValueStore } from "./key-value-store.js";
 import type { KeyValueCommand, KeyValueResult } from "./key-value-store.js";
 import type { RaftNetwork } from "./network.js";
-import type { CheckedMember, RaftInvariantChecker } from "./observer.js";
+import type { CheckedMember, RaftInvariantChecker } from "./invariant-checker.js";
 import { Violation } from "./violation.js";
 import type { Trace } from "./trace.js";
 

@@ -11,7 +11,7 @@ import { KeyValueClient } from "./client.js";
 import type { KeyValueService } from "./client.js";
 import { bootstrapDisk, SimulatedRaftMember } from "./member.js";
 import { RaftNetwork } from "./network.js";
-import { RaftInvariantChecker } from "./observer.js";
+import { RaftInvariantChecker } from "./invariant-checker.js";
 import { Trace } from "./trace.js";
 import { Violation } from "./violation.js";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Tier } from "../../../support/raft/tier.js";
-import { at, awaitLeader, commandEntry, from, messageKinds, leaderIds, tierWithLeader } from "./steps.js";
+import { at, awaitLeader, commandEntry, from, messageKinds, leaderIds, tierWithLeader } from "./helpers.js";
 
 test("hashicorp-raft-695: a higher term that arrives during a write does not leak into the leader's entries", () => {
   const tier = tierWithLeader();

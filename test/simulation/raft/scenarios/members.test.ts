@@ -8,7 +8,7 @@ import { voterIds } from "../../../../coordinator/log/raft/membership.js";
 import type { MembershipChange } from "../../../../coordinator/log/raft/membership.js";
 import { Tier as HandledTier } from "../../../support/raft/tier.js";
 import { SimulatedRaftGroup } from "../tier.js";
-import { awaitLeader, discardEvents, messageKinds, leaderIds, tierWithLeader } from "./steps.js";
+import { awaitLeader, discardEvents, messageKinds, leaderIds, tierWithLeader } from "./helpers.js";
 
 const READ = { client: "r", sequence: 1 };
 

@@ -14,7 +14,7 @@ import {
   from,
   leaderIds,
   tierWithLeader,
-} from "./steps.js";
+} from "./helpers.js";
 
 test("logcabin-44: an entry of an earlier term is not committed by counting (figure 8)", () => {
   const tier = new Tier({ voters: ["a", "b", "c", "d", "e"], config: { maxAppendBytes: 1 } });

@@ -13,7 +13,7 @@ import { Snapshotter } from "../../../../coordinator/replica/replica-snapshots.j
 import { StateMachine } from "../../../../coordinator/state/machine.js";
 import { SimulatedDisk } from "../../../support/simulated-disk.js";
 import { whole } from "../../../support/snapshots.js";
-import { commandEntry, openStorage } from "./steps.js";
+import { commandEntry, openStorage } from "./helpers.js";
 
 const MEMBERS = [{ id: "c1", role: "voter", address: "" }] as const;
 const SEEDS = Array.from({ length: 30 }, (_, at) => at + 1);
