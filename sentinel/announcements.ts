@@ -21,7 +21,7 @@ export function announcementsOf(
       ...to.replicas.map((replica) => ({ channel: "+slave", text: describe(replica, to) })),
     ];
   }
-  const { kind, instance, of: cluster } = event;
+  const { kind, instance, cluster } = event;
   const text = describe(instance, cluster);
   if (kind === "joined") return [{ channel: "+slave", text }];
   const subjective = { channel: kind === "down" ? "+sdown" : "-sdown", text };

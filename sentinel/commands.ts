@@ -33,7 +33,7 @@ export type SentinelClient = {
   isClosing: boolean;
 };
 
-export type Context = {
+export type SentinelContext = {
   readonly auth: SentinelAuth;
   readonly view: SentinelView;
   readonly stats: ServerStats;
@@ -49,7 +49,7 @@ const NAME_MAX = 200;
 export async function handleCommand(
   words: readonly string[],
   client: SentinelClient,
-  context: Context,
+  context: SentinelContext,
 ): Promise<readonly RespValue[]> {
   const command = parseCommand(words);
   if ("error" in command) return [command];
@@ -71,7 +71,7 @@ function execute(
   name: Exclude<ParsedCommand["name"], `${string}subscribe`>,
   args: readonly string[],
   client: SentinelClient,
-  context: Context,
+  context: SentinelContext,
 ): RespValue | Promise<RespValue> {
   const { auth, view, stats } = context;
   switch (name) {
@@ -111,7 +111,7 @@ function runAdminIfAllowed(
   name: AdminCommandName,
   args: readonly string[],
   { from }: SentinelClient,
-  { auth, view, operations }: Context,
+  { auth, view, operations }: SentinelContext,
 ): RespValue | Promise<RespValue> {
   const title = name.replace("|", " ").toUpperCase();
   if (operations === null)

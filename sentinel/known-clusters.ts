@@ -55,7 +55,11 @@ export type MonitoredCluster = {
 /** A change that is published to subscribers. */
 export type SentinelEvent =
   | { readonly kind: "switched"; readonly from: MonitoredCluster; readonly to: MonitoredCluster }
-  | { readonly kind: "down" | "up" | "joined"; readonly instance: Instance; readonly of: MonitoredCluster };
+  | {
+      readonly kind: "down" | "up" | "joined";
+      readonly instance: Instance;
+      readonly cluster: MonitoredCluster;
+    };
 
 /** When this process first saw an instance's current state and role, on its monotonic clock. */
 export type StateSince = { readonly stateMs: number; readonly roleMs: number };
@@ -155,8 +159,8 @@ function eventsOf(last: MonitoredCluster | undefined, now: MonitoredCluster): re
   const before = new Map([last.primary, ...last.replicas].map((each) => [instanceName(each), each]));
   return [now.primary, ...now.replicas].flatMap((instance): readonly SentinelEvent[] => {
     const known = before.get(instanceName(instance));
-    if (known === undefined) return [{ kind: "joined", instance, of: now }];
+    if (known === undefined) return [{ kind: "joined", instance, cluster: now }];
     if (known.isDown === instance.isDown) return [];
-    return [{ kind: instance.isDown ? "down" : "up", instance, of: now }];
+    return [{ kind: instance.isDown ? "down" : "up", instance, cluster: now }];
   });
 }
