@@ -3,12 +3,12 @@ import { Command, CommanderError, Option } from "commander";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import { VERSION } from "../common/version.js";
 import type { CommandContext } from "./commands/command.js";
-import { loadCommand, outlineCommands, tellHelp } from "./commands/commands.js";
+import { loadCommand, addCommandStubs, addHelpHint } from "./commands/commands.js";
 import { examplesText } from "./commands/examples.js";
 import { EXIT, exitCodeOf } from "../common/exit-code.js";
 import type { CliIo } from "./io.js";
 import { DEFAULT_SERVER, durationOption, optionWarnings } from "./input/options.js";
-import { cleanIo } from "./output/clean.js";
+import { sanitizedIo } from "./output/clean.js";
 import { FORMATS } from "./output/format.js";
 import type { Format } from "./output/format.js";
 import type { GlobalOptions } from "./client/session.js";
@@ -19,7 +19,7 @@ const COMPLETE_COMMAND = "__complete";
 
 /** Runs one command line and returns its exit code. Never rejects: errors are printed to standard error. */
 export async function runCli(args: readonly string[], terminal: CliIo): Promise<number> {
-  const io = cleanIo(terminal);
+  const io = sanitizedIo(terminal);
   try {
     const exitCode = await run(args, io);
     return io.signal.aborted ? EXIT.interrupted : exitCode;
@@ -115,7 +115,7 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
     .addHelpText("afterAll", ({ command }) => examplesText(command))
     .exitOverride();
 
-  outlineCommands(program);
+  addCommandStubs(program);
   const load = (command: Command): Promise<void> => loadCommand(command, context);
   program
     // The built-in help command would not load the command that it describes.
@@ -134,7 +134,7 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
       const candidates = await completionsFor(program, words, { load, names });
       for (const { word, description } of candidates) io.out(`${word}\t${description}\n`);
     });
-  tellHelp(program);
+  addHelpHint(program);
   program.hook("preSubcommand", (_program, command) => load(command));
   program.hook("preAction", async (_program, command) => {
     rejectEmptyArguments(command);

@@ -30,7 +30,7 @@ test("version, help and completion load no protobuf, and commands that call a co
   const packagesOf = (source: string): readonly string[] => packagesLoadedBy(source, metafiles);
 
   assert.deepEqual(packagesOf("cli/program.ts"), ["commander", "parse-duration"]);
-  assert.deepEqual(packagesOf("cli/commands/asking.ts"), [
+  assert.deepEqual(packagesOf("cli/commands/online-commands.ts"), [
     "@bufbuild/protobuf",
     "commander",
     "ipaddr.js",

@@ -1,7 +1,7 @@
 import { resolveConnection } from "./connection.js";
 import { explainUnreachable } from "./explain-unreachable.js";
 import type { CliIo } from "../io.js";
-import { knownWhen } from "../output/known-when.js";
+import { describeDataAge } from "../output/known-when.js";
 import type { GlobalOptions, CliSession } from "./session.js";
 import { createTierClient } from "./tier-client.js";
 import type { StaleReadListener } from "./tier-client.js";
@@ -36,7 +36,7 @@ export async function withSession<Result>(
 function staleWarner(io: CliIo): StaleReadListener {
   let hasWarned = false;
   return (status, reason) => {
-    if (!hasWarned) io.err(`warning: ${reason}\n  showing stale ${knownWhen(status, io)}\n`);
+    if (!hasWarned) io.err(`warning: ${reason}\n  showing stale ${describeDataAge(status, io)}\n`);
     hasWarned = true;
   };
 }

@@ -28,7 +28,7 @@ function setUp(answers: readonly (ClusterduckError | "done")[], changes: Partial
       turns.questions++;
       return true;
     },
-    outlook: async () => "led",
+    outlook: async () => "hasLeader",
     options: { timeoutMs: 5_000 },
     ...changes,
   };
@@ -84,7 +84,7 @@ test("after a no-leader error, the mutation is sent only to a server that has a 
   const electing = new ClusterduckError("NOT_LEADER", "An election is under way", { hint: "Ask again" });
   let outlookCalls = 0;
   const { ids, turns, answer } = setUp([electing, "done"], {
-    outlook: async () => (++outlookCalls > 4 ? "led" : "electing"),
+    outlook: async () => (++outlookCalls > 4 ? "hasLeader" : "electing"),
   });
   assert.equal(await answer(), "done");
   assert.deepEqual([ids.length, turns.count], [2, 5]);

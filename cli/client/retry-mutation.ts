@@ -12,7 +12,7 @@ import { startCallDeadline } from "./deadline.js";
 const ROUND_DELAY_MS = 200;
 
 /** A server's view of the coordinators: there is a leader, a quorum that can elect one, or no quorum. */
-export type LeaderOutlook = "led" | "electing" | "no-majority";
+export type LeaderOutlook = "hasLeader" | "electing" | "no-majority";
 
 export type RetriedMutation = {
   /** Sends the request to the current server. */
@@ -59,7 +59,7 @@ async function retryLoop(mutation: RetriedMutation, remaining: () => CallOptions
     let thrown: unknown = noLeaderError;
     /** The change may have been applied, and a retry could apply it twice. */
     let isFinal = false;
-    let outlook: LeaderOutlook = "led";
+    let outlook: LeaderOutlook = "hasLeader";
     try {
       if (uncertainError !== null && !canDeduplicate) {
         canDeduplicate = hasRequestId && (await checkDeduplication(mutation));
@@ -68,7 +68,7 @@ async function retryLoop(mutation: RetriedMutation, remaining: () => CallOptions
       if (isFinal) thrown = uncertainError;
       else {
         if (noLeaderError !== null) outlook = await outlookOf(mutation, remaining());
-        if (outlook === "led") return await attempt(request, remaining());
+        if (outlook === "hasLeader") return await attempt(request, remaining());
       }
     } catch (error) {
       thrown = error;

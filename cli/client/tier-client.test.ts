@@ -23,7 +23,7 @@ const LISTS: Partial<Handlers> = {
   listAgents: async () => ({}),
 };
 
-/** A coordinator that answers as a test says. */
+/** Starts a fake coordinator with the given handlers. */
 async function start(t: TestContext, handlers: Partial<Handlers>): Promise<string> {
   const refuse = async () => {
     throw new ClusterduckError("INVALID_ARGUMENT", "Not part of this test");
@@ -36,22 +36,21 @@ async function start(t: TestContext, handlers: Partial<Handlers>): Promise<strin
   return server.address;
 }
 
-/** As a process that is stopped: the system takes connections for it, and nobody speaks. */
-async function startStopped(t: TestContext): Promise<string> {
+/** Simulates a hung process: the kernel accepts connections, but nothing responds. */
+async function startHung(t: TestContext): Promise<string> {
   const server = await startFakeServer(() => undefined);
   t.after(() => server.stop());
   return server.addr;
 }
 
-/** Where nobody listens. */
-async function nobodyAt(): Promise<string> {
+async function closedPort(): Promise<string> {
   const server = await startFakeServer(() => undefined);
   await server.stop();
   return server.addr;
 }
 
-test("calls of one moment each go on from a server that stands still to the next", async (t) => {
-  const servers = [await startStopped(t), await start(t, LISTS), await nobodyAt()];
+test("concurrent calls each move on from a hung server to the next", async (t) => {
+  const servers = [await startHung(t), await start(t, LISTS), await closedPort()];
   const beganMs = performance.now();
 
   const { code, out, err } = await runDuckctl(["-s", servers.join(","), "ls", "clusters"]);
@@ -61,16 +60,16 @@ test("calls of one moment each go on from a server that stands still to the next
   assert.ok(performance.now() - beganMs < 5_000);
 });
 
-test("what each server did is said of that server alone", async (t) => {
-  const [stopped, nobody] = [await startStopped(t), await nobodyAt()];
+test("the error lists each server with its own failure", async (t) => {
+  const [stopped, closed] = [await startHung(t), await closedPort()];
 
-  const { code, err } = await runDuckctl(["-s", `${stopped},${nobody}`, "ls"]);
+  const { code, err } = await runDuckctl(["-s", `${stopped},${closed}`, "ls"]);
 
   assert.equal(code, 4);
-  assert.match(err, new RegExp(`${stopped}: the host does not respond; ${nobody}: connection refused`));
+  assert.match(err, new RegExp(`${stopped}: the host does not respond; ${closed}: connection refused`));
 });
 
-test("a coordinator that waits for a leader is heard out when the others are gone", async (t) => {
+test("the client waits for a slow no-leader response if the other servers are down", async (t) => {
   const slow = await start(t, {
     listNodes: async () => {
       await delay(3_500);
@@ -78,16 +77,16 @@ test("a coordinator that waits for a leader is heard out when the others are gon
     },
   });
 
-  const { code, err } = await runDuckctl(["-s", `${slow},${await nobodyAt()}`, "nodes", "list"]);
+  const { code, err } = await runDuckctl(["-s", `${slow},${await closedPort()}`, "nodes", "list"]);
 
   assert.equal(code, 4);
   assert.match(err, /No leader in term 3\n {2}try: Start those/);
 });
 
-test("changes and questions go on past a coordinator without a leader, and stay with the one that answers", async (t) => {
-  let asked = 0;
+test("mutations and queries skip a coordinator without a leader, and stay with the one that responds", async (t) => {
+  let calls = 0;
   const leaderless = async () => {
-    asked++;
+    calls++;
     throw new ClusterduckError("UNREACHABLE", "No leader in term 3", { hint: "Start those" });
   };
   const servers = [
@@ -105,30 +104,30 @@ test("changes and questions go on past a coordinator without a leader, and stay 
   assert.equal((await client.control.addNode({ node }, { timeoutMs: 5_000 })).index, 7n);
   await client.control.listNodes({}, { timeoutMs: 5_000 });
 
-  assert.equal(asked, 1);
+  assert.equal(calls, 1);
 });
 
-test("one that is cut off does not speak for the others, though they are far away, or still electing", async (t) => {
-  const cutOff = await start(t, {
+test("a partitioned coordinator's response is not final while the others are slow or electing a leader", async (t) => {
+  const partitioned = await start(t, {
     getStatus: async () => ({ coordinatorId: "c1", leaderId: "" }),
     listCoordinators: async () => ({ coordinators: [{ state: "answers" }, {}, {}] }),
     addNode: async () => {
       throw new ClusterduckError("UNREACHABLE", "No leader in term 3", { hint: "Start those" });
     },
   });
-  const beside = async (handlers: Partial<Handlers>) => {
+  const clientWith = async (handlers: Partial<Handlers>) => {
     const other = await start(t, { addNode: async () => ({ index: 7n }), ...handlers });
-    const client = createTierClient({ servers: [cutOff, other], tls: null }, { isStale: false });
+    const client = createTierClient({ servers: [partitioned, other], tls: null }, { isStale: false });
     t.after(() => client.close());
     return client.control;
   };
-  const far = await beside({ getStatus: () => delay(400, { coordinatorId: "c2", leaderId: "c2" }) });
-  let looks = 0;
-  const electing = await beside({
+  const far = await clientWith({ getStatus: () => delay(400, { coordinatorId: "c2", leaderId: "c2" }) });
+  let polls = 0;
+  const electing = await clientWith({
     getStatus: async () => ({ coordinatorId: "c2", leaderId: "" }),
     listCoordinators: async () => ({
       coordinators: [{}, { state: "answers" }, { state: "answers" }],
-      leaderId: ++looks > 2 ? "c3" : "",
+      leaderId: ++polls > 2 ? "c3" : "",
     }),
   });
   const [node, call] = [{ cluster: "web", addr: "10.0.0.1:80" }, { timeoutMs: 30_000 }];
@@ -137,7 +136,7 @@ test("one that is cut off does not speak for the others, though they are far awa
   assert.equal((await electing.addNode({ node }, call)).index, 7n);
 });
 
-test("who cannot be told that an answer is older gets none where nobody knows a leader", async (t) => {
+test("without a leader, the client falls back to a stale read only if it has an onStaleRead callback", async (t) => {
   const server = await start(t, {
     getStatus: async () => ({ coordinatorId: "c1", leaderId: "" }),
     listNodes: async ({ isStale }) => {
@@ -145,7 +144,7 @@ test("who cannot be told that an answer is older gets none where nobody knows a 
       throw new ClusterduckError("UNREACHABLE", "No leader in term 3", { hint: "Start those" });
     },
   });
-  const ask = async (onStaleRead?: () => void) => {
+  const listNodes = async (onStaleRead?: () => void) => {
     const client = createTierClient(
       { servers: [server], tls: null },
       { isStale: false, ...(onStaleRead && { onStaleRead }) },
@@ -153,21 +152,21 @@ test("who cannot be told that an answer is older gets none where nobody knows a 
     t.after(() => client.close());
     return client.control.listNodes({}, { timeoutMs: 2_000 });
   };
-  let told = 0;
+  let staleReads = 0;
 
-  assert.deepEqual((await ask(() => told++)).nodes, []);
-  await assert.rejects(ask(), /No leader/);
+  assert.deepEqual((await listNodes(() => staleReads++)).nodes, []);
+  await assert.rejects(listNodes(), /No leader/);
 
-  assert.equal(told, 1);
+  assert.equal(staleReads, 1);
 });
 
-test("a change that nobody answers in time is told as unknown; one that was never sent, as unanswered", async (t) => {
+test("a mutation that times out is reported as outcome unknown if it was sent, and as a timeout otherwise", async (t) => {
   const mute = await start(t, { addNode: () => new Promise<never>(() => undefined) });
   const add = (server: string) =>
     runDuckctl(["-s", server, "--timeout", "1s", "nodes", "add", "web", "10.0.0.1:80"]);
 
   const unknown = await add(mute);
-  const unsent = await add(await startStopped(t));
+  const unsent = await add(await startHung(t));
 
   assert.deepEqual([unknown.code, unsent.code], [4, 4]);
   assert.match(unknown.err, /No response from .* in time: the change may or may not have been applied/);

@@ -100,7 +100,7 @@ async function mutate(
 }
 
 function outlookIn({ leaderId, coordinators: members }: ListCoordinatorsResponse): LeaderOutlook {
-  if (leaderId !== "") return "led";
+  if (leaderId !== "") return "hasLeader";
   const voters = members.filter(({ role }) => role !== "learner");
   const answering = voters.filter(({ state }) => state === "answers");
   return answering.length >= majorityOf(voters.length) ? "electing" : "no-majority";
@@ -170,21 +170,21 @@ async function findLeader(
 /** Prefers the status of a server that has a leader, because the others' may be stale. */
 async function statusOf(servers: ServerRotation, options?: CallOptions): Promise<GetStatusResponse> {
   const first = servers.preferred;
-  let leaderless: { readonly status: GetStatusResponse; readonly place: number } | null = null;
+  let leaderless: { readonly status: GetStatusResponse; readonly index: number } | null = null;
   const send = async (turn: number, call: CallOptions): Promise<unknown> => {
     const index = first + turn;
     const status = (await servers.begin(index).send("getStatus", {}, call)) as GetStatusResponse;
     if (status.leaderId !== "") return status;
-    leaderless ??= { status, place: index };
+    leaderless ??= { status, index };
     throw new ClusterduckError("NOT_LEADER", `Coordinator ${status.coordinatorId} has no leader`);
   };
   try {
     const hedgeDelayMs = STATUS_HEDGE_DELAY_MS;
     return (await hedgedQuery({ servers: servers.count, send, options, hedgeDelayMs })) as GetStatusResponse;
   } catch (thrown) {
-    const known = leaderless as { readonly status: GetStatusResponse; readonly place: number } | null;
+    const known = leaderless as { readonly status: GetStatusResponse; readonly index: number } | null;
     if (known === null) throw thrown;
-    servers.prefer(known.place);
+    servers.prefer(known.index);
     return known.status;
   }
 }

@@ -14,8 +14,7 @@ import type { Listing } from "../output/print.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
-/** Milliseconds. */
-const VALID_MS = 30 * 86_400_000;
+const DEFAULT_VALID_MS = 30 * 86_400_000;
 const TOKEN_BYTES = 32;
 
 const TOKENS: Listing<typeof AccessTokenSchema> = {
@@ -50,18 +49,20 @@ const AUDIT: Listing<typeof AuditEntrySchema> = {
   ],
 };
 
-/** Access tokens: each lets somebody in, from anywhere, for a time. */
+/** `duckctl access`: expiring access tokens, an alternative to client certificates. */
 export function addAccessCommands(access: Command, context: CommandContext): void {
   access
     .command("create")
     .argument("<name>", "the token's owner or purpose")
     .addOption(roleOption("the token's role").default("viewer"))
     .addOption(clusterOption("limit the token to these clusters"))
-    .addOption(durationOption("--valid <duration>", "how long the token is valid").default(VALID_MS, "30d"))
+    .addOption(
+      durationOption("--valid <duration>", "how long the token is valid").default(DEFAULT_VALID_MS, "30d"),
+    )
     .description("create an access token; it is shown only once")
     .action((name: string, options: GrantOptions & { valid: number }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
-        // Made here: the coordinators learn what it looks like when it is first used.
+        // Generated locally: only the hash is sent, and the coordinators first see the token when it is used.
         const secret = `duck_${randomBytes(TOKEN_BYTES).toString("base64url")}`;
         const hash = createHash("sha256").update(secret).digest("hex");
         const grant = { role: options.role, clusters: [...(options.cluster ?? [])] };

@@ -15,9 +15,8 @@ import type { CliSession } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
-/** Milliseconds. */
-const WITHIN_MS = 600_000;
-const LOOK_EVERY_MS = 500;
+const DEFAULT_WAIT_MS = 600_000;
+const POLL_INTERVAL_MS = 500;
 
 type DrainOptions = {
   readonly reason?: string;
@@ -27,7 +26,7 @@ type DrainOptions = {
   readonly dryRun?: true;
 };
 
-/** Empties a host before maintenance, and gives it back. */
+/** `duckctl agents drain` and `undrain`: take a host out of service for maintenance, and put it back. */
 export function addDrainCommands(agents: Command, context: CommandContext): void {
   agents
     .command("drain")
@@ -40,7 +39,7 @@ export function addDrainCommands(agents: Command, context: CommandContext): void
     .addOption(durationOption("--for <duration>", "undrain automatically after this time, for example 2h"))
     .addOption(
       durationOption("--within <duration>", "how long to wait for the drain to finish").default(
-        WITHIN_MS,
+        DEFAULT_WAIT_MS,
         "10m",
       ),
     )
@@ -55,13 +54,13 @@ export function addDrainCommands(agents: Command, context: CommandContext): void
     .description("undo a host drain; other overrides on its nodes stay")
     .action((host: string, _options, command: Command) =>
       inSession(context, command, async (session) => {
-        const answer = await session.control.undrainAgent({ id: host }, session.call);
+        const result = await session.control.undrainAgent({ id: host }, session.call);
         printOne(session.io, session.format, {
           schema: UndrainAgentResponseSchema,
-          message: answer,
-          name: answer.id,
+          message: result,
+          name: result.id,
           forPeople: () =>
-            `${answer.nodes.map((node) => `${nameOf(node)} undrained\n`).join("")}the host of agent ${answer.id} is undrained\n`,
+            `${result.nodes.map((node) => `${nameOf(node)} undrained\n`).join("")}the host of agent ${result.id} is undrained\n`,
         });
       }),
     );
@@ -77,19 +76,19 @@ async function drain(session: CliSession, host: string, options: DrainOptions): 
     isForced: options.force === true,
     isDryRun,
   };
-  const answer = await control.drainAgent(request, call);
-  const tell = (text: string): void => (isDryRun ? io.out(text) : io.err(text));
+  const result = await control.drainAgent(request, call);
+  const print = (text: string): void => (isDryRun ? io.out(text) : io.err(text));
   if (format === "table" || format === "wide") {
-    for (const node of answer.nodes) tell(`${nameOf(node)}: ${intentOf(node)}\n`);
-    for (const loss of answer.losses) io.err(`warning: ${loss}\n`);
+    for (const node of result.nodes) print(`${nameOf(node)}: ${intentOf(node)}\n`);
+    for (const loss of result.losses) io.err(`warning: ${loss}\n`);
     if (isDryRun) io.err("Nothing was done (--dry-run)\n");
   }
-  const drained = isDryRun ? answer.nodes : await untilEmpty(session, answer.id, options.within);
+  const drained = isDryRun ? result.nodes : await waitForDrain(session, result.id, options.within);
   printOne(io, format, {
     schema: DrainAgentResponseSchema,
-    message: { ...answer, nodes: drained },
-    name: answer.id,
-    forPeople: () => (isDryRun ? "" : `the host of agent ${answer.id} is drained\n`),
+    message: { ...result, nodes: drained },
+    name: result.id,
+    forPeople: () => (isDryRun ? "" : `the host of agent ${result.id} is drained\n`),
   });
 }
 
@@ -98,21 +97,21 @@ function intentOf({ state, problem }: DrainedNode): string {
   return state === "leads" ? "switches over to a replica first" : "receives no new traffic";
 }
 
-/** Tells what changes. Whoever stops waiting stops nothing else. @throws ClusterduckError COMMAND_FAILED with what is left. */
-async function untilEmpty(
+/** Polls and prints progress. The drain continues if the wait ends. @throws ClusterduckError COMMAND_FAILED */
+async function waitForDrain(
   { control, call, io }: CliSession,
   id: string,
   withinMs: number,
 ): Promise<HostDrain["nodes"]> {
   const deadlineMs = io.nowMs() + withinMs;
-  const told = new Map<string, string>();
+  const printed = new Map<string, string>();
   for (;;) {
-    const isOver = io.nowMs() >= deadlineMs;
+    const isLate = io.nowMs() >= deadlineMs;
     const agents = await control.listAgents({}, call).then(
-      (answer) => answer.agents,
+      (result) => result.agents,
       (thrown: unknown) => {
-        // The host is emptied also while nobody can tell.
-        if (isOver || !isTransientError(thrown)) throw thrown;
+        // The drain continues while the coordinators are unavailable, so keep polling.
+        if (isLate || !isTransientError(thrown)) throw thrown;
         return null;
       },
     );
@@ -126,12 +125,12 @@ async function untilEmpty(
         },
       );
     for (const node of drain?.nodes ?? []) {
-      const words = progressOf(node);
-      if (told.get(nameOf(node)) !== words) io.err(`${nameOf(node)}: ${words}\n`);
-      told.set(nameOf(node), words);
+      const progress = progressOf(node);
+      if (printed.get(nameOf(node)) !== progress) io.err(`${nameOf(node)}: ${progress}\n`);
+      printed.set(nameOf(node), progress);
     }
     if (drain?.isEmpty === true) return drain.nodes;
-    if (drain !== null && isOver) {
+    if (drain !== null && isLate) {
       const left = drain.nodes.filter(({ state }) => state !== "empty");
       throw new ClusterduckError(
         "COMMAND_FAILED",
@@ -141,7 +140,7 @@ async function untilEmpty(
         },
       );
     }
-    await pause(LOOK_EVERY_MS, io.signal);
+    await pause(POLL_INTERVAL_MS, io.signal);
   }
 }
 

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
 import { removeWithConfirmation } from "../input/confirm-removal.js";
-import { forShell, makeAgentToken, validOption } from "./join-tokens.js";
+import { quoteAddresses, createAgentToken, validOption } from "./join-tokens.js";
 import { AGENTS } from "../output/listings.js";
 import { countOption } from "../input/options.js";
 import { printData, printList } from "../output/print.js";
@@ -17,8 +17,8 @@ export function addAgentCommands(agents: Command, context: CommandContext): void
     .description("list agents")
     .action((_options, command: Command) =>
       inSession(context, command, async (session) => {
-        const answer = await session.control.listAgents({}, session.call);
-        printList(session.io, session.format, AGENTS, answer.agents);
+        const result = await session.control.listAgents({}, session.call);
+        printList(session.io, session.format, AGENTS, result.agents);
       }),
     );
 
@@ -28,8 +28,8 @@ export function addAgentCommands(agents: Command, context: CommandContext): void
     .description("show one agent")
     .action((name: string, _options, command: Command) =>
       inSession(context, command, async (session) => {
-        const answer = await session.control.listAgents({}, session.call);
-        printNamed(session, AGENTS, answer.agents, { kind: "agent", name });
+        const result = await session.control.listAgents({}, session.call);
+        printNamed(session, AGENTS, result.agents, { kind: "agent", name });
       }),
     );
 
@@ -43,20 +43,20 @@ export function addAgentCommands(agents: Command, context: CommandContext): void
     .description("create a join token and print the command to run on the new host")
     .action((names: string, options: { uses: number; valid: number }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
-        const wish = { names, uses: options.uses, validMs: options.valid };
-        const made = await makeAgentToken({ control, call }, wish);
+        const request = { names, uses: options.uses, validMs: options.valid };
+        const created = await createAgentToken({ control, call }, request);
         if (format === "json" || format === "yaml") {
-          printData(io, format, made);
+          printData(io, format, created);
           return;
         }
         if (format === "name") {
-          io.out(`${made.token}\n`);
+          io.out(`${created.token}\n`);
           return;
         }
         const where = options.uses === 1 ? "the new host" : `each of ${options.uses} new hosts`;
-        io.err(`Run this as root on ${where} (valid until ${made.expiresAt}):\n`);
+        io.err(`Run this as root on ${where} (valid until ${created.expiresAt}):\n`);
         const id = names.includes("*") ? "" : ` --id ${names}`;
-        io.out(`duck-agent join ${forShell(made.addresses)}${id} --token ${made.token}\n`);
+        io.out(`duck-agent join ${quoteAddresses(created.addresses)}${id} --token ${created.token}\n`);
       }),
     );
 

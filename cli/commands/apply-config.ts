@@ -8,35 +8,39 @@ import { paint } from "../output/paint.js";
 import { printOne } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
 
-/** A text, or the revision that had it. */
-type Wish = { readonly reason: string } & (
+/** The configuration to apply: YAML text, or an earlier revision. */
+type ConfigInput = { readonly reason: string } & (
   | { readonly yaml: string; readonly fileName: string }
   | { readonly revertTo: bigint }
 );
 
-type Choices = {
+type ApplyChoices = {
   readonly isDryRun: boolean;
   readonly ifRevision: number | undefined;
   readonly isAgreed: boolean;
-  /** Where somebody can be, also when little is lost. */
-  readonly isAlwaysAsked?: boolean;
+  /** Prompt in an interactive session even if nothing important is removed. */
+  readonly alwaysPrompts?: boolean;
 };
 
 /** Shows what a configuration changes and, unless it is a dry run, applies it. */
-export async function applyWish(session: CliSession, wish: Wish, options: Choices): Promise<void> {
-  const mustAsk = !options.isDryRun && !options.isAgreed;
-  const ifRevision = mustAsk ? await confirm(session, wish, options) : options.ifRevision;
+export async function confirmAndApply(
+  session: CliSession,
+  input: ConfigInput,
+  options: ApplyChoices,
+): Promise<void> {
+  const mustConfirm = !options.isDryRun && !options.isAgreed;
+  const ifRevision = mustConfirm ? await confirm(session, input, options) : options.ifRevision;
   const answer = await session.control.applyConfig(
     {
-      ...wish,
+      ...input,
       isDryRun: options.isDryRun,
       ...(ifRevision === undefined ? {} : { ifRevision: BigInt(ifRevision) }),
     },
     session.call,
   );
-  if (!mustAsk) printWarnings(session, answer);
-  if (answer.isRepeated && isForPeople(session)) {
-    // The first answer was lost with its leader, and what changed with it.
+  if (!mustConfirm) printWarnings(session, answer);
+  if (answer.isRepeated && isTableFormat(session)) {
+    // This is the response to a retry. The first response, which listed the changes, was lost.
     session.io.err(`Applied as revision ${answer.revision}\n`);
     return;
   }
@@ -48,26 +52,26 @@ export async function applyWish(session: CliSession, wish: Wish, options: Choice
 }
 
 /**
- * Asks before clusters go, most of the nodes of one, or its primary.
- * @returns The revision that was agreed on: nobody may have changed it since.
- * @throws ClusterduckError COMMAND_FAILED when the answer is not yes, INVALID_ARGUMENT where nobody can be asked.
+ * Prompts before removing a cluster, most of its nodes, or its primary.
+ * @returns The revision that the user confirmed, so that the apply fails if it has changed since.
+ * @throws ClusterduckError COMMAND_FAILED if the answer is not yes, INVALID_ARGUMENT if not interactive.
  */
 async function confirm(
   session: CliSession,
-  wish: Wish,
-  { ifRevision, isAlwaysAsked = false }: Choices,
+  input: ConfigInput,
+  { ifRevision, alwaysPrompts = false }: ApplyChoices,
 ): Promise<number | undefined> {
   const { control, call, io } = session;
   const request = {
-    ...wish,
+    ...input,
     isDryRun: true,
     ...(ifRevision === undefined ? {} : { ifRevision: BigInt(ifRevision) }),
   };
   const plan = await control.applyConfig(request, call);
   printWarnings(session, plan);
   const isHarmless = plan.losses.length === 0;
-  if (plan.changes.length === 0 || (isHarmless && (io.ask === null || !isAlwaysAsked))) return ifRevision;
-  const stake = isHarmless ? "" : `This removes ${plan.losses.join(", ")}. `;
+  if (plan.changes.length === 0 || (isHarmless && (io.ask === null || !alwaysPrompts))) return ifRevision;
+  const impact = isHarmless ? "" : `This removes ${plan.losses.join(", ")}. `;
   if (io.ask === null) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
@@ -78,13 +82,13 @@ async function confirm(
     );
   }
   printPlan(session, plan);
-  const answer = await io.ask(`${stake}Type yes to apply it: `);
+  const answer = await io.ask(`${impact}Type yes to apply it: `);
   if (answer.trim() !== "yes")
     throw new ClusterduckError("COMMAND_FAILED", "Cancelled: the answer was not yes");
   return Number(plan.revision);
 }
 
-export function isForPeople({ format }: CliSession): boolean {
+export function isTableFormat({ format }: CliSession): boolean {
   return format === "table" || format === "wide";
 }
 
@@ -94,7 +98,7 @@ export function printWarnings({ io }: CliSession, plan: ApplyConfigResponse): vo
 
 export function printPlan(session: CliSession, plan: ApplyConfigResponse): void {
   const { io } = session;
-  if (plan.changes.length === 0 && isForPeople(session)) {
+  if (plan.changes.length === 0 && isTableFormat(session)) {
     io.err("No changes\n");
     return;
   }
@@ -105,13 +109,13 @@ export function printPlan(session: CliSession, plan: ApplyConfigResponse): void 
     forPeople: () =>
       [
         ...plan.changes.map((change) => formatChange(change, io)),
-        ...plan.balancers.map((balancer) => formatPrice(balancer, io)),
+        ...plan.balancers.map((balancer) => formatImpact(balancer, io)),
       ].join(""),
   });
 }
 
-/** What it means for the proxies, before it is done. */
-function formatPrice(change: BalancerChange, io: CliIo): string {
+/** Describes how the proxies would apply a change. `price` is the proto's name for the apply method. */
+function formatImpact(change: BalancerChange, io: CliIo): string {
   const { name, type, price, problems, connections, patience } = change;
   if (price === "refused")
     return paint(`! load balancer ${name} cannot be rendered: ${problems.join("; ")}\n`, "red", io);
@@ -121,7 +125,7 @@ function formatPrice(change: BalancerChange, io: CliIo): string {
       "yellow",
       io,
     );
-  // Whose connections, and for how long, nobody knows here.
+  // For a template, the effect on open connections is unknown.
   if (type === "template") return `> load balancer ${name}: rewrites its files and runs its reload command\n`;
   const latest = patience === "" ? "or time out" : `for up to ${patience}`;
   const how =

@@ -1,7 +1,4 @@
-/**
- * The commands that ask a coordinator, in one file of the built program: to open a dozen small ones takes longer than
- * to read what they hold.
- */
+/** Bundles the commands that call a coordinator into one chunk, which loads faster than a dozen small files. */
 export * from "./access.js";
 export * from "./agents.js";
 export * from "./checks.js";

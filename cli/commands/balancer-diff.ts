@@ -3,14 +3,14 @@ import { createTwoFilesPatch } from "diff";
 import { readConfigArgument } from "../input/read-text.js";
 import type { CliSession } from "../client/session.js";
 
-/** What proxies would be told otherwise with another configuration of the tier, as a unified diff. */
-export async function showDifference(
+/** Prints a unified diff of how a configuration file would change a load balancer's rendered configuration. */
+export async function printBalancerDiff(
   { control, call, io }: CliSession,
   name: string,
   file: string,
 ): Promise<void> {
   const yaml = await readConfigArgument(file, io);
-  // Tells whether there is such a balancer.
+  // Fails if the load balancer does not exist.
   await control.listBalancers({ name }, call);
   const plan = await control.applyConfig({ yaml, isDryRun: true, withRendered: true }, call);
   const change = plan.balancers.find((balancer) => balancer.name === name);

@@ -4,10 +4,10 @@ import type { CliIo } from "../io.js";
 import { generationWord } from "../output/listings.js";
 import { paintState } from "../output/paint.js";
 
-/** What each proxy of a balancer runs, a line each. */
+/** One status line for each proxy of a load balancer. */
 export function balancerLines(balancer: Balancer, io: CliIo): readonly string[] {
   return balancer.proxies.map((proxy) => {
-    // How an Envoy took it knows only the coordinator that it asks.
+    // For Envoy, only the coordinator that it is connected to knows the apply method.
     const method = APPLY_METHOD_TEXT[proxy.method];
     const how = method === undefined ? "" : `, applied ${method} in ${proxy.durationMs.toFixed(0)} ms`;
     const generation = proxy.acknowledged === "" ? "" : `, generation ${generationWord(proxy.acknowledged)}`;

@@ -108,7 +108,7 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
     .action((name: string, { diff }: { diff?: string }, command: Command) =>
       inSession(context, command, async (session) => {
         if (diff !== undefined) {
-          const { showDifference } = await import("./balancer-diff.js");
+          const { printBalancerDiff: showDifference } = await import("./balancer-diff.js");
           await showDifference(session, name, diff);
           return;
         }

@@ -42,7 +42,7 @@ export function defineBootstrap(bootstrap: Command, context: CommandContext): vo
             { hint: "duckctl balancers list" },
           );
         }
-        // Coordinators of an older version do not say it, and know no Envoy with files.
+        // Older coordinators leave `deliver` empty, and support only ADS for Envoy.
         if (balancer.deliver !== "ads" && balancer.deliver !== "") {
           throw new ClusterduckError(
             "INVALID_ARGUMENT",
@@ -50,18 +50,20 @@ export function defineBootstrap(bootstrap: Command, context: CommandContext): vo
           );
         }
         const { coordinators } = await control.listCoordinators({}, call);
-        const places = coordinators.flatMap(({ address }) => (address === "" ? [] : [parseAddress(address)]));
-        // Coordinators are beyond loopback with TLS only.
+        const addresses = coordinators.flatMap(({ address }) =>
+          address === "" ? [] : [parseAddress(address)],
+        );
+        // A coordinator only listens on a non-loopback address if it uses TLS.
         const needsTls =
-          places.some((place) => place.kind === "tcp" && !isLoopbackHost(place.host)) ||
+          addresses.some((address) => address.kind === "tcp" && !isLoopbackHost(address.host)) ||
           tlsOf(options, io.env, await contextOf(options, io.env)) !== null;
         const tlsFolder = options.tls ?? (needsTls ? DEFAULT_TLS_FOLDER : null);
         io.out(
           envoyBootstrap({
             balancer: name,
             proxy: options.id,
-            coordinators: places.map((place) =>
-              tlsFolder === null ? placeOnThisHost(place) : formatAddress(place),
+            coordinators: addresses.map((address) =>
+              tlsFolder === null ? localXdsAddress(address) : formatAddress(address),
             ),
             admin: balancer.admin === "" ? null : balancer.admin,
             tlsFolder,
@@ -71,8 +73,8 @@ export function defineBootstrap(bootstrap: Command, context: CommandContext): vo
     );
 }
 
-/** What Envoys are told is not for everybody on the host, and so not to be had at a port without TLS. */
-function placeOnThisHost(place: Address): string {
-  const path = socketInsteadOf(place);
-  return path === null ? formatAddress(place) : `unix:${path}`;
+/** Without TLS, xDS is served on a Unix socket only: any local user could read it from a TCP port. */
+function localXdsAddress(address: Address): string {
+  const path = socketInsteadOf(address);
+  return path === null ? formatAddress(address) : `unix:${path}`;
 }

@@ -3,20 +3,20 @@ import type { Command } from "commander";
 import type { GlobalOptions, CliSession } from "../client/session.js";
 import type { CliIo } from "../io.js";
 
-/** What commands are built with. */
+/** Passed to every function that defines a command. */
 export type CommandContext = {
   readonly io: CliIo;
-  /** The exit code of the command that ran, when it is not 0 and nothing was thrown. */
+  /** Sets a non-zero exit code without throwing an error. */
   readonly exit: (code: number) => void;
 };
 
-/** Runs `work` in a session with a coordinator, with the command's global options. */
+/** Runs `work` in a session with the coordinators, using the command's global options. */
 export async function inSession(
   context: CommandContext,
   command: Command,
   work: (session: CliSession) => Promise<void>,
 ): Promise<void> {
-  // Whoever asks for help or completion asks no coordinator.
+  // Imported lazily, because help and completion need no gRPC client.
   const { withSession } = await import("../client/open-session.js");
   await withSession(context.io, command.optsWithGlobals<GlobalOptions>(), work);
 }

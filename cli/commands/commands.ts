@@ -3,19 +3,19 @@ import type { Command } from "commander";
 import type { CommandContext } from "./command.js";
 import { pathOf } from "./examples.js";
 
-/** What the top-level help says of a command, and where its rest is: options, subcommands and what it does. */
-type Outline = {
-  /** Its name, and arguments where the top-level help should show them. */
+/** A command's entry in the top-level help, and the loader for its options, subcommands and action. */
+type CommandStub = {
+  /** The name, plus the arguments if the top-level help should show them. */
   readonly usage: string;
   readonly alias?: string;
   readonly description: string;
   readonly isHidden?: true;
-  /** Loaded when it is called, for nobody should wait for the other commands. */
+  /** Called only when the command is invoked, to keep startup fast. */
   readonly load: () => Promise<(command: Command, context: CommandContext) => void>;
 };
 
-/** By their heading in the top-level help, in its order. */
-const GROUPS: Readonly<Record<string, readonly Outline[]>> = {
+/** The commands by heading, in the order of the top-level help. */
+const GROUPS: Readonly<Record<string, readonly CommandStub[]>> = {
   "Monitor and troubleshoot:": [
     {
       usage: "status",
@@ -197,30 +197,30 @@ const GROUPS: Readonly<Record<string, readonly Outline[]>> = {
   ],
 };
 
-/** Adds all commands, each as far as the top-level help tells of it. Commands added later join the last group. */
-export function outlineCommands(program: Command): void {
-  for (const [heading, outlines] of Object.entries(GROUPS)) {
+/** Registers a stub for each top-level command. Commands that are added later join the last group. */
+export function addCommandStubs(program: Command): void {
+  for (const [heading, stubs] of Object.entries(GROUPS)) {
     program.commandsGroup(heading);
-    for (const { usage, alias, description, isHidden } of outlines) {
+    for (const { usage, alias, description, isHidden } of stubs) {
       const command = program.command(usage, { hidden: isHidden === true }).description(description);
       if (alias !== undefined) command.alias(alias);
-      tellHelp(command);
+      addHelpHint(command);
     }
   }
 }
 
-/** Adds the rest of an outlined command; to be called once. Others, as subcommands, are whole. */
+/** Loads the implementation of a stub. Call it once per command. Does nothing for other commands. */
 export async function loadCommand(command: Command, context: CommandContext): Promise<void> {
-  const outline = Object.values(GROUPS)
+  const stub = Object.values(GROUPS)
     .flat()
     .find(({ usage }) => usage.split(" ")[0] === command.name());
-  if (outline === undefined || command.parent?.parent !== null) return;
-  const define = await outline.load();
+  if (stub === undefined || command.parent?.parent !== null) return;
+  const define = await stub.load();
   define(command, context);
-  command.commands.forEach(tellHelp);
+  command.commands.forEach(addHelpHint);
 }
 
-/** A wrong command line is answered as every other error is: with the next command. */
-export function tellHelp(command: Command): void {
+/** Makes usage errors end with a `try:` hint, like all other errors. */
+export function addHelpHint(command: Command): void {
   command.showHelpAfterError(`  try: ${pathOf(command)} --help`);
 }

@@ -16,10 +16,10 @@ import {
   ConfigRevisionSchema,
   GetConfigResponseSchema,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { applyWish, isForPeople, printPlan, printWarnings } from "./apply-config.js";
+import { confirmAndApply, isTableFormat, printPlan, printWarnings } from "./apply-config.js";
 import { editText } from "../input/edit-text.js";
 import { formatChange } from "../output/format-change.js";
-import { nameOf, readConfigArgument } from "../input/read-text.js";
+import { fileLabel, readConfigArgument } from "../input/read-text.js";
 import { EXIT } from "../../common/exit-code.js";
 import type { CliIo } from "../io.js";
 import { dateOf } from "./join-tokens.js";
@@ -29,7 +29,7 @@ import type { Listing } from "../output/print.js";
 import type { GlobalOptions, CliSession } from "../client/session.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
-import { readSince } from "./events.js";
+import { parseSince } from "./events.js";
 
 const DEFAULT_FILE = "/etc/clusterduck/clusterduck.yaml";
 
@@ -45,7 +45,7 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
       const { replicated } = parsed;
       refuseConflicts(replicated);
       const notes = [
-        ...formatWarnings(parsed, nameOf(file)),
+        ...formatWarnings(parsed, fileLabel(file)),
         ...attributeNotes(replicated),
         ...sharedAddressNotes(replicated),
       ];
@@ -74,11 +74,11 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
         io,
       ),
     )
-    .action(({ at }: { at?: When }, command: Command) =>
+    .action(({ at }: { at?: RevisionOrTime }, command: Command) =>
       inSession(context, command, async (session) => {
         const revision = at === undefined ? {} : { revision: await revisionAt(session, at) };
         const answer = await session.control.getConfig(revision, session.call);
-        if (isForPeople(session)) io.err(`# revision ${answer.revision}, from ${answer.source}\n`);
+        if (isTableFormat(session)) io.err(`# revision ${answer.revision}, from ${answer.source}\n`);
         printOne(io, session.format, {
           schema: GetConfigResponseSchema,
           message: answer,
@@ -108,14 +108,19 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
       whenOption("--from <revision-or-time>", "the older revision (default: the one before --to)", io),
     )
     .addOption(whenOption("--to <revision-or-time>", "the newer revision (default: the active one)", io))
-    .action((file: string | undefined, { from, to }: { from?: When; to?: When }, command: Command) =>
-      inSession(context, command, async (session) => {
-        if (file !== undefined && (from !== undefined || to !== undefined))
-          throw new ClusterduckError("INVALID_ARGUMENT", "Cannot combine a file with --from or --to");
-        const hasChanges =
-          file === undefined ? await compare(session, from, to) : await planFile(session, file);
-        if (hasChanges) context.exit(EXIT.failed);
-      }),
+    .action(
+      (
+        file: string | undefined,
+        { from, to }: { from?: RevisionOrTime; to?: RevisionOrTime },
+        command: Command,
+      ) =>
+        inSession(context, command, async (session) => {
+          if (file !== undefined && (from !== undefined || to !== undefined))
+            throw new ClusterduckError("INVALID_ARGUMENT", "Cannot combine a file with --from or --to");
+          const hasChanges =
+            file === undefined ? await compare(session, from, to) : await planFile(session, file);
+          if (hasChanges) context.exit(EXIT.failed);
+        }),
     );
 
   config
@@ -130,7 +135,7 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
       inSession(context, command, async (session) => {
         const yaml = await readConfigArgument(file, io);
         const { reason = "" } = options;
-        await applyWish(session, { yaml, fileName: nameOf(file), reason }, choicesOf(options));
+        await confirmAndApply(session, { yaml, fileName: fileLabel(file), reason }, choicesOf(options));
       }),
     );
 
@@ -139,18 +144,18 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
     .argument(
       "<revision-or-time>",
       "a revision from `config history`, or a time when it was active, such as 2h (ago)",
-      (text: string) => readSince(text, io.nowMs()),
+      (text: string) => parseSince(text, io.nowMs()),
     )
     .option("--dry-run", "show the changes without applying them")
     .addOption(ifRevisionOption())
     .option("--reason <text>", REASON)
     .option("-y, --yes", "do not ask for confirmation")
     .description("apply an earlier configuration as a new revision")
-    .action((when: When, options: ApplyOptions, command: Command) =>
+    .action((when: RevisionOrTime, options: ApplyOptions, command: Command) =>
       inSession(context, command, async (session) => {
         const { reason = "" } = options;
-        const wish = { revertTo: await revisionAt(session, when), reason };
-        await applyWish(session, wish, { ...choicesOf(options), isAlwaysAsked: true });
+        const input = { revertTo: await revisionAt(session, when), reason };
+        await confirmAndApply(session, input, { ...choicesOf(options), alwaysPrompts: true });
       }),
     );
 
@@ -180,32 +185,36 @@ function choicesOf({ dryRun, ifRevision, yes }: ApplyOptions) {
   return { isDryRun: dryRun === true, ifRevision, isAgreed: yes === true };
 }
 
-/** The seed's `edit`, which saved nothing; this one applies what was saved, or keeps the text when it is refused. */
+/** Opens the configuration in an editor and applies the result. If that fails, the edited file is kept. */
 export async function editConfig(session: CliSession, reason = ""): Promise<void> {
   const before = await session.control.getConfig({}, session.call);
   await editText(session.io, before.yaml, async (yaml) => {
     const choices = { isDryRun: false, ifRevision: Number(before.revision), isAgreed: false };
-    await applyWish(session, { yaml, fileName: "", reason }, choices);
+    await confirmAndApply(session, { yaml, fileName: "", reason }, choices);
   });
 }
 
 async function planFile(session: CliSession, file: string): Promise<boolean> {
   const yaml = await readConfigArgument(file, session.io);
-  const request = { yaml, fileName: nameOf(file), isDryRun: true };
+  const request = { yaml, fileName: fileLabel(file), isDryRun: true };
   const plan = await session.control.applyConfig(request, session.call);
   printWarnings(session, plan);
   printPlan(session, plan);
   return plan.changes.length > 0;
 }
 
-async function compare(session: CliSession, from: When | undefined, to: When | undefined): Promise<boolean> {
+async function compare(
+  session: CliSession,
+  from: RevisionOrTime | undefined,
+  to: RevisionOrTime | undefined,
+): Promise<boolean> {
   const { control, call, io, format } = session;
   const request = {
     ...(from === undefined ? {} : { from: await revisionAt(session, from) }),
     ...(to === undefined ? {} : { to: await revisionAt(session, to) }),
   };
   const answer = await control.compareConfigs(request, call);
-  if (isForPeople(session)) io.err(`# from revision ${answer.from} to ${answer.to}\n`);
+  if (isTableFormat(session)) io.err(`# from revision ${answer.from} to ${answer.to}\n`);
   printOne(io, format, {
     schema: CompareConfigsResponseSchema,
     message: answer,
@@ -228,18 +237,18 @@ const REVISIONS: Listing<typeof ConfigRevisionSchema> = {
   ],
 };
 
-type When = ReturnType<typeof readSince>;
+type RevisionOrTime = ReturnType<typeof parseSince>;
 
 function whenOption(flags: string, description: string, io: CliIo): Option {
-  return new Option(flags, description).argParser((text: string) => readSince(text, io.nowMs()));
+  return new Option(flags, description).argParser((text: string) => parseSince(text, io.nowMs()));
 }
 
-/** A revision is the index of its entry in the log. @throws ClusterduckError NOT_FOUND when nothing is known of that time. */
-async function revisionAt({ control, call }: CliSession, when: When): Promise<bigint> {
+/** A revision is a log index. @throws ClusterduckError NOT_FOUND if the history starts after that time. */
+async function revisionAt({ control, call }: CliSession, when: RevisionOrTime): Promise<bigint> {
   if ("index" in when) return BigInt(when.index);
   const { revisions } = await control.listConfigs({}, call);
-  const then = revisions.find(({ at }) => at !== undefined && timestampMs(at) <= when.atMs);
-  if (then !== undefined) return then.revision;
+  const active = revisions.find(({ at }) => at !== undefined && timestampMs(at) <= when.atMs);
+  if (active !== undefined) return active.revision;
   const time = new Date(when.atMs).toISOString();
   throw new ClusterduckError("NOT_FOUND", `The history has no configuration that was active at ${time}`, {
     hint: "duckctl config history",

@@ -7,7 +7,7 @@ import { printData, tableWidth } from "../output/print.js";
 import type { GlobalOptions } from "../client/session.js";
 import type { CommandContext } from "./command.js";
 
-/** Coordinators under names of your own, with the certificates to show them. Kept in the user's own folder. */
+/** `duckctl contexts`: named connection settings, stored in the user's configuration directory. */
 export function addContextCommands(contexts: Command, { io }: CommandContext): void {
   contexts
     .command("list")
@@ -15,8 +15,8 @@ export function addContextCommands(contexts: Command, { io }: CommandContext): v
     .description("list contexts; * marks the current one")
     .action(async (_options, command: Command) => {
       const { output } = command.optsWithGlobals<GlobalOptions>();
-      const { current, contexts: known } = await readContexts(io.env);
-      const entries = Object.entries(known);
+      const { current, contexts: saved } = await readContexts(io.env);
+      const entries = Object.entries(saved);
       if (output === "json" || output === "yaml") {
         const rows = entries.map(([name, { server, cacert, cert, key }]) => ({
           name,
@@ -48,15 +48,15 @@ export function addContextCommands(contexts: Command, { io }: CommandContext): v
     )
     .action(async (name: string, _options, command: Command) => {
       const flags = command.optsWithGlobals<GlobalOptions>();
-      const known = await readContexts(io.env);
-      const before = known.contexts[name] ?? {};
+      const saved = await readContexts(io.env);
+      const before = saved.contexts[name] ?? {};
       const token = accessTokenOf(flags, {}, before);
       if (token === undefined) tlsOf(flags, {}, before);
       const { ca, cert, key } = tlsFilesOf(flags, {}, before);
       const server = flags.server === undefined ? before.server : serversOf(flags, {}).join(",");
       const next = { server, cacert: ca, cert, key, token };
-      const contexts = { ...known.contexts, [name]: next };
-      const file = await writeContexts(io.env, { current: known.current ?? name, contexts });
+      const contexts = { ...saved.contexts, [name]: next };
+      const file = await writeContexts(io.env, { current: saved.current ?? name, contexts });
       io.err(`Saved context ${name} in ${file}\n`);
     });
 
@@ -65,10 +65,10 @@ export function addContextCommands(contexts: Command, { io }: CommandContext): v
     .argument("<name>")
     .description("make a context the current one")
     .action(async (name: string) => {
-      const known = await readContexts(io.env);
-      contextNamed(known, name);
-      await writeContexts(io.env, { ...known, current: name });
-      io.err(`Commands now go to ${known.contexts[name]?.server ?? "the coordinator on this host"}\n`);
+      const saved = await readContexts(io.env);
+      contextNamed(saved, name);
+      await writeContexts(io.env, { ...saved, current: name });
+      io.err(`Commands now go to ${saved.contexts[name]?.server ?? "the coordinator on this host"}\n`);
     });
 
   contexts
@@ -77,9 +77,9 @@ export function addContextCommands(contexts: Command, { io }: CommandContext): v
     .argument("<name>")
     .description("remove a context")
     .action(async (name: string) => {
-      const { current, contexts: known } = await readContexts(io.env);
-      contextNamed({ contexts: known }, name);
-      const { [name]: _removed, ...rest } = known;
+      const { current, contexts: saved } = await readContexts(io.env);
+      contextNamed({ contexts: saved }, name);
+      const { [name]: _removed, ...rest } = saved;
       await writeContexts(io.env, {
         ...(current === undefined || current === name ? {} : { current }),
         contexts: rest,

@@ -13,8 +13,11 @@ import { runDuckctl } from "../../test/support/duckctl.js";
 type Member = { readonly id: string; readonly role: string; readonly state: string };
 const member = (id: string, role = "follower", state = "answers"): Member => ({ id, role, state });
 
-/** A coordinator with these members, and what it was asked to remove. */
-async function tierOf(t: TestContext, coordinators: readonly (Member & { lastHeardAtMs?: number })[]) {
+/** Starts a fake coordinator that lists these members and records removals. */
+async function startCoordinator(
+  t: TestContext,
+  coordinators: readonly (Member & { lastHeardAtMs?: number })[],
+) {
   const removed: string[] = [];
   const handlers: Partial<ServiceHandlers<typeof ControlService>> = {
     listCoordinators: async () => ({
@@ -40,8 +43,12 @@ async function tierOf(t: TestContext, coordinators: readonly (Member & { lastHea
   return { duckctl, removed };
 }
 
-test("a removal after which the tier bears no further loss needs --yes where nobody can be asked", async (t) => {
-  const { duckctl, removed } = await tierOf(t, [member("c1", "leader"), member("c2"), member("c3")]);
+test("a removal that leaves no fault tolerance needs confirmation or --yes", async (t) => {
+  const { duckctl, removed } = await startCoordinator(t, [
+    member("c1", "leader"),
+    member("c2"),
+    member("c3"),
+  ]);
 
   const refused = await duckctl(["remove", "c3"]);
   assert.equal(refused.code, 2);
@@ -57,25 +64,25 @@ test("a removal after which the tier bears no further loss needs --yes where nob
   assert.deepEqual(removed, ["c3", "c2"]);
 });
 
-test("one that leaves no majority says so; one that the tier bears, and that of a learner, needs no word", async (t) => {
+test("a removal that loses the quorum says so, and a safe removal or that of a learner needs no confirmation", async (t) => {
   const ids = ["c1", "c2", "c3", "c4", "c5"];
-  const dead = await tierOf(t, [
+  const dead = await startCoordinator(t, [
     ...[member("c1", "leader"), member("c2"), member("c3", "follower", "missing")],
     ...[member("c4", "follower", "missing"), member("c9", "learner")],
   ]);
-  const well = await tierOf(t, [...ids.map((id) => member(id)), member("c9", "learner")]);
+  const healthy = await startCoordinator(t, [...ids.map((id) => member(id)), member("c9", "learner")]);
 
   assert.match(
     (await dead.duckctl(["remove", "c2"])).err,
     /\(1 healthy, quorum 2\): the quorum would be lost immediately/,
   );
   assert.equal((await dead.duckctl(["remove", "c9"])).code, 0);
-  assert.equal((await well.duckctl(["remove", "c5"])).code, 0);
-  assert.deepEqual([dead.removed, well.removed], [["c9"], ["c5"]]);
+  assert.equal((await healthy.duckctl(["remove", "c5"])).code, 0);
+  assert.deepEqual([dead.removed, healthy.removed], [["c9"], ["c5"]]);
 });
 
-test("who was never heard is listed so, and who cannot be heard from here as unknown", async (t) => {
-  const { duckctl } = await tierOf(t, [
+test('LAST-SEEN shows "never" for a missing coordinator, but not for one whose state is unknown', async (t) => {
+  const { duckctl } = await startCoordinator(t, [
     { ...member("c1", "leader"), lastHeardAtMs: Date.UTC(2026, 0, 1) },
     member("c2", "learner", "missing"),
     member("c3", "follower", "unknown"),

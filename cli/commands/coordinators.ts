@@ -8,7 +8,7 @@ import { majorityOf } from "../../common/model/majority.js";
 import { counted } from "../../common/text/plural.js";
 import { CoordinatorSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Coordinator } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { joinCommand, makeToken, validOption } from "./join-tokens.js";
+import { joinCommand, createCoordinatorToken, validOption } from "./join-tokens.js";
 import { paint, paintState } from "../output/paint.js";
 import { printData, printList, printStreamed } from "../output/print.js";
 import type { Listing } from "../output/print.js";
@@ -35,7 +35,7 @@ export const COORDINATORS: Listing<typeof CoordinatorSchema> = {
     },
     {
       header: "LAST-SEEN",
-      value: lastHeard,
+      value: lastSeen,
       isWide: true,
     },
     { header: "HTTP", value: (each) => each.httpAddress || "-", isWide: true },
@@ -43,8 +43,8 @@ export const COORDINATORS: Listing<typeof CoordinatorSchema> = {
   ],
 };
 
-/** `-`: the coordinator that was asked does not hear from it in any case. */
-function lastHeard({ lastHeardAt, state }: Coordinator): string {
+/** Returns `-` if the queried coordinator has no regular contact with this one. */
+function lastSeen({ lastHeardAt, state }: Coordinator): string {
   if (lastHeardAt !== undefined) return new Date(timestampMs(lastHeardAt)).toISOString();
   return state === "unknown" ? "-" : "never";
 }
@@ -94,8 +94,8 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
     .description("create a join token and print the command to run on the new coordinator's host")
     .action((id: string, options: { valid: number }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
-        const made = await makeToken({ control, call }, id, options.valid);
-        const { token, addresses, expiresAt } = made;
+        const created = await createCoordinatorToken({ control, call }, id, options.valid);
+        const { token, addresses, expiresAt } = created;
         if (format === "json" || format === "yaml") {
           printData(io, format, { id, token, addresses, expiresAt });
           return;
@@ -105,7 +105,7 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
           return;
         }
         io.err(`Run this on the host of ${id} (valid until ${expiresAt}):\n`);
-        io.out(`${joinCommand(made)}\n`);
+        io.out(`${joinCommand(created)}\n`);
       }),
     );
 
@@ -119,7 +119,7 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
       inSession(context, command, async (session) => {
         await confirmRemoval(session, id, options.yes === true);
         await session.control.removeCoordinator({ id }, session.call);
-        tell(session, id, "removed");
+        printResult(session, id, "removed");
       }),
     );
 
@@ -130,7 +130,7 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
     .action((id: string, _options, command: Command) =>
       inSession(context, command, async (session) => {
         await session.control.promoteCoordinator({ id }, session.call);
-        tell(session, id, "promoted");
+        printResult(session, id, "promoted");
       }),
     );
 
@@ -150,16 +150,15 @@ export function addCoordinatorCommands(coordinators: Command, context: CommandCo
     );
 }
 
-function tell({ io, format }: CliSession, id: string, what: string): void {
+function printResult({ io, format }: CliSession, id: string, what: string): void {
   if (format === "json" || format === "yaml") printData(io, format, { [what]: id });
   else io.out(format === "name" ? `${id}\n` : `coordinator ${id} ${what}\n`);
 }
 
 /**
- * Asks before the tier could bear no further loss: a removal is for good, so where nobody can answer it has to be
- * agreed to beforehand.
- * @throws ClusterduckError COMMAND_FAILED when the answer is not the coordinator's id, INVALID_ARGUMENT where nobody
- *   can be asked.
+ * Prompts if the remaining coordinators could not tolerate another failure. A removal is permanent, so a
+ * non-interactive session needs --yes.
+ * @throws ClusterduckError COMMAND_FAILED if the answer is not the id, INVALID_ARGUMENT if not interactive.
  */
 async function confirmRemoval(
   { control, call, io }: CliSession,
@@ -171,19 +170,19 @@ async function confirmRemoval(
   const voters = coordinators.filter(({ role }) => role !== "learner");
   if (!voters.some((each) => each.id === id)) return;
   const left = voters.filter((each) => each.id !== id);
-  const answering = left.filter(({ state }) => state === "answers").length;
-  const needed = majorityOf(left.length);
-  if (answering > needed) return;
+  const healthy = left.filter(({ state }) => state === "answers").length;
+  const quorum = majorityOf(left.length);
+  if (healthy > quorum) return;
   const consequence =
-    answering < needed ? "the quorum would be lost immediately" : "one more failure would lose the quorum";
-  const stake = `This leaves ${counted(left.length, "voting coordinator")} (${answering} healthy, quorum ${needed}): ${consequence}`;
+    healthy < quorum ? "the quorum would be lost immediately" : "one more failure would lose the quorum";
+  const impact = `This leaves ${counted(left.length, "voting coordinator")} (${healthy} healthy, quorum ${quorum}): ${consequence}`;
   if (io.ask === null) {
-    throw new ClusterduckError("INVALID_ARGUMENT", `Not removed: confirmation is required. ${stake}`, {
-      // Without a majority the coordinators refuse it, too.
-      hint: `add another coordinator first (duckctl coordinators add ID)${answering < needed ? "" : `; or: duckctl coordinators remove ${id} --yes`}`,
+    throw new ClusterduckError("INVALID_ARGUMENT", `Not removed: confirmation is required. ${impact}`, {
+      // Do not suggest --yes if the quorum would be lost: the coordinators reject that removal.
+      hint: `add another coordinator first (duckctl coordinators add ID)${healthy < quorum ? "" : `; or: duckctl coordinators remove ${id} --yes`}`,
     });
   }
-  const answer = await io.ask(`${stake}. Type the coordinator's ID to remove it: `);
+  const answer = await io.ask(`${impact}. Type the coordinator's ID to remove it: `);
   if (answer.trim() !== id)
     throw new ClusterduckError("COMMAND_FAILED", `Cancelled: the answer was not ${JSON.stringify(id)}`);
 }

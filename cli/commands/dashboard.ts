@@ -13,7 +13,7 @@ export function defineDashboard(dashboard: Command, context: CommandContext): vo
   dashboard.action((_options, command: Command) =>
     inSession(context, command, async ({ control, call, io, format }) => {
       const { code, httpAddress, isHttps } = await control.createSignInCode({}, call);
-      // Browsers send nobody what stands behind the #.
+      // Browsers never send the URL fragment to a server.
       const address = `${isHttps ? "https" : "http"}://${httpAddress}/#code=${code}`;
       if (format === "json" || format === "yaml") {
         printData(io, format, { address });
@@ -31,7 +31,7 @@ function hasBrowser({ isTerminal, env }: CliIo): boolean {
   return process.platform === "darwin" || (env["DISPLAY"] ?? env["WAYLAND_DISPLAY"] ?? "") !== "";
 }
 
-/** Over a file of this user's: everybody on the host can read the arguments of a command. */
+/** Passes the URL in a private file, because any user on the host can read a command's arguments. */
 function openBrowser(address: string): void {
   const file = join(ownFolder(), "dashboard.html");
   writeFileSync(file, `<!doctype html><meta http-equiv="refresh" content="0;url=${address}">`, {

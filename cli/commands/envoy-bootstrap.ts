@@ -4,15 +4,15 @@ import { parseAddress } from "../../common/model/address.js";
 import { COORDINATORS_CLUSTER } from "../../common/model/envoy-resources.js";
 import { leafFiles } from "../../common/tls/folder.js";
 
-export type BootstrapWish = {
+export type EnvoySettings = {
   readonly balancer: string;
-  /** The proxy's name in the ledger. */
+  /** The proxy name under which the coordinators track this Envoy. */
   readonly proxy: string;
-  /** Where coordinators answer: host:port. At least one. */
+  /** Coordinator addresses. Never empty. */
   readonly coordinators: readonly string[];
-  /** Where Envoy is to answer people; null: nowhere. */
+  /** Address of Envoy's admin interface. Null disables it. */
   readonly admin: string | null;
-  /** Folder with its certificates on its host; null: it speaks to its coordinators without TLS. */
+  /** Certificate directory on Envoy's host. Null if Envoy connects without TLS. */
   readonly tlsFolder: string | null;
 };
 
@@ -20,12 +20,12 @@ const OPTIONS = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
 const TLS = "envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext";
 
 /**
- * The file that an Envoy is started with: who it is, and where its coordinators are. It asks another one at once when
- * its own goes, and within a second when that one stands still. Quoted text is YAML's and JSON's alike.
+ * Renders Envoy's bootstrap file. Envoy switches to another coordinator immediately if its connection closes, and
+ * within a second if the coordinator hangs. Strings are quoted as JSON, which is valid YAML.
  */
-export function envoyBootstrap({ balancer, proxy, coordinators, admin, tlsFolder }: BootstrapWish): string {
-  const places = coordinators.map((address) => socketAddress(address));
-  const hasNames = places.some(({ host }) => isIP(host) === 0);
+export function envoyBootstrap({ balancer, proxy, coordinators, admin, tlsFolder }: EnvoySettings): string {
+  const endpoints = coordinators.map((address) => socketAddress(address));
+  const hasNames = endpoints.some(({ host }) => isIP(host) === 0);
   const lines = [
     `# Envoy bootstrap for load balancer ${balancer}. Start with: envoy -c FILE`,
     "# If several Envoys share this file, give each its own name: envoy -c FILE --service-node NAME",
@@ -61,7 +61,7 @@ export function envoyBootstrap({ balancer, proxy, coordinators, admin, tlsFolder
     `        cluster_name: ${COORDINATORS_CLUSTER}`,
     "        endpoints:",
     "          - lb_endpoints:",
-    ...places.map(({ text }) => `              - endpoint: {address: ${text}}`),
+    ...endpoints.map(({ text }) => `              - endpoint: {address: ${text}}`),
     ...(tlsFolder === null ? [] : tlsLines(balancer, tlsFolder)),
   ];
   return `${lines.join("\n")}\n`;
@@ -87,11 +87,11 @@ function tlsLines(balancer: string, folder: string): readonly string[] {
   ];
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT for what is no address. */
+/** @throws ClusterduckError INVALID_ARGUMENT for a malformed address. */
 function socketAddress(address: string): { readonly host: string; readonly text: string } {
-  const place = parseAddress(address);
-  if (place.kind === "unix") return { host: "::1", text: `{pipe: {path: ${quote(place.path)}}}` };
-  const { host, port } = place;
+  const parsed = parseAddress(address);
+  if (parsed.kind === "unix") return { host: "::1", text: `{pipe: {path: ${quote(parsed.path)}}}` };
+  const { host, port } = parsed;
   return { host, text: `{socket_address: {address: ${quote(host)}, port_value: ${port}}}` };
 }
 

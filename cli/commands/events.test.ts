@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { runDuckctl } from "../../test/support/duckctl.js";
-import { readSince } from "./events.js";
+import { parseSince } from "./events.js";
 
 const NOW_MS = Date.UTC(2026, 0, 31, 12, 0, 0);
 
-test("readSince() takes how long ago, a time, or what an event is named by", () => {
-  const read = (text: string) => readSince(text, NOW_MS);
+test("parseSince() accepts an age, a time or an event id", () => {
+  const read = (text: string) => parseSince(text, NOW_MS);
 
   assert.deepEqual(read("4711"), { index: 4711, ordinal: Infinity });
   assert.deepEqual(read("4711.2"), { index: 4711, ordinal: 2 });
@@ -18,10 +18,10 @@ test("readSince() takes how long ago, a time, or what an event is named by", () 
   assert.deepEqual(read("2026-01-31"), { atMs: NOW_MS - 43_200_000 });
 });
 
-test("--since says what would work, before anybody is asked", async () => {
+test("an invalid --since is rejected with the expected formats, before a coordinator is contacted", async () => {
   const since = (text: string) => runDuckctl(["-s", "127.0.0.1:1", "events", "--since", text]);
 
-  for (const [text, words] of [
+  for (const [text, expected] of [
     ["yesterday", /'yesterday' is invalid. expected an age \(1h, .*2026-.*an event ID/],
     ["2026-02-31T25:00:00Z", /not a valid date or time/],
     ["2999-01-01", /that time is \w+ in the future/],
@@ -29,6 +29,6 @@ test("--since says what would work, before anybody is asked", async () => {
   ] as const) {
     const { code, err } = await since(text);
     assert.equal(code, 2, text);
-    assert.match(err, words);
+    assert.match(err, expected);
   }
 });

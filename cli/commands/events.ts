@@ -28,7 +28,7 @@ type EventOptions = {
   readonly cluster?: string;
 };
 
-/** Kinds of events: `agent` stands for `agent.lost` and `agent.found`. */
+/** Event type prefixes: `agent` matches `agent.lost` and `agent.found`. */
 const TYPES = [...new Set(EVENT_TYPES.map((type) => type.replace(/\..*/, "")))];
 
 export function defineEvents(events: Command, context: CommandContext): void {
@@ -36,13 +36,13 @@ export function defineEvents(events: Command, context: CommandContext): void {
     .option("-f, --follow", "stream new events until Ctrl-C")
     .addOption(
       new Option("--since <when>", "start at a time (1h, 2026-01-31T19:24:05Z) or after an event ID")
-        .argParser((text: string) => readSince(text, context.io.nowMs()))
+        .argParser((text: string) => parseSince(text, context.io.nowMs()))
         .default(null, "all retained events"),
     )
     .addOption(
       new Option("--type <types>", "only these types, separated by commas")
         .choices(TYPES)
-        // A list, and with the full names too: the coordinator judges them.
+        // Overrides the parser of `choices` to accept lists and full type names. The coordinator validates them.
         .argParser((text: string) => text.split(",").map((type) => type.trim())),
     )
     .option("--cluster <cluster>", "only this cluster")
@@ -54,21 +54,20 @@ export function defineEvents(events: Command, context: CommandContext): void {
 type Since = EventPlace | { readonly atMs: number };
 
 const TIME = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?)?(?<zone>Z|[+-]\d\d:\d\d)?$/i;
-/** By so much the clocks of two hosts may differ. Milliseconds. */
-const AHEAD_MAX_MS = 60_000;
+const CLOCK_SKEW_MAX_MS = 60_000;
 
-/** @throws InvalidArgumentError that says what would work. */
-export function readSince(text: string, nowMs: number): Since {
-  const written = text.trim();
-  const place = readPlace(written);
-  if (place !== null) return place;
-  const atMs = TIME.test(written) ? readTime(written) : nowMs - readAgo(written);
-  if (atMs <= nowMs + AHEAD_MAX_MS) return { atMs };
+/** Parses an event id, a time or an age. @throws InvalidArgumentError */
+export function parseSince(text: string, nowMs: number): Since {
+  const trimmed = text.trim();
+  const cursor = readPlace(trimmed);
+  if (cursor !== null) return cursor;
+  const atMs = TIME.test(trimmed) ? parseTime(trimmed) : nowMs - parseAge(trimmed);
+  if (atMs <= nowMs + CLOCK_SKEW_MAX_MS) return { atMs };
   throw new InvalidArgumentError(`that time is ${formatAge(atMs - nowMs)} in the future.`);
 }
 
-/** Without a zone it is UTC, as all times that duckctl prints. */
-function readTime(text: string): number {
+/** A time without a zone is UTC, like all times that duckctl prints. */
+function parseTime(text: string): number {
   const isDay = text.length === "2026-01-31".length;
   const zone = isDay || TIME.exec(text)?.groups?.["zone"] !== undefined ? "" : "Z";
   const atMs = Date.parse(`${text.replace(" ", "T")}${zone}`);
@@ -76,7 +75,7 @@ function readTime(text: string): number {
   throw new InvalidArgumentError("that is not a valid date or time.");
 }
 
-function readAgo(text: string): number {
+function parseAge(text: string): number {
   try {
     return parseDuration(text);
   } catch {
@@ -89,7 +88,7 @@ function readAgo(text: string): number {
 function sinceRequest(since: Since | null) {
   if (since === null) return {};
   if ("atMs" in since) return { sinceTime: timestampFromMs(since.atMs) };
-  // Coordinators that know no ids go by the index, and tell again what else came of that entry.
+  // Older coordinators ignore `sinceId` and resend all events of that log entry. `follow` skips those.
   const sinceIndex = BigInt(since.ordinal === Infinity ? since.index : Math.max(0, since.index - 1));
   return { sinceIndex, sinceId: placeText(since) };
 }
@@ -99,15 +98,15 @@ async function showEvents(session: CliSession, options: EventOptions): Promise<v
   const isFollowing = options.follow === true;
   const isData = format === "json" || format === "yaml";
   const formatEvent = eventFormatter(io);
-  const kept: Event[] = [];
+  const events: Event[] = [];
   for await (const event of follow(session, options)) {
-    // A list that ends is one document; a stream is a line per event, as it comes.
-    if (isData && !isFollowing) kept.push(event);
+    // A finite list is printed as one document, a followed stream as one record per event.
+    if (isData && !isFollowing) events.push(event);
     else if (isData) printStreamed(io, format, eventData(event));
-    else if (format === "name") io.out(`${placeText(placeOf(event))}\n`);
+    else if (format === "name") io.out(`${placeText(cursorOf(event))}\n`);
     else io.out(formatEvent(event));
   }
-  if (isData && !isFollowing) printData(io, format, kept.map(eventData));
+  if (isData && !isFollowing) printData(io, format, events.map(eventData));
 }
 
 /**
@@ -118,7 +117,7 @@ function eventData(event: Event): PlainObject {
   const cloudEvent = toPlain(EventSchema, event);
   return {
     ...cloudEvent,
-    ...placeOf(event),
+    ...cursorOf(event),
     term: Number(event.term),
     at: cloudEvent["time"] ?? null,
     cluster: event.cluster,
@@ -127,11 +126,11 @@ function eventData(event: Event): PlainObject {
   };
 }
 
-/** Follows over a coordinator's restart: it resumes after the last event that it has shown. */
+/** Streams events. With --follow, reconnects after a failure and resumes after the last event. */
 async function* follow(session: CliSession, options: EventOptions): AsyncGenerator<Event> {
   const { control, call } = session;
   const isFollowing = options.follow === true;
-  // A stream without events does not tell whether anybody is there: from here on, whoever goes away comes back.
+  // Fail early if no coordinator is reachable. After this call, connection errors are retried.
   if (isFollowing) await control.getStatus({}, call);
   let { since } = options;
   while (!call.signal.aborted) {
@@ -142,13 +141,13 @@ async function* follow(session: CliSession, options: EventOptions): AsyncGenerat
       types: [...(options.type ?? [])],
     };
     try {
-      // What ends by itself must end in time; what is followed has no end.
+      // The timeout applies only to a finite listing.
       const stream = control.watchEvents(request, isFollowing ? { signal: call.signal } : call);
       for await (const { event, keptSince } of stream) {
-        if (keptSince !== undefined) tellKeptSince(session.io, keptSince);
-        if (event === undefined || (since !== null && "index" in since && !isAfter(placeOf(event), since)))
+        if (keptSince !== undefined) warnOfRetention(session.io, keptSince);
+        if (event === undefined || (since !== null && "index" in since && !isAfter(cursorOf(event), since)))
           continue;
-        since = placeOf(event);
+        since = cursorOf(event);
         yield event;
       }
     } catch (thrown) {
@@ -160,20 +159,20 @@ async function* follow(session: CliSession, options: EventOptions): AsyncGenerat
   }
 }
 
-function placeOf({ index, ordinal }: Event): EventPlace {
+function cursorOf({ index, ordinal }: Event): EventPlace {
   return { index: Number(index), ordinal };
 }
 
-function tellKeptSince(io: CliIo, time: Timestamp): void {
+function warnOfRetention(io: CliIo, time: Timestamp): void {
   const since = timestampDate(time).toISOString();
   io.err(`Events before ${since} are no longer retained\n`);
 }
 
-/** Widths of what most events hold; a longer type or subject widens the column for those that follow. */
+/** Initial column widths. A longer value widens its column for all later events. */
 const TYPE_WIDTH = 18;
 const SUBJECT_WIDTH = 32;
 
-/** Time, index, type, subject, message, in columns that stay where they are while the stream goes on. */
+/** Formats time, index, type, subject and message in columns that stay aligned while streaming. */
 function eventFormatter(io: CliIo): (event: Event) => string {
   let typeWidth = TYPE_WIDTH;
   let subjectWidth = SUBJECT_WIDTH;
@@ -182,14 +181,14 @@ function eventFormatter(io: CliIo): (event: Event) => string {
     const subject = subjectOf({ ...event, data: event.data ?? {} }) || "-";
     typeWidth = Math.max(typeWidth, event.type.length);
     subjectWidth = Math.max(subjectWidth, subject.length);
-    const words = [
+    const cells = [
       paint(at, "dim", io),
       String(event.index).padStart(INDEX_WIDTH),
       event.type.padEnd(typeWidth),
       subject.padEnd(subjectWidth),
       oneLine(event.message),
     ];
-    return `${words.join("  ")}\n`;
+    return `${cells.join("  ")}\n`;
   };
 }
 

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 
 type Example = readonly [purpose: string, line: string];
 
-/** By command, for `--help` and the man page. */
+/** Examples for `--help` and the man page, by command path. */
 export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   duckctl: [
     ["What is wrong right now?", "duckctl status"],
@@ -68,12 +68,12 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   "duckctl completion": [["Install for bash", "duckctl completion bash > /etc/bash_completion.d/duckctl"]],
 };
 
-/** `duckctl nodes list` */
+/** The full command path, such as `duckctl nodes list`. */
 export function pathOf(command: Command): string {
   return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
 }
 
-/** The end of a command's help; empty if it has no examples. */
+/** The examples section of a command's help. Empty if there are none. */
 export function examplesText(command: Command): string {
   const examples = EXAMPLES[pathOf(command)] ?? [];
   const lines = examples.flatMap(([purpose, line]) => [`  # ${purpose}`, `  ${line}`]);

@@ -10,7 +10,7 @@ import { printOne } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
 import { balancerLines } from "./balancer-lines.js";
 
-/** Who serves in a cluster, who does not, and why; what bends that, and what has changed lately. */
+/** Prints which nodes are in rotation and why, the active safeguards, and recent changes. */
 export async function explainCluster({ io, format, control, call }: CliSession, name: string): Promise<void> {
   const answer = await control.explainCluster({ name }, call);
   printOne(io, format, {
@@ -26,8 +26,8 @@ function describe(
   io: CliIo,
 ): string {
   if (cluster === undefined) return "";
-  const serving = nodes.filter((node) => node.active);
-  const resting = nodes.filter((node) => !node.active);
+  const inRotation = nodes.filter((node) => node.active);
+  const outOfRotation = nodes.filter((node) => !node.active);
   const counts = countNodes(
     nodes.map(({ state, overlay, rotationRule }) => ({
       state: stateWord(state),
@@ -48,12 +48,12 @@ function describe(
     `${paint(cluster.name, "bold", io)} (${cluster.type}): ${describeCounts(counts)}`,
     ...section(
       "In rotation",
-      serving.map((node) => nodeLine(node, io)),
+      inRotation.map((node) => nodeLine(node, io)),
       "none",
     ),
     ...section(
       "Out of rotation",
-      resting.map((node) => nodeLine(node, io)),
+      outOfRotation.map((node) => nodeLine(node, io)),
       "none",
     ),
     ...section("Safeguards", protections, "none active"),
@@ -70,7 +70,7 @@ function describe(
 function nodeLine(node: Node, io: CliIo): string {
   const role = node.role === "" ? "" : ` ${node.role}`;
   const state = `${paintState(stateWord(node.state), io)}${role} (for ${age(node.since, io)}): ${causeWords(node.cause)}`;
-  const words = [node.overlay, node.rotationReason].filter((word) => word !== "").join(", ");
+  const reasons = [node.overlay, node.rotationReason].filter((word) => word !== "").join(", ");
   const routed = node.routedRole === "" ? "" : `; ${routedWords(node.routedRole)}`;
-  return `${node.addr}  ${state}${words === "" ? "" : `; ${words}`}${routed}`;
+  return `${node.addr}  ${state}${reasons === "" ? "" : `; ${reasons}`}${routed}`;
 }

@@ -7,7 +7,7 @@ import { BallotEvidenceSchema, Outcome } from "../../proto/gen/clusterduck/v1/mo
 import { SILENT_IO } from "../io.js";
 import { evidenceLines, rotationSentence } from "./explain.js";
 
-test("no traffic goes to a node only once every proxy has taken that", () => {
+test("a node is described as receiving no traffic only after every proxy has applied the change", () => {
   const node = { rotation: "out", overlay: "", rotationReason: "", routedRole: "" };
 
   assert.equal(rotationSentence(node, []), "Out of rotation: receives no traffic");

@@ -49,17 +49,17 @@ export function defineExplain(explain: Command, context: CommandContext): void {
     );
 }
 
-function wordsOf(line: string): readonly string[] {
+function tokensOf(line: string): readonly string[] {
   return line.split(/[\s;"',]+/);
 }
 
-/** An address with its name's IP address in the place of the name. */
-function placeOf(addr: string, ip: string): string {
+/** Replaces the host name in `addr` with its resolved IP address. */
+function withResolvedIp(addr: string, ip: string): string {
   return `${ip.includes(":") ? `[${ip}]` : ip}${/:\d+$/.exec(addr)?.[0] ?? ""}`;
 }
 
 /**
- * From a word in a rendered configuration (a server's name, or its address) to the node that it stands for.
+ * Finds the node for a server name or address in a load balancer's rendered configuration.
  * @throws ClusterduckError NOT_FOUND
  */
 async function findServer(
@@ -69,21 +69,26 @@ async function findServer(
 ): Promise<{ readonly node: NodeRef; readonly line: string }> {
   const [balancer] = (await control.listBalancers({ name, withConfig: true }, call)).balancers;
   const { nodes } = await control.listNodes({}, call);
-  // What stands in a comment is no server.
+  // Comments are stripped, so that they cannot match.
   const lines = balancer?.config.split("\n").map((line) => line.replace(/(^|\s)#.*/, "").trim()) ?? [];
-  const served = nodes.filter(({ cluster }) => balancer?.clusters.includes(cluster));
-  // As everything else that we print calls it.
-  const named = served.find((node) => NODES.name(node) === word);
-  const found = lines.find((line) => wordsOf(line).includes(named?.addr ?? word));
-  // Envoy's configuration has no word for a server, and HAProxy's other ones for a socket.
+  const candidates = nodes.filter(({ cluster }) => balancer?.clusters.includes(cluster));
+  // CLUSTER/ADDR, as duckctl prints it.
+  const named = candidates.find((node) => NODES.name(node) === word);
+  const configLine = lines.find((line) => tokensOf(line).includes(named?.addr ?? word));
+  // Envoy's configuration has no server names, and HAProxy writes Unix sockets as `unix@PATH`.
   const node =
     named ??
-    served.find(({ addr }) => addr === word) ??
-    // Where a name led.
-    served.find(({ addr, facts: { ip = "" } }) => ip !== "" && placeOf(addr, ip) === word) ??
-    served.find(({ addr }) => found !== undefined && wordsOf(found).includes(addr.replace("unix:", "unix@")));
+    candidates.find(({ addr }) => addr === word) ??
+    // A host name may be rendered as its resolved IP address.
+    candidates.find(({ addr, facts: { ip = "" } }) => ip !== "" && withResolvedIp(addr, ip) === word) ??
+    candidates.find(
+      ({ addr }) => configLine !== undefined && tokensOf(configLine).includes(addr.replace("unix:", "unix@")),
+    );
   if (node !== undefined)
-    return { node, line: found === undefined ? "" : `In the configuration of ${name}: ${found}\n\n` };
+    return {
+      node,
+      line: configLine === undefined ? "" : `In the configuration of ${name}: ${configLine}\n\n`,
+    };
   throw new ClusterduckError("NOT_FOUND", `Load balancer "${name}" has no server ${JSON.stringify(word)}`, {
     hint: `duckctl balancers config ${name}`,
   });
@@ -110,7 +115,7 @@ function describe(answer: ExplainResponse, io: CliIo): string {
       paint("Decisions", "bold", io),
       ...(answer.cuts.length === 0
         ? ["  none yet"]
-        : answer.cuts.flatMap((cut, at) => cutLines(cut, at === 0, io))),
+        : answer.cuts.flatMap((decision, at) => decisionLines(decision, at === 0, io))),
     ],
     ["", paint("Actions after the last decision", "bold", io), ...consequenceLines(answer, io)],
     answer.failovers.length === 0
@@ -164,12 +169,12 @@ export function evidenceLines(evidence: readonly BallotEvidence[], io: CliIo): r
       reasonWords(each.reason),
       each.detail,
     ].filter((note) => note !== "");
-    return `  ${observerWords(each.observer)}: ${each.check} ${paintState(word, io)}${count}, ${formatMs(each.ageMs)} ago${notes.length === 0 ? "" : ` (${notes.join("; ")})`}`;
+    return `  ${observerLabel(each.observer)}: ${each.check} ${paintState(word, io)}${count}, ${formatMs(each.ageMs)} ago${notes.length === 0 ? "" : ` (${notes.join("; ")})`}`;
   });
 }
 
 /** A coordinator's own probe is the observer `coordinator:ID`; any other observer is an agent. */
-function observerWords(observer: string): string {
+function observerLabel(observer: string): string {
   return observer.startsWith("coordinator:") ? observer.replace(":", " ") : `agent ${observer}`;
 }
 
@@ -181,11 +186,11 @@ function verdictLines(ballot: Ballot | undefined, io: CliIo): readonly string[] 
       ];
 }
 
-function cutLines(cut: Cut, withBallots: boolean, io: CliIo): readonly string[] {
-  return cut.transitions.flatMap((transition) => [
-    `  decision ${cut.index} (term ${cut.term}, ${cut.decidedAt === undefined ? "" : timestampDate(cut.decidedAt).toISOString()}): ` +
+function decisionLines(decision: Cut, withVotes: boolean, io: CliIo): readonly string[] {
+  return decision.transitions.flatMap((transition) => [
+    `  decision ${decision.index} (term ${decision.term}, ${decision.decidedAt === undefined ? "" : timestampDate(decision.decidedAt).toISOString()}): ` +
       `${transitionPrefix(stateWord(transition.from), stateWord(transition.to))} ${paintState(stateWord(transition.to), io)}, ${causeWords(transition.cause)}`,
-    ...(withBallots ? transition.ballots.flatMap((ballot) => ballotLines(ballot, io)) : []),
+    ...(withVotes ? transition.ballots.flatMap((ballot) => ballotLines(ballot, io)) : []),
   ]);
 }
 

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 
-import { forShell } from "./join-tokens.js";
+import { quoteAddresses } from "./join-tokens.js";
 
-test("addresses in a command to be typed pass a shell that is strict with patterns", () => {
-  const command = `echo ${forShell(["[fd00::1]:7400", "c2:7400"])}`;
+test("quoted addresses survive a shell that fails on unmatched globs", () => {
+  const command = `echo ${quoteAddresses(["[fd00::1]:7400", "c2:7400"])}`;
 
-  const said = execFileSync("bash", ["-O", "failglob", "-c", command], { encoding: "utf8" });
+  const output = execFileSync("bash", ["-O", "failglob", "-c", command], { encoding: "utf8" });
 
-  assert.equal(said, "[fd00::1]:7400 c2:7400\n");
+  assert.equal(output, "[fd00::1]:7400 c2:7400\n");
 });

@@ -6,11 +6,11 @@ import { shellWord } from "../../common/text/shell-quote.js";
 import { durationOption } from "../input/options.js";
 import type { CliSession } from "../client/session.js";
 
-/** Long enough to go to the other host and type it in. Milliseconds. */
-const VALID_MS = 3_600_000;
+/** One hour: long enough to log in to the new host and run the join command. */
+const DEFAULT_VALID_MS = 3_600_000;
 
-export type JoinToken = {
-  /** Names it in lists. */
+export type NewJoinToken = {
+  /** The public id, shown by `tokens list`. */
   readonly id: string;
   readonly coordinator: string;
   readonly token: string;
@@ -19,14 +19,14 @@ export type JoinToken = {
 };
 
 export function validOption(): Option {
-  return durationOption("--valid <duration>", "how long the token is valid").default(VALID_MS, "1h");
+  return durationOption("--valid <duration>", "how long the token is valid").default(DEFAULT_VALID_MS, "1h");
 }
 
-export async function makeToken(
+export async function createCoordinatorToken(
   { control, call }: Pick<CliSession, "control" | "call">,
   coordinator: string,
   validMs: number,
-): Promise<JoinToken> {
+): Promise<NewJoinToken> {
   const { tokenId, token, addresses, expiresAt } = await control.createJoinToken(
     { id: coordinator, validMs },
     call,
@@ -34,21 +34,21 @@ export async function makeToken(
   return { id: tokenId, coordinator, token, addresses, expiresAt: dateOf(expiresAt) };
 }
 
-/** What to type on the new host. The token is no argument: those are seen by everybody on it. */
-export function joinCommand({ token, addresses }: JoinToken): string {
-  return `DUCK_JOIN_TOKEN=${token} duck-coordinator join ${forShell(addresses)}`;
+/** The command for the new host. It passes the token in the environment: any user can read arguments. */
+export function joinCommand({ token, addresses }: NewJoinToken): string {
+  return `DUCK_JOIN_TOKEN=${token} duck-coordinator join ${quoteAddresses(addresses)}`;
 }
 
-/** A shell takes the brackets of IPv6 for a pattern of files, and zsh then runs nothing. */
-export function forShell(addresses: readonly string[]): string {
+/** Quotes addresses, because a shell treats IPv6 brackets as a glob, and zsh fails if nothing matches. */
+export function quoteAddresses(addresses: readonly string[]): string {
   return addresses.map(shellWord).join(" ");
 }
 
-/** For hosts that are to get an agent; `names` with `*` for any characters. */
-export async function makeAgentToken(
+/** Creates a join token for agents. `names` is a pattern in which `*` matches any characters. */
+export async function createAgentToken(
   { control, call }: Pick<CliSession, "control" | "call">,
   { names, uses, validMs }: { readonly names: string; readonly uses: number; readonly validMs: number },
-): Promise<Omit<JoinToken, "coordinator">> {
+): Promise<Omit<NewJoinToken, "coordinator">> {
   const agents = { names, uses };
   const { tokenId, token, addresses, expiresAt } = await control.createJoinToken({ agents, validMs }, call);
   return { id: tokenId, token, addresses, expiresAt: dateOf(expiresAt) };

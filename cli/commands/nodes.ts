@@ -63,11 +63,11 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
     .action(
       (cluster: string, addr: string, words: string[], options: { ifAbsent?: true }, command: Command) =>
         inSession(context, command, async (session) => {
-          const written = splitNode(cluster, addr);
+          const parsed = splitNode(cluster, addr);
           const { parseAttributes } = await import("../input/attributes.js");
           const answer = await session.control.addNode(
             {
-              node: { cluster, addr: written.addr },
+              node: { cluster, addr: parsed.addr },
               attributes: parseAttributes(words, session.io),
               isIdempotent: options.ifAbsent === true,
             },
@@ -87,7 +87,7 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
     .option("--force", "remove a Redis primary even if no replica can take over")
     .addHelpText("after", `\n${NODE_HELP}`)
     .action((first: string, second: string | undefined, options: RemoveOptions, command: Command) =>
-      inSession(context, command, (session) => removeNode(session, first, second, options)),
+      inSession(context, command, (session) => runRemoveNode(session, first, second, options)),
     );
 
   addPrimaryCommands(nodes, context);
@@ -123,14 +123,14 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
     description: string,
     words: { readonly done: string; readonly unchanged: string },
   ): void {
-    const takesAway = ["disable", "drain", "maintenance", "spare"].includes(intent);
+    const setsOverride = ["disable", "drain", "maintenance", "spare"].includes(intent);
     const command = nodes
       .command(intent)
       .argument("<cluster-or-node>")
       .argument("[addr]")
       .description(description)
       .addHelpText("after", `\n${NODE_HELP}`);
-    if (takesAway) {
+    if (setsOverride) {
       command
         .option("--reason <text>", "a reason, shown with the node and in the audit log")
         .addOption(durationOption("--for <duration>", "clear the override after this time, for example 30m"))
@@ -139,7 +139,8 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
     command.action((first: string, second: string | undefined, options: IntentOptions, self: Command) =>
       inSession(context, self, async (session) => {
         const node = await resolveNode(session, first, second);
-        if (takesAway) await confirmCapacity(session, node, { verb: intent, isAgreed: options.yes === true });
+        if (setsOverride)
+          await confirmCapacity(session, node, { verb: intent, isAgreed: options.yes === true });
         const answer = await session.control.setNodeIntent(
           { node, intent, reason: options.reason ?? "", durationMs: options.for ?? 0 },
           session.call,
@@ -147,9 +148,9 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
         printChanged(
           session,
           answer,
-          `${answer.isUnchanged ? words.unchanged : words.done}${endWords(options, answer.node)}`,
+          `${answer.isUnchanged ? words.unchanged : words.done}${expiryText(options, answer.node)}`,
         );
-        if (!takesAway) warnOfOverlay(session, answer.node);
+        if (!setsOverride) warnOfOverride(session, answer.node);
       }),
     );
   }
@@ -158,15 +159,15 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
 type IntentOptions = { readonly reason?: string; readonly for?: number; readonly yes?: true };
 
 /** Repeats the duration with its unit, because a bare number is milliseconds. */
-function endWords({ for: durationMs = 0 }: IntentOptions, node: Node | undefined): string {
+function expiryText({ for: durationMs = 0 }: IntentOptions, node: Node | undefined): string {
   if (durationMs === 0) return "";
   const nowMs = Date.now();
   const endMs = node?.overlayUntil === undefined ? nowMs : timestampMs(node.overlayUntil);
   return ` for ${formatDuration(durationMs)}, until ${timeWords(endMs, nowMs)}`;
 }
 
-/** `undrain` does not end a maintenance: whoever expects traffic now should know. */
-function warnOfOverlay(session: CliSession, node: Node | undefined): void {
+/** Warns if an override remains. For example, `undrain` does not end maintenance. */
+function warnOfOverride(session: CliSession, node: Node | undefined): void {
   if (node === undefined || node.overlay === "") return;
   const reason = node.overlayReason === "" ? "" : ` (${node.overlayReason})`;
   session.io.err(
@@ -194,7 +195,7 @@ export async function showNode(
 
 type RemoveOptions = { readonly yes?: true; readonly force?: true };
 
-export async function removeNode(
+export async function runRemoveNode(
   session: CliSession,
   first: string,
   second: string | undefined,

@@ -1,10 +1,10 @@
 import { ClusterduckError } from "../../common/errors.js";
 
-/** Names what there is, where that is known. */
+/** A NOT_FOUND error that lists the existing names, if any are given. */
 export function notFound(kind: string, name: string, known: readonly string[]): ClusterduckError {
-  const there =
+  const available =
     known.length === 0 ? "" : `: the ${kind}s are ${known.map((each) => JSON.stringify(each)).join(", ")}`;
-  return new ClusterduckError("NOT_FOUND", `No ${kind} ${JSON.stringify(name)}${there}`, {
+  return new ClusterduckError("NOT_FOUND", `No ${kind} ${JSON.stringify(name)}${available}`, {
     hint: `duckctl ${kind}s list`,
   });
 }

@@ -86,10 +86,10 @@ async function promote(
 async function resync(session: CliSession, node: NodeRef, flags: ResyncFlags): Promise<void> {
   const { io, format, control, call } = session;
   let answer = await control.resyncNode({ node, isDryRun: true }, call);
-  const stake = `${counted(Number(answer.keys), "key")} of ${node.addr}`;
+  const impact = `${counted(Number(answer.keys), "key")} of ${node.addr}`;
   if (!answer.isUnchanged && flags.dryRun !== true) {
     if (flags.yes !== true)
-      await confirm(session, node, `This replaces the ${stake} with the data of ${answer.primary}`);
+      await confirm(session, node, `This replaces the ${impact} with the data of ${answer.primary}`);
     answer = await control.resyncNode({ node }, call);
   }
   const { primary, isUnchanged } = answer;
@@ -100,16 +100,16 @@ async function resync(session: CliSession, node: NodeRef, flags: ResyncFlags): P
     forPeople: () =>
       isUnchanged
         ? `${node.addr} already replicates from ${primary}\n`
-        : `${flags.dryRun === true ? "Would replace" : "Replacing"} the ${stake} with the data of ${primary}\n`,
+        : `${flags.dryRun === true ? "Would replace" : "Replacing"} the ${impact} with the data of ${primary}\n`,
   });
   if (flags.dryRun === true) io.err("Nothing was done (--dry-run)\n");
 }
 
-async function confirm({ io }: CliSession, { cluster }: NodeRef, stake: string): Promise<void> {
+async function confirm({ io }: CliSession, { cluster }: NodeRef, impact: string): Promise<void> {
   if (io.ask === null)
-    throw new ClusterduckError("INVALID_ARGUMENT", `${stake}, and needs confirmation`, {
+    throw new ClusterduckError("INVALID_ARGUMENT", `${impact}, and needs confirmation`, {
       hint: "repeat the command with --yes",
     });
-  if ((await io.ask(`${stake}. Type the cluster's name to continue: `)).trim() !== cluster)
+  if ((await io.ask(`${impact}. Type the cluster's name to continue: `)).trim() !== cluster)
     throw new ClusterduckError("COMMAND_FAILED", `Cancelled: the answer was not ${JSON.stringify(cluster)}`);
 }

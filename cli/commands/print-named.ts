@@ -5,7 +5,7 @@ import type { Listing } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
 import { notFound } from "./not-found.js";
 
-/** Prints one row of a list, with all columns. @throws ClusterduckError NOT_FOUND */
+/** Prints the row with the given name, with all columns. @throws ClusterduckError NOT_FOUND */
 export function printNamed<Desc extends DescMessage>(
   { io, format }: CliSession,
   listing: Listing<Desc>,

@@ -7,9 +7,9 @@ import { splitNode } from "../input/node-argument.js";
 import { printData } from "../output/print.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
-import { printChanged, removeNode, showNode } from "./nodes.js";
+import { printChanged, runRemoveNode, showNode } from "./nodes.js";
 
-/* The original's words for what is spelled `nodes add` and so on now: fingers and scripts know them. */
+/* Commands of the original clusterduck, such as `insert-node`, kept for existing users and scripts. */
 
 export function defineInsertNode(insertNode: Command, context: CommandContext): void {
   insertNode
@@ -37,7 +37,7 @@ export function defineDeleteNode(deleteNode: Command, context: CommandContext): 
     .option("-y, --yes", "do not ask for confirmation")
     .option("--force", "remove a Redis primary even if no replica can take over")
     .action((cluster: string, addr: string, options: { yes?: true; force?: true }, command: Command) =>
-      inSession(context, command, (session) => removeNode(session, cluster, addr, options)),
+      inSession(context, command, (session) => runRemoveNode(session, cluster, addr, options)),
     );
 }
 
@@ -69,14 +69,14 @@ export function defineEdit(edit: Command, context: CommandContext): void {
   });
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT for JSON that is not a node. */
+/** Parses an address or a JSON node. @throws ClusterduckError INVALID_ARGUMENT for invalid JSON or no `addr`. */
 function readNode(text: string): { addr: string; attributes: Record<string, AttributeValue> } {
   if (!text.trimStart().startsWith("{")) return { addr: text, attributes: {} };
   try {
     const { addr, ...attributes } = JSON.parse(text) as Record<string, AttributeValue>;
     if (typeof addr === "string") return { addr, attributes };
   } catch {
-    // Falls through to the same error: what would work is the same.
+    // Malformed JSON gets the same error as a missing `addr`.
   }
   throw new ClusterduckError(
     "INVALID_ARGUMENT",

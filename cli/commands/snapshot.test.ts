@@ -12,7 +12,7 @@ import { runDuckctl } from "../../test/support/duckctl.js";
 import { listenForTest } from "../../test/support/listening.js";
 import { runProgram } from "../../test/support/program.js";
 
-test("a snapshot takes no place of what is no regular file, whether or not a coordinator answers", async (t) => {
+test("snapshot save refuses to replace anything but a regular file, before contacting a coordinator", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "duck-snapshot-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   const [pipe, link] = [join(folder, "pipe"), join(folder, "link")];
@@ -33,7 +33,7 @@ test("a snapshot takes no place of what is no regular file, whether or not a coo
   assert.equal((await save(join(folder, "new"))).code, 4);
 });
 
-test("a snapshot that is ended on its way leaves no draft", async (t) => {
+test("an interrupted snapshot save leaves no temporary file", async (t) => {
   const folder = await temporaryFolder(t);
   const silent = createServer((socket) => socket.resume());
   const address = formatAddress((await listenForTest(t, silent)).address);

@@ -17,7 +17,7 @@ export function addSnapshotCommands(snapshot: Command, context: CommandContext):
     .description("back up the coordinators' state to a file, which is written atomically")
     .action((file: string, _options, command: Command) =>
       inSession(context, command, async (session) => {
-        await assertWritablePlace(file);
+        await assertValidTarget(file);
         const bytes = await save(session.control.saveSnapshot({}, session.call), file);
         const { io, format } = session;
         if (format === "json" || format === "yaml") {
@@ -30,41 +30,41 @@ export function addSnapshotCommands(snapshot: Command, context: CommandContext):
     );
 }
 
-/** Writes the chunks as they come, into a draft that takes the file's place when it is whole. @returns how many bytes. */
+/** Streams the chunks to a temporary file, then renames it atomically. @returns The size in bytes. */
 async function save(chunks: AsyncIterable<{ readonly chunk: Uint8Array }>, file: string): Promise<number> {
   const path = `${file}.${randomBytes(4).toString("hex")}.tmp`;
   const fail = (cause: unknown): never => {
     const why = messageOf(cause).replace(path, () => file);
     throw new ClusterduckError("COMMAND_FAILED", `Cannot write "${file}": ${why}`, { cause });
   };
-  const draft = await open(path, "wx", 0o600).catch(fail);
-  // It holds passwords, and whoever backs up every night would find more and more of them.
-  const leave = (signal: NodeJS.Signals): void => {
+  const temporary = await open(path, "wx", 0o600).catch(fail);
+  // Delete the temporary file on a signal: it contains passwords, and nightly backups would pile them up.
+  const cleanUp = (signal: NodeJS.Signals): void => {
     rmSync(path, { force: true });
     process.kill(process.pid, signal);
   };
-  process.once("SIGTERM", leave).once("SIGHUP", leave);
+  process.once("SIGTERM", cleanUp).once("SIGHUP", cleanUp);
   try {
     let bytes = 0;
     for await (const { chunk } of chunks) {
-      await draft.appendFile(chunk).catch(fail);
+      await temporary.appendFile(chunk).catch(fail);
       bytes += chunk.length;
     }
-    await draft.sync().catch(fail);
-    await assertWritablePlace(file);
+    await temporary.sync().catch(fail);
+    await assertValidTarget(file);
     await rename(path, file).catch(fail);
     return bytes;
   } finally {
-    await Promise.allSettled([draft.close(), rm(path, { force: true })]);
-    process.off("SIGTERM", leave).off("SIGHUP", leave);
+    await Promise.allSettled([temporary.close(), rm(path, { force: true })]);
+    process.off("SIGTERM", cleanUp).off("SIGHUP", cleanUp);
   }
 }
 
-/** What the system says of these names a file that nobody has heard of. */
-async function assertWritablePlace(file: string): Promise<void> {
+/** Checks the target first, because the system's errors would name the temporary file instead. */
+async function assertValidTarget(file: string): Promise<void> {
   const isFolder = async (path: string): Promise<boolean> => {
-    const found = await stat(path).catch(() => null);
-    return found?.isDirectory() === true;
+    const stats = await stat(path).catch(() => null);
+    return stats?.isDirectory() === true;
   };
   if (file.endsWith("/") || (await isFolder(file))) {
     throw new ClusterduckError("INVALID_ARGUMENT", `Cannot write "${file}": it is a directory`, {

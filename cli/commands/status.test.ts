@@ -8,7 +8,7 @@ import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { atEnd } from "../../test/support/at-end.js";
 import { runDuckctl } from "../../test/support/duckctl.js";
 
-test("status has a row for each proxy of a balancer, not for the first alone", async (t) => {
+test("status shows a row for every proxy of a load balancer", async (t) => {
   const proxies = [
     { target: "e1", state: "converged" },
     { target: "e2", state: "unreachable", error: "It is connected to no coordinator" },

@@ -8,7 +8,7 @@ import { GetStatusResponseSchema } from "../../proto/gen/clusterduck/v1/control_
 import type { GetStatusResponse, Problem } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { EXIT } from "../../common/exit-code.js";
 import type { CliIo } from "../io.js";
-import { knownWhen } from "../output/known-when.js";
+import { describeDataAge } from "../output/known-when.js";
 import { AGENTS, BALANCERS, CLUSTERS, age, perProxy } from "../output/listings.js";
 import type { Listing } from "../output/print.js";
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
@@ -43,8 +43,8 @@ export function defineStatus(status: Command, context: CommandContext): void {
           name: status.clusterId,
           forPeople: () => describeStatus(status, session.io),
         });
-        const isBad = status.problems.some((problem) => problem.severity === "error");
-        if (options.check === true && isBad) context.exit(EXIT.degraded);
+        const hasError = status.problems.some((problem) => problem.severity === "error");
+        if (options.check === true && hasError) context.exit(EXIT.degraded);
       }),
     );
 }
@@ -65,17 +65,17 @@ function watchStatus(session: CliSession): Promise<void> {
 
 function describeStatus(status: GetStatusResponse, io: CliIo): string {
   const leader = status.leaderId === "" ? paint("no leader", "red", io) : `leader ${status.leaderId}`;
-  const old = status.leaderId === "" ? `Showing stale ${knownWhen(status, io)}\n` : "";
+  const staleNote = status.leaderId === "" ? `Showing stale ${describeDataAge(status, io)}\n` : "";
   const headline = status.headline === "" ? "" : `${paint(status.headline, "bold", io)}\n`;
   const head =
     headline +
     `clusterduck ${status.version}, coordinator ${status.coordinatorId}, ${leader}, term ${status.term}, ` +
-    `index ${status.appliedIndex}, up ${formatAge(status.uptimeSeconds * 1000)}\n${old}`;
+    `index ${status.appliedIndex}, up ${formatAge(status.uptimeSeconds * 1000)}\n${staleNote}`;
   const sections = [
     section("Clusters", CLUSTERS, status.clusters, io),
     section("Load balancers", BALANCERS, perProxy(status.balancers), io),
     section("Agents", AGENTS, status.agents, io),
-    // One alone is the one that answers.
+    // A single coordinator is already named in the header.
     status.coordinators.length < 2 ? "" : section("Coordinators", COORDINATORS, status.coordinators, io),
   ];
   return [head, describeProblems(status.problems, io), recentFailovers(status, io), ...sections]

@@ -17,7 +17,7 @@ import { durationOption, parseTlsName } from "../input/options.js";
 import type { GlobalOptions } from "../client/session.js";
 import type { CommandContext } from "./command.js";
 
-/** Certificates of the tier: an authority of its own, and what it signs. Nothing here asks a coordinator. */
+/** `duckctl tls`: manages the installation's CA and certificates. Works offline, without a coordinator. */
 export function addTlsCommands(tls: Command, context: CommandContext): void {
   const { io } = context;
   defineTlsInit(tls.command("init"), context);
@@ -54,11 +54,11 @@ export function addTlsCommands(tls: Command, context: CommandContext): void {
     .argument("<file...>")
     .description("show a certificate's identity, host names and expiry")
     .action(async (files: string[], _options, self: Command) => {
-      const found = await Promise.all(files.map((file) => readCertificateFile(file)));
+      const certificates = await Promise.all(files.map((file) => readCertificateFile(file)));
       const { output } = self.optsWithGlobals<GlobalOptions>();
       if (output === "table" || output === "wide") {
-        io.out(found.map((each) => describeFound(each, io.nowMs())).join("\n"));
-      } else printCertificates(io, output, found);
+        io.out(certificates.map((each) => describeFound(each, io.nowMs())).join("\n"));
+      } else printCertificates(io, output, certificates);
     });
 
   withFolder(tls.command("list"), false)

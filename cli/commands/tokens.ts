@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
 import { JoinTokenSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { dateOf, joinCommand, makeToken, validOption } from "./join-tokens.js";
+import { dateOf, joinCommand, createCoordinatorToken, validOption } from "./join-tokens.js";
 import { printData, printList } from "../output/print.js";
 import type { Listing } from "../output/print.js";
 import { inSession } from "./command.js";
@@ -28,7 +28,7 @@ const TOKENS: Listing<typeof JoinTokenSchema> = {
   ],
 };
 
-/** Join tokens: each lets one coordinator in, once, or some agents. */
+/** `duckctl tokens`: join tokens. Each admits one coordinator, or a limited number of agents. */
 export function addTokenCommands(tokens: Command, context: CommandContext): void {
   tokens
     .command("create")
@@ -37,14 +37,14 @@ export function addTokenCommands(tokens: Command, context: CommandContext): void
     .description("create a join token for a coordinator; it is shown only once")
     .action((id: string, options: { valid: number }, command: Command) =>
       inSession(context, command, async ({ control, call, io, format }) => {
-        const made = await makeToken({ control, call }, id, options.valid);
+        const created = await createCoordinatorToken({ control, call }, id, options.valid);
         if (format === "json" || format === "yaml") {
-          printData(io, format, made);
+          printData(io, format, created);
           return;
         }
-        io.out(`${made.token}\n`);
+        io.out(`${created.token}\n`);
         if (format === "name") return;
-        io.err(`Run this on the host of ${id} (valid until ${made.expiresAt}): ${joinCommand(made)}\n`);
+        io.err(`Run this on the host of ${id} (valid until ${created.expiresAt}): ${joinCommand(created)}\n`);
       }),
     );
 

@@ -15,7 +15,7 @@ import type { CommandContext } from "./command.js";
 
 const RUNS_SHOWN = 50;
 
-const TESTED: Listing<typeof TriggerActionSchema> = {
+const TEST_RESULTS: Listing<typeof TriggerActionSchema> = {
   schema: TriggerActionSchema,
   none: "The trigger has no actions",
   name: (action) => action.does,
@@ -89,7 +89,7 @@ export function addTriggerCommands(triggers: Command, context: CommandContext): 
       inSession(context, command, async (session) => {
         const found = await findTrigger(session, name);
         const { actions } = await session.control.runTrigger({ ...found, isTest: true }, session.call);
-        printList(session.io, session.format, TESTED, actions);
+        printList(session.io, session.format, TEST_RESULTS, actions);
         if (actions.some(({ outcome }) => outcome === "failed")) context.exit(EXIT.degraded);
       }),
     );
@@ -102,23 +102,20 @@ function planOf({ actions, event }: RunTriggerResponse): string {
   return `${planned.join("\n")}\n\nEvent passed to commands and webhooks:\n${event}`;
 }
 
-/** @throws ClusterduckError NOT_FOUND, or INVALID_ARGUMENT where several clusters have one of that name. */
+/** @throws ClusterduckError NOT_FOUND, or INVALID_ARGUMENT if several clusters have a trigger of that name. */
 async function findTrigger(
   session: CliSession,
-  written: string,
+  name: string,
 ): Promise<{ readonly cluster: string; readonly trigger: string }> {
   const { triggers } = await session.control.listTriggers({}, session.call);
-  const found = triggers.filter(({ cluster, id }) => id === written || `${cluster}/${id}` === written);
+  const found = triggers.filter(({ cluster, id }) => id === name || `${cluster}/${id}` === name);
   const [only] = found;
   if (only === undefined) {
-    throw new ClusterduckError("NOT_FOUND", `No trigger ${JSON.stringify(written)} in any cluster`, {
+    throw new ClusterduckError("NOT_FOUND", `No trigger ${JSON.stringify(name)} in any cluster`, {
       hint: "duckctl triggers list",
     });
   }
   if (found.length === 1) return { cluster: only.cluster, trigger: only.id };
   const names = found.map(({ cluster, id }) => `${cluster}/${id}`).join(" or ");
-  throw new ClusterduckError(
-    "INVALID_ARGUMENT",
-    `Several clusters have a trigger "${written}": use ${names}`,
-  );
+  throw new ClusterduckError("INVALID_ARGUMENT", `Several clusters have a trigger "${name}": use ${names}`);
 }

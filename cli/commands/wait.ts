@@ -14,11 +14,11 @@ import type { CommandContext } from "./command.js";
 const NODE_CONDITIONS = ["healthy", "down", "in", "out"] as const;
 type NodeCondition = (typeof NODE_CONDITIONS)[number];
 
-/** What runs at a proxy is no entry of the log that could be awaited. */
-const LOOK_EVERY_MS = 200;
-/** The last question of a short wait gets this long all the same. */
-const ANSWER_MS = 5_000;
-const NAMED = 5;
+/** Polling is needed because a proxy's state is not a log entry that could be watched. */
+const POLL_INTERVAL_MS = 200;
+/** Minimum timeout of each request, even if the wait is about to end. */
+const REQUEST_MIN_MS = 5_000;
+const SHOWN_MAX = 5;
 
 export function defineWait(wait: Command, context: CommandContext): void {
   wait.addHelpText("after", "\nWaits for --timeout (default: 10s), then exits with code 5.");
@@ -35,11 +35,11 @@ export function defineWait(wait: Command, context: CommandContext): void {
     )
     .action((first: string, second: string | undefined, options: { for: NodeCondition }, command: Command) =>
       inSession(context, command, async (session) => {
-        await untilNone(session, context, async (call) => {
+        await pollUntilMet(session, context, async (call) => {
           const scope = await resolveScope(session, first, second);
           const { nodes } = await session.control.listNodes(scope, call);
           if (nodes.length === 0) return [`${scope.cluster} has no nodes`];
-          // Beside a primary that serves, its replicas are where they should be.
+          // Standby replicas are meant to be out of rotation while their primary is in rotation.
           const isServed =
             scope.addr === "" && options.for === "in" && nodes.some(({ rotation }) => rotation === "in");
           return nodes
@@ -61,7 +61,7 @@ export function defineWait(wait: Command, context: CommandContext): void {
     .action((name: string | undefined, options: { verbose?: true }, command: Command) =>
       inSession(context, command, async (session) => {
         let names: readonly string[] = [];
-        const isMet = await untilNone(session, context, async (call) => {
+        const isMet = await pollUntilMet(session, context, async (call) => {
           const { balancers } = await session.control.listBalancers({ name: name ?? "" }, call);
           names = balancers.map((each) => each.name);
           return balancers.flatMap(({ name: balancer, proxies, warnings }) =>
@@ -82,35 +82,35 @@ export function defineWait(wait: Command, context: CommandContext): void {
     );
 }
 
-/** A tier that is still forming has yet to take its configuration; any other knows what there is. */
-async function notThereYet({ control, call }: CliSession, thrown: unknown): Promise<readonly string[]> {
+/** Tolerates NOT_FOUND only while new coordinators have not loaded their first configuration. */
+async function tolerateStartup({ control, call }: CliSession, thrown: unknown): Promise<readonly string[]> {
   if (!(thrown instanceof ClusterduckError) || thrown.code !== "NOT_FOUND") throw thrown;
   if ((await control.getStatus({}, call)).configRevision > 0n) throw thrown;
   return [thrown.message];
 }
 
-/** Asks until nothing is missing; when the time is up, tells what is and returns false. */
-async function untilNone(
+/** Polls until no condition is unmet. On timeout, prints the unmet conditions and returns false. */
+async function pollUntilMet(
   session: CliSession,
   { exit }: CommandContext,
-  missing: (call: CliSession["call"]) => Promise<readonly string[]>,
+  check: (call: CliSession["call"]) => Promise<readonly string[]>,
 ): Promise<boolean> {
   const { call, io } = session;
   const deadlineMs = performance.now() + call.timeoutMs;
   for (;;) {
     const restMs = deadlineMs - performance.now();
-    const found = await missing({ ...call, timeoutMs: Math.max(ANSWER_MS, restMs) }).catch((thrown) =>
-      notThereYet(session, thrown),
+    const unmet = await check({ ...call, timeoutMs: Math.max(REQUEST_MIN_MS, restMs) }).catch((thrown) =>
+      tolerateStartup(session, thrown),
     );
-    if (found.length === 0) return true;
-    if (performance.now() + LOOK_EVERY_MS >= deadlineMs) {
-      const more = found.length > NAMED ? `; and ${found.length - NAMED} more` : "";
+    if (unmet.length === 0) return true;
+    if (performance.now() + POLL_INTERVAL_MS >= deadlineMs) {
+      const more = unmet.length > SHOWN_MAX ? `; and ${unmet.length - SHOWN_MAX} more` : "";
       io.err(
-        `error: Timed out after ${formatDuration(call.timeoutMs)}: ${found.slice(0, NAMED).join("; ")}${more}\n`,
+        `error: Timed out after ${formatDuration(call.timeoutMs)}: ${unmet.slice(0, SHOWN_MAX).join("; ")}${more}\n`,
       );
       exit(EXIT.degraded);
       return false;
     }
-    await delay(LOOK_EVERY_MS, undefined, { signal: call.signal });
+    await delay(POLL_INTERVAL_MS, undefined, { signal: call.signal });
   }
 }

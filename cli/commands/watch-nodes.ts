@@ -10,7 +10,7 @@ import { watch } from "../output/watch.js";
 
 type Row = { readonly node: Node; readonly isRemoved: boolean };
 
-/** Prints the nodes, then a row whenever one is added, changes or is removed. A node that stops being wanted gets a last row. */
+/** Prints the nodes, then a row for each change. A node that stops matching the filter gets one last row. */
 export function watchNodes(
   session: CliSession,
   scope: NodeRef,

@@ -2,12 +2,12 @@ export const SHELLS = ["bash", "zsh", "fish"] as const;
 export type Shell = (typeof SHELLS)[number];
 
 /*
- * Every script asks `duckctl __complete -- WORDS` with the words before the cursor, the last one being the
- * one under way (possibly empty), and gets one `word<TAB>description` per line.
+ * Each script runs `duckctl __complete -- WORDS` with the words up to the cursor. The last word is the one being typed,
+ * and may be empty. The output has one `word<TAB>description` per line.
  */
 const SCRIPTS: Readonly<Record<Shell, string>> = {
-  // Bash breaks words at colons, addresses have them: the line is split at blanks here, and what stands
-  // before the last colon is taken off the answers again.
+  // Bash splits words at colons, which addresses contain. So the script splits the line at whitespace itself, and
+  // strips everything up to the last colon from each candidate.
   bash: `_duckctl() {
   local line="\${COMP_LINE:0:COMP_POINT}" word prefix
   local -a words

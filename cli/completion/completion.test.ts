@@ -21,17 +21,17 @@ async function complete(...words: readonly string[]): Promise<readonly string[]>
   return candidates.map(({ word }) => word);
 }
 
-test("completion offers the commands that begin with what is written, and hides the internal one", async () => {
+test("completion offers the commands that match the prefix, and hides the internal one", async () => {
   assert.deepEqual(await complete("no"), ["nodes", "node-info"]);
   assert.ok(!(await complete("")).includes("__complete"));
 });
 
-test("completion offers the words of a group, also by its alias", async () => {
+test("completion offers subcommands, also after an alias", async () => {
   assert.deepEqual(await complete("nodes", "dr"), ["drain"]);
   assert.deepEqual(await complete("node", "dr"), ["drain"]);
 });
 
-test("completion offers live names where an argument stands for one", async () => {
+test("completion offers cluster, node, trigger and load balancer names as arguments", async () => {
   assert.deepEqual(await complete("clusters", "get", ""), ["web", "cache"]);
   assert.deepEqual(await complete("explain", "web/"), ["web/10.0.0.1:80", "web/10.0.0.2:80"]);
   assert.deepEqual(await complete("nodes", "drain", "web", "10.0.0.2"), ["10.0.0.2:80"]);
@@ -40,7 +40,7 @@ test("completion offers live names where an argument stands for one", async () =
   assert.deepEqual(await complete("clusters", "get", "web", ""), []);
 });
 
-test("completion passes over options and their values when it counts arguments", async () => {
+test("completion skips options and their values when it counts arguments", async () => {
   assert.deepEqual(await complete("nodes", "-o", "json", "drain", "--reason", "disk swap", "we"), [
     "web",
     "web/10.0.0.1:80",
@@ -48,20 +48,20 @@ test("completion passes over options and their values when it counts arguments",
   ]);
 });
 
-test("completion offers the values of an option that has a few", async () => {
+test("completion offers the choices of an option", async () => {
   assert.deepEqual(await complete("nodes", "list", "-o", "j"), ["json"]);
   assert.deepEqual(await complete("nodes", "list", "--state", "d"), ["degraded", "down"]);
   assert.deepEqual(await complete("completion", ""), ["bash", "zsh", "fish"]);
 });
 
-test("completion offers a command's options and those above it", async () => {
+test("completion offers a command's own and inherited options", async () => {
   const options = await complete("nodes", "list", "--");
 
   assert.ok(options.includes("--state"));
   assert.ok(options.includes("--output"));
 });
 
-test("serverIn() finds the server that the line under way names", () => {
+test("serverIn() finds --server in a partial command line", () => {
   assert.equal(serverIn(["-s", "h:1", "nodes", ""]), "h:1");
   assert.equal(serverIn(["nodes", "--server=h:2", ""]), "h:2");
   assert.equal(serverIn(["nodes", "list", "-s"]), undefined);

@@ -10,17 +10,16 @@ export type LiveNames = {
   readonly balancers: readonly string[];
 };
 
-/** Where the rest of what can be completed comes from, when it is needed. */
+/** Lazy sources of completion candidates. */
 export type CompletionSources = {
-  /** Adds the options and subcommands of a command that is there by name. */
+  /** Loads the options and subcommands of a command stub. */
   readonly load: (command: Command) => Promise<void>;
   readonly names: () => Promise<LiveNames>;
 };
 
 /**
- * What could stand where the cursor is: subcommands, options, values of options with choices, and the names
- * of live clusters and nodes.
- * @param words The words after the program's name; the last one is under way, possibly empty.
+ * Lists the completions at the cursor: subcommands, options, option values, and cluster and node names.
+ * @param words The words after the program name. The last one is being typed, and may be empty.
  */
 export async function completionsFor(
   program: Command,
@@ -33,14 +32,14 @@ export async function completionsFor(
   return candidates.filter(({ word }) => word.startsWith(current));
 }
 
-type Place = { command: Command; positionals: readonly string[]; pendingOption: string | null };
+type Position = { command: Command; positionals: readonly string[]; pendingOption: string | null };
 
-/** Follows the words that are complete down the tree of commands. */
+/** Walks down the command tree along the completed words. */
 async function walk(
   program: Command,
   words: readonly string[],
   load: CompletionSources["load"],
-): Promise<Place> {
+): Promise<Position> {
   let command = program;
   let positionals: string[] = [];
   let pendingOption: string | null = null;
@@ -65,14 +64,14 @@ async function walk(
 
 async function candidatesAt(
   command: Command,
-  place: Omit<Place, "command"> & { current: string; names: () => Promise<LiveNames> },
+  position: Omit<Position, "command"> & { current: string; names: () => Promise<LiveNames> },
 ): Promise<readonly Candidate[]> {
-  if (place.pendingOption !== null) {
+  if (position.pendingOption !== null) {
     const choices =
-      optionsOf(command).find((option) => isNamed(option, place.pendingOption ?? ""))?.argChoices ?? [];
+      optionsOf(command).find((option) => isNamed(option, position.pendingOption ?? ""))?.argChoices ?? [];
     return choices.map((word) => ({ word, description: "" }));
   }
-  if (place.current.startsWith("-")) {
+  if (position.current.startsWith("-")) {
     return optionsOf(command)
       .filter((option) => !option.hidden)
       .map((option) => ({ word: option.long ?? option.short ?? "", description: option.description }));
@@ -80,7 +79,7 @@ async function candidatesAt(
   const visible = command.createHelp().visibleCommands(command);
   if (visible.length > 0)
     return visible.map((each) => ({ word: each.name(), description: each.description() }));
-  return argumentCandidates(command, place.positionals, place.names);
+  return argumentCandidates(command, position.positionals, position.names);
 }
 
 async function argumentCandidates(
@@ -114,13 +113,13 @@ async function argumentCandidates(
   }
 }
 
-/** What stands below a cluster in names like `cluster/name`. */
+/** The `name` parts of those `cluster/name` entries that belong to `cluster`. */
 function within(names: readonly string[], cluster: string | undefined): readonly string[] {
   const prefix = `${cluster ?? ""}/`;
   return names.filter((name) => name.startsWith(prefix)).map((name) => name.slice(prefix.length));
 }
 
-/** The server that a command line under way names: its live names are wanted. */
+/** The value of --server in a partial command line, so that names are fetched from that server. */
 export function serverIn(words: readonly string[]): string | undefined {
   for (const [at, word] of words.slice(0, -1).entries()) {
     if (word === "-s" || word === "--server") return words[at + 1];
@@ -134,7 +133,7 @@ function takesValue(command: Command, word: string): boolean {
   return optionsOf(command).some((option) => isNamed(option, word) && (option.required || option.optional));
 }
 
-/** A command's own options and those of the commands above it. */
+/** A command's own options and those of its parents. */
 function optionsOf(command: Command): Command["options"] {
   return command.parent === null ? command.options : [...command.options, ...optionsOf(command.parent)];
 }

@@ -4,19 +4,19 @@ import { resolveConnection } from "../client/connection.js";
 import type { ConnectionSettings } from "../client/connection.js";
 import { createTierClient } from "../client/tier-client.js";
 
-/** A shell waits for us at every Tab: live names come at once or not at all. Milliseconds. */
+/** Short, because the shell blocks on every Tab. */
 const NAMES_TIMEOUT_MS = 700;
 
-/** Names of what lives, for completion; empty when no coordinator answers in time. */
+/** Fetches resource names for completion. The lists are empty if no coordinator responds in time. */
 export async function liveNames(io: CliIo, server: string | undefined): Promise<LiveNames> {
   try {
-    return await askNames(await resolveConnection(server === undefined ? {} : { server }, io.env));
+    return await fetchNames(await resolveConnection(server === undefined ? {} : { server }, io.env));
   } catch {
     return { clusters: [], nodes: [], triggers: [], balancers: [] };
   }
 }
 
-async function askNames(connection: ConnectionSettings): Promise<LiveNames> {
+async function fetchNames(connection: ConnectionSettings): Promise<LiveNames> {
   const client = createTierClient(connection, { isStale: true });
   const call = { timeoutMs: NAMES_TIMEOUT_MS };
   try {

@@ -2,10 +2,10 @@ import type { CliIo } from "../io.js";
 import { withSession } from "../client/open-session.js";
 import type { GlobalOptions } from "../client/session.js";
 
-/** The advice is useful without the address, so nobody should wait long for it. Milliseconds. */
+/** Short, because the advice is useful even without the replica's address. */
 const TIMEOUT_MS = 3_000;
 
-/** The replica that a failover would promote; null if there is none, or the coordinators cannot say. */
+/** The replica that a failover would promote. Null if there is none, or if the request fails. */
 export function findReplica(io: CliIo, options: GlobalOptions, cluster: string): Promise<string | null> {
   return withSession(
     io,

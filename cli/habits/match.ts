@@ -1,7 +1,7 @@
 import { NOUNS } from "./table.js";
 
 export type Match = {
-  /** By placeholder: `$NODE`. */
+  /** The matched words by placeholder, such as `$NODE`. */
   readonly values: Readonly<Record<string, readonly string[]>>;
   readonly rest: readonly string[];
 };
@@ -29,7 +29,7 @@ export function fill(target: string, { values }: Match): readonly string[] {
   return target.split(" ").flatMap((word) => values[word] ?? word);
 }
 
-/** How many words the token matches; 0: none. */
+/** The number of words that the token matches, or 0. */
 function lengthOf(token: string, [first, second]: readonly string[]): number {
   if (token === "NAME") return isArgument(first) ? 1 : 0;
   if (token === "NODE") return isAddress(first) ? 1 : isArgument(first) && isAddress(second) ? 2 : 0;
@@ -42,7 +42,7 @@ function pluralOf(word: string = ""): string {
   return word.toLowerCase().replace(/s?$/, "s");
 }
 
-/** `-` is standard input. */
+/** A lone `-` means standard input and is not a flag. */
 function isArgument(word: string | undefined): word is string {
   return word !== undefined && (word === "-" || !word.startsWith("-"));
 }

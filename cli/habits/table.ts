@@ -38,8 +38,8 @@ export const FLAGS: Readonly<Record<string, string>> = {
 };
 
 /**
- * Run immediately. They are read-only, or another spelling of the same duckctl command: a command of another tool
- * that changes something belongs in ADVICE, because the change is never exactly the same.
+ * Aliases run immediately, so each is read-only or another spelling of the same duckctl command. Another tool's
+ * mutating command belongs in ADVICE, because the effect is never exactly the same.
  */
 export const ALIASES: readonly (readonly [pattern: string, target: string])[] = [
   ["get nodes NODE", "nodes get $NODE"],

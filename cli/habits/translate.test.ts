@@ -94,14 +94,14 @@ const ADVISED: Readonly<Record<string, string>> = {
   "cordon a:1 --context prod": "--context prod nodes drain a:1",
 };
 
-test("habits from other tools become valid duckctl commands with the user's arguments", async () => {
+test("commands of other tools become valid duckctl commands with the user's arguments", async () => {
   for (const [typed, line] of Object.entries(RUN)) {
     assert.deepEqual(await translated(typed.split(" ")), { kind: "alias", args: line.split(" ") }, typed);
     await parseDuckctl(line.split(" "));
   }
 });
 
-test("a habit that would change something is answered with the exact commands", async () => {
+test("a mutating command of another tool is not run, and the equivalent duckctl commands are suggested", async () => {
   for (const [typed, lines] of Object.entries(ADVISED)) {
     const advice = await translated(typed.split(" "));
 

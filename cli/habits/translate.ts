@@ -1,4 +1,4 @@
-/** Translates a command line that duckctl has rejected. A valid command never gets here, so none changes its meaning. */
+/** Maps kubectl, Consul and similar syntax to duckctl. Only rejected command lines get here, never valid ones. */
 import type { Command } from "commander";
 
 import { shellQuote } from "../../common/text/shell-quote.js";
@@ -9,21 +9,21 @@ export type Translation =
   | { readonly kind: "alias"; readonly args: readonly string[] }
   | { readonly kind: "advice"; readonly reason: string; readonly commands: readonly string[] };
 
-export type Rejected = {
+export type RejectedCommand = {
   readonly args: readonly string[];
-  /** For its global options. */
+  /** Used to recognize global options. */
   readonly program: Command;
   readonly isUnknownCommand: boolean;
   /** The address of a cluster's best replica; null if it is not known. */
   readonly findReplica: (cluster: string) => Promise<string | null>;
 };
 
-/** People write these after a noun, too: `nodes describe`. */
+/** Verbs that users also type after the noun, as in `nodes describe`. */
 const VERBS: ReadonlySet<string> = new Set(["get", "describe", "show", "create", "add", "edit"]);
 
-/** Null: no habit matches. */
-export async function translate(rejected: Rejected): Promise<Translation | null> {
-  const args = withOwnFlags(rejected.args);
+/** Returns null if no alias or advice matches. */
+export async function translate(rejected: RejectedCommand): Promise<Translation | null> {
+  const args = translateFlags(rejected.args);
   if (args.some((word, at) => word !== rejected.args[at]) || args.length < rejected.args.length)
     return { kind: "alias", args };
   const { globals, words: typed } = split(args, rejected.program);
@@ -36,7 +36,7 @@ export async function translate(rejected: Rejected): Promise<Translation | null>
     const filled = { ...found, values: { ...found.values, $REPLICA: [replica ?? "ADDR"] } };
     const commands = targets.map((target, at) => {
       const [program = "", ...own] = fill(target, filled);
-      // Without them the command would go to another server.
+      // Repeat the global options, or the suggested command could go to another server.
       const connection = program === "duckctl" ? withoutToken(globals) : [];
       const rest = at === targets.length - 1 ? found.rest : [];
       return [program, ...connection, ...own, ...rest].map(quote).join(" ");
@@ -50,7 +50,7 @@ export async function translate(rejected: Rejected): Promise<Translation | null>
   return null;
 }
 
-function withOwnFlags(args: readonly string[]): readonly string[] {
+function translateFlags(args: readonly string[]): readonly string[] {
   return args.flatMap((word) => {
     const flag = Object.keys(FLAGS).find((key) => (key.endsWith("=") ? word.startsWith(key) : word === key));
     if (flag === undefined) return [word];
@@ -58,7 +58,7 @@ function withOwnFlags(args: readonly string[]): readonly string[] {
   });
 }
 
-/** Global options may stand anywhere before `--`. */
+/** Separates the global options, which may appear anywhere before `--`. */
 function split(
   args: readonly string[],
   { options }: Command,
@@ -85,7 +85,7 @@ function normalised(words: readonly string[], isUnknownCommand: boolean): readon
   return VERBS.has(verb) ? [verb, noun, ...rest] : words;
 }
 
-/** Error output ends up in logs. */
+/** Masks the token, because error output ends up in logs. */
 function withoutToken(globals: readonly string[]): readonly string[] {
   return globals.map((word, at) =>
     globals[at - 1] === "--token" ? "TOKEN" : word.replace(/^--token=.*/s, "--token=TOKEN"),

@@ -33,11 +33,11 @@ test("parseAttributes() keeps numbers and true/false as text where only text fit
   });
 });
 
-test("parseAttributes() keeps digits that a number could not hold", () => {
+test("parseAttributes() keeps a number as text if it would lose precision", () => {
   assert.deepEqual(parseAttributes(["id=12345678901234567890"]), { id: "12345678901234567890" });
 });
 
-test("parseAttributes() refuses what is no attribute, with what would work", () => {
+test("parseAttributes() rejects malformed and duplicate attributes", () => {
   assert.throws(() => parseAttributes(["weight"]), {
     code: "INVALID_ARGUMENT",
     message: /NAME=VALUE, for example weight=10/,
@@ -55,7 +55,7 @@ test("parseAttributes() refuses control characters before anything is sent", () 
   }
 });
 
-test("parseAttributes() refuses the one name that would vanish on the way", () => {
+test("parseAttributes() rejects __proto__, which an object would drop", () => {
   assert.throws(() => parseAttributes(["__proto__=5"]), /"__proto__=5": this name is reserved/);
   assert.deepEqual(parseAttributes(["constructor=5"]), { constructor: 5 });
 });

@@ -6,9 +6,8 @@ import type { CliIo } from "../io.js";
 export type AttributeValue = string | number | boolean;
 
 /**
- * Reads `weight=10 backup=true comment="the new one"`. The values get the types that they would have in a file.
- * @throws ClusterduckError INVALID_ARGUMENT for what has no `=`, names an attribute twice or as no object can,
- * or is not one line.
+ * Parses `weight=10 backup=true comment="the new one"`. Values get the same types as in a YAML file.
+ * @throws ClusterduckError INVALID_ARGUMENT for a missing `=`, a duplicate or reserved name, or control characters.
  */
 export function parseAttributes(
   words: readonly string[],
@@ -24,7 +23,7 @@ export function parseAttributes(
         `Invalid attribute ${JSON.stringify(word)}: expected NAME=VALUE, for example weight=10`,
       );
     }
-    // They end up in proxies' files and commands' environments, a line each.
+    // Attributes are written to proxy configurations and command environments, one per line.
     if (/\p{Cc}/u.test(word)) {
       throw new ClusterduckError(
         "INVALID_ARGUMENT",

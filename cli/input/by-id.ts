@@ -1,6 +1,6 @@
 import { ClusterduckError } from "../../common/errors.js";
 
-/** The one that is asked for; without an id the newest. @throws ClusterduckError NOT_FOUND */
+/** Finds the item with `id`, or the newest one if `id` is undefined. @throws ClusterduckError NOT_FOUND */
 export function byId<Item extends { readonly id: string }>(
   newestFirst: readonly Item[],
   id: string | undefined,

@@ -4,9 +4,9 @@ import { counted } from "../../common/text/plural.js";
 import type { CliSession } from "../client/session.js";
 
 /**
- * Asks before more than half of a cluster's active nodes would be out of rotation. Where nobody can
- * answer it says so on standard error and goes on: scripts mean what they say.
- * @throws ClusterduckError COMMAND_FAILED when the answer is not the cluster's name.
+ * Prompts before fewer than half of a cluster's nodes would remain in rotation. A non-interactive session only gets a
+ * warning, so that scripts are not blocked.
+ * @throws ClusterduckError COMMAND_FAILED if the answer is not the cluster's name.
  */
 export async function confirmCapacity(
   session: CliSession,
@@ -15,16 +15,16 @@ export async function confirmCapacity(
 ): Promise<void> {
   if (request.isAgreed) return;
   const { nodes } = await session.control.listNodes({ cluster: node.cluster }, session.call);
-  const isLosing = nodes.some((each) => each.addr === node.addr && each.active);
+  const isInRotation = nodes.some((each) => each.addr === node.addr && each.active);
   const left = nodes.filter((each) => each.active && each.addr !== node.addr).length;
-  if (!isLosing || left * 2 >= nodes.length) return;
-  const stake = `This leaves ${left} of ${counted(nodes.length, "node")} of cluster "${node.cluster}" in rotation`;
+  if (!isInRotation || left * 2 >= nodes.length) return;
+  const impact = `This leaves ${left} of ${counted(nodes.length, "node")} of cluster "${node.cluster}" in rotation`;
   if (session.io.ask === null) {
-    session.io.err(`warning: ${stake}\n`);
+    session.io.err(`warning: ${impact}\n`);
     return;
   }
   const answer = await session.io.ask(
-    `${stake}. Type the cluster's name to confirm (${request.verb} ${node.addr}): `,
+    `${impact}. Type the cluster's name to confirm (${request.verb} ${node.addr}): `,
   );
   if (answer.trim() !== node.cluster) {
     throw new ClusterduckError(

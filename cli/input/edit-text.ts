@@ -8,9 +8,9 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { CliIo } from "../io.js";
 
 /**
- * Opens a text in $VISUAL or $EDITOR and hands what was saved to `save`. When `save` throws, the edited file
- * is kept and named, so that no work is lost.
- * @throws ClusterduckError COMMAND_FAILED without an editor, or when it fails.
+ * Opens `before` in $VISUAL or $EDITOR and passes the result to `save`. If `save` throws, the edited file is kept and
+ * its path is printed, so that no work is lost.
+ * @throws ClusterduckError COMMAND_FAILED if no editor is set, or if it fails.
  */
 export async function editText(
   io: CliIo,

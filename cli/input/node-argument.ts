@@ -4,9 +4,8 @@ import type { NodeRef } from "../../common/model/node.js";
 import type { CliSession } from "../client/session.js";
 
 /**
- * A node as people write it: `web 10.0.0.1:80`, `web/10.0.0.1:80`, or the address alone where only one
- * cluster has it.
- * @throws ClusterduckError INVALID_ARGUMENT or NOT_FOUND that says what would work.
+ * Resolves `web 10.0.0.1:80`, `web/10.0.0.1:80`, or a bare address that only one cluster has.
+ * @throws ClusterduckError INVALID_ARGUMENT, NOT_FOUND
  */
 export async function resolveNode(
   session: CliSession,
@@ -20,25 +19,25 @@ export async function resolveNode(
       { hint: "duckctl nodes list -o name" },
     );
   }
-  const written = splitNode(first, second);
-  if (written.cluster !== null) return { cluster: written.cluster, addr: written.addr };
-  const { nodes } = await session.control.listNodes({ addr: written.addr }, session.call);
+  const parsed = splitNode(first, second);
+  if (parsed.cluster !== null) return { cluster: parsed.cluster, addr: parsed.addr };
+  const { nodes } = await session.control.listNodes({ addr: parsed.addr }, session.call);
   const [only] = nodes;
   if (only !== undefined && nodes.length === 1) return { cluster: only.cluster, addr: only.addr };
   if (only === undefined) {
-    throw new ClusterduckError("NOT_FOUND", `No node ${JSON.stringify(written.addr)} in any cluster`, {
+    throw new ClusterduckError("NOT_FOUND", `No node ${JSON.stringify(parsed.addr)} in any cluster`, {
       hint: "duckctl nodes list",
     });
   }
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
-    `Node ${JSON.stringify(written.addr)} is in several clusters: use ${nodes.map((node) => `${node.cluster}/${node.addr}`).join(" or ")}`,
+    `Node ${JSON.stringify(parsed.addr)} is in several clusters: use ${nodes.map((node) => `${node.cluster}/${node.addr}`).join(" or ")}`,
   );
 }
 
 /**
- * What a list is narrowed to: nothing, a cluster, or one node. Empty parts: all.
- * @throws ClusterduckError as `resolveNode`.
+ * Resolves a list filter: everything, a cluster, or one node. An empty field matches all.
+ * @throws ClusterduckError like `resolveNode`.
  */
 export async function resolveScope(
   session: CliSession,
@@ -55,7 +54,7 @@ function isNodeText(text: string): boolean {
   return /[:/]/.test(text);
 }
 
-/** @throws ClusterduckError INVALID_ARGUMENT when the address cannot be one. */
+/** @throws ClusterduckError INVALID_ARGUMENT for a malformed address. */
 export function splitNode(
   first: string,
   second: string | undefined,

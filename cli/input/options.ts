@@ -5,12 +5,12 @@ import { bareNumberAdvice, parseDuration } from "../../common/text/duration.js";
 import { messageOf } from "../../common/errors.js";
 import { isTlsName } from "../../common/tls/identity.js";
 
-/** The embedded form and a coordinator beside us listen here. */
+/** The default address of a coordinator on this host, including an embedded one. */
 export const DEFAULT_SERVER = "127.0.0.1:7400";
 
 const warnings = new WeakMap<Option, string>();
 
-/** An option that takes a duration and gives milliseconds. */
+/** An option whose value is a duration, parsed to milliseconds. */
 export function durationOption(flags: string, description: string): Option {
   const option = new Option(flags, description);
   return option.argParser((text: string) => {
@@ -39,7 +39,7 @@ export function parseTlsName(text: string): string {
   throw new InvalidArgumentError("expected up to 128 letters, digits or any of _ . : @ -");
 }
 
-/** An option that takes a whole number from `min` on. */
+/** An option whose value is an integer of at least `min`. */
 export function countOption(flags: string, description: string, min: number): Option {
   return new Option(flags, description).argParser((text: string) => {
     const value = Number(text);

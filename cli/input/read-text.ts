@@ -16,13 +16,13 @@ export async function readText(file: string, io: CliIo): Promise<string> {
   }
 }
 
-/** As `readText`, with the size limit and the encodings of a configuration file. */
+/** Like `readText`, but with the size limit and the encodings of a configuration file. */
 export async function readConfigArgument(file: string, io: CliIo): Promise<string> {
   if (file !== "-") return readConfigText(file, "check the path, or use - for standard input");
-  return decodeConfig(Buffer.from(await io.readInput()), nameOf(file));
+  return decodeConfig(Buffer.from(await io.readInput()), fileLabel(file));
 }
 
 /** The name of a file argument in messages. */
-export function nameOf(file: string): string {
+export function fileLabel(file: string): string {
   return file === "-" ? "standard input" : file;
 }

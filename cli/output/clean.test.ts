@@ -6,10 +6,10 @@ import { clean } from "../../common/text/sanitize.js";
 import { oneLine } from "./clean.js";
 import { paint } from "./paint.js";
 
-/** Writes the clipboard, hides text, goes back over the line, and does the same with one character for the escape. */
+/** Sequences that write the clipboard, hide text and overwrite the line, a C1 escape, and a bidi override. */
 const HOSTILE = "\u001b]52;c;aGk=\u0007 \u001b[8m \rok \b \u009b2J \u202e";
 
-test("nothing that a terminal obeys is left of foreign text", () => {
+test("all terminal control sequences in untrusted text are escaped", () => {
   for (const hasColours of [true, false]) {
     const text = clean(HOSTILE, { hasColours });
 
@@ -18,7 +18,7 @@ test("nothing that a terminal obeys is left of foreign text", () => {
   }
 });
 
-test("colours, lines and tabs stay, and JSON means the same", () => {
+test("colours, newlines and tabs are kept, and JSON keeps its value", () => {
   const io = { hasColours: true };
   const painted = `${paint("a", "red", io)}\t${paint("b", "bold", io)}\r\n${paint("c", "dim", io)}\n`;
 
@@ -27,14 +27,14 @@ test("colours, lines and tabs stay, and JSON means the same", () => {
   assert.equal(JSON.parse(clean(JSON.stringify(HOSTILE), io)), HOSTILE);
 });
 
-test("duckctl's errors and questions are clean, whatever their words came from", async () => {
+test("duckctl's error messages are sanitized, even if they quote user input", async () => {
   const { err } = await runDuckctl(["status", "-s", `${HOSTILE}\u001b[31m:1`], { hasColours: true });
 
   assert.match(err, /^error: /);
   assert.match(err, /^[\u0020-\u007e\n]*$/);
 });
 
-test("oneLine() takes no longer for a text of white space", () => {
+test("oneLine() stays fast on a long run of whitespace", () => {
   assert.equal(oneLine("x\r\n  y\n z"), "x y z");
   const before = process.cpuUsage();
 

@@ -1,11 +1,11 @@
 import { clean } from "../../common/text/sanitize.js";
 import type { CliIo } from "../io.js";
 
-/** Errors and questions have no colours of ours: any that they hold came with foreign text. */
+/** duckctl never colours errors or prompts, so any colour code in them comes from untrusted text. */
 const PLAIN = { hasColours: false };
 
-/** The same terminal, which nothing unclean reaches. */
-export function cleanIo(io: CliIo): CliIo {
+/** Wraps `io` so that terminal control sequences in untrusted text are escaped. */
+export function sanitizedIo(io: CliIo): CliIo {
   const { ask } = io;
   return {
     ...io,
@@ -15,7 +15,7 @@ export function cleanIo(io: CliIo): CliIo {
   };
 }
 
-/** A text in one line, for tables and lists. */
+/** Joins the lines of a text, for tables and lists. */
 export function oneLine(text: string): string {
   const lines = text.split(/[\r\n]+/);
   return lines.length === 1 ? text : lines.map((line) => line.trim()).join(" ");

@@ -7,13 +7,13 @@ import type { CliIo } from "../io.js";
 import { age, formatValue, stateWord } from "./listings.js";
 import { paintState } from "./paint.js";
 
-/** One node for people, a fact a line. */
+/** Formats a node as `Label: value` lines. */
 export function describeNode(node: Node, io: CliIo): string {
   const until =
     node.overlayUntil === undefined ? "" : ` until ${timestampDate(node.overlayUntil).toISOString()}`;
   const why = [node.overlay, node.rotationReason].filter((word) => word !== "").join(": ");
   const reason = why === "" ? "" : ` (${why})`;
-  const facts: readonly (readonly [string, string])[] = [
+  const fields: readonly (readonly [string, string])[] = [
     ["Node", `${node.cluster}/${node.addr}`],
     ["State", `${paintState(stateWord(node.state), io)} for ${age(node.since, io)}`],
     ["Cause", causeWords(node.cause)],
@@ -28,7 +28,7 @@ export function describeNode(node: Node, io: CliIo): string {
     ),
     ...node.warnings.map((warning) => ["Warning", warning] as const),
   ];
-  const lines = facts.map(([name, value]) => `${`${name}:`.padEnd(14)}${value}`);
-  const seen = Object.entries(node.facts).map(([name, value]) => `  ${name}: ${value}`);
-  return `${[...lines, ...(seen.length > 0 ? ["Facts:", ...seen.sort()] : [])].join("\n")}\n`;
+  const lines = fields.map(([name, value]) => `${`${name}:`.padEnd(14)}${value}`);
+  const factLines = Object.entries(node.facts).map(([name, value]) => `  ${name}: ${value}`);
+  return `${[...lines, ...(factLines.length > 0 ? ["Facts:", ...factLines.sort()] : [])].join("\n")}\n`;
 }

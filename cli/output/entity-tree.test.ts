@@ -15,20 +15,20 @@ const TREE = {
   agents: {},
 };
 
-test("subtree() follows words and slashes alike", () => {
+test("subtree() accepts a path as separate arguments or with slashes", () => {
   assert.deepEqual(subtree(TREE, []).tree, TREE);
   assert.equal(subtree(TREE, ["clusters", "web", "type"]).tree, "http");
   assert.equal(subtree(TREE, ["clusters/web/type"]).tree, "http");
   assert.equal(subtree(TREE, ["/clusters/web/", "type"]).tree, "http");
 });
 
-test("subtree() finds names that hold slashes and colons", () => {
+test("subtree() finds names that contain slashes and colons", () => {
   assert.equal(subtree(TREE, ["clusters", "web", "nodes", "unix:/run/a.sock"]).tree, "down");
   assert.equal(subtree(TREE, ["clusters/web/nodes/unix:/run/a.sock"]).tree, "down");
   assert.equal(subtree(TREE, ["clusters/web/nodes/127.0.0.1:80"]).tree, "healthy");
 });
 
-test("subtree() says what there is instead, and where", () => {
+test("subtree() lists the available names if a path does not exist", () => {
   assert.throws(() => subtree(TREE, ["clusters", "api"]), {
     code: "NOT_FOUND",
     message: 'Nothing named "api" below clusters (available: web)',
@@ -38,7 +38,7 @@ test("subtree() says what there is instead, and where", () => {
   assert.throws(() => subtree(TREE, ["constructor"]), { code: "NOT_FOUND" });
 });
 
-test("leafPaths() gives paths that subtree() takes back", () => {
+test("leafPaths() returns paths that subtree() accepts", () => {
   const paths = leafPaths(TREE, []);
 
   assert.deepEqual(paths, [
@@ -50,7 +50,7 @@ test("leafPaths() gives paths that subtree() takes back", () => {
   for (const path of paths) assert.doesNotThrow(() => subtree(TREE, [path]));
 });
 
-test("formatTree() indents what is below", () => {
+test("formatTree() indents children", () => {
   assert.equal(
     formatTree(subtree(TREE, ["clusters", "web"]).tree),
     "type  http\nnodes\n  127.0.0.1:80  healthy\n  unix:/run/a.sock  down\nchecks\n  http\ntriggers\n",

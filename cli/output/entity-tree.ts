@@ -5,7 +5,7 @@ import type { Plain, PlainObject } from "../../common/wire/plain.js";
 import { stateWord } from "./listings.js";
 import type { CliSession } from "../client/session.js";
 
-/** Everything that lives, as one tree: clusters with their nodes, checks, triggers and balancers, and agents. */
+/** The tree for `duckctl ls`: clusters with their nodes, checks, triggers and load balancers, and agents. */
 export async function entityTree(session: CliSession): Promise<PlainObject> {
   const { control, call } = session;
   const [clusters, nodes, triggers, checks, agents] = await Promise.all([
@@ -41,9 +41,9 @@ export async function entityTree(session: CliSession): Promise<PlainObject> {
 }
 
 /**
- * The part of a tree below a path: `clusters web nodes` and `clusters/web/nodes` alike. A list's entries are
- * steps too. Names may hold slashes, so the longest name that fits is taken.
- * @throws ClusterduckError NOT_FOUND that lists what there is instead.
+ * Selects the subtree at a path, given as `clusters web nodes` or `clusters/web/nodes`. List items are path segments
+ * too. Names may contain slashes, so the longest matching name wins.
+ * @throws ClusterduckError NOT_FOUND, listing the available names.
  */
 export function subtree(
   tree: PlainObject,
@@ -56,11 +56,11 @@ export function subtree(
   let here: Plain = tree;
   const at: string[] = [];
   while (rest !== "") {
-    const names = stepsOf(here);
+    const names = childNames(here);
     const step = names
       .filter((name) => rest === name || rest.startsWith(`${name}/`))
       .sort((left, right) => right.length - left.length)[0];
-    if (step === undefined) throw nothingNamed(rest, at, names);
+    if (step === undefined) throw pathNotFound(rest, at, names);
     at.push(step);
     here = isBranch(here) ? (here[step] ?? null) : step;
     rest = rest.slice(step.length + 1);
@@ -68,7 +68,7 @@ export function subtree(
   return { tree: here, at };
 }
 
-/** The path of everything that has nothing below it, as `subtree` takes it. */
+/** The paths of all leaves, in the form that `subtree` accepts. */
 export function leafPaths(tree: Plain, at: readonly string[]): readonly string[] {
   const isEmptyBranch = isBranch(tree) && Object.keys(tree).length === 0;
   if (Array.isArray(tree)) return tree.map((item) => [...at, formatScalar(item)].join("/"));
@@ -76,7 +76,7 @@ export function leafPaths(tree: Plain, at: readonly string[]): readonly string[]
   return Object.entries(tree).flatMap(([name, below]) => leafPaths(below, [...at, name]));
 }
 
-function stepsOf(tree: Plain): readonly string[] {
+function childNames(tree: Plain): readonly string[] {
   if (Array.isArray(tree)) return tree.map(formatScalar);
   return isBranch(tree) ? Object.keys(tree) : [];
 }
@@ -87,19 +87,18 @@ function isBranch(tree: Plain): tree is PlainObject {
 
 const NAMES_SHOWN = 8;
 
-function nothingNamed(rest: string, at: readonly string[], names: readonly string[]): ClusterduckError {
-  const there = names.length === 0 ? "none" : commaList(names, NAMES_SHOWN);
+function pathNotFound(rest: string, at: readonly string[], names: readonly string[]): ClusterduckError {
+  const available = names.length === 0 ? "none" : commaList(names, NAMES_SHOWN);
   const place = at.length === 0 ? "" : ` below ${at.join("/")}`;
   return new ClusterduckError(
     "NOT_FOUND",
-    `Nothing named ${JSON.stringify(rest)}${place} (available: ${there})`,
+    `Nothing named ${JSON.stringify(rest)}${place} (available: ${available})`,
     {
       hint: ["duckctl ls", ...at].join(" "),
     },
   );
 }
 
-/** A tree in indented lines. */
 export function formatTree(tree: Plain, depth = 0): string {
   const indent = "  ".repeat(depth);
   if (Array.isArray(tree)) return tree.map((item) => `${indent}${formatScalar(item)}\n`).join("");

@@ -15,8 +15,8 @@ export function formatChange(change: ConfigChange, io: Pick<CliIo, "hasColours">
     return paint(`~ ${path}: ${inline(before)} → ${inline(after)}\n`, "yellow", io);
   const [sign, colour, value] =
     kind === "add" ? (["+", "green", after] as const) : (["-", "red", before] as const);
-  const whole = wholeThing(change);
-  const lines = whole === null ? entryLines(path, value) : [whole];
+  const summary = resourceSummary(change);
+  const lines = summary === null ? entryLines(path, value) : [summary];
   return paint(lines.map((line) => `${sign} ${line}\n`).join(""), colour, io);
 }
 
@@ -33,7 +33,7 @@ function inline(text: string): string {
   return stringify(value, { collectionStyle: "flow", flowCollectionPadding: false, lineWidth: 0 }).trimEnd();
 }
 
-/** Coordinators send mappings and lists as compact JSON, and strings as they are. Null: neither a mapping nor a list. */
+/** Coordinators send mappings and lists as compact JSON, and strings unquoted. Null for a scalar. */
 function collectionIn(text: string): object | null {
   try {
     const value: unknown = JSON.parse(text);
@@ -43,11 +43,11 @@ function collectionIn(text: string): object | null {
   }
 }
 
-/** A cluster, a node or a balancer that comes or goes, by name; null: something else. */
-function wholeThing({ kind, path, before, after }: ConfigChange): string | null {
+/** A one-line summary of an added or removed cluster, node or load balancer. Null for other changes. */
+function resourceSummary({ kind, path, before, after }: ConfigChange): string | null {
   const [, section, name = "", addr] =
     /^(clusters|balancers)\.("[^"]+"|[^."]+)(?:\.nodes\.(.+))?$/.exec(path) ?? [];
-  // What lies below a node's address is a change of it.
+  // A path that continues after the node's address is a change to one of its fields.
   if (kind === "change" || section === undefined || /"\./.test(addr ?? "")) return null;
   const plain = (text: string): string => text.replaceAll('"', "");
   if (addr !== undefined) return `node ${plain(name)}/${plain(addr)}`;
