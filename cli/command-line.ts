@@ -8,7 +8,7 @@ import { examplesText } from "./commands/examples.js";
 import { EXIT, exitCodeOf } from "../common/exit-code.js";
 import type { CliIo } from "./io.js";
 import { DEFAULT_SERVER, durationOption, optionWarnings } from "./input/options.js";
-import { sanitizedIo } from "./output/clean.js";
+import { sanitizedIo } from "./output/sanitize.js";
 import { FORMATS } from "./output/format.js";
 import type { Format } from "./output/format.js";
 import type { GlobalOptions } from "./client/session.js";
@@ -44,13 +44,13 @@ async function run(args: readonly string[], io: CliIo): Promise<number> {
   } catch (thrown) {
     if (!(thrown instanceof CommanderError)) throw thrown;
     if (thrown.exitCode === 0) return EXIT.ok;
-    const { translate } = await import("./habits/translate.js");
+    const { translate } = await import("./aliases/translate.js");
     const translation = await translate({
       args,
       program,
       isUnknownCommand: thrown.code === "commander.unknownCommand",
       findReplica: async (cluster) =>
-        (await import("./habits/find-replica.js")).findReplica(io, program.opts<GlobalOptions>(), cluster),
+        (await import("./aliases/find-replica.js")).findReplica(io, program.opts<GlobalOptions>(), cluster),
     });
     if (translation?.kind === "alias") return run(translation.args, io);
     if (translation === null) io.err(usageError);

@@ -1,7 +1,7 @@
 import { resolveConnection } from "./connection.js";
 import { explainUnreachable } from "./explain-unreachable.js";
 import type { CliIo } from "../io.js";
-import { describeDataAge } from "../output/known-when.js";
+import { describeDataAge } from "../output/data-age.js";
 import type { GlobalOptions, CliSession } from "./session.js";
 import { createTierClient } from "./tier-client.js";
 import type { StaleReadListener } from "./tier-client.js";

@@ -4,7 +4,7 @@ import { BalancerSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { BALANCERS, BALANCER_STATS, generationWord, perProxy } from "../output/listings.js";
 import { printData, printList, printOne } from "../output/print.js";
 import { balancerLines } from "./balancer-lines.js";
-import { defineBootstrap } from "./bootstrap.js";
+import { defineBootstrap } from "./balancer-bootstrap.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 import { notFound } from "./not-found.js";

@@ -20,29 +20,29 @@ const GROUPS: Readonly<Record<string, readonly CommandStub[]>> = {
     {
       usage: "status",
       description: "show overall health, problems first",
-      load: async () => (await import("./asking.js")).defineStatus,
+      load: async () => (await import("./online-commands.js")).defineStatus,
     },
     {
       usage: "explain <cluster-or-node> [addr]",
       description: "explain why a node or a cluster is in its state",
-      load: async () => (await import("./asking.js")).defineExplain,
+      load: async () => (await import("./online-commands.js")).defineExplain,
     },
     {
       usage: "events",
       description: "list or follow events, oldest first",
-      load: async () => (await import("./asking.js")).defineEvents,
+      load: async () => (await import("./online-commands.js")).defineEvents,
     },
     {
       usage: "incidents",
       alias: "incident",
       description: "list and acknowledge incidents",
-      load: async () => (await import("./asking.js")).addIncidentCommands,
+      load: async () => (await import("./online-commands.js")).addIncidentCommands,
     },
     {
       usage: "checks",
       alias: "check",
       description: "list and run health checks",
-      load: async () => (await import("./asking.js")).addCheckCommands,
+      load: async () => (await import("./online-commands.js")).addCheckCommands,
     },
     {
       usage: "dashboard",
@@ -53,7 +53,7 @@ const GROUPS: Readonly<Record<string, readonly CommandStub[]>> = {
     {
       usage: "ls",
       description: "print clusters, nodes and agents as a tree",
-      load: async () => (await import("./asking.js")).defineLs,
+      load: async () => (await import("./online-commands.js")).defineLs,
     },
     {
       usage: "wait",
@@ -66,25 +66,25 @@ const GROUPS: Readonly<Record<string, readonly CommandStub[]>> = {
       usage: "clusters",
       alias: "cluster",
       description: "list clusters (named groups of nodes)",
-      load: async () => (await import("./asking.js")).addClusterCommands,
+      load: async () => (await import("./online-commands.js")).addClusterCommands,
     },
     {
       usage: "nodes",
       alias: "node",
       description: "list, add, drain, promote and remove nodes",
-      load: async () => (await import("./asking.js")).addNodeCommands,
+      load: async () => (await import("./online-commands.js")).addNodeCommands,
     },
     {
       usage: "balancers",
       alias: "balancer",
       description: "inspect, reload and roll back load balancers",
-      load: async () => (await import("./asking.js")).addBalancerCommands,
+      load: async () => (await import("./online-commands.js")).addBalancerCommands,
     },
     {
       usage: "triggers",
       alias: "trigger",
       description: "list, run and test triggers and notifications",
-      load: async () => (await import("./asking.js")).addTriggerCommands,
+      load: async () => (await import("./online-commands.js")).addTriggerCommands,
     },
   ],
   "Redis failover:": [
@@ -92,7 +92,7 @@ const GROUPS: Readonly<Record<string, readonly CommandStub[]>> = {
       usage: "failovers",
       alias: "failover",
       description: "show failover history and check readiness",
-      load: async () => (await import("./asking.js")).addFailoverCommands,
+      load: async () => (await import("./online-commands.js")).addFailoverCommands,
     },
     {
       usage: "sentinels",
@@ -117,19 +117,19 @@ const GROUPS: Readonly<Record<string, readonly CommandStub[]>> = {
       usage: "agents",
       alias: "agent",
       description: "list, add, drain and remove agents",
-      load: async () => (await import("./asking.js")).addAgentCommands,
+      load: async () => (await import("./online-commands.js")).addAgentCommands,
     },
     {
       usage: "coordinators",
       alias: "coordinator",
       description: "manage coordinators and read their logs",
-      load: async () => (await import("./asking.js")).addCoordinatorCommands,
+      load: async () => (await import("./online-commands.js")).addCoordinatorCommands,
     },
     {
       usage: "tokens",
       alias: "token",
       description: "manage join tokens for coordinators and agents",
-      load: async () => (await import("./asking.js")).addTokenCommands,
+      load: async () => (await import("./online-commands.js")).addTokenCommands,
     },
   ],
   "Security:": [
@@ -147,34 +147,34 @@ const GROUPS: Readonly<Record<string, readonly CommandStub[]>> = {
     {
       usage: "access",
       description: "manage access tokens",
-      load: async () => (await import("./asking.js")).addAccessCommands,
+      load: async () => (await import("./online-commands.js")).addAccessCommands,
     },
     {
       usage: "audit",
       description: "show the audit log",
-      load: async () => (await import("./asking.js")).addAuditCommands,
+      load: async () => (await import("./online-commands.js")).addAuditCommands,
     },
   ],
   "Commands of the original clusterduck:": [
     {
       usage: "insert-node",
       description: "same as nodes add",
-      load: async () => (await import("./asking.js")).defineInsertNode,
+      load: async () => (await import("./online-commands.js")).defineInsertNode,
     },
     {
       usage: "delete-node <cluster> <addr>",
       description: "same as nodes remove",
-      load: async () => (await import("./asking.js")).defineDeleteNode,
+      load: async () => (await import("./online-commands.js")).defineDeleteNode,
     },
     {
       usage: "node-info <cluster> <addr>",
       description: "same as nodes get",
-      load: async () => (await import("./asking.js")).defineNodeInfo,
+      load: async () => (await import("./online-commands.js")).defineNodeInfo,
     },
     {
       usage: "edit",
       description: "same as config edit",
-      load: async () => (await import("./asking.js")).defineEdit,
+      load: async () => (await import("./online-commands.js")).defineEdit,
     },
   ],
   "Set up duckctl:": [

@@ -13,7 +13,7 @@ import type { PlainObject } from "../../common/wire/plain.js";
 import { EventSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Event } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
-import { oneLine } from "../output/clean.js";
+import { oneLine } from "../output/sanitize.js";
 import { paint } from "../output/paint.js";
 import { printData, printStreamed } from "../output/print.js";
 import { isTransientError, waitBeforeReconnect } from "../client/reconnect.js";

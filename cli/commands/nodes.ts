@@ -8,7 +8,7 @@ import { timeWords } from "../../common/text/time-format.js";
 import { NodeSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { removeWithConfirmation } from "../input/confirm-removal.js";
-import { confirmCapacity } from "../input/confirm.js";
+import { confirmCapacity } from "../input/confirm-capacity.js";
 import { describeNode } from "../output/describe-node.js";
 import { NODES, stateWord } from "../output/listings.js";
 import { NODE_HELP, resolveNode, resolveScope, splitNode } from "../input/node-argument.js";

@@ -8,11 +8,11 @@ import { GetStatusResponseSchema } from "../../proto/gen/clusterduck/v1/control_
 import type { GetStatusResponse, Problem } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { EXIT } from "../../common/exit-code.js";
 import type { CliIo } from "../io.js";
-import { describeDataAge } from "../output/known-when.js";
+import { describeDataAge } from "../output/data-age.js";
 import { AGENTS, BALANCERS, CLUSTERS, age, perProxy } from "../output/listings.js";
 import type { Listing } from "../output/print.js";
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
-import { oneLine } from "../output/clean.js";
+import { oneLine } from "../output/sanitize.js";
 import { paint, paintState } from "../output/paint.js";
 import { printOne, printStreamed, tableWidth } from "../output/print.js";
 import { formatTable } from "../output/table.js";

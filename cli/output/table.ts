@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from "node:util";
 import { clean } from "../../common/text/sanitize.js";
-import { oneLine } from "./clean.js";
+import { oneLine } from "./sanitize.js";
 
 const GAP = "  ";
 /** Narrower than this, a shortened column says nothing. Columns of a terminal. */

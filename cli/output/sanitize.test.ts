@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { runDuckctl } from "../../test/support/duckctl.js";
 import { clean } from "../../common/text/sanitize.js";
-import { oneLine } from "./clean.js";
+import { oneLine } from "./sanitize.js";
 import { paint } from "./paint.js";
 
 /** Sequences that write the clipboard, hide text and overwrite the line, a C1 escape, and a bidi override. */

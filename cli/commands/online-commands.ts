@@ -10,7 +10,7 @@ export * from "./explain.js";
 export * from "./balancers.js";
 export * from "./clusters.js";
 export * from "./nodes.js";
-export * from "./seed-words.js";
+export * from "./legacy-commands.js";
 export * from "./status.js";
 export * from "./tokens.js";
 export * from "./triggers.js";
