@@ -29,7 +29,7 @@ try {
   const t = { after: (cleanup: unknown) => void cleanups.push(cleanup as () => unknown) };
   const seed = Number(values.seed);
   const durationMs = Number(values.seconds) * 1_000;
-  const onLook = (line: string): void =>
+  const onProgress = (line: string): void =>
     void process.stderr.write(`${new Date().toISOString().slice(11, 19)} ${line}\n`);
   const counts: string[] = [];
   const findings: string[] = [];
@@ -39,7 +39,7 @@ try {
       durationMs,
       only: values.only,
       longestTurnMs: LONGEST_TURN_MS,
-      onLook,
+      onProgress,
     });
     counts.push(...[...result.conversations].map(([name, count]) => `${name} ${count}`));
     findings.push(...result.findings);

@@ -145,7 +145,7 @@ export type NemesisOptions = {
   /** Separate generators, so that the timing of one kind of fault does not change the choices of the other. */
   readonly randoms: readonly [network: Random, hosts: Random];
   readonly durationMs: number;
-  readonly tell: (line: string) => void;
+  readonly log: (line: string) => void;
 };
 
 const LASTS_MS = { least: 1_000, more: 6_000 };
@@ -155,7 +155,7 @@ const PAUSE_MS = { least: 500, more: 4_000 };
 
 /** Injects faults for `durationMs`. All faults have been undone when this resolves. */
 export async function injectFaults(options: NemesisOptions): Promise<readonly InjectedFault[]> {
-  const { tier, randoms, durationMs, tell } = options;
+  const { tier, randoms, durationMs, log } = options;
   const injected: InjectedFault[] = [];
   const startedAtMs = performance.now();
   const signal = AbortSignal.timeout(durationMs);
@@ -167,7 +167,7 @@ export async function injectFaults(options: NemesisOptions): Promise<readonly In
       const lastsMs = LASTS_MS.least + random() * LASTS_MS.more;
       const pauseMs = PAUSE_MS.least + random() * PAUSE_MS.more;
       const fromMs = performance.now() - startedAtMs;
-      tell(`${(fromMs / 1000).toFixed(1)} s: ${name} for ${(lastsMs / 1000).toFixed(1)} s`);
+      log(`${(fromMs / 1000).toFixed(1)} s: ${name} for ${(lastsMs / 1000).toFixed(1)} s`);
       await faults[name]?.({ tier, random, lastsMs, signal });
       injected.push({ name, fromMs, toMs: performance.now() - startedAtMs });
       await sleep(pauseMs, signal);

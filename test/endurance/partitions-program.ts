@@ -23,7 +23,7 @@ async function main(): Promise<number> {
     const report = await runUnderFaults({
       seed,
       durationMs: seconds * 1000,
-      tell: (line) => process.stdout.write(`${line}\n`),
+      log: (line) => process.stdout.write(`${line}\n`),
       historyFile: process.env["HISTORY"],
       logFolder: process.env["LOGS"],
     });

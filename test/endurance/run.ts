@@ -19,7 +19,7 @@ export type EnduranceOptions = {
   readonly seed: number;
   /** How long faults are injected. Startup and recovery take additional time. */
   readonly durationMs: number;
-  readonly tell: (line: string) => void;
+  readonly log: (line: string) => void;
   /** Saves the history to this file as JSON lines. */
   readonly historyFile?: string | undefined;
   /** Saves the coordinators' logs in this folder, which must exist. */
@@ -60,7 +60,7 @@ const STARTS_WITHIN_MS = 60_000;
 
 /** @throws RunFailure */
 export async function runUnderFaults(options: EnduranceOptions): Promise<EnduranceReport> {
-  const { seed, durationMs, tell } = options;
+  const { seed, durationMs, log } = options;
   const random = seededRandom(seed);
   const smallDiskOf = memberIdsOf(SIZE)[Math.floor(random() * SIZE)] ?? "";
   const loadMs = durationMs + HEALS_WITHIN_MS;
@@ -76,7 +76,7 @@ export async function runUnderFaults(options: EnduranceOptions): Promise<Enduran
     await waitUntilWritable(tier, STARTS_WITHIN_MS, "begin");
     clients = new Clients({ tier, count: CLIENTS, seed, durationMs: loadMs });
     const lanes = [seededRandom(seed + 1_000_003), seededRandom(seed + 2_000_003)] as const;
-    const injected = await injectFaults({ tier, randoms: lanes, durationMs, tell });
+    const injected = await injectFaults({ tier, randoms: lanes, durationMs, log });
     await Promise.all(tier.members.map((member) => member.started(STARTS_WITHIN_MS)));
     const healedMs = performance.now();
     await waitUntilWritable(tier, HEALS_WITHIN_MS, "healed");

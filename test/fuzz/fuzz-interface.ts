@@ -5,7 +5,7 @@ import type { FuzzTarget } from "./target.js";
 export type FuzzInterface = {
   readonly name: string;
   /** Runs one short exchange, determined by `chance`. @throws Error if a response is not acceptable. */
-  readonly talk: (chance: Chance) => Promise<void>;
+  readonly converse: (chance: Chance) => Promise<void>;
   readonly close: () => void;
 };
 

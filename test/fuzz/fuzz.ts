@@ -43,7 +43,7 @@ export type FuzzOptions = {
   readonly only: readonly string[];
   /** An event loop turn that uses more CPU time than this is a finding. */
   readonly longestTurnMs: number;
-  readonly onLook: (line: string) => void;
+  readonly onProgress: (line: string) => void;
 };
 
 export type FuzzReport = {
@@ -63,7 +63,7 @@ const SAMPLES = 12;
 const SAMPLE_INTERVAL_MAX_MS = 10_000;
 
 export async function fuzz(t: Pick<TestContext, "after">, options: FuzzOptions): Promise<FuzzReport> {
-  const { seed, durationMs, only, longestTurnMs, onLook } = options;
+  const { seed, durationMs, only, longestTurnMs, onProgress } = options;
   const target = await startFuzzTarget(t, seed);
   const interfaces = (await Promise.all(INTERFACES.map((open) => open(target)))).filter(
     ({ name }) => only.length === 0 || only.includes(name),
@@ -82,7 +82,7 @@ export async function fuzz(t: Pick<TestContext, "after">, options: FuzzOptions):
       while (!isOver()) {
         const number = next.get(fuzzed.name) ?? seed;
         next.set(fuzzed.name, number + 1);
-        await talk(fuzzed, number, findings);
+        await runConversation(fuzzed, number, findings);
       }
     });
   let before = new Map(next);
@@ -109,7 +109,7 @@ export async function fuzz(t: Pick<TestContext, "after">, options: FuzzOptions):
           );
       }
     }
-    onLook([describe(usage), ...findings.slice(reportedCount)].join("\n"));
+    onProgress([describe(usage), ...findings.slice(reportedCount)].join("\n"));
     reportedCount = findings.length;
   }
   await Promise.all(workers);
@@ -119,7 +119,11 @@ export async function fuzz(t: Pick<TestContext, "after">, options: FuzzOptions):
   return { findings, conversations, usage };
 }
 
-async function talk({ name, talk: run }: FuzzInterface, number: number, findings: string[]): Promise<void> {
+async function runConversation(
+  { name, converse: run }: FuzzInterface,
+  number: number,
+  findings: string[],
+): Promise<void> {
   try {
     await run(new Chance(number));
   } catch (thrown) {
@@ -153,9 +157,9 @@ function describe(usage: FuzzReport["usage"]): string {
 async function checkFinalState({
   tier,
   programs,
-  well,
+  healthyAddr,
   members,
-  played,
+  impersonatedId,
 }: FuzzTarget): Promise<readonly string[]> {
   const problems = [...programs].flatMap(([name, { text, events }]) => [
     ...(text() === "" ? [] : [`${name} wrote: ${text().slice(0, 4_000)}`]),
@@ -181,11 +185,11 @@ async function checkFinalState({
       await until(poll, "").catch(() => void problems.push(`${id} does not say ${what}, but ${last}`));
     }
   };
-  await expectOutput("that the well node is healthy", ["nodes", "get", "well", well], (out) =>
+  await expectOutput("that the well node is healthy", ["nodes", "get", "well", healthyAddr], (out) =>
     out.includes("healthy"),
   );
   await expectOutput("who is missing", ["status"], (out) =>
-    new RegExp(`${played}.* (missing|unreachable)`).test(out),
+    new RegExp(`${impersonatedId}.* (missing|unreachable)`).test(out),
   );
   return problems;
 }

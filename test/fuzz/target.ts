@@ -21,7 +21,7 @@ import { watchedEnvironment } from "./resource-usage.js";
 export type FuzzTarget = {
   readonly tier: CoordinatorTier;
   /** The id of the stopped coordinator that the fuzzer impersonates. */
-  readonly played: string;
+  readonly impersonatedId: string;
   /** The two running coordinators. */
   readonly members: readonly TierProcess[];
   readonly programs: ReadonlyMap<string, RunningProgram>;
@@ -37,7 +37,7 @@ export type FuzzTarget = {
   /** An admin token for the HTTP API. */
   readonly token: string;
   /** The address of a healthy node that is not behind a corrupting proxy. */
-  readonly well: string;
+  readonly healthyAddr: string;
   readonly certificate: (role: TlsRole, name: string) => Promise<SecureContextOptions>;
 };
 
@@ -95,14 +95,14 @@ ${clusters}
   }
   return {
     tier,
-    played: impersonatedId,
+    impersonatedId,
     members,
     programs,
     pids,
     watchFolder,
     clusterId,
     token,
-    well: healthyServer.addr,
+    healthyAddr: healthyServer.addr,
     sentinelPort: sentinels[0] ?? 0,
     discovery: { dns, http, agentCheck },
     certificate: async (role, name) => {

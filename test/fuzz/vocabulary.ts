@@ -5,7 +5,7 @@ import type { Vocabulary } from "./messages.js";
 const ADDRS = ["127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003", "[::1]:80", "unix:/tmp/x"];
 const COUNTS = [0n, 1n, 2n, 10n, 1_000n];
 
-export function vocabularyFor({ clusterId, members, played }: FuzzTarget): Vocabulary {
+export function vocabularyFor({ clusterId, members, impersonatedId }: FuzzTarget): Vocabulary {
   return {
     clusterId: ["", clusterId],
     cluster: ["web", "h1", "cache", "none"],
@@ -25,10 +25,10 @@ export function vocabularyFor({ clusterId, members, played }: FuzzTarget): Vocab
     latencyMs: [0, 1.5],
     version: ["", "1.0.0"],
     isStale: [true, false],
-    from: [played],
+    from: [impersonatedId],
     to: members.map(({ id }) => id),
     incarnation: [""],
-    forwardedBy: ["", played],
+    forwardedBy: ["", impersonatedId],
     networkIdentity: ["n1", ""],
     bootId: ["b1", "b2"],
     agentId: ["a2"],

@@ -14,7 +14,7 @@ test("under fuzzed input, coordinators and agents stay alive, responsive, within
     only: [],
     // Allows for a slow machine. bench/fuzz.ts enforces the target of 100 ms.
     longestTurnMs: 400,
-    onLook: (line) => t.diagnostic(line),
+    onProgress: (line) => t.diagnostic(line),
   });
 
   assert.deepEqual(findings, [], "repeat: node --import tsx bench/fuzz.ts --only ENTRANCE --seed FIRST");

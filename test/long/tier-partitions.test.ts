@@ -22,7 +22,7 @@ test(
       const report = await runUnderFaults({
         seed: SEED,
         durationMs: SECONDS * 1_000,
-        tell: (line) => faults.push(line),
+        log: (line) => faults.push(line),
       });
 
       context.diagnostic(JSON.stringify(report));

@@ -17,7 +17,7 @@ export const openAgents: OpenInterface = async (target) => {
   if (hello === undefined) throw new Error("agents say no hello any more");
   return {
     name: "agents",
-    talk: async (chance) => {
+    converse: async (chance) => {
       const first = { message: { case: "hello", value: anyMessage(hello, chance, vocabulary, 1) } };
       const messages = [messageBytes(input, chance, {}, chance.oneIn(10) ? {} : first)];
       for (let count = chance.size(50); count > 0; count--)

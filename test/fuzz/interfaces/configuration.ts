@@ -15,7 +15,7 @@ export const openConfigurations: OpenInterface = async (target) => {
   const texts = [readFileSync(target.members[0]?.file ?? "", "utf8"), ...exampleTexts()];
   return {
     name: "configurations",
-    talk: async (chance) => {
+    converse: async (chance) => {
       const yaml = mangledText(chance.pick(texts), chance, texts).toString();
       const request = create(ApplyConfigRequestSchema, {
         yaml,

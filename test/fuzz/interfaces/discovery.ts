@@ -30,11 +30,14 @@ const QUERY_BYTES_MAX = 60_000;
 const RESPONSE_BYTES_MAX = 1_232;
 const RESPONSE_WAIT_MS = 30;
 
-export const openDiscovery: OpenInterface = async ({ discovery: { dns, http, agentCheck }, well }) => ({
+export const openDiscovery: OpenInterface = async ({
+  discovery: { dns, http, agentCheck },
+  healthyAddr,
+}) => ({
   name: "discovery",
-  talk: async (chance) => {
+  converse: async (chance) => {
     if (chance.oneIn(5)) {
-      await sendRawBytes(connect(agentCheck, HOST), mangledText(`well/${well}\n`, chance, REQUESTS));
+      await sendRawBytes(connect(agentCheck, HOST), mangledText(`well/${healthyAddr}\n`, chance, REQUESTS));
       return;
     }
     if (chance.oneIn(3)) {

@@ -62,13 +62,13 @@ function grpcInterface(
 ): OpenInterface {
   const methods = services.flatMap((service) => service.methods);
   return async (target) => {
-    const holder = role === "member" ? target.played : role === "balancer" ? "edge" : "fuzz";
+    const holder = role === "member" ? target.impersonatedId : role === "balancer" ? "edge" : "fuzz";
     const certificate = await target.certificate(role, holder);
     const clients = target.members.map((member) => new RawGrpcClient(member[listener], certificate));
     const vocabulary = { ...vocabularyFor(target), ...extraVocabulary };
     return {
       name,
-      talk: async (chance) => {
+      converse: async (chance) => {
         const method = chance.pick(methods);
         const count = method.methodKind === "bidi_streaming" ? 1 + chance.size(30) : 1;
         const frames = Array.from({ length: count }, () =>

@@ -19,7 +19,7 @@ export const openHttp: OpenInterface = async ({ members, token }) => {
   const requests = [...PAGES.map((path) => ["GET", path] as const), ...ROUTES.map(requestOf)];
   return {
     name: "HTTP",
-    talk: async (chance) => {
+    converse: async (chance) => {
       const { http } = chance.pick(members);
       const [verb, path] = chance.pick(requests);
       const body =

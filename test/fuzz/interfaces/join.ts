@@ -27,7 +27,7 @@ export const openJoins: OpenInterface = async ({ tier, members }) => {
   );
   return {
     name: "joins",
-    talk: async (chance) => {
+    converse: async (chance) => {
       const { name, cert, key } = chance.pick(hosts);
       const corrupted = alterCertificate(cert, (bytes) => changeOneByte(bytes, chance));
       const vocabulary = {

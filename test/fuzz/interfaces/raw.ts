@@ -19,7 +19,7 @@ export const openRaw: OpenInterface = async (target) => {
   const addresses = target.members.flatMap(({ grpc, raft }) => [grpc, raft]);
   return {
     name: "bytes",
-    talk: async (chance) => {
+    converse: async (chance) => {
       const port = Number(chance.pick(addresses).split(":")[1]);
       const isEncrypted = !chance.oneIn(4);
       const socket = isEncrypted

@@ -10,7 +10,7 @@ export const openReceivers: OpenInterface = async ({ tier, members }) => {
   assert.match((await runTrigger((await tier.leader()).id)).out, /http:.*https:.*mail/s);
   return {
     name: "receivers",
-    talk: async (chance) => {
+    converse: async (chance) => {
       const { out, err } = await runTrigger(chance.pick(members).id);
       assert.ok(out.length + err.length < OUTPUT_CHARS_MAX, `${out.length + err.length} characters are told`);
       assert.doesNotMatch(`${out}${err}`.replaceAll(/[\n\t]/g, ""), /\p{Cc}/u);

@@ -31,7 +31,7 @@ const COMMANDS = LINES.map((line) => {
 
 export const openSentinel: OpenInterface = async ({ sentinelPort }) => ({
   name: "Sentinel",
-  talk: async (chance) => {
+  converse: async (chance) => {
     const commands = Array.from({ length: 1 + chance.size(200) }, () =>
       chance.oneIn(5) ? `${chance.pick(LINES)}\r\n` : chance.pick(COMMANDS),
     );

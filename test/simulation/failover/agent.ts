@@ -19,7 +19,7 @@ export type SimulatedAgentOptions = {
   readonly others: readonly string[];
   readonly logger: Logger;
   /** Sends the agent's lease request to all coordinators. */
-  readonly ask: (agent: SimulatedAgent) => void;
+  readonly requestLeases: (agent: SimulatedAgent) => void;
   readonly onLease: (agent: SimulatedAgent, response: LeaseResponse, requestedAtWorldMs: number) => void;
 };
 
@@ -101,7 +101,7 @@ export class SimulatedAgent {
     this.#isRequestScheduled = true;
     process.after(0, () => {
       this.#isRequestScheduled = false;
-      this.#options.ask(this);
+      this.#options.requestLeases(this);
     });
   }
 }

@@ -88,7 +88,7 @@ export class SimulatedCoordinator {
   }
 
   /** Sends the agent's lease request to this coordinator. */
-  ask(agent: SimulatedAgent): void {
+  requestLeases(agent: SimulatedAgent): void {
     const { network, member } = this.#options;
     const { process } = agent;
     let stream = this.#streams.get(agent.id);

@@ -29,7 +29,7 @@ export class FencingRules {
     { readonly askedMs: number; readonly agent: SimulatedProcess }
   >();
   #splitBrainSinceMs = Infinity;
-  bothMaxMs = 0;
+  splitBrainMaxMs = 0;
 
   constructor(options: FencingRulesOptions) {
     this.#options = options;
@@ -45,12 +45,12 @@ export class FencingRules {
     });
     if (writable.length < 2) this.#splitBrainSinceMs = Infinity;
     else this.#splitBrainSinceMs = Math.min(this.#splitBrainSinceMs, nowMs());
-    const bothMs = nowMs() - this.#splitBrainSinceMs;
-    this.bothMaxMs = Math.max(this.bothMaxMs, bothMs);
+    const splitBrainMs = nowMs() - this.#splitBrainSinceMs;
+    this.splitBrainMaxMs = Math.max(this.splitBrainMaxMs, splitBrainMs);
     must(
-      bothMs <= SPLIT_BRAIN_MAX_MS,
+      splitBrainMs <= SPLIT_BRAIN_MAX_MS,
       "one primary takes writes",
-      () => `${writable.map(({ addr }) => addr).join(" and ")} both have for ${Math.round(bothMs)} ms`,
+      () => `${writable.map(({ addr }) => addr).join(" and ")} both have for ${Math.round(splitBrainMs)} ms`,
     );
   }
 

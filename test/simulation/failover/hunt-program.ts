@@ -13,7 +13,7 @@ for (let seed = Number(from); seed <= Number(to) && totals.broken < Number(maxFa
   try {
     const report = await runFailoverSeed(seed);
     for (const name of Object.keys(counts) as (keyof typeof counts)[]) counts[name] += report[name];
-    totals.bothMaxMs = Math.max(totals.bothMaxMs, report.bothMs);
+    totals.bothMaxMs = Math.max(totals.bothMaxMs, report.splitBrainMs);
   } catch (thrown) {
     if (!(thrown instanceof FailoverSimulationFailure)) throw thrown;
     totals.broken++;

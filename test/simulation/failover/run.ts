@@ -21,7 +21,7 @@ export type FailoverSeedReport = {
   /** Full syncs that destroyed writes under an exemption. */
   readonly exemptLosses: number;
   /** The longest time for which two servers accepted writes. */
-  readonly bothMs: number;
+  readonly splitBrainMs: number;
 };
 
 /** A seed that broke a rule, with the state and the latest events. */
@@ -55,7 +55,14 @@ export async function runFailoverSeed(
   const { ledger, fencingRules, tier, backups, interventions } = world;
   const { acknowledged, exemptLosses } = ledger;
   const failovers = tier.leader?.state.failovers.size ?? 0;
-  return { acknowledged, failovers, backups, interventions, exemptLosses, bothMs: fencingRules.bothMaxMs };
+  return {
+    acknowledged,
+    failovers,
+    backups,
+    interventions,
+    exemptLosses,
+    splitBrainMs: fencingRules.splitBrainMaxMs,
+  };
 }
 
 /** Makes the other servers replicas of the first, and waits until the coordinators have adopted it. */

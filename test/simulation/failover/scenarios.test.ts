@@ -210,7 +210,7 @@ test("a switchover begun by a deposed leader is still brought to an end", async 
   const command = { type: "beginFailover", cluster: "cache", from: old.addr, to: next.addr } as const;
   world.tier.append(encodeCommand({ atMs: world.clock.wallMs(), by: "operator", command }));
 
-  await runUntilHealthy(world, "with the change that nobody carries out");
+  await runUntilHealthy(world, "with the abandoned switchover");
 });
 
 test("a coordinator that rejected a switchover as a follower keeps the current primary when it becomes the leader", async () => {

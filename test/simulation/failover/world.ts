@@ -110,8 +110,8 @@ export class FailoverWorld {
           network: this.network,
           others: ADDRS.filter((addr) => addr !== redis.addr),
           logger: this.#logger(`agent ${redis.host}`),
-          ask: (agent) => {
-            for (const coordinator of this.coordinators) coordinator.ask(agent);
+          requestLeases: (agent) => {
+            for (const coordinator of this.coordinators) coordinator.requestLeases(agent);
           },
           onLease: (_agent, response, requestedAtWorldMs) =>
             this.#check(() => this.fencingRules.onLease(redis, response, requestedAtWorldMs)),

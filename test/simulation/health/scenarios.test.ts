@@ -384,7 +384,7 @@ function chaos(simulation: HealthSimulation, recoveryMs: number): readonly strin
     decision.transitions.some((each) => each.to === "unknown"),
   );
   if (toUnknown.length > 0)
-    violations.push(`nodes became unknown before ${lastAtMs} though somebody always looked`);
+    violations.push(`nodes became unknown before ${lastAtMs} although they always had an observer`);
   for (const agent of killedAgents) simulation.startAgent(agent);
   simulation.services.forEach((each) => simulation.restore(each));
   simulation.runUntil(8_000 + CHAOS_STEPS * CHAOS_STEP_MS + recoveryMs);

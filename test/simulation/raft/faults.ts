@@ -99,7 +99,7 @@ export const RAFT_FAULTS = {
   transfer: (tier: SimulatedRaftGroup) => {
     const leader = tier.leader();
     const to = tier.random() < 0.3 ? undefined : pickRandom(tier.random, tier.ids);
-    leader?.ask("transfers", (core) => core.transferLeadership(to));
+    leader?.callCore("transfers", (core) => core.transferLeadership(to));
   },
   membership: (tier: SimulatedRaftGroup) => {
     if (hasDamage(tier)) return;
@@ -159,7 +159,7 @@ export function burst(tier: SimulatedRaftGroup): void {
       const client = `burst ${member.id} ${tier.timeline.nowMs}`;
       return encodeKeyValueCommand({ client, sequence: at + 1, key: "burst", op: "write", value: `${at}` });
     });
-    member.ask(`is given ${count} commands`, (core) => core.propose(payloads));
+    member.callCore(`is given ${count} commands`, (core) => core.propose(payloads));
   }
 }
 
@@ -188,7 +188,7 @@ function victim(tier: SimulatedRaftGroup): SimulatedRaftMember | undefined {
 
 function propose(tier: SimulatedRaftGroup, change: MembershipChange): void {
   if (change.kind === "add") (tier.members.get(change.id) ?? tier.add(change.id)).start();
-  tier.leader()?.ask(`proposes ${JSON.stringify(change)}`, (core) => core.proposeMembership(change));
+  tier.leader()?.callCore(`proposes ${JSON.stringify(change)}`, (core) => core.proposeMembership(change));
 }
 
 function chooseChange(tier: SimulatedRaftGroup): MembershipChange | null {

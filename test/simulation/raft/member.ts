@@ -202,7 +202,7 @@ export class SimulatedRaftMember implements CheckedMember {
   }
 
   /** Runs an operator's request on the core and traces its outcome. */
-  ask(name: string, work: (core: RaftCore) => unknown): void {
+  callCore(name: string, work: (core: RaftCore) => unknown): void {
     this.#whenAwake(() =>
       this.#call((core) => {
         const outcome = work(core);

@@ -152,7 +152,7 @@ function injectPermanentFaults(tier: SimulatedRaftGroup, last: string): readonly
   const note: string[] = [];
   const leader = tier.leader();
   if (random() < 0.3)
-    leader?.ask("transfers", (core) => core.transferLeadership(pickRandom(random, ids.slice(size))));
+    leader?.callCore("transfers", (core) => core.transferLeadership(pickRandom(random, ids.slice(size))));
   for (const id of ids.slice(size)) {
     const member = tier.member(id);
     const fault = pickRandom(random, [

@@ -44,12 +44,12 @@ test("redisraft-44: membership changes during a partition do not give each half 
 
     const changes: readonly MembershipChange[] = others.map((id) => ({ kind: "remove", id }));
     for (const change of changes) {
-      leader?.ask("removes", (core) => core.proposeMembership(change));
+      leader?.callCore("removes", (core) => core.proposeMembership(change));
       tier.run(30);
     }
     tier.run(500);
     for (const member of tier.members.values())
-      member.ask("removes", (core) => core.proposeMembership({ kind: "remove", id: peer }));
+      member.callCore("removes", (core) => core.proposeMembership({ kind: "remove", id: peer }));
     tier.run(1_000);
     tier.heal();
     for (const client of tier.clients) client.stop();
