@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VERSION } from "../../common/version.js";
-import { restore, snapshotOf } from "../../test/support/snapshots.js";
+import { restoreMachine, snapshotOf } from "../../test/support/snapshots.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
 import { commonLevel, FEATURE_LEVEL } from "./features.js";
@@ -27,7 +27,7 @@ test("the level rises when all present members know it, and never falls", () => 
 
   const expected = { level: 1, version: "1.2.0" };
   assert.deepEqual(machine.view.featureLevel, expected);
-  assert.deepEqual(restore(snapshotOf(machine)).view.featureLevel, expected);
+  assert.deepEqual(restoreMachine(snapshotOf(machine)).view.featureLevel, expected);
 });
 
 test("whoever knows less than the tier's level does not become a member, nor comes back as one, and is told why", () => {
@@ -76,7 +76,7 @@ test("a program stops at a level that it does not know, and names both versions"
     featureLevel: { level: FEATURE_LEVEL + 1, version: "1.2.0" },
   };
   const snapshot = new TextEncoder().encode([JSON.stringify(newer), ...rest].join("\n"));
-  assert.throws(() => restore(snapshot), words);
+  assert.throws(() => restoreMachine(snapshot), words);
 });
 
 test("a snapshot from before there were levels is one of level 0", () => {
@@ -84,7 +84,7 @@ test("a snapshot from before there were levels is one of level 0", () => {
   const { featureLevel: _none, ...older } = JSON.parse(head) as Record<string, unknown>;
   const snapshot = new TextEncoder().encode([JSON.stringify(older), ...rest].join("\n"));
 
-  assert.deepEqual(restore(snapshot).view.featureLevel, { level: 0, version: "" });
+  assert.deepEqual(restoreMachine(snapshot).view.featureLevel, { level: 0, version: "" });
 });
 
 function tier() {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterConfig } from "../../common/config/model.js";
-import { restore, snapshotOf } from "../../test/support/snapshots.js";
+import { restoreMachine, snapshotOf } from "../../test/support/snapshots.js";
 import type { LogEntry } from "../log/replicated-log.js";
 import type { NodeState, OverlayKind } from "../../common/model/node.js";
 import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.js";
@@ -124,7 +124,7 @@ test("a snapshot, restored, goes on exactly as the state it was taken of", () =>
       const before = new StateMachine();
       for (const entry of entries.slice(0, at)) before.apply(entry);
 
-      const restored = restore(snapshotOf(before));
+      const restored = restoreMachine(snapshotOf(before));
       const applied = entries.slice(at).map((entry) => [restored.apply(entry), before.apply(entry)]);
 
       for (const [one, other] of applied) assert.deepEqual(one, other);

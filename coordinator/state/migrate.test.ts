@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { parseConfigText } from "../../common/config/load.js";
 import type { ReplicatedConfig } from "../../common/config/model.js";
 import { withoutFields } from "../../test/support/cluster-config.js";
-import { restore, snapshotOf } from "../../test/support/snapshots.js";
+import { restoreMachine, snapshotOf } from "../../test/support/snapshots.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
 import { StateMachine } from "./machine.js";
@@ -20,7 +20,7 @@ test("a configuration from an older log or snapshot equals the same file parsed 
   configure(machine, LEVEL_1, YAML);
 
   assert.deepEqual(machine.view.config.value, CURRENT);
-  assert.deepEqual(restore(snapshotOf(machine)).view.config.value, CURRENT);
+  assert.deepEqual(restoreMachine(snapshotOf(machine)).view.config.value, CURRENT);
 });
 
 test("a rollback returns to migrated settings, and snapshots keep the stored form for older coordinators", () => {
@@ -29,7 +29,7 @@ test("a rollback returns to migrated settings, and snapshots keep the stored for
   configure(machine, LEVEL_1, YAML);
   configure(machine, withoutFields(parse(changed), "template", "check", "health"), changed);
 
-  const restored = restore(snapshotOf(machine));
+  const restored = restoreMachine(snapshotOf(machine));
 
   assert.deepEqual(restored.view.rollouts.get("edge")?.before, CURRENT.balancers["edge"]);
   assert.doesNotMatch(Buffer.from(snapshotOf(restored)).toString(), /"(template|check|health)"/);
@@ -40,7 +40,7 @@ test("an entry that only adds the defaults stays a revision, so later entries th
   // A level 14 coordinator writes such an entry when it first starts on level 1 data.
   const machine = machineAt(14);
   configure(machine, LEVEL_1, YAML);
-  const restored = restore(snapshotOf(machine));
+  const restored = restoreMachine(snapshotOf(machine));
 
   for (const each of [machine, restored]) {
     configure(each, CURRENT, YAML);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clusterOf } from "../../test/support/cluster-config.js";
-import { restore, snapshotOf } from "../../test/support/snapshots.js";
+import { restoreMachine, snapshotOf } from "../../test/support/snapshots.js";
 import { MAX_REQUESTS, REQUESTS_KEPT_MS } from "./bounds.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
@@ -16,7 +16,7 @@ test("an answer is remembered with what was made of the node, also after the nod
   const first = propose(add, "r1");
   propose(remove, "r2");
 
-  const restored = restore(snapshotOf(machine));
+  const restored = restoreMachine(snapshotOf(machine));
 
   const { index, node: made, result } = restored.view.requests.get("r1") ?? {};
   assert.deepEqual([index, made?.addr, result], [first.position.index, node.addr, { isAccepted: true }]);

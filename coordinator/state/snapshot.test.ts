@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { longTest } from "../../test/support/effort.js";
 import type { NodeState } from "../../common/model/node.js";
 import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.js";
-import { restore, snapshotOf } from "../../test/support/snapshots.js";
+import { restoreMachine, snapshotOf } from "../../test/support/snapshots.js";
 import { keepLast, sizeOf } from "./bounds.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
@@ -72,7 +72,7 @@ test("runs that thousands of nodes have called for at once take no more room tha
   );
 
   const bytes = snapshotOf(machine);
-  const restored = restore(bytes);
+  const restored = restoreMachine(bytes);
 
   assert.equal(machine.view.runs.size, 1_000);
   assert.ok(bytes.length < 3_000_000, `${bytes.length} bytes`);

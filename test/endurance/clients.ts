@@ -6,7 +6,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { isUnsent } from "../../common/grpc/unsent.js";
 import { seededRandom } from "../../common/async/random.js";
 import type { Random } from "../../common/async/random.js";
-import type { Action, Operation } from "../support/linearizability/history.js";
+import type { HistoryAction, HistoryOperation } from "../support/linearizability/history.js";
 import type { NamespaceTier } from "./namespace-tier.js";
 
 /**
@@ -55,7 +55,7 @@ export type ClientsOptions = {
 };
 
 export class Clients {
-  readonly history: Operation[] = [];
+  readonly history: HistoryOperation[] = [];
   /** Nodes of cluster `growing` whose addition was acknowledged. */
   readonly addedNodes = new Set<string>();
   /** Number of failed calls by operation and error code. */
@@ -153,13 +153,13 @@ export class Clients {
       readonly client: string;
       readonly register: Register;
       readonly invokeMs: number;
-      readonly action: Action;
+      readonly action: HistoryAction;
     },
     call: () => Promise<string | null>,
   ): Promise<boolean> {
     const { client, register, action, invokeMs } = begin;
     const key = keyOf(register);
-    const note = (how: Action, outcome: Operation["outcome"]): void => {
+    const note = (how: HistoryAction, outcome: HistoryOperation["outcome"]): void => {
       const return_ns = outcome === "unknown" ? null : Math.round(this.nowMs * 1e6);
       this.history.push({ client, key, ...how, invoke_ns: Math.round(invokeMs * 1e6), return_ns, outcome });
     };

@@ -5,9 +5,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { seededRandom } from "../../common/async/random.js";
 import { realDisk } from "../../coordinator/log/storage/disk.js";
 import { readDirectory } from "../../coordinator/log/storage/read-directory.js";
-import { judge } from "../support/linearizability/checker.js";
+import { checkLinearizability } from "../support/linearizability/checker.js";
 import { formatHistory } from "../support/linearizability/history.js";
-import { restore, savedState } from "../support/snapshots.js";
+import { restoreMachine, savedState } from "../support/snapshots.js";
 import { until } from "../support/until.js";
 import { Clients, clustersFor } from "./clients.js";
 import { memberIdsOf, startNamespaceTier } from "./namespace-tier.js";
@@ -239,14 +239,14 @@ async function snapshotOf(
     id,
     async ({ control }) => {
       const state = await savedState(control);
-      return { index: restore(state).view.index, state: Buffer.from(state).toString() };
+      return { index: restoreMachine(state).view.index, state: Buffer.from(state).toString() };
     },
     true,
   );
 }
 
 function linearizabilityProblems(clients: Clients, { seed }: EnduranceOptions): readonly string[] {
-  const result = judge(clients.history, { maxSteps: 20_000_000 });
+  const result = checkLinearizability(clients.history, { maxSteps: 20_000_000 });
   if (result.kind === "linearizable") return [];
   const key = "key" in result ? result.key : "";
   const file = `/tmp/duck-history-${seed}.jsonl`;

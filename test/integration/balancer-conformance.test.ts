@@ -7,8 +7,8 @@ import { test } from "node:test";
 
 import type { BalancerConfig } from "../../common/config/model.js";
 import { temporaryFolder } from "../support/at-end.js";
-import { PROGRAM_NAMES, startBalancer } from "../support/conformance/balancers.js";
-import type { Program } from "../support/conformance/balancers.js";
+import { PROXY_PROGRAMS, startBalancer } from "../support/conformance/balancers.js";
+import type { ProxyProgram } from "../support/conformance/balancers.js";
 import { CASES, DIFFERS } from "../support/conformance/cases.js";
 import { exchange, outcomeOf, send } from "../support/conformance/client.js";
 import { startSites } from "../support/conformance/sites.js";
@@ -17,14 +17,14 @@ import { isOlderThan } from "../support/haproxy.js";
 const DIFFERENCES = readDifferences();
 
 /** Shortens the response timeout. Each edit must match, so the test fails if a rendered duration changes. */
-const SHORT_TIMEOUTS: Readonly<Record<Program, readonly [string, string]>> = {
+const SHORT_TIMEOUTS: Readonly<Record<ProxyProgram, readonly [string, string]>> = {
   HAProxy: ["timeout server 1m", "timeout server 1s"],
   // The default of proxy_read_timeout is 60s.
   nginx: ["proxy_next_upstream_timeout 20s;", "proxy_next_upstream_timeout 333ms; proxy_read_timeout 1s;"],
   Envoy: ['"stream_idle_timeout": "3600s"', '"stream_idle_timeout": "1s"'],
 };
 
-for (const program of PROGRAM_NAMES) {
+for (const program of PROXY_PROGRAMS) {
   test(program, async (t) => {
     const { sites, handlers } = await startSites(t);
     const [usual, short] = SHORT_TIMEOUTS[program];
@@ -43,7 +43,7 @@ for (const program of PROGRAM_NAMES) {
 
     for (const [title, outcome, run] of CASES) {
       await t.test(title, { timeout: 60_000 }, async () => {
-        const cell = DIFFERENCES.get(title)?.[PROGRAM_NAMES.indexOf(program)] ?? "missing in the docs";
+        const cell = DIFFERENCES.get(title)?.[PROXY_PROGRAMS.indexOf(program)] ?? "missing in the docs";
 
         const actual = await run({ ports, impatient, handlers });
 
@@ -72,7 +72,7 @@ test("the user's own lines keep their effect, and conflict with no generated lin
   const requestBuffers = "large_client_header_buffers 4 32k;";
   const haproxyProto = "http-request add-header X-Forwarded-Proto own";
   const globalOptions = ["tune.bufsize 34816", "zero-warning"];
-  const variants: readonly (readonly [Program, Partial<BalancerConfig>, readonly string[], string])[] = [
+  const variants: readonly (readonly [ProxyProgram, Partial<BalancerConfig>, readonly string[], string])[] = [
     ["HAProxy", { globalOptions, backendOptions: [haproxyProto] }, [], "own"],
     ["HAProxy", { globalOptions }, [haproxyProto], "own"],
     ["HAProxy", { globalOptions }, ["tcp-request content accept", "use_backend web if TRUE"], "http"],
@@ -132,6 +132,6 @@ function readDifferences(): ReadonlyMap<string, readonly string[]> {
         .slice(1, -1)
         .map((cell) => cell.trim()),
     );
-  assert.deepEqual(header?.slice(1), PROGRAM_NAMES);
+  assert.deepEqual(header?.slice(1), PROXY_PROGRAMS);
   return new Map(rows.map(([title = "", ...cells]) => [title, cells]));
 }

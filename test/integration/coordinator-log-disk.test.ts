@@ -15,7 +15,7 @@ import type { Command } from "../../coordinator/state/commands.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
-import { whole } from "../support/snapshots.js";
+import { concatPieces } from "../support/snapshots.js";
 
 test("entries, snapshots and rolled segments survive a restart on the real disk", async (context) => {
   const dir = join(await temporaryFolder(context), "deeper", "data");
@@ -28,7 +28,7 @@ test("entries, snapshots and rolled segments survive a restart on the real disk"
   const report = await verifyLog(dir);
 
   assert.equal(again.status().commitIndex, 43);
-  assert.equal((await whole((await again.loadSnapshot())?.data)).length, 3_000_000);
+  assert.equal((await concatPieces((await again.loadSnapshot())?.data)).length, 3_000_000);
   assert.ok(report.segments.length > 1);
   assert.deepEqual(report.damages, []);
   assert.deepEqual(report.last, { index: 43, term: 3 });
@@ -104,7 +104,7 @@ test("a snapshot file can be restored into a new data directory", async (context
   const log = await openIn(dir);
 
   assert.deepEqual(header.last, snapshot.last);
-  assert.deepEqual(await whole((await log.loadSnapshot())?.data), snapshot.data);
+  assert.deepEqual(await concatPieces((await log.loadSnapshot())?.data), snapshot.data);
   assert.deepEqual([log.status().commitIndex, log.leadership().term], [13, 3 + 2 ** 20 + 1]);
   await log.close();
 });

@@ -10,7 +10,7 @@ import { SERVED_PROXIES } from "../support/served-proxies.js";
 import { startSteadyLoad } from "../support/steady-load.js";
 import { startTestTier } from "../support/test-tier.js";
 import type { TestTier } from "../support/test-tier.js";
-import { asked, isLeftAlone, startWebServer } from "../support/web-server.js";
+import { waitForRequests, assertNoTraffic, startWebServer } from "../support/web-server.js";
 
 const CHANGES = effort("ROUNDS", { usual: 5, all: 20 });
 
@@ -31,14 +31,14 @@ for (const [kind, proxy] of Object.entries(SERVED_PROXIES)) {
 
       await duckctl("nodes", "drain", "web", first.addr, "--yes");
       await duckctl("wait", "balancers", "edge", "--timeout", "1m");
-      await isLeftAlone(first, second);
+      await assertNoTraffic(first, second);
       await duckctl("nodes", "undrain", "web", first.addr);
-      await asked(first, 1);
+      await waitForRequests(first, 1);
 
       await duckctl("nodes", "add", "web", third.addr, "weight=10");
-      await asked(third, 1);
+      await waitForRequests(third, 1);
       const before = [first, second, third].map((server) => server.requests());
-      await asked(third, 300);
+      await waitForRequests(third, 300);
       const [one = 0, two = 0, ten = 0] = [first, second, third].map(
         (server, at) => server.requests() - (before[at] ?? 0),
       );
@@ -68,7 +68,7 @@ for (const [kind, proxy] of Object.entries(SERVED_PROXIES)) {
       assert.ok(lost <= 8, `${lost} requests failed when a server died`);
       const back = await startWebServer(first.port);
       started.push(back);
-      await asked(back, 1);
+      await waitForRequests(back, 1);
 
       await load.stop();
       t.diagnostic(

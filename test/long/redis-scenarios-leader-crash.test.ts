@@ -10,12 +10,12 @@ import { effort } from "../support/effort.js";
 import type { RedisServer } from "../support/redis-server.js";
 import { SCENARIOS } from "../support/sentinel-suite/scenarios.js";
 import { play, startStages } from "../support/sentinel-suite/stage.js";
-import type { Stage } from "../support/sentinel-suite/stage.js";
+import type { SentinelStage } from "../support/sentinel-suite/stage.js";
 
 const LAST_STEPS_MS = 1_000;
 
 /** Resolves when a step is done, or with false when `signal` aborts. */
-type Step = (stage: Stage, leader: string, signal: AbortSignal) => Promise<boolean>;
+type Step = (stage: SentinelStage, leader: string, signal: AbortSignal) => Promise<boolean>;
 
 /** The steps after which the leader is killed, so that it dies during the next step. After the first, it is fencing. */
 const STEPS = {
@@ -52,7 +52,7 @@ for (let round = 0; round < effort("ROUNDS", { usual: 1, all: 1 }); round++) {
 /**
  * Kills the leader after `step`. Returns a function that waits for its restart and resolves to whether it was killed.
  */
-async function killAfter(step: Step, stage: Stage): Promise<() => Promise<boolean>> {
+async function killAfter(step: Step, stage: SentinelStage): Promise<() => Promise<boolean>> {
   const leader = await stage.tier.leader();
   const ending = new AbortController();
   const killing = step(stage, leader.grpc, ending.signal).then(async (isReached) => {

@@ -11,7 +11,7 @@ import { freePort } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
 import { SERVED_PROXIES } from "../support/served-proxies.js";
 import { startSteadyLoad } from "../support/steady-load.js";
-import { asked, isLeftAlone, startWebServer } from "../support/web-server.js";
+import { waitForRequests, assertNoTraffic, startWebServer } from "../support/web-server.js";
 
 for (const [kind, proxy] of Object.entries(SERVED_PROXIES)) {
   test(`${kind}: no request is lost when the leader is killed, nor when all coordinators are`, async (t) => {
@@ -57,16 +57,16 @@ clusters:
     await leader.program().kill();
     await duckctl("nodes", "drain", "web", first.addr, "--yes");
     await duckctl("wait", "balancers", "edge");
-    await isLeftAlone(first, second);
+    await assertNoTraffic(first, second);
     await leader.start();
 
     await Promise.all(tier.members.map((member) => member.program().kill()));
-    await asked(second, 200);
+    await waitForRequests(second, 200);
     await Promise.all(tier.members.map((member) => member.start()));
     await tier.settled();
-    await isLeftAlone(first, second);
+    await assertNoTraffic(first, second);
     await duckctl("nodes", "undrain", "web", first.addr);
-    await asked(first, 1);
+    await waitForRequests(first, 1);
     await duckctl("wait", "balancers", "edge");
 
     await load.stop();

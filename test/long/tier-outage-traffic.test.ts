@@ -11,7 +11,7 @@ import { freePort } from "../support/free-port.js";
 import { SERVED_PROXIES } from "../support/served-proxies.js";
 import { startSteadyLoad } from "../support/steady-load.js";
 import { until } from "../support/until.js";
-import { asked, isLeftAlone, startWebServer } from "../support/web-server.js";
+import { waitForRequests, assertNoTraffic, startWebServer } from "../support/web-server.js";
 
 const KINDS = ["haproxy", "nginx", "envoy"] as const;
 
@@ -48,10 +48,10 @@ test("no request fails behind HAProxy, nginx or Envoy when the leader dies, and 
   const drainAndReturn = async (): Promise<void> => {
     await duckctl("nodes", "drain", "web", first.addr, "--yes", "--timeout", "1m");
     await duckctl("wait", "balancers", "--timeout", "1m");
-    await isLeftAlone(first, second);
+    await assertNoTraffic(first, second);
     await duckctl("nodes", "undrain", "web", first.addr, "--timeout", "1m");
     await duckctl("wait", "balancers", "--timeout", "1m");
-    await asked(first, 1);
+    await waitForRequests(first, 1);
   };
 
   const leader = await tier.leader();
@@ -59,7 +59,7 @@ test("no request fails behind HAProxy, nginx or Envoy when the leader dies, and 
   await drainAndReturn();
   await leader.start();
   for (const member of tier.members) await member.program().kill();
-  await asked(second, 300);
+  await waitForRequests(second, 300);
   await Promise.all(tier.members.map((member) => member.start()));
   await tier.settled();
   await drainAndReturn();

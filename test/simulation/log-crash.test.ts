@@ -13,7 +13,7 @@ import { openSingleMemberLog } from "../../coordinator/log/embedded/open-raft-lo
 import type { Disk } from "../../coordinator/log/storage/disk.js";
 import { effort } from "../support/effort.js";
 import { SimulatedDisk } from "../support/simulated-disk.js";
-import { whole } from "../support/snapshots.js";
+import { concatPieces } from "../support/snapshots.js";
 
 const SEEDS = effort("SEEDS", { usual: 20, all: 60 });
 const FIRST_SEED = Number(process.env["SEED"] ?? "1");
@@ -116,7 +116,7 @@ async function snapshot(log: ReplicatedLog, index: number, witness: Witness): Pr
 async function check(log: ReplicatedLog, witness: Witness): Promise<void> {
   const saved = await log.loadSnapshot();
   const base = saved?.last.index ?? 0;
-  if (saved !== null) assert.equal(new TextDecoder().decode(await whole(saved.data)), `up to ${base}`);
+  if (saved !== null) assert.equal(new TextDecoder().decode(await concatPieces(saved.data)), `up to ${base}`);
   assert.ok(
     base >= witness.snapshotIndex,
     `snapshot ${witness.snapshotIndex} was acknowledged, ${base} is there`,

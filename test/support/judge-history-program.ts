@@ -4,7 +4,7 @@
  * Exit code 0: linearizable; 1: not linearizable, or the search gave up; 2: the file is not a valid history.
  */
 import { readFileSync } from "node:fs";
-import { judge } from "./linearizability/checker.js";
+import { checkLinearizability } from "./linearizability/checker.js";
 import { formatHistory, parseHistory } from "./linearizability/history.js";
 
 const [file] = process.argv.slice(2);
@@ -25,7 +25,7 @@ function run(path: string): number {
     );
     return 2;
   }
-  const result = judge(history);
+  const result = checkLinearizability(history);
   switch (result.kind) {
     case "linearizable":
       process.stdout.write(`linearizable: ${history.length} operations\n`);

@@ -12,8 +12,8 @@ import { createGrpcTransport } from "../../coordinator/log/transport/grpc-transp
 import type { Membership } from "../../coordinator/log/raft/membership.js";
 import { encodeKeyValueCommand, KeyValueStore } from "../simulation/raft/key-value-store.js";
 import type { KeyValueCommand, KeyValueResult } from "../simulation/raft/key-value-store.js";
-import type { Value } from "./linearizability/history.js";
-import { whole } from "./snapshots.js";
+import type { HistoryValue } from "./linearizability/history.js";
+import { concatPieces } from "./snapshots.js";
 
 export type MemberRequest = { readonly id: number } & (
   | { readonly command: KeyValueCommand }
@@ -21,7 +21,7 @@ export type MemberRequest = { readonly id: number } & (
 );
 export type MemberReply =
   | { readonly id: "ready" }
-  | { readonly id: number; readonly value: KeyValueResult | Value }
+  | { readonly id: number; readonly value: KeyValueResult | HistoryValue }
   /** `hasNotHappened` means that the operation has not taken effect and never will. */
   | { readonly id: number; readonly code: string; readonly hasNotHappened: boolean };
 
@@ -117,7 +117,7 @@ async function apply(): Promise<void> {
   for (;;) {
     const snapshot = await log.loadSnapshot();
     if (snapshot !== null && snapshot.last.index > machine.appliedIndex) {
-      machine.restore(await whole(snapshot.data));
+      machine.restore(await concatPieces(snapshot.data));
       wake();
     }
     let base = snapshot?.last.index ?? 0;

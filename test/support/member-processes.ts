@@ -13,9 +13,9 @@ import type { Random } from "../../common/async/random.js";
 import { KeyValueClient } from "../simulation/raft/client.js";
 import type { AttemptOutcome, KeyValueService } from "../simulation/raft/client.js";
 import type { KeyValueCommand, KeyValueResult } from "../simulation/raft/key-value-store.js";
-import { judge } from "./linearizability/checker.js";
+import { checkLinearizability } from "./linearizability/checker.js";
 import { formatHistory } from "./linearizability/history.js";
-import type { Operation, Value } from "./linearizability/history.js";
+import type { HistoryOperation, HistoryValue } from "./linearizability/history.js";
 import type { MemberReply, MemberRequest } from "./linearizable-member-program.js";
 import { testProgram } from "./test-program.js";
 import { until } from "./until.js";
@@ -46,7 +46,7 @@ export async function assertLinearizable(
   for (const member of members) member.start();
   await until(() => members.every(({ isReady }) => isReady), "all members are ready", 60_000);
 
-  const history: Operation[] = [];
+  const history: HistoryOperation[] = [];
   const clients = startClients(members, history, random);
   await until(() => acknowledged(clients) > 20, "operations are acknowledged", 60_000);
   const groups = [members, ...others];
@@ -59,7 +59,7 @@ export async function assertLinearizable(
   context.diagnostic(
     JSON.stringify({ operations: history.length, acknowledged: acknowledged(clients), ...faults }),
   );
-  const result = judge(history);
+  const result = checkLinearizability(history);
   if (result.kind === "linearizable") return;
   const file = join(tmpdir(), `duck-history-${SEED}.jsonl`);
   writeFileSync(file, formatHistory(history));
@@ -99,7 +99,7 @@ async function injectFaults(
 
 function startClients(
   members: readonly MemberProcess[],
-  history: Operation[],
+  history: HistoryOperation[],
   random: Random,
 ): readonly KeyValueClient[] {
   const startedMs = performance.now();
@@ -134,7 +134,7 @@ function startClients(
   });
 }
 
-type OnResponse = (attempt: AttemptOutcome<KeyValueResult | Value>) => void;
+type OnResponse = (attempt: AttemptOutcome<KeyValueResult | HistoryValue>) => void;
 type RequestBody = { readonly command: KeyValueCommand } | { readonly key: string };
 
 /** One member's process. Requests get no response while it is paused or dead. */

@@ -15,7 +15,7 @@ import { createGrpcTransport } from "../../coordinator/log/transport/grpc-transp
 import type { Membership, MembershipChange } from "../../coordinator/log/raft/membership.js";
 import { decodePut, encodePut, KV_PATHS } from "./raft-kv.js";
 import type { LoadResponse, LoadRequest, KvQueryResponse } from "./raft-kv.js";
-import { whole } from "./snapshots.js";
+import { concatPieces } from "./snapshots.js";
 
 export type MemberOptions = {
   readonly id: string;
@@ -182,7 +182,9 @@ async function apply(): Promise<void> {
       }
       const snapshot = await log.loadSnapshot();
       if (snapshot === null) throw thrown;
-      values = new Map(JSON.parse(Buffer.from(await whole(snapshot.data)).toString()) as [string, string][]);
+      values = new Map(
+        JSON.parse(Buffer.from(await concatPieces(snapshot.data)).toString()) as [string, string][],
+      );
       applied = snapshot.last.index;
       for (const [index, wake] of waiting) if (index <= applied) wake();
     }

@@ -5,7 +5,7 @@ import type { Disk, DiskFile } from "../../coordinator/log/storage/disk.js";
 const SECTOR_BYTES = 512;
 
 type PendingWrite = { readonly position: number; readonly bytes: Uint8Array };
-/** A file's content outlives its names. */
+/** A file's data. Like an inode, it exists independently of its names. */
 type Content = { durable: Uint8Array; pending: PendingWrite[] };
 type NameChange =
   | { readonly kind: "put"; readonly path: string; readonly content: Content }
@@ -13,14 +13,14 @@ type NameChange =
 
 export type SimulatedDiskOptions = {
   readonly random: Random;
-  /** Bytes that all files together may have. Default: no limit. */
+  /** The total capacity for all files. Default: no limit. */
   readonly capacityBytes?: number;
 };
 
 /**
- * A disk of which a test can pull the plug. Writes are visible at once and durable only after a sync; a
- * crash keeps any of the unsynced sectors, and the unsynced names up to some point, as real disks do.
- * What a process awaited when it "died" never settles.
+ * An in-memory disk that can simulate power loss. Writes are visible immediately, but durable only after a sync. As on
+ * a real disk, a crash keeps a random subset of the unsynced sectors and a random prefix of the unsynced directory
+ * changes. Operations that are pending at a crash never settle.
  */
 export class SimulatedDisk {
   readonly #random: Random;
@@ -32,9 +32,9 @@ export class SimulatedDisk {
   #locks = new Set<string>();
   #heldSyncs: (() => void)[] | null = null;
   #failures: { readonly operation: Operation; readonly error: ClusterduckError }[] = [];
-  /** Operations until the plug is pulled; null: not by itself. */
+  /** A scheduled crash with the number of operations left before it, or null if none is scheduled. */
   #crashAfter: { operations: number; readonly onCrash: () => void } | null = null;
-  /** Syncs that have completed, for tests of group commit. */
+  /** The number of completed file syncs, for tests of group commit. */
   syncCount = 0;
 
   constructor(options: SimulatedDiskOptions) {
@@ -42,7 +42,7 @@ export class SimulatedDisk {
     this.capacityBytes = options.capacityBytes ?? Number.POSITIVE_INFINITY;
   }
 
-  /** The disk as one process sees it, until the next crash. */
+  /** Returns one process's handle to the disk. It works until the next `crash` or `kill`. */
   attach(): Disk {
     const incarnation = this.#incarnation;
     const step = <T>(operation: Operation, work: () => T | Promise<T>): Promise<T> =>
@@ -83,7 +83,7 @@ export class SimulatedDisk {
     };
   }
 
-  /** Power off and on again: whatever was not synced may be there, in part, or not. */
+  /** Simulates power loss: unsynced data survives completely, partly or not at all. */
   crash(): void {
     this.#incarnation++;
     this.#locks.clear();
@@ -100,7 +100,7 @@ export class SimulatedDisk {
     this.#names = new Map(this.#durableNames);
   }
 
-  /** The process dies, the machine does not: everything written stays. */
+  /** Simulates a killed process on a machine that keeps running: all written data survives. */
   kill(): void {
     this.#incarnation++;
     this.#locks.clear();
@@ -108,12 +108,12 @@ export class SimulatedDisk {
     this.#crashAfter = null;
   }
 
-  /** Pulls the plug in the middle of the operation after `operations` further ones. */
+  /** Lets `operations` more operations complete, then simulates power loss during the next one. */
   crashAfter(operations: number, onCrash: () => void): void {
     this.#crashAfter = { operations, onCrash };
   }
 
-  /** Syncs wait from now on until `releaseSyncs`. */
+  /** Blocks file syncs until `releaseSyncs` is called. */
   holdSyncs(): void {
     this.#heldSyncs ??= [];
   }
@@ -172,7 +172,7 @@ export class SimulatedDisk {
     const crash = this.#crashAfter;
     if (crash !== null) {
       if (crash.operations <= 0) {
-        // A write that the crash interrupts may have reached the disk in part, a sync too.
+        // An interrupted write may have partly reached the disk.
         if (operation === "write" && this.#random() < 0.7) await work();
         this.crash();
         crash.onCrash();
@@ -195,7 +195,7 @@ export class SimulatedDisk {
         step("write", () => {
           const grownBy = Math.max(0, position + bytes.length - sizeOf(content));
           if (this.usedBytes() + grownBy > this.capacityBytes) {
-            // As much as fits is written, as a real disk does.
+            // Like a real disk, write as much as fits.
             const fits = Math.max(0, bytes.length - (this.usedBytes() + grownBy - this.capacityBytes));
             content.pending.push({ position, bytes: bytes.slice(0, fits) });
             throw new ClusterduckError("DISK_FULL", "Cannot write: no space is left (simulated)");
@@ -214,7 +214,7 @@ export class SimulatedDisk {
             await new Promise<void>((resolve) => this.#heldSyncs?.push(resolve));
           }
           if (incarnation !== this.#incarnation) return never();
-          for (const write of writes) content.durable = applied(content.durable, write);
+          for (const write of writes) content.durable = applyWrite(content.durable, write);
           content.pending = content.pending.filter((write) => !writes.includes(write));
           this.syncCount++;
         }),
@@ -228,7 +228,7 @@ export class SimulatedDisk {
       const position = write.position + at;
       const end = Math.min(write.bytes.length, at + SECTOR_BYTES - (position % SECTOR_BYTES));
       if (this.#random() < 0.5) {
-        content.durable = applied(content.durable, { position, bytes: write.bytes.subarray(at, end) });
+        content.durable = applyWrite(content.durable, { position, bytes: write.bytes.subarray(at, end) });
       }
       at = end;
     }
@@ -244,7 +244,7 @@ export class SimulatedDisk {
 
   #visible(path: string): Uint8Array {
     const content = this.#content(path);
-    return content.pending.reduce(applied, content.durable.slice());
+    return content.pending.reduce(applyWrite, content.durable.slice());
   }
 
   #content(path: string): Content {
@@ -276,7 +276,7 @@ export class SimulatedDisk {
 
 type Operation = "read" | "write" | "sync";
 
-function applied(content: Uint8Array, write: PendingWrite): Uint8Array {
+function applyWrite(content: Uint8Array, write: PendingWrite): Uint8Array {
   const end = write.position + write.bytes.length;
   let target = content;
   if (end > content.length) {

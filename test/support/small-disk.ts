@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 const PIECE = Buffer.alloc(1024 * 1024, 1);
 
-/** Of tests that were killed before they could clean up. */
+/** Unmounts the disks of tests that were killed before they could clean up. */
 export function removeOrphanedDisks(): void {
   const mounts = readFileSync("/proc/mounts", "utf8").split("\n");
   for (const line of mounts) {
@@ -14,7 +14,7 @@ export function removeOrphanedDisks(): void {
   }
 }
 
-/** A file system of its own that can become full. Needs root. */
+/** A small tmpfs that a test can fill up. Requires root. */
 export class SmallDisk {
   readonly path: string;
   readonly #mebibytes: number;
@@ -34,12 +34,12 @@ export class SmallDisk {
     execFileSync("mount", ["-t", "tmpfs", "-o", `size=${this.#mebibytes}m`, "tmpfs", this.path]);
   }
 
-  /** Takes all that is left, as another program on that host would. */
+  /** Uses up all free space, as another program on the host might. */
   fill(): void {
     this.#isFull = true;
     const file = openSync(this.#ballast, "a");
     try {
-      // Ever smaller pieces, until not one byte fits.
+      // Halve the write size until not even one byte fits.
       for (let bytes = PIECE.length; bytes > 0;) {
         try {
           if (writeSync(file, PIECE, 0, bytes) < bytes) bytes = Math.floor(bytes / 2);

@@ -1,4 +1,4 @@
-/** Snapshots in one piece, as only tests can afford them. */
+/** Helpers that hold a whole snapshot in one buffer. The product streams snapshots, because they can be large. */
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { capture, StateMachine } from "../../coordinator/state/machine.js";
 import { StateDecoder } from "../../coordinator/state/snapshot.js";
 import type { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 
-export async function whole(pieces: Pieces = []): Promise<Uint8Array> {
+export async function concatPieces(pieces: Pieces = []): Promise<Uint8Array> {
   const all: Uint8Array[] = [];
   for await (const piece of pieces) all.push(piece);
   return new Uint8Array(Buffer.concat(all));
@@ -26,7 +26,7 @@ export function snapshotOf(machine: StateMachine): Uint8Array {
   return Buffer.concat([...capture(machine.view)]);
 }
 
-export function restore(snapshot: Uint8Array): StateMachine {
+export function restoreMachine(snapshot: Uint8Array): StateMachine {
   const decoder = new StateDecoder();
   decoder.write(snapshot);
   const machine = new StateMachine();
@@ -34,14 +34,14 @@ export function restore(snapshot: Uint8Array): StateMachine {
   return machine;
 }
 
-/** The state in the snapshot that a coordinator hands out. */
+/** Downloads a snapshot from a coordinator and returns the state in it. */
 export async function savedState(control: ServiceClient<typeof ControlService>): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   for await (const { chunk } of control.saveSnapshot({})) chunks.push(chunk);
   const folder = await mkdtemp(join(tmpdir(), "duck-snapshot-"));
   try {
     await writeFile(join(folder, "saved"), chunks);
-    return await whole((await readSnapshotFile(realDisk, join(folder, "saved"))).data);
+    return await concatPieces((await readSnapshotFile(realDisk, join(folder, "saved"))).data);
   } finally {
     await rm(folder, { recursive: true });
   }

@@ -2,7 +2,7 @@ import type { TestContext } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
 import { VirtualClock } from "./virtual-clock.js";
 
-/** Blocks the event loop without using a processor. */
+/** Blocks the event loop without using CPU time. */
 export function blockEventLoop(durationMs: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, Math.max(0, durationMs));
 }

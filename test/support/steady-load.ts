@@ -1,27 +1,27 @@
 import { Agent, request } from "node:http";
 import { setTimeout as delay } from "node:timers/promises";
 
-/** How requests ended, by how their connections are used. */
+/** The number of requests, and a timestamped line for each failure. */
 export type LoadReport = { requests: number; readonly failures: string[] };
 
 export interface SteadyLoad {
-  /** On a connection of its own for every request. */
+  /** Requests that each open a new connection. */
   readonly fresh: LoadReport;
-  /** On connections that are kept, as a pool of a service does. */
+  /** Requests on keep-alive connections, as from a service's connection pool. */
   readonly kept: LoadReport;
-  /** Ends it; resolves when every request has ended. */
+  /** Stops the clients, and resolves when the requests in flight have finished. */
   stop(): Promise<void>;
 }
 
 const CLIENTS = 4;
-const ANSWER_MS = 10_000;
+const REQUEST_TIMEOUT_MS = 10_000;
 
-/** Clients that ask a proxy one request after the other; whatever is no 200 is a failure, with the time it came at. */
+/** Starts clients that send requests to a proxy continuously. Any result other than status 200 is a failure. */
 export function startSteadyLoad(port: number, { pauseMs = 0 } = {}): SteadyLoad {
-  let isOver = false;
+  let isStopped = false;
   const pool = new Agent({ keepAlive: true, maxSockets: CLIENTS });
   const run = async (agent: Agent | false, report: LoadReport): Promise<void> => {
-    while (!isOver) {
+    while (!isStopped) {
       const problem = await get(port, agent);
       report.requests++;
       if (problem !== null) report.failures.push(`${new Date().toISOString()} ${problem}`);
@@ -35,25 +35,25 @@ export function startSteadyLoad(port: number, { pauseMs = 0 } = {}): SteadyLoad 
     fresh,
     kept,
     stop: async () => {
-      isOver = true;
+      isStopped = true;
       await Promise.all(clients);
       pool.destroy();
     },
   };
 }
 
-/** Null: answered as it should be. */
+/** Returns the error, or null for status 200. */
 function get(port: number, agent: Agent | false): Promise<string | null> {
   return new Promise((resolve) => {
-    const asked = request({ port, host: "127.0.0.1", agent, timeout: ANSWER_MS }, (response) => {
+    const outgoing = request({ port, host: "127.0.0.1", agent, timeout: REQUEST_TIMEOUT_MS }, (response) => {
       response.resume();
       response.on("error", (error) => resolve(error.message));
       response.on("end", () =>
         resolve(response.statusCode === 200 ? null : `status ${response.statusCode ?? 0}`),
       );
     });
-    asked.on("timeout", () => asked.destroy(new Error("no answer")));
-    asked.on("error", (error) => resolve(error.message));
-    asked.end();
+    outgoing.on("timeout", () => outgoing.destroy(new Error("no answer")));
+    outgoing.on("error", (error) => resolve(error.message));
+    outgoing.end();
   });
 }

@@ -9,7 +9,7 @@ import { systemRandom } from "../../common/async/random.js";
 import { atEnd } from "./at-end.js";
 import type { TestTier } from "./test-tier.js";
 
-/** An agent of the tier in this process, by its configuration's text. Returns what stops it; so does the test's end. */
+/** Starts an in-process agent from YAML text and returns a function that stops it. It also stops when the test ends. */
 export function startTestAgent(t: TestContext, tier: TestTier, text: string): () => Promise<void> {
   const { agent } = parseConfigText(text, "agent.yaml", {});
   const stopping = new AbortController();

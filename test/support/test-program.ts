@@ -2,12 +2,12 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-/** The arguments with which `node` runs a program of this folder. */
+/** The arguments to `node` that run a program in this folder. */
 export function testProgram(name: `${string}-program`): readonly string[] {
   return compiled(`test/support/${name}.ts`);
 }
 
-/** The arguments with which `node` runs a source file: the runner's bundle if there is one, because tsx is slow to start. */
+/** The arguments to `node` that run a source file. Prefers the test runner's bundle, because tsx is slow to start. */
 export function compiled(file: string): readonly string[] {
   const built = process.env["DUCK_TESTS_BUILT"];
   const bundle = join(built ?? "", file.replace(/ts$/, "js"));

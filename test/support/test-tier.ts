@@ -16,23 +16,23 @@ import { until } from "./until.js";
 
 export { runDuckctl };
 
-/** A coordinator in this process, on free ports and a folder of its own, and a duckctl that asks it. */
+/** An in-process coordinator with free ports and its own folder, and a duckctl that connects to it. */
 export type TestTier = {
   readonly coordinator: RunningCoordinator;
   readonly folder: string;
   readonly duckctl: (...args: readonly string[]) => Promise<CliResult>;
-  /** Asks until `isDone` accepts the answer. @throws Error with the last answer after a minute. */
+  /** Repeats a duckctl command until `isDone` accepts the result. @throws Error with the last result after a minute. */
   readonly eventually: (
     args: readonly string[],
     isDone: (result: CliResult) => boolean,
   ) => Promise<CliResult>;
-  /** Ends the coordinator and starts another one on the same folder and gRPC address. */
+  /** Restarts the coordinator with the same folder and gRPC address. */
   readonly restart: (yaml?: string) => Promise<void>;
   readonly stop: () => Promise<void>;
 };
 
 type TierOptions = {
-  /** The `clusters:` part; `FOLDER` stands for the tier's own folder. */
+  /** The `clusters:` section. `FOLDER` is replaced by the tier's folder. */
   readonly yaml: string;
   readonly withAgent?: boolean;
   readonly env?: Readonly<Record<string, string | undefined>>;
@@ -71,7 +71,7 @@ export async function startTestTier(options: TierOptions): Promise<TestTier> {
   };
 }
 
-/** The rest is for those who ask the coordinator for its log. */
+/** Prints only errors. Tests can query the coordinator for the other log lines. */
 function showError(line: string): void {
   if (line.startsWith('{"level":"error"')) process.stderr.write(line);
 }
@@ -87,7 +87,7 @@ coordinator: {id: c1, data_dir: ${folder}/coordinator, listen: "${listen}", http
 agent: {id: a1, state_dir: ${folder}/agent}
 `;
   const env = options.env ?? { PATH: process.env["PATH"] };
-  const wanted: CoordinatorOptions = {
+  const coordinatorOptions: CoordinatorOptions = {
     file: { text, config: parseConfigText(text, join(folder, "clusterduck.yaml"), env) },
     clock: systemClock,
     random: systemRandom,
@@ -97,5 +97,7 @@ agent: {id: a1, state_dir: ${folder}/agent}
       throw error;
     },
   };
-  return options.withAgent === true ? startEmbedded(wanted) : startCoordinator(wanted);
+  return options.withAgent === true
+    ? startEmbedded(coordinatorOptions)
+    : startCoordinator(coordinatorOptions);
 }

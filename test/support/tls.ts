@@ -13,21 +13,21 @@ import type { TlsSource } from "../../common/tls/source.js";
 
 type Options = {
   readonly hosts?: readonly string[];
-  /** When it is made; it holds for `lifetimeMs` from then. Default: now, for a day. */
+  /** The issue time, from which the certificate is valid for `lifetimeMs`. Default: now, for one day. */
   readonly wallMs?: number;
   readonly lifetimeMs?: number;
   readonly cluster?: string;
-  /** Trust another authority's certificates, too or instead. */
+  /** The CA certificates to trust, in PEM format. Default: this CA's. */
   readonly ca?: string;
 };
 
-/** An authority of our own making and the certificates it signs, in a folder of theirs. */
+/** A CA created by clusterduck's own TLS code, with a folder for the certificates it issues. */
 export type TestTlsTier = {
   readonly folder: string;
   readonly ca: string;
   readonly caKey: string;
   readonly issue: (role: TlsRole, name: string, options?: Options) => Promise<TlsConfig>;
-  /** Writes another certificate and key to where the first ones are. */
+  /** Overwrites `files` with a new certificate and key. */
   readonly replace: (files: TlsConfig, identity: TlsIdentity, options?: Options) => Promise<void>;
   readonly open: (config: TlsConfig, role: TlsRole, logger?: Logger) => Promise<TlsSource>;
   readonly remove: () => void;
@@ -38,7 +38,7 @@ const LOOPBACK = ["localhost", "127.0.0.1", "::1"];
 
 export async function createTlsTier(cluster = "test"): Promise<TestTlsTier> {
   const folder = mkdtempSync(join(tmpdir(), "duck-tls-"));
-  // Old enough for certificates that ended long ago.
+  // Backdate the CA, so that it can issue certificates that expired long ago.
   const authority = await createAuthority({ cluster, wallMs: Date.now() - 365 * DAY_MS });
   let issued = 0;
   const make = (identity: TlsIdentity, options: Options): Promise<KeyPair> =>
@@ -58,8 +58,8 @@ export async function createTlsTier(cluster = "test"): Promise<TestTlsTier> {
     ca: authority.cert,
     caKey: authority.key,
     issue: async (role, name, options = {}) => {
-      const place = join(folder, `${role}-${name}-${++issued}`);
-      const files = { ca: `${place}.ca`, cert: `${place}.crt`, key: `${place}.key` };
+      const basePath = join(folder, `${role}-${name}-${++issued}`);
+      const files = { ca: `${basePath}.ca`, cert: `${basePath}.crt`, key: `${basePath}.key` };
       write(
         files,
         await make({ role, name, cluster: options.cluster ?? cluster }, options),

@@ -1,24 +1,23 @@
 import { setTimeout as delay } from "node:timers/promises";
 
 /**
- * Looks until it sees what is awaited, and returns that; the limit is for machines that are busy.
- * @param look null and false: not yet.
- * @param what it is, or the words that tell at the end what was seen instead.
- * @throws Error with these words when it does not come within `limitMs`.
+ * Polls until the result is neither null nor false, and returns it. The default limit allows for busy machines.
+ * @param what Describes the awaited condition. A function is called at the timeout, so it can report the last state.
+ * @throws Error with that description after `limitMs`.
  */
-export async function until<Seen>(
-  look: () => Seen | Promise<Seen>,
+export async function until<Value>(
+  poll: () => Value | Promise<Value>,
   what: string | (() => string),
   limitMs = 60_000,
-): Promise<Exclude<Seen, false | null>> {
+): Promise<Exclude<Value, false | null>> {
   const startedMs = performance.now();
   for (;;) {
-    const lookedMs = performance.now();
-    const seen = await look();
-    if (seen !== null && seen !== false) return seen as Exclude<Seen, false | null>;
+    const polledMs = performance.now();
+    const value = await poll();
+    if (value !== null && value !== false) return value as Exclude<Value, false | null>;
     if (performance.now() - startedMs > limitMs)
       throw new Error(`Not within ${limitMs} ms: ${typeof what === "string" ? what : what()}`);
-    await delay(pauseMs(performance.now() - startedMs, performance.now() - lookedMs));
+    await delay(pauseMs(performance.now() - startedMs, performance.now() - polledMs));
   }
 }
 

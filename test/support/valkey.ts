@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
-/** Where scripts/prepare.mjs installs it. */
+/** The path where scripts/prepare.mjs installs Valkey. */
 const CACHED = fileURLToPath(new URL("../../node_modules/.cache/valkey/bin/valkey-server", import.meta.url));
 
 /** The server program of Valkey 9, and the `skip` option for tests that need it. */

@@ -9,20 +9,21 @@ export type WebServer = {
   readonly port: number;
   /** `127.0.0.1:port` */
   readonly addr: string;
-  /** Requests answered so far, but for those of `/health`. */
+  /** The number of requests so far, excluding `/health`. */
   requests(): number;
-  /** Closes at once, connections too. Idempotent. */
+  /** Closes the server and its connections immediately. Idempotent. */
   stop(): Promise<void>;
 };
 
-/** A web server on loopback that answers every request with its own port; 0: any free one. */
+/** Starts a web server on loopback that responds to every request with its own port. Port 0 picks a free one. */
 export async function startWebServer(wantedPort = 0): Promise<WebServer> {
   let requests = 0;
   const server = createServer(({ url }, response) => {
     if (url !== "/health") requests++;
     response.end(`${port}`);
   });
-  // If it closed an idle connection just as HAProxy uses it again, that would hang up on its client, to have it ask again.
+  // Never close idle connections. If a close races with HAProxy reusing the connection, HAProxy disconnects its client
+  // to make it retry.
   server.keepAliveTimeout = 0;
   server.listen(wantedPort, "127.0.0.1");
   await once(server, "listening");
@@ -39,17 +40,17 @@ export async function startWebServer(wantedPort = 0): Promise<WebServer> {
   };
 }
 
-/** Resolves when the server has answered so many requests more. */
-export async function asked(server: WebServer, times: number): Promise<void> {
+/** Resolves when the server has received `times` more requests. */
+export async function waitForRequests(server: WebServer, times: number): Promise<void> {
   const before = server.requests();
   await until(() => server.requests() >= before + times, `${times} more requests at ${server.addr}`);
 }
 
-/** Fails when a server is still asked once `other` has answered what was on its way. */
-export async function isLeftAlone(server: WebServer, other: WebServer): Promise<void> {
-  // Requests that were on their way when it went.
-  await asked(other, 50);
+/** Asserts that `server` gets no requests while `other` keeps getting them. */
+export async function assertNoTraffic(server: WebServer, other: WebServer): Promise<void> {
+  // Let the requests finish that were in flight when the server left rotation.
+  await waitForRequests(other, 50);
   const before = server.requests();
-  await asked(other, 200);
+  await waitForRequests(other, 200);
   assert.equal(server.requests(), before, `${server.addr} is still asked`);
 }

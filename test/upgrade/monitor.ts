@@ -7,7 +7,7 @@ import { startRedis } from "../support/redis-server.js";
 import { startSteadyLoad } from "../support/steady-load.js";
 import type { SteadyLoad } from "../support/steady-load.js";
 import { until } from "../support/until.js";
-import { asked, startWebServer } from "../support/web-server.js";
+import { waitForRequests, startWebServer } from "../support/web-server.js";
 import type { Deployment } from "./deployment.js";
 import { RedisWriter } from "./redis-writer.js";
 
@@ -97,7 +97,7 @@ export class UpgradeMonitor {
     await waitUntilConverged(this.#deployment, [server.addr]);
     const restarted = await startWebServer(server.port);
     servers.push(restarted);
-    await asked(restarted, 10);
+    await waitForRequests(restarted, 10);
   }
 
   /** Writes to this one cluster may fail until a replica is promoted. The old primary then returns empty, and must resync. */

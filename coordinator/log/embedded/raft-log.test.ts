@@ -9,7 +9,7 @@ import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { SimulatedProcess } from "../../../test/simulation/failover/process.js";
 import { MemoryNetwork } from "../../../test/support/memory-network.js";
 import { SimulatedDisk } from "../../../test/support/simulated-disk.js";
-import { whole } from "../../../test/support/snapshots.js";
+import { concatPieces } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
 import { openRaftLog } from "./open-raft-log.js";
 import type { RaftLog } from "./raft-log.js";
@@ -156,7 +156,10 @@ test("a member is added, caught up with a snapshot, promoted, and removed", asyn
   }, "the new member has caught up");
   await next.changeMembership({ kind: "promote", id: "c4" });
 
-  assert.equal(new TextDecoder().decode(await whole((await joined.loadSnapshot())?.data)), "the state");
+  assert.equal(
+    new TextDecoder().decode(await concatPieces((await joined.loadSnapshot())?.data)),
+    "the state",
+  );
   assert.deepEqual(next.members(), ["c1", "c2", "c3", "c4"]);
   const removed = tier.followers().find((log) => log !== joined)!;
   await next.changeMembership({ kind: "remove", id: tier.idOf(removed) });

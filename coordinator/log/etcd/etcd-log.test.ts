@@ -10,7 +10,7 @@ import { temporaryFolder } from "../../../test/support/coordinator-program.js";
 import { longTest } from "../../../test/support/effort.js";
 import { openClient, openLog, readEntries } from "../../../test/support/etcd-fixture.js";
 import { EtcdTier } from "../../../test/support/etcd-tier.js";
-import { whole } from "../../../test/support/snapshots.js";
+import { concatPieces } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
 import type { LogEntry, ReplicatedLog } from "../replicated-log.js";
 import { EtcdClient } from "./client.js";
@@ -78,7 +78,7 @@ longTest(
 
     const late = await open("c2");
     const loaded = await late.loadSnapshot();
-    assert.deepEqual([loaded?.last, data.equals(await whole(loaded?.data))], [last, true]);
+    assert.deepEqual([loaded?.last, data.equals(await concatPieces(loaded?.data))], [last, true]);
     assert.deepEqual(textsOf(await readEntries(late, last.index)), ["after"]);
     await assert.rejects(readEntries(late, 0), { code: "CONFLICT" });
     const client = new EtcdClient(config);
@@ -251,7 +251,10 @@ longTest("a tier begins with a snapshot once nobody runs, in a later term", asyn
 
   const log = await open("c1");
   const loaded = await log.loadSnapshot();
-  assert.deepEqual([loaded?.last, await whole(loaded?.data)], [snapshot.last, await whole(snapshot.data)]);
+  assert.deepEqual(
+    [loaded?.last, await concatPieces(loaded?.data)],
+    [snapshot.last, await concatPieces(snapshot.data)],
+  );
   assert.deepEqual(log.members(), ["c1", "c2"]);
   const { index, term } = await log.propose(Buffer.from("next"));
   assert.equal(index, 71);

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import type { EtcdConfig } from "../../../common/config/model.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { openClient, openLog, readEntries, startEtcd } from "../../../test/support/etcd-fixture.js";
-import { whole } from "../../../test/support/snapshots.js";
+import { concatPieces } from "../../../test/support/snapshots.js";
 import { EtcdClient } from "./client.js";
 import { Keys } from "./keys.js";
 import { restoreIntoEtcd } from "./restore-into-etcd.js";
@@ -53,7 +53,7 @@ test("batches, large entries and snapshots adapt to low request limits", async (
     payloads,
   );
   await other.saveSnapshot({ last: positions.at(-1) ?? assert.fail(), data: [STATE] });
-  assert.deepEqual(await whole((await other.loadSnapshot())?.data), STATE);
+  assert.deepEqual(await concatPieces((await other.loadSnapshot())?.data), STATE);
 });
 
 test("a limit that no transaction fits into is reported with the flag to raise", async (t) => {
@@ -110,7 +110,7 @@ test("the first coordinator finishes a restore that was interrupted", async (t) 
   const log = await openLog(t, config, "c1");
 
   assert.deepEqual(log.members(), ["c1", "c2"]);
-  assert.deepEqual(await whole((await log.loadSnapshot())?.data), STATE);
+  assert.deepEqual(await concatPieces((await log.loadSnapshot())?.data), STATE);
 });
 
 test("a restore changes nothing if a coordinator starts while the operator confirms", async (t) => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { fc, runs } from "../../../test/support/properties.js";
 import { seededRandom } from "../../../common/async/random.js";
-import { Tier } from "../../../test/support/raft/tier.js";
+import { SteppedTier } from "../../../test/support/raft/tier.js";
 import { RAFT_DEFAULTS } from "./config.js";
 import type { RestoredState } from "./config.js";
 import { RaftCore } from "./core.js";
@@ -120,7 +120,7 @@ describe("ready()", () => {
   });
 
   test("returns committed entries in order, in limited batches, and only once they are durable locally", () => {
-    const tier = new Tier({ voters: ["a"], config: { maxCommittedBytes: 100 } });
+    const tier = new SteppedTier({ voters: ["a"], config: { maxCommittedBytes: 100 } });
     const core = tier.core("a");
     core.propose(Array.from({ length: 5 }, () => new Uint8Array(10)));
     const { write, committed } = core.ready();
@@ -237,7 +237,7 @@ test("the core is deterministic", () => {
   fc.assert(
     fc.property(fc.array(call, { maxLength: 200 }), (calls) => {
       const play = () => {
-        const tier = new Tier({ voters: ["a", "b", "c"] });
+        const tier = new SteppedTier({ voters: ["a", "b", "c"] });
         tier.elect("a");
         for (const { kind, id } of calls) {
           if (kind === "tick") tier.tick([id], 3);
@@ -262,7 +262,7 @@ test("three members converge despite lost, delayed and reordered messages", () =
   for (let seed = 1; seed <= 20; seed++) {
     const random = seededRandom(seed);
     const pick = (ids: readonly string[]): string => ids[Math.floor(random() * ids.length)] ?? "a";
-    const tier = new Tier({ voters: ["a", "b", "c"] });
+    const tier = new SteppedTier({ voters: ["a", "b", "c"] });
     for (let step = 0; step < 500; step++) {
       const id = pick(["a", "b", "c"]);
       const turn = random();
@@ -296,8 +296,8 @@ function entriesOf(...terms: readonly number[]): RestoredState["entries"] {
   return terms.map((term, at) => ({ index: at + 1, term, kind: "command", payload: new Uint8Array(1) }));
 }
 
-function tierWithLeader(): Tier {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+function tierWithLeader(): SteppedTier {
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   tier.elect("a");
   return tier;
 }

@@ -1,7 +1,7 @@
 /** How members treat messages from a peer that was removed or was never a member. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { Tier } from "../../../test/support/raft/tier.js";
+import { SteppedTier } from "../../../test/support/raft/tier.js";
 import type { MembershipChange } from "./membership.js";
 import type { RaftMessage, MessageBody } from "./message.js";
 
@@ -59,7 +59,7 @@ describe("a removed member", () => {
 
 describe("a peer that may be a member", () => {
   test("can propose as soon as the leader has added it as a learner", () => {
-    const tier = new Tier({ voters: ["a", "b", "c"] });
+    const tier = new SteppedTier({ voters: ["a", "b", "c"] });
     tier.elect("a");
     tier.start("d");
     change(tier, "a", { kind: "add", id: "d", address: "" });
@@ -73,7 +73,7 @@ describe("a peer that may be a member", () => {
   });
 
   test("counts as a member until its removal is committed, which may never happen", () => {
-    const tier = new Tier({ voters: ["a", "b", "c"] });
+    const tier = new SteppedTier({ voters: ["a", "b", "c"] });
     tier.elect("a");
     tier.isolate("a");
     change(tier, "a", { kind: "remove", id: "c" });
@@ -85,7 +85,7 @@ describe("a peer that may be a member", () => {
   });
 
   test("gets the vote of a member that does not know it yet, once the leader has timed out", () => {
-    const tier = new Tier({ voters: ["a", "b", "c"] });
+    const tier = new SteppedTier({ voters: ["a", "b", "c"] });
     tier.elect("a");
     tier.isolate("b");
     tier.tick(["b"], 10);
@@ -98,8 +98,8 @@ describe("a peer that may be a member", () => {
 });
 
 /** a is the leader and b follows. All three know that c was removed. */
-function withoutC(): Tier {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+function withoutC(): SteppedTier {
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   tier.elect("a");
   change(tier, "a", { kind: "remove", id: "c" });
   tier.settle();
@@ -108,12 +108,12 @@ function withoutC(): Tier {
   return tier;
 }
 
-function send(tier: Tier, to: string, body: MessageBody, term = 1, from = "c"): void {
+function send(tier: SteppedTier, to: string, body: MessageBody, term = 1, from = "c"): void {
   tier.give({ from, to, term, ...body });
 }
 
 /** The queued messages to the removed member. */
-function replies(tier: Tier): readonly MessageBody[] {
+function replies(tier: SteppedTier): readonly MessageBody[] {
   return tier.queue.filter((message) => message.to === "c").map(bodyOf);
 }
 
@@ -121,7 +121,7 @@ function bodyOf({ from: _from, to: _to, term: _term, ...body }: RaftMessage): Me
   return body;
 }
 
-function change(tier: Tier, id: string, requested: MembershipChange): void {
+function change(tier: SteppedTier, id: string, requested: MembershipChange): void {
   const result = tier.at(id, (core) => core.proposeMembership(requested));
   assert.equal(result.isAccepted, true);
 }

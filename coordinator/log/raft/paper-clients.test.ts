@@ -1,7 +1,7 @@
 /** One test for each rule about reads and proposals in the Raft paper and Ongaro's dissertation. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { Tier } from "../../../test/support/raft/tier.js";
+import { SteppedTier } from "../../../test/support/raft/tier.js";
 import type { RequestId } from "./message.js";
 import type { ForwardResult, ReadOutcome } from "./ready.js";
 
@@ -18,7 +18,7 @@ describe("section 8 and dissertation, section 6.4, reads", () => {
   });
 
   test("a read waits until the leader's term has an entry committed", () => {
-    const tier = new Tier({ voters: ["a", "b", "c"] });
+    const tier = new SteppedTier({ voters: ["a", "b", "c"] });
     tier.given("a", 1, [1, 1]);
     tier.given("b", 1, [1, 1]);
     tier.given("c", 1, [1, 1]);
@@ -107,7 +107,7 @@ describe("section 8 and dissertation, section 6.4, reads", () => {
   });
 
   test("a follower's read fails if there is no leader, the leader changes, or the request times out", () => {
-    const tier = new Tier({ voters: ["a", "b", "c"] });
+    const tier = new SteppedTier({ voters: ["a", "b", "c"] });
     tier.at("b", (core) => core.readIndex(FIRST));
     assert.deepEqual(reads(tier, "b"), [{ request: FIRST, kind: "failed" }]);
 
@@ -207,7 +207,7 @@ describe("section 8 and dissertation, section 6.3, proposals", () => {
   });
 
   test("a proposal is refused if there is no leader", () => {
-    const tier = new Tier({ voters: ["a", "b", "c"] });
+    const tier = new SteppedTier({ voters: ["a", "b", "c"] });
 
     forward(tier, "b", FIRST);
 
@@ -216,7 +216,7 @@ describe("section 8 and dissertation, section 6.3, proposals", () => {
   });
 
   test("a batch of proposals is accepted or refused as a whole", () => {
-    const tier = new Tier({ voters: ["a", "b", "c"], config: { maxUncommittedBytes: 200 } });
+    const tier = new SteppedTier({ voters: ["a", "b", "c"], config: { maxUncommittedBytes: 200 } });
     tier.elect("a");
     tier.isolate("a");
     tier.propose("a", "x");
@@ -228,14 +228,14 @@ describe("section 8 and dissertation, section 6.3, proposals", () => {
   });
 
   test("a single batch may exceed the limit on uncommitted bytes", () => {
-    const tier = new Tier({ voters: ["a", "b", "c"], config: { maxUncommittedBytes: 200 } });
+    const tier = new SteppedTier({ voters: ["a", "b", "c"], config: { maxUncommittedBytes: 200 } });
     tier.elect("a");
 
     assert.equal(tier.propose("a", "y".repeat(1000)).isAccepted, true);
   });
 
   test("uncommitted entries that a new leader inherits count toward the limit until they are committed", () => {
-    const tier = new Tier({ voters: ["a", "b", "c"], config: { maxUncommittedBytes: 200 } });
+    const tier = new SteppedTier({ voters: ["a", "b", "c"], config: { maxUncommittedBytes: 200 } });
     tier.given("a", 1, [1, 1, 1, 1, 1, 1]);
     tier.at("a", (core) => core.campaign());
     for (let step = 0; step < 4; step++) tier.deliver();
@@ -249,23 +249,23 @@ describe("section 8 and dissertation, section 6.3, proposals", () => {
   });
 });
 
-function tierWithLeader(): Tier {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+function tierWithLeader(): SteppedTier {
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   tier.elect("a");
   tier.members.forEach((member) => member.takeHappenings());
   return tier;
 }
 
-function forward(tier: Tier, id: string, request: RequestId): void {
+function forward(tier: SteppedTier, id: string, request: RequestId): void {
   tier.at(id, (core) => core.forward(request, new TextEncoder().encode("x")));
 }
 
-function reads(tier: Tier, id: string): readonly ReadOutcome[] {
+function reads(tier: SteppedTier, id: string): readonly ReadOutcome[] {
   const happenings = tier.member(id).takeHappenings();
   return happenings.flatMap((happening) => (happening.kind === "read" ? [happening.outcome] : []));
 }
 
-function forwarded(tier: Tier, id: string): readonly ForwardResult[] {
+function forwarded(tier: SteppedTier, id: string): readonly ForwardResult[] {
   const happenings = tier.member(id).takeHappenings();
   return happenings.flatMap((happening) => (happening.kind === "forwarded" ? [happening.result] : []));
 }

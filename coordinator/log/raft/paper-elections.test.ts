@@ -1,7 +1,7 @@
 /** One test for each rule about terms and elections in the Raft paper and Ongaro's dissertation. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { Tier } from "../../../test/support/raft/tier.js";
+import { SteppedTier } from "../../../test/support/raft/tier.js";
 import { RAFT_DEFAULTS } from "./config.js";
 import { RaftCore } from "./core.js";
 import { ZERO_POSITION, NO_HARD_STATE } from "./entry.js";
@@ -45,7 +45,7 @@ describe("section 5.1, terms", () => {
   });
 
   test("a request with a stale term is rejected, and the reply carries the current term", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
     tier.given("a", 3, [1]);
     const before = tier.core("a").status();
 
@@ -72,7 +72,7 @@ describe("section 5.1, terms", () => {
 
 describe("section 5.2, leader election", () => {
   test("a member begins as a follower", () => {
-    assert.equal(new Tier(ABC).core("a").role, "follower");
+    assert.equal(new SteppedTier(ABC).core("a").role, "follower");
   });
 
   test("a follower stays one while it hears from the leader", () => {
@@ -85,7 +85,7 @@ describe("section 5.2, leader election", () => {
   });
 
   test("a candidate enters the next term, votes for itself, and asks all other voters", () => {
-    const tier = new Tier({ ...ABC, learners: ["d"] });
+    const tier = new SteppedTier({ ...ABC, learners: ["d"] });
 
     tier.at("a", (core) => core.campaign());
     tier.deliver();
@@ -141,7 +141,7 @@ describe("section 5.2, leader election", () => {
   });
 
   test("a member votes for one candidate per term, first come, first served", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
 
     tier.give({ from: "b", to: "a", term: 1, kind: "vote", last: ZERO_POSITION, isTransfer: false });
     tier.give({ from: "c", to: "a", term: 1, kind: "vote", last: ZERO_POSITION, isTransfer: false });
@@ -150,7 +150,7 @@ describe("section 5.2, leader election", () => {
   });
 
   test("a member grants its vote again to the same candidate, in case the reply was lost", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
 
     tier.give({ from: "b", to: "a", term: 1, kind: "vote", last: ZERO_POSITION, isTransfer: false });
     tier.give({ from: "b", to: "a", term: 1, kind: "vote", last: ZERO_POSITION, isTransfer: false });
@@ -159,7 +159,7 @@ describe("section 5.2, leader election", () => {
   });
 
   test("a member's vote survives a restart", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
     tier.give({ from: "b", to: "a", term: 1, kind: "vote", last: ZERO_POSITION, isTransfer: false });
     tier.drop();
 
@@ -171,7 +171,7 @@ describe("section 5.2, leader election", () => {
   });
 
   test("a vote also survives a restart if the term did not change with it", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
     tier.given("a", 3, [1]);
     tier.give({ from: "b", to: "a", term: 3, kind: "vote", last: LAST, isTransfer: false });
     tier.drop();
@@ -184,7 +184,7 @@ describe("section 5.2, leader election", () => {
   });
 
   test("a candidate asks for votes only when its own vote is durable", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
     tier.member("a").isDiskSlow = true;
     tier.at("a", (core) => core.campaign());
     tier.deliver();
@@ -201,7 +201,7 @@ describe("section 5.2, leader election", () => {
   });
 
   test("a vote is sent only once it is durable", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
     tier.member("a").isDiskSlow = true;
 
     tier.give({ from: "b", to: "a", term: 1, kind: "vote", last: ZERO_POSITION, isTransfer: false });
@@ -212,7 +212,7 @@ describe("section 5.2, leader election", () => {
   });
 
   test("a candidate's own vote counts only when it is durable", () => {
-    const tier = new Tier({ voters: ["a"] });
+    const tier = new SteppedTier({ voters: ["a"] });
     tier.crash("a");
     tier.member("a").isDiskSlow = true;
 
@@ -224,7 +224,7 @@ describe("section 5.2, leader election", () => {
   });
 
   test("granting a vote resets the election timer", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
     tier.at("b", (core) => core.campaign());
     tier.drop();
     tier.tick(["b"], 9);
@@ -279,7 +279,7 @@ describe("section 5.2, leader election", () => {
         { ...RAFT_DEFAULTS, electionTicks, id: "a", random: () => chance },
         {
           hardState: NO_HARD_STATE,
-          base: { last: ZERO_POSITION, membership: new Tier(ABC).founders },
+          base: { last: ZERO_POSITION, membership: new SteppedTier(ABC).founders },
           entries: [],
         },
       );
@@ -303,7 +303,7 @@ describe("section 5.4.1, election restriction", () => {
   ] as const) {
     const text = `a log of terms [${own.join(" ")}] ${isGranted ? "gives" : "denies"} its vote`;
     test(`${text} to a candidate whose log ends at ${candidate.index}/${candidate.term}`, () => {
-      const tier = new Tier(ABC);
+      const tier = new SteppedTier(ABC);
       tier.given("a", 2, own);
 
       tier.give({ from: "b", to: "a", term: 3, kind: "vote", last: candidate, isTransfer: false });
@@ -388,7 +388,7 @@ describe("dissertation, section 9.6, pre-vote", () => {
   });
 
   test("a pre-candidate with a stale term learns the current term from the reply and can retry", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
     tier.given("a", 1, [1]);
     tier.given("b", 4, [1]);
     tier.isolate("c");
@@ -403,7 +403,7 @@ describe("dissertation, section 9.6, pre-vote", () => {
   });
 
   test("a reply to a pre-vote of an earlier term is ignored", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
     tier.given("a", 3, [1]);
     tier.at("a", (core) => core.campaign());
 
@@ -414,9 +414,9 @@ describe("dissertation, section 9.6, pre-vote", () => {
 });
 
 /** A tier in which a has the given role. If a is a follower, b is the leader. */
-function tierWith(role: "follower" | "preCandidate" | "candidate" | "leader"): Tier {
+function tierWith(role: "follower" | "preCandidate" | "candidate" | "leader"): SteppedTier {
   if (role === "candidate") return candidateOf(3);
-  const tier = new Tier(ABC);
+  const tier = new SteppedTier(ABC);
   if (role === "leader") tier.elect("a");
   if (role === "follower") tier.elect("b");
   if (role === "preCandidate") tier.at("a", (core) => core.campaign());
@@ -425,8 +425,8 @@ function tierWith(role: "follower" | "preCandidate" | "candidate" | "leader"): T
 }
 
 /** A tier in which a is a candidate in term 1 and has no replies yet. */
-function candidateOf(voterCount: number): Tier {
-  const tier = new Tier({ voters: ["a", "b", "c", "d", "e"].slice(0, voterCount) });
+function candidateOf(voterCount: number): SteppedTier {
+  const tier = new SteppedTier({ voters: ["a", "b", "c", "d", "e"].slice(0, voterCount) });
   tier.at("a", (core) => core.campaign());
   tier.deliver();
   tier.deliver();
@@ -435,11 +435,11 @@ function candidateOf(voterCount: number): Tier {
   return tier;
 }
 
-function rolesOf(tier: Tier): readonly string[] {
+function rolesOf(tier: SteppedTier): readonly string[] {
   return tier.members.map((member) => member.core.role);
 }
 
-function votesSent(tier: Tier): readonly string[] {
+function votesSent(tier: SteppedTier): readonly string[] {
   return tier.queue
     .filter((message) => message.kind === "voteReply")
     .map(({ to, isGranted }) => `${to} ${isGranted ? "yes" : "no"}`)

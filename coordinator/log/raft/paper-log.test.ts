@@ -1,7 +1,7 @@
 /** One test for each rule about the log in the Raft paper and Ongaro's dissertation. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { Tier } from "../../../test/support/raft/tier.js";
+import { SteppedTier } from "../../../test/support/raft/tier.js";
 import { ZERO_POSITION } from "./entry.js";
 import type { RaftEntry, Position } from "./entry.js";
 import type { RaftMessage } from "./message.js";
@@ -36,7 +36,7 @@ describe("section 5.3, log replication", () => {
   });
 
   test("a leader counts only its durable entries toward the quorum", () => {
-    const tier = new Tier({ voters: ["a", "b", "c"] });
+    const tier = new SteppedTier({ voters: ["a", "b", "c"] });
     tier.elect("a");
     tier.member("a").isDiskSlow = true;
     tier.propose("a", "x");
@@ -81,7 +81,7 @@ describe("section 5.3, log replication", () => {
   });
 
   test("a follower rejects an append whose previous entry is not in its log", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
     tier.given("a", 2, [1]);
 
     tier.give(append({ term: 2, previous: { index: 2, term: 2 }, entries: [entry(3, 2)] }));
@@ -95,7 +95,7 @@ describe("section 5.3, log replication", () => {
   });
 
   test("a follower drops entries that conflict with the leader's, and all after them", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
     tier.given("a", 2, [1, 1, 2, 2]);
 
     tier.give(append({ term: 3, previous: { index: 2, term: 1 }, entries: [entry(3, 3)] }));
@@ -104,7 +104,7 @@ describe("section 5.3, log replication", () => {
   });
 
   test("a stale append without conflicts does not truncate the follower's log", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
     tier.given("a", 1, [1, 1, 1, 1]);
 
     tier.give(append({ term: 1, previous: { index: 1, term: 1 }, entries: [entry(2, 1)] }));
@@ -116,7 +116,7 @@ describe("section 5.3, log replication", () => {
   });
 
   test("a follower adopts the leader's commit index only as far as the logs are known to match", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
     tier.given("a", 1, [1, 1, 1, 1]);
 
     tier.give(append({ term: 1, previous: { index: 1, term: 1 }, entries: [entry(2, 1)], commit: 4 }));
@@ -127,7 +127,7 @@ describe("section 5.3, log replication", () => {
   });
 
   test("a committed entry is never replaced, whatever a message holds", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
     tier.given("a", 1, [1, 1]);
     tier.give(append({ term: 1, previous: { index: 2, term: 1 }, entries: [], commit: 1 }));
 
@@ -143,7 +143,7 @@ describe("section 5.3, log replication", () => {
   };
   for (const [name, message] of Object.entries(otherLogs)) {
     test(`a follower throws if ${name} in the leader's message conflicts with a committed entry`, () => {
-      const tier = new Tier(ABC);
+      const tier = new SteppedTier(ABC);
       tier.given("a", 1, [1, 1, 1]);
       tier.give(append({ term: 1, previous: { index: 3, term: 1 }, entries: [], commit: 3 }));
 
@@ -166,7 +166,7 @@ describe("section 5.3, log replication", () => {
   };
   for (const [name, terms] of Object.entries(figure7)) {
     test(`figure 7: a follower's log converges to the leader's when it ${name.slice(4)} ${name.slice(0, 3)}`, () => {
-      const tier = new Tier(ABC);
+      const tier = new SteppedTier(ABC);
       tier.given("a", 7, leaderTerms);
       tier.given("b", 7, terms);
       tier.given("c", 7, leaderTerms);
@@ -185,7 +185,7 @@ describe("section 5.3, log replication", () => {
 
 describe("section 5.4.2, committing entries from previous terms", () => {
   test("figure 8: an entry of an earlier term on a quorum is not committed by counting", () => {
-    const tier = new Tier({ voters: ["a", "b", "c", "d", "e"] });
+    const tier = new SteppedTier({ voters: ["a", "b", "c", "d", "e"] });
     // a to e are S1 to S5. S1 is the leader of term 4 and has replicated entry 2 (term 2) to S3.
     tier.given("a", 3, [1, 2]);
     tier.given("b", 3, [1, 2]);
@@ -271,7 +271,7 @@ describe("section 7, log compaction", () => {
   });
 
   test("a snapshot replaces the whole log if the log does not contain its last entry", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
     tier.given("a", 2, [1, 2, 2, 2, 2]);
 
     tier.give({ from: "b", to: "a", term: 3, kind: "installSnapshot", ...snapshotAt(3, 3) });
@@ -282,7 +282,7 @@ describe("section 7, log compaction", () => {
   });
 
   test("a snapshot of a prefix of the log keeps the entries after it", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
     tier.given("a", 3, [1, 3, 3, 3]);
 
     tier.give({ from: "b", to: "a", term: 3, kind: "installSnapshot", ...snapshotAt(2, 3) });
@@ -315,7 +315,7 @@ describe("section 7, log compaction", () => {
   });
 
   test("installing a snapshot sets the membership as of its last entry", () => {
-    const tier = new Tier(ABC);
+    const tier = new SteppedTier(ABC);
     const membership = [{ id: "b", role: "voter" as const, address: "" }];
 
     tier.give({ from: "b", to: "a", term: 3, kind: "installSnapshot", ...snapshotAt(3, 3), membership });
@@ -350,8 +350,8 @@ describe("dissertation, section 10.2", () => {
   });
 });
 
-function tierWithLeader(): Tier {
-  const tier = new Tier(ABC);
+function tierWithLeader(): SteppedTier {
+  const tier = new SteppedTier(ABC);
   tier.elect("a");
   return tier;
 }
@@ -369,10 +369,10 @@ function append(
 }
 
 function snapshotAt(index: number, term: number) {
-  return { last: { index, term }, membership: new Tier(ABC).founders };
+  return { last: { index, term }, membership: new SteppedTier(ABC).founders };
 }
 
-function applied(tier: Tier, id: string): readonly string[] {
+function applied(tier: SteppedTier, id: string): readonly string[] {
   return tier
     .member(id)
     .takeHappenings()

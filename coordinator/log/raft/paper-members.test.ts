@@ -1,7 +1,7 @@
 /** One test for each rule about membership changes and leadership transfer in Ongaro's dissertation. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { Tier } from "../../../test/support/raft/tier.js";
+import { SteppedTier } from "../../../test/support/raft/tier.js";
 import { encodeMembership, findMember, voterIds } from "./membership.js";
 import type { MembershipChange } from "./membership.js";
 
@@ -85,7 +85,7 @@ describe("dissertation, section 3.10, leadership transfer", () => {
   });
 
   test("a learner ignores timeoutNow", () => {
-    const tier = new Tier({ voters: ["a", "b"], learners: ["d"] });
+    const tier = new SteppedTier({ voters: ["a", "b"], learners: ["d"] });
     tier.elect("a");
 
     tier.give({ from: "a", to: "d", term: 1, kind: "timeoutNow" });
@@ -152,7 +152,7 @@ describe("dissertation, section 4.1, safety of membership changes", () => {
   });
 
   test("the 2015 bug: no change before an entry of the leader's own term is committed", () => {
-    const tier = new Tier({ voters: ["a", "b", "c", "d"] });
+    const tier = new SteppedTier({ voters: ["a", "b", "c", "d"] });
     tier.at("a", (core) => core.campaign());
     for (let step = 0; step < 4; step++) tier.deliver();
     assert.equal(tier.core("a").role, "leader");
@@ -164,7 +164,7 @@ describe("dissertation, section 4.1, safety of membership changes", () => {
   });
 
   test("a member votes for a candidate that is not in its membership", () => {
-    const tier = new Tier({ voters: ["a", "b", "c"] });
+    const tier = new SteppedTier({ voters: ["a", "b", "c"] });
     const last = { index: 0, term: 0 };
 
     tier.give({ from: "d", to: "a", term: 1, kind: "vote", last, isTransfer: false });
@@ -173,7 +173,7 @@ describe("dissertation, section 4.1, safety of membership changes", () => {
   });
 
   test("a member follows a leader that is not in its membership", () => {
-    const tier = new Tier({ voters: ["a", "b", "c"] });
+    const tier = new SteppedTier({ voters: ["a", "b", "c"] });
 
     tier.give({ from: "d", to: "a", term: 1, kind: "heartbeat", round: 0 });
 
@@ -236,7 +236,7 @@ describe("dissertation, section 4.2.1, catching up new members", () => {
   });
 
   test("a learner does not campaign", () => {
-    const tier = new Tier({ voters: ["a"], learners: ["d"] });
+    const tier = new SteppedTier({ voters: ["a"], learners: ["d"] });
 
     tier.tick(["d"], 100);
 
@@ -245,7 +245,7 @@ describe("dissertation, section 4.2.1, catching up new members", () => {
   });
 
   test("a learner is promoted only when it has nearly caught up and is reachable", () => {
-    const tier = new Tier({ voters: ["a"], learners: ["d"], config: { maxPromotionLag: 2 } });
+    const tier = new SteppedTier({ voters: ["a"], learners: ["d"], config: { maxPromotionLag: 2 } });
     tier.settle();
     tier.isolate("d");
     for (const text of ["x", "y", "z"]) tier.propose("a", text);
@@ -418,18 +418,18 @@ describe("availability during membership changes", () => {
 });
 
 /** A tier whose first voter is the leader. */
-function tierWithLeader(...voters: readonly string[]): Tier {
-  const tier = new Tier({ voters });
+function tierWithLeader(...voters: readonly string[]): SteppedTier {
+  const tier = new SteppedTier({ voters });
   const [first = ""] = voters;
   if (voters.length > 1) tier.elect(first);
   return tier;
 }
 
-function change(tier: Tier, id: string, requested: MembershipChange): string {
+function change(tier: SteppedTier, id: string, requested: MembershipChange): string {
   const result = tier.at(id, (core) => core.proposeMembership(requested));
   return result.isAccepted ? "accepted" : result.reason;
 }
 
-function kinds(tier: Tier): readonly string[] {
+function kinds(tier: SteppedTier): readonly string[] {
   return tier.queue.map((message) => message.kind);
 }

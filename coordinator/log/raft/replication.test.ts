@@ -1,7 +1,7 @@
 /** Batching, flow control and snapshots in the leader's replication. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Tier } from "../../../test/support/raft/tier.js";
+import { SteppedTier } from "../../../test/support/raft/tier.js";
 import type { RaftConfig } from "./config.js";
 import { InvariantViolation } from "./invariant.js";
 import type { Append, RaftMessage } from "./message.js";
@@ -136,13 +136,13 @@ test("after a snapshot the peer gets the following entries, not the snapshot aga
 });
 
 /** a is the leader of b and c. */
-function tierWithLeader(config: Partial<RaftConfig>): Tier {
-  const tier = new Tier({ voters: ["a", "b", "c"], config });
+function tierWithLeader(config: Partial<RaftConfig>): SteppedTier {
+  const tier = new SteppedTier({ voters: ["a", "b", "c"], config });
   tier.elect("a");
   return tier;
 }
 
 /** The queued appends to b. */
-function appends(tier: Tier): readonly Append[] {
+function appends(tier: SteppedTier): readonly Append[] {
   return tier.queue.filter((message) => message.kind === "append").filter(({ to }) => to === "b");
 }

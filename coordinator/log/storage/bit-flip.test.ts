@@ -6,7 +6,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import { seededRandom } from "../../../common/async/random.js";
 import type { Random } from "../../../common/async/random.js";
-import { whole } from "../../../test/support/snapshots.js";
+import { concatPieces } from "../../../test/support/snapshots.js";
 import type { RaftEntry } from "../raft/entry.js";
 import { SimulatedDisk } from "../../../test/support/simulated-disk.js";
 import { fc, runs } from "../../../test/support/properties.js";
@@ -138,7 +138,7 @@ async function contentOf(disk: SimulatedDisk): Promise<unknown> {
   const storage = await open(disk);
   const { hardState, base, membership, entries } = storage;
   const snapshot = await storage.loadSnapshot();
-  const data = await whole(snapshot?.data);
+  const data = await concatPieces(snapshot?.data);
   const content = { hardState, base, membership, entries: [...entries], header: snapshot?.header, data };
   await storage.close();
   return content;

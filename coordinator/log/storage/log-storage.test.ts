@@ -5,7 +5,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import { seededRandom } from "../../../common/async/random.js";
 import { SimulatedDisk } from "../../../test/support/simulated-disk.js";
-import { whole } from "../../../test/support/snapshots.js";
+import { concatPieces } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
 import type { RaftEntry, HardState } from "../raft/entry.js";
 import type { LogSnapshot } from "../replicated-log.js";
@@ -267,7 +267,7 @@ test("a snapshot beyond the end of the log replaces the log", async () => {
 
   assert.deepEqual(again.base, { index: 100, term: 4 });
   assert.equal(again.last.index, 101);
-  assert.deepEqual(await whole((await again.loadSnapshot())?.data), new Uint8Array([1, 2, 3]));
+  assert.deepEqual(await concatPieces((await again.loadSnapshot())?.data), new Uint8Array([1, 2, 3]));
 });
 
 test("a directory can be opened by only one process, and only with its own member ID", async () => {
@@ -304,7 +304,7 @@ test("a restore starts a new log from the snapshot and moves the old files aside
   assert.deepEqual(restored.last, { index: 8, term: 2 });
   assert.deepEqual(again.last, { index: 8, term: 2 });
   assert.ok(again.hardState.term >= 2);
-  assert.deepEqual(await whole((await again.loadSnapshot())?.data), new Uint8Array([8]));
+  assert.deepEqual(await concatPieces((await again.loadSnapshot())?.data), new Uint8Array([8]));
   assert.ok(disk.paths().some((path) => path.startsWith(restored.movedTo ?? "?") && path.endsWith(".wal")));
 });
 
@@ -349,7 +349,7 @@ test("a crash during a restore leaves the old log, the new log, or a log that is
       await storage.append({ entries: Array.from({ length: 10 }, (_, at) => entry(first + at)) });
     }
     await storage.close();
-    const backup = await whole(encodeSnapshot(BACKUP, [new Uint8Array([30])]));
+    const backup = await concatPieces(encodeSnapshot(BACKUP, [new Uint8Array([30])]));
     await createAtomically(disk.attach(), "/backup.snap", (file) => file.write(backup, 0));
     const crashed = new Promise<string>((resolve) => disk.crashAfter(operations, () => resolve("crashed")));
 

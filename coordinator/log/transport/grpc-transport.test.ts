@@ -9,7 +9,7 @@ import type { GrpcServer } from "../../../common/grpc/server.js";
 import { createLogger, silentLogger } from "../../../common/logging/logger.js";
 import { systemRandom } from "../../../common/async/random.js";
 import { RaftMessageSchema, RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
-import { contentOf, whole } from "../../../test/support/snapshots.js";
+import { contentOf, concatPieces } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
 import type { RaftEntry } from "../raft/entry.js";
 import type { RaftMessage, MessageOf } from "../raft/message.js";
@@ -345,7 +345,7 @@ async function startMember(
     onMessages: (arrived) => void messages.push(...arrived),
     onUnreachable: (peer) => void unreachable.push(peer),
     onDisconnected: (peer) => void disconnected.push(peer),
-    onSnapshot: async (message, data) => void snapshots.push({ message, data: await whole(data) }),
+    onSnapshot: async (message, data) => void snapshots.push({ message, data: await concatPieces(data) }),
   });
   const server = await createGrpcServer({
     listen: { host: "127.0.0.1", port: options.port ?? 0 },

@@ -11,7 +11,7 @@ import {
   InstallSnapshotResponseSchema,
 } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
-import { contentOf, whole } from "../../../test/support/snapshots.js";
+import { contentOf, concatPieces } from "../../../test/support/snapshots.js";
 import type { MessageOf } from "../raft/message.js";
 import { sendSnapshotOnce, SNAPSHOT_CHUNK_BYTES, SnapshotReceiver } from "./snapshot-transfer.js";
 import type { OutgoingSnapshot } from "./snapshot-transfer.js";
@@ -132,7 +132,7 @@ test("the receiver applies back pressure, and its disk error reaches the sender"
   assert.ok(offsets.length <= 3, `${offsets.length} chunks were sent`);
 });
 
-function receiverOf(memberId: string, take = whole) {
+function receiverOf(memberId: string, take = concatPieces) {
   const clock = new VirtualClock();
   const installed: Buffer[] = [];
   const receiver = new SnapshotReceiver({

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { restore, snapshotOf } from "../../../test/support/snapshots.js";
+import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
 import { FEATURE_LEVEL } from "../features.js";
@@ -23,7 +23,7 @@ test("what somebody asks for is in the trail, done or refused, and survives a sn
   apply({ type: "addAccessToken", token: TOKEN }, 'api:user "root"');
   apply({ type: "rotate", clusters: [] }, "leader");
 
-  const { audit, refusals } = restore(snapshotOf(machine)).view;
+  const { audit, refusals } = restoreMachine(snapshotOf(machine)).view;
   const trail = [...refusals, ...audit];
   assert.deepEqual(
     trail.map(({ by, what, isRefused }) => [by, what, isRefused]),
@@ -83,7 +83,7 @@ test("whoever is refused, or changes things, ten thousand times leaves what othe
   assert.ok(audit.length > 9_000 && audit.length <= 10_000 && audit.every(({ isRefused }) => !isRefused));
   assert.ok(refusals.length > 1_800 && refusals.length <= 2_000);
   assert.equal(refusals.at(-1)?.what, "remove node web/a:10100");
-  assert.deepEqual(restore(snapshotOf(machine)).view.audit, audit);
+  assert.deepEqual(restoreMachine(snapshotOf(machine)).view.audit, audit);
 });
 
 test("a refusal that is repeated within a minute is one line with a count", () => {

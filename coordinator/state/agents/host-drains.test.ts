@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { parseConfigText } from "../../../common/config/load.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef, Overlay } from "../../../common/model/node.js";
-import { restore, snapshotOf } from "../../../test/support/snapshots.js";
+import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import { nodeChores } from "../../decide/housekeeping.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
@@ -33,7 +33,7 @@ test("a host is emptied but for what leads, and gets back what was taken, and no
   const all = { "cache/a:3": "drain", "web/a:1": "drain", "web/a:2": "disabled", "web/a:9": "drain" };
   assert.deepEqual(overlays(), all);
 
-  const restored = restore(snapshotOf(machine));
+  const restored = restoreMachine(snapshotOf(machine));
   assert.deepEqual(restored.view.agents.get("a"), machine.view.agents.get("a"));
   apply({ type: "setOverlay", node: web("a:1"), overlay: null });
   apply({ type: "setOverlay", node: web("a:1"), overlay: { ...disabled, kind: "drain" } });

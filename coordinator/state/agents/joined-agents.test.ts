@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { restore, snapshotOf } from "../../../test/support/snapshots.js";
+import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import type { Command } from "../commands.js";
 import { encodeCommand } from "../codec.js";
 import { StateMachine } from "../machine.js";
@@ -123,5 +123,5 @@ test("who joined with which token is in the audit trail, and stays in snapshots"
   const lines = machine.view.audit.map(({ by, what }) => `${by}: ${what}`);
   assert.ok(lines.includes('agent "x" at 10.0.0.7:1: join as agent web-1 with token t1'), lines.join("\n"));
   assert.ok(lines.some((line) => line.endsWith('make a join token for up to 2 agents named "web-*"')));
-  assert.deepEqual(restore(snapshotOf(machine)).view.joinedAgents, machine.view.joinedAgents);
+  assert.deepEqual(restoreMachine(snapshotOf(machine)).view.joinedAgents, machine.view.joinedAgents);
 });

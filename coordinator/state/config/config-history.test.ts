@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clusterOf } from "../../../test/support/cluster-config.js";
-import { restore, snapshotOf } from "../../../test/support/snapshots.js";
+import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import { MAX_FORMER_CONFIGS } from "../bounds.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
@@ -43,7 +43,7 @@ test("former configurations are kept, as many as there is room for, once all coo
   for (let at = 0; at <= MAX_FORMER_CONFIGS; at++) configure(`d${at}`);
   assert.equal(machine.view.formerConfigs.length, MAX_FORMER_CONFIGS);
   assert.equal(machine.view.formerConfigs.at(-1)?.yaml, `d${MAX_FORMER_CONFIGS - 1}`);
-  const restored = restore(snapshotOf(machine));
+  const restored = restoreMachine(snapshotOf(machine));
   assert.deepEqual(restored.view.formerConfigs, machine.view.formerConfigs);
   assert.deepEqual(snapshotOf(restored), snapshotOf(machine));
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { parseConfigText } from "../../../common/config/load.js";
-import { restore, snapshotOf } from "../../../test/support/snapshots.js";
+import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import { MAX_FAILOVERS, MAX_FAILOVER_STEPS } from "../bounds.js";
 import { lossesOf } from "../config/apply-config.js";
 import { encodeCommand } from "../codec.js";
@@ -23,7 +23,7 @@ test("steps and cost are added to a change of the primary, also after it is over
   const many = Array.from({ length: MAX_FAILOVER_STEPS }, (_, at) => step(`more ${at}`));
   const { events } = apply({ type: "noteFailover", id, steps: many, lostBytes: 53 });
 
-  const record = restore(snapshotOf(machine)).view.failovers.get(id);
+  const record = restoreMachine(snapshotOf(machine)).view.failovers.get(id);
   assert.equal(record?.steps?.length, MAX_FAILOVER_STEPS);
   assert.deepEqual(record.steps[0], step("one"));
   assert.equal(record.lostBytes, 53);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { BalancerConfig } from "../../../common/config/model.js";
 import { clusterOf } from "../../../test/support/cluster-config.js";
 import { haproxyConfig } from "../../../test/support/haproxy-views.js";
-import { restore, snapshotOf } from "../../../test/support/snapshots.js";
+import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
 import { StateMachine } from "../machine.js";
@@ -28,7 +28,10 @@ test("changed settings are remembered with the last ones that had proven well", 
   tier.move({ kind: "settled" });
   tier.configure(SECOND);
   assert.equal(tier.rollout()?.before.algorithm, "source");
-  assert.deepEqual(restore(snapshotOf(tier.machine)).view.rollouts, new Map(tier.machine.view.rollouts));
+  assert.deepEqual(
+    restoreMachine(snapshotOf(tier.machine)).view.rollouts,
+    new Map(tier.machine.view.rollouts),
+  );
 });
 
 test("how settings get to the proxies is none of them, and with those from before again there is nothing to roll out", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { restore, snapshotOf } from "../../../test/support/snapshots.js";
+import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
 import { StateMachine } from "../machine.js";
@@ -37,7 +37,7 @@ test("a missing coordinator is told once, and once that it is back, whoever else
 
   note(10, MISSING);
   note(11, { ...MISSING, sinceMs: NOON_MS + 1_000 });
-  const kept = restore(snapshotOf(machine)).view.conditions;
+  const kept = restoreMachine(snapshotOf(machine)).view.conditions;
   note(252, MISSING, true);
   note(253, MISSING, true);
 

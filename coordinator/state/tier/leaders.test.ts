@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { restore, snapshotOf } from "../../../test/support/snapshots.js";
+import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
 import { StateMachine } from "../machine.js";
@@ -53,7 +53,7 @@ test("who leads is told once a term, with what became of the one before", () => 
     'leader: Coordinator "c1" was elected leader at 12:00:00 UTC (term 2)',
     'leader: Coordinator "c2" was elected leader at 12:00:10 UTC (term 3), replacing "c1": it handed over',
   ]);
-  assert.deepEqual(restore(snapshotOf(machine)).view.leader, machine.view.leader);
+  assert.deepEqual(restoreMachine(snapshotOf(machine)).view.leader, machine.view.leader);
 });
 
 test("a lost majority is told once, with who was missing from when to when", () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { restore, snapshotOf } from "../../../test/support/snapshots.js";
+import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
 import type { CommandResult } from "../model.js";
@@ -59,7 +59,7 @@ test("the first join secret stays, and members, secret and tokens survive a snap
   tier.propose(tokenFor("c2", "t1"));
   tier.propose({ ...joining("c2", "d2"), token: { id: "t1" } });
 
-  const restored = restore(snapshotOf(tier.machine)).view;
+  const restored = restoreMachine(snapshotOf(tier.machine)).view;
 
   assert.equal(restored.joinSecret, "one");
   assert.deepEqual(restored.members, tier.machine.view.members);

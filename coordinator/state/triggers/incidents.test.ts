@@ -4,7 +4,7 @@ import type { ClusterConfig, TriggerConfig } from "../../../common/config/model.
 import type { NodeState } from "../../../common/model/node.js";
 import { clusterOf, nodeOf } from "../../../test/support/cluster-config.js";
 import { IncidentTier } from "../../../test/support/incident-tier.js";
-import { restore, snapshotOf } from "../../../test/support/snapshots.js";
+import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import { incidentView } from "../../api/views/incident.js";
 import { FEATURE_LEVEL, SINCE } from "../features.js";
 
@@ -279,7 +279,7 @@ test("a snapshot keeps incidents, and before all members know them there are non
   const tier = new IncidentTier(cluster("web", 3));
   tier.judge("web", "down", addrs(2));
   tier.pass(MINUTE_MS);
-  const restored = restore(snapshotOf(tier.machine));
+  const restored = restoreMachine(snapshotOf(tier.machine));
   assert.deepEqual([...restored.view.incidents], [...tier.machine.view.incidents]);
   assert.equal(restored.view.incidents.size, 1);
 

@@ -1,5 +1,5 @@
 import type { Random } from "../../../common/async/random.js";
-import type { Action, Operation, Value } from "../../support/linearizability/history.js";
+import type { HistoryAction, HistoryOperation, HistoryValue } from "../../support/linearizability/history.js";
 import type { EventQueue } from "../health/timeline.js";
 import type { KeyValueCommand, KeyValueResult } from "./key-value-store.js";
 
@@ -16,7 +16,7 @@ export interface KeyValueService {
     command: KeyValueCommand,
     respond: (attempt: AttemptOutcome<KeyValueResult>) => void,
   ): void;
-  read(memberId: string, key: string, respond: (attempt: AttemptOutcome<Value>) => void): void;
+  read(memberId: string, key: string, respond: (attempt: AttemptOutcome<HistoryValue>) => void): void;
 }
 
 export type KeyValueClientOptions = {
@@ -24,7 +24,7 @@ export type KeyValueClientOptions = {
   readonly timeline: Pick<EventQueue, "nowMs" | "in">;
   readonly random: Random;
   readonly service: KeyValueService;
-  readonly history: Operation[];
+  readonly history: HistoryOperation[];
   readonly keys: readonly string[];
   readonly thinkMs: number;
   /** The timeouts of one attempt, and of an operation with all its retries. */
@@ -74,7 +74,7 @@ export class KeyValueClient {
     });
   }
 
-  #choose(): { readonly key: string; readonly action: Action } {
+  #choose(): { readonly key: string; readonly action: HistoryAction } {
     const { random, keys, id, history } = this.#options;
     const key = keys[Math.floor(random() * keys.length)] ?? "";
     const chance = random();
@@ -86,13 +86,13 @@ export class KeyValueClient {
     return { key, action: { op: "cas", value: [typeof seen === "string" ? seen : null, value] } };
   }
 
-  #begin({ key, action }: { readonly key: string; readonly action: Action }): void {
+  #begin({ key, action }: { readonly key: string; readonly action: HistoryAction }): void {
     const { timeline, history, id, attemptMs, operationMs } = this.#options;
     const startedAtMs = timeline.nowMs;
     const sequence = ++this.#sequence;
     let mayHaveHappened = false;
     let currentAttempt = 0;
-    const end = (outcome: Operation["outcome"], value: unknown = action.value): void => {
+    const end = (outcome: HistoryOperation["outcome"], value: unknown = action.value): void => {
       currentAttempt = -1;
       this.#giveUp = null;
       if (outcome === "ok") this.acknowledged++;
@@ -104,7 +104,7 @@ export class KeyValueClient {
         invoke_ns: Math.round(startedAtMs * 1e6),
         return_ns: outcome === "unknown" ? null : Math.round(timeline.nowMs * 1e6),
         outcome,
-      } as Operation);
+      } as HistoryOperation);
       this.#think();
     };
     const attempt = (): void => {
@@ -117,7 +117,7 @@ export class KeyValueClient {
       const memberId = this.#pick();
       const isCurrent = (): boolean => currentAttempt === number;
       const retry = (delayMs: number): void => timeline.in(delayMs, () => isCurrent() && attempt());
-      const respond = (result: AttemptOutcome<KeyValueResult | Value>): void => {
+      const respond = (result: AttemptOutcome<KeyValueResult | HistoryValue>): void => {
         if (currentAttempt < 0) return;
         if (result.kind === "done") {
           // Retries are deduplicated, so a failed compare-and-set means that no attempt took effect.
@@ -148,9 +148,9 @@ export class KeyValueClient {
   #send(
     memberId: string,
     key: string,
-    action: Action,
+    action: HistoryAction,
     sequence: number,
-    respond: (attempt: AttemptOutcome<KeyValueResult | Value>) => void,
+    respond: (attempt: AttemptOutcome<KeyValueResult | HistoryValue>) => void,
   ): void {
     const { service, id: client } = this.#options;
     if (action.op === "read") service.read(memberId, key, respond);

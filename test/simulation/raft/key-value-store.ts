@@ -1,5 +1,5 @@
 import type { RaftEntry } from "../../../coordinator/log/raft/entry.js";
-import type { Value } from "../../support/linearizability/history.js";
+import type { HistoryValue } from "../../support/linearizability/history.js";
 
 /** A command in the log. `client` and `sequence` identify retries. */
 export type KeyValueCommand = {
@@ -15,7 +15,7 @@ export type KeyValueCommand = {
 export type KeyValueResult = boolean;
 
 type Session = { readonly sequence: number; readonly result: KeyValueResult };
-type Content = { values: Record<string, Value>; sessions: Record<string, Session> };
+type Content = { values: Record<string, HistoryValue>; sessions: Record<string, Session> };
 
 /** A replicated state machine of registers and lists. It applies a retried command only once. */
 export class KeyValueStore {
@@ -33,7 +33,7 @@ export class KeyValueStore {
     return result;
   }
 
-  read(key: string): Value {
+  read(key: string): HistoryValue {
     return this.#content.values[key] ?? null;
   }
 

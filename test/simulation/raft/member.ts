@@ -7,7 +7,7 @@ import { RaftCore } from "../../../coordinator/log/raft/core.js";
 import { isIdle } from "../../../coordinator/log/raft/ready.js";
 import type { ForwardResult, ReadOutcome, Ready, RaftWrite } from "../../../coordinator/log/raft/ready.js";
 import type { Random } from "../../../common/async/random.js";
-import type { Value } from "../../support/linearizability/history.js";
+import type { HistoryValue } from "../../support/linearizability/history.js";
 import type { EventQueue } from "../health/timeline.js";
 import type { AttemptOutcome } from "./client.js";
 import { MemberDisk } from "./disk.js";
@@ -44,7 +44,7 @@ type PendingProposal = {
 type PendingRead = {
   readonly key: string;
   readonly commitBefore: number;
-  readonly answer: (attempt: AttemptOutcome<Value>) => void;
+  readonly answer: (attempt: AttemptOutcome<HistoryValue>) => void;
 };
 
 /** One simulated member: the real Raft core, and a runner that implements the `Ready` contract in virtual time. */
@@ -193,7 +193,7 @@ export class SimulatedRaftMember implements CheckedMember {
     });
   }
 
-  read(key: string, answer: (attempt: AttemptOutcome<Value>) => void): void {
+  read(key: string, answer: (attempt: AttemptOutcome<HistoryValue>) => void): void {
     this.#whenAwake(() => {
       const sequence = ++this.#requests;
       this.#reads.set(sequence, { key, answer, commitBefore: this.#options.observer.commit });

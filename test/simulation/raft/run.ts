@@ -1,6 +1,6 @@
 import type { Random } from "../../../common/async/random.js";
 import { seededRandom } from "../../../common/async/random.js";
-import { judge } from "../../support/linearizability/checker.js";
+import { checkLinearizability } from "../../support/linearizability/checker.js";
 import { formatHistory } from "../../support/linearizability/history.js";
 import { burst, FAULT_NAMES, linksBetween, pickRandom, injectFaultsUntil } from "./faults.js";
 import type { RaftFaultName } from "./faults.js";
@@ -265,7 +265,7 @@ function mustBeEqual(tier: SimulatedRaftGroup): void {
 
 function mustBeLinearizable(tier: SimulatedRaftGroup): void {
   for (const client of tier.clients) client.end();
-  const result = judge(tier.history);
+  const result = checkLinearizability(tier.history);
   if (result.kind === "linearizable") return;
   // A history that the checker could not decide proves nothing, so it fails too.
   if (result.kind === "tooHard") {

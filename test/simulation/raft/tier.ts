@@ -4,7 +4,7 @@ import { RAFT_DEFAULTS } from "../../../coordinator/log/raft/config.js";
 import type { RaftConfig } from "../../../coordinator/log/raft/config.js";
 import { seededRandom } from "../../../common/async/random.js";
 import type { Random } from "../../../common/async/random.js";
-import type { Operation } from "../../support/linearizability/history.js";
+import type { HistoryOperation } from "../../support/linearizability/history.js";
 import { EventQueue } from "../health/timeline.js";
 import { wireRoundTrip } from "./wire-round-trip.js";
 import { KeyValueClient } from "./client.js";
@@ -41,7 +41,7 @@ export class SimulatedRaftGroup {
   readonly observer: RaftInvariantChecker;
   readonly members = new Map<string, SimulatedRaftMember>();
   readonly clients: KeyValueClient[] = [];
-  readonly history: Operation[] = [];
+  readonly history: HistoryOperation[] = [];
   readonly options: SimulatedRaftGroupOptions;
   readonly config: Omit<RaftConfig, "id" | "random">;
   readonly tickMs: number;

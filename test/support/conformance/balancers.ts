@@ -26,7 +26,7 @@ import { until } from "../until.js";
 /** A cluster with one frontend. */
 export type Site = Pick<ClusterSlice, "nodes"> &
   Partial<Pick<ClusterSlice, "type" | "checkedTls">> & {
-    /** What follows the address in `bind`. */
+    /** The options after the address in `bind`. */
     readonly bind?: string;
     readonly options?: readonly string[];
   };
@@ -62,13 +62,13 @@ const PROGRAMS = {
   },
 };
 
-export type Program = keyof typeof PROGRAMS;
-export const PROGRAM_NAMES = Object.keys(PROGRAMS) as readonly Program[];
+export type ProxyProgram = keyof typeof PROGRAMS;
+export const PROXY_PROGRAMS = Object.keys(PROGRAMS) as readonly ProxyProgram[];
 
-/** Starts a load balancer until the test ends, and returns the port of each site. */
+/** Runs a load balancer until the test ends, and returns the port of each site. */
 export async function startBalancer<Name extends string>(
   t: TestContext,
-  program: Program,
+  program: ProxyProgram,
   sites: Readonly<Record<Name, Site>>,
   { changes, edit }: { changes?: Partial<BalancerConfig>; edit?: (text: string) => string } = {},
 ): Promise<Readonly<Record<Name, number>>> {

@@ -1,4 +1,4 @@
-/** The traffic of the conformance test. */
+/** The cases of the conformance test: the traffic that each sends, and its expected outcome. */
 import { once } from "node:events";
 import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
@@ -7,20 +7,20 @@ import { WebSocket } from "ws";
 
 import { counted } from "../../../common/text/plural.js";
 import { until } from "../until.js";
-import { exchange, open, outcomeOf, responseOf, send, sendRaw } from "./client.js";
-import type { Request } from "./client.js";
-import type { Received, Sites } from "./sites.js";
+import { exchange, openRequest, outcomeOf, responseOf, send, sendRaw } from "./client.js";
+import type { ConformanceRequest } from "./client.js";
+import type { EchoedRequest, Sites } from "./sites.js";
 
-export type Bench = {
+export type ConformanceSetup = {
   readonly ports: Readonly<Record<SiteName, number>>;
   /** Ports of a second load balancer, whose response timeout is shortened. */
   readonly impatient: Readonly<Record<"web" | "webSockets", number>>;
   readonly handlers: Sites["handlers"];
 };
 type SiteName = keyof Sites["sites"];
-type Run = (bench: Bench) => Promise<string>;
+type Run = (setup: ConformanceSetup) => Promise<string>;
 
-/** In place of an outcome: the programs differ, and the table in the docs has a row with this title. */
+/** Marks a case whose outcome depends on the proxy. The table in the docs has a row with the case's title. */
 export const DIFFERS = null;
 
 const PASSES = "passes";
@@ -30,11 +30,11 @@ const passesIf = (isIntact: boolean): string => (isIntact ? PASSES : "dropped");
 const numbered = (count: number) =>
   Object.fromEntries(Array.from({ length: count }, (_, at) => [`x-${at}`, "1"]));
 const offer = (upgrade: string) => ({ connection: "Upgrade", upgrade });
-const forwardedFor = ({ headers }: Received) => String(headers["x-forwarded-for"]).replaceAll(" ", "");
-const forwardedProto = ({ headers }: Received) => headers["x-forwarded-proto"];
-const bodyBytes = (received: Received) => received.bodyBytes;
+const forwardedFor = ({ headers }: EchoedRequest) => String(headers["x-forwarded-for"]).replaceAll(" ", "");
+const forwardedProto = ({ headers }: EchoedRequest) => headers["x-forwarded-proto"];
+const bodyBytes = (received: EchoedRequest) => received.bodyBytes;
 
-/** Title, the outcome with all three programs, and the traffic. */
+/** Each case has a title, the outcome expected from all three proxies, and a function that sends the traffic. */
 export const CASES: readonly (readonly [string, string | typeof DIFFERS, Run])[] = [
   ["Request with a 14 KB cookie", PASSES, requestHeaders({ cookie: kilobytes(14) })],
   ["Request with a 20 KB cookie", DIFFERS, requestHeaders({ cookie: kilobytes(20) })],
@@ -144,7 +144,7 @@ export const CASES: readonly (readonly [string, string | typeof DIFFERS, Run])[]
     "Upload with Expect: 100-continue",
     "4",
     async ({ ports }) => {
-      const request = open(ports.web, { method: "POST", headers: { expect: "100-continue" } });
+      const request = openRequest(ports.web, { method: "POST", headers: { expect: "100-continue" } });
       return outcomeOf(await responseOf(request.on("continue", () => request.end("body"))), bodyBytes);
     },
   ],
@@ -186,7 +186,7 @@ export const CASES: readonly (readonly [string, string | typeof DIFFERS, Run])[]
   [
     "`ssl` on only some nodes of a cluster",
     DIFFERS,
-    async (bench) => ((await sniAt("mixed")(bench)).includes("SNI a.test") ? PASSES : "ignored"),
+    async (setup) => ((await sniAt("mixed")(setup)).includes("SNI a.test") ? PASSES : "ignored"),
   ],
   ["gRPC with TLS and 12 KB of metadata", "SNI a.test, http", grpcCall],
   [
@@ -202,11 +202,15 @@ export const CASES: readonly (readonly [string, string | typeof DIFFERS, Run])[]
   ],
 ];
 
-function received(site: SiteName, request: Request, describe: (received: Received) => unknown): Run {
+function received(
+  site: SiteName,
+  request: ConformanceRequest,
+  describe: (received: EchoedRequest) => unknown,
+): Run {
   return async ({ ports }) => outcomeOf(await send(ports[site], request), describe);
 }
 
-function raw(site: SiteName, lines: readonly string[], describe: (received: Received) => unknown): Run {
+function raw(site: SiteName, lines: readonly string[], describe: (received: EchoedRequest) => unknown): Run {
   return async ({ ports }) => outcomeOf(await sendRaw(ports[site], ...lines), describe);
 }
 
@@ -232,7 +236,7 @@ function responseHeaders(headers: OutgoingHttpHeaders, status = 200): Run {
   };
 }
 
-/** The node accepts every offer that reaches it. */
+/** The node accepts every upgrade request that reaches it. */
 function acceptedUpgrade(protocol: string): Run {
   return async ({ ports }) => {
     const response = await send(ports.upgrading, { headers: offer(protocol) });
@@ -249,16 +253,16 @@ function declinedWebSocket(status: number): Run {
   };
 }
 
-async function webSocketEcho(bench: Bench): Promise<string> {
+async function webSocketEcho(setup: ConformanceSetup): Promise<string> {
   // On a busy machine, the handshake itself can exceed the short timeout.
   const socket = await until(() => {
-    const attempt = new WebSocket(`ws://127.0.0.1:${bench.impatient.webSockets}/`);
+    const attempt = new WebSocket(`ws://127.0.0.1:${setup.impatient.webSockets}/`);
     return once(attempt, "open").then(
       () => attempt,
       () => false as const,
     );
   }, "an open WebSocket");
-  await silentNode(bench);
+  await silentNode(setup);
   socket.send("hello");
   const [message] = (await once(socket, "message")) as [Buffer];
   socket.terminate();
@@ -266,9 +270,9 @@ async function webSocketEcho(bench: Bench): Promise<string> {
 }
 
 /** The request never ends, so a load balancer that buffers it delivers nothing. */
-function streamedUpload({ ports, handlers }: Bench): Promise<string> {
+function streamedUpload({ ports, handlers }: ConformanceSetup): Promise<string> {
   return new Promise((resolve) => {
-    const request = open(ports.web, { method: "POST", path: "/upload" });
+    const request = openRequest(ports.web, { method: "POST", path: "/upload" });
     handlers.set("/upload", (incoming) =>
       incoming.once("data", (chunk: Buffer) => {
         resolve(chunk.toString());
@@ -280,18 +284,18 @@ function streamedUpload({ ports, handlers }: Bench): Promise<string> {
 }
 
 /** The response never ends, so a load balancer that buffers it delivers nothing. */
-async function serverSentEvent({ ports, handlers }: Bench): Promise<string> {
+async function serverSentEvent({ ports, handlers }: ConformanceSetup): Promise<string> {
   handlers.set("/events", (_, response) =>
     response.writeHead(200, { "content-type": "text/event-stream" }).write("data: 1\n\n"),
   );
-  const request = open(ports.web, { path: "/events" }).end();
+  const request = openRequest(ports.web, { path: "/events" }).end();
   const [response] = (await once(request, "response")) as [IncomingMessage];
   const [chunk] = (await once(response, "data")) as [Buffer];
   response.destroy();
   return chunk.toString();
 }
 
-async function silentNode({ impatient, handlers }: Bench): Promise<string> {
+async function silentNode({ impatient, handlers }: ConformanceSetup): Promise<string> {
   let deliveries = 0;
   handlers.set("/silent", () => deliveries++);
   const { status } = await send(impatient.web, { path: "/silent" });
@@ -307,11 +311,11 @@ async function repeated(attempt: () => Promise<string>): Promise<readonly string
 
 function forEachMethod(
   methods: readonly string[],
-  run: (method: string, bench: Bench) => Promise<string>,
+  run: (method: string, setup: ConformanceSetup) => Promise<string>,
 ): Run {
-  return async (bench) => {
+  return async (setup) => {
     const outcomes = new Set<string>();
-    for (const method of methods) outcomes.add(await run(method, bench));
+    for (const method of methods) outcomes.add(await run(method, setup));
     return [...outcomes].join(" or ");
   };
 }
@@ -338,15 +342,15 @@ function aborted(...methods: readonly string[]): Run {
 }
 
 function sniAt(site: SiteName): Run {
-  return async (bench) =>
-    (await repeated(() => received(site, {}, ({ sni }) => `SNI ${sni}`)(bench))).join(", ");
+  return async (setup) =>
+    (await repeated(() => received(site, {}, ({ sni }) => `SNI ${sni}`)(setup))).join(", ");
 }
 
 function tlsOutcome(site: SiteName): Run {
   return async ({ ports }) => ((await send(ports[site])).status === 200 ? PASSES : "fails");
 }
 
-async function grpcCall({ ports }: Bench): Promise<string> {
+async function grpcCall({ ports }: ConformanceSetup): Promise<string> {
   const session = connectHttp2(`http://127.0.0.1:${ports.grpc}`);
   try {
     const headers = {

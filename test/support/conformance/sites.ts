@@ -24,8 +24,8 @@ import { nodeSlice } from "../haproxy-views.js";
 import { listenForTest } from "../listening.js";
 import type { Site } from "./balancers.js";
 
-/** What a node received. It is the body of the node's default response. */
-export type Received = {
+/** The request as a node received it. By default, the node returns this as its response body. */
+export type EchoedRequest = {
   readonly url: string;
   readonly headers: IncomingHttpHeaders;
   readonly rawHeaders: readonly string[];
@@ -141,15 +141,15 @@ function echo(request: IncomingMessage, response: ServerResponse): void {
   request.on("data", (chunk: Buffer) => (bodyBytes += chunk.length));
   request.on("end", () => {
     const sni = sniOf(request.socket as TLSSocket);
-    response.end(JSON.stringify({ url, headers, rawHeaders, bodyBytes, sni } satisfies Received));
+    response.end(JSON.stringify({ url, headers, rawHeaders, bodyBytes, sni } satisfies EchoedRequest));
   });
 }
 
-function sniOf(socket: TLSSocket): Received["sni"] {
+function sniOf(socket: TLSSocket): EchoedRequest["sni"] {
   return (socket as { servername?: string | false }).servername;
 }
 
-/** What the renderers learn from a health check with these options. */
+/** The TLS settings that the renderers derive from a health check with these options. */
 function checked(options: JsonObject): Pick<Site, "checkedTls"> {
   const checkedTls = checkedTlsOf(clusterOf({ name: "" }).checks.map((check) => ({ ...check, options })));
   return checkedTls === undefined ? {} : { checkedTls };

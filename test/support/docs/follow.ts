@@ -1,27 +1,28 @@
+/** Runs the commands on a documentation page and compares their output with the page. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 
 import { until } from "../until.js";
-import type { Block } from "./markdown.js";
+import type { FencedBlock } from "./markdown.js";
 import { mismatch } from "./output.js";
 import { stepsOf } from "./steps.js";
-import type { Step } from "./steps.js";
+import type { PageStep } from "./steps.js";
 import type { RunningCommand } from "./terminal.js";
 import { Workbench } from "./workbench.js";
 
-type Run = Extract<Step, { readonly kind: "run" }>;
+type Run = Extract<PageStep, { readonly kind: "run" }>;
 
 const STEP_TIMEOUT_MS = 60_000;
-/** A page shows a host that is not overloaded; on one that is, observers abstain, and time does not count. */
+/** Above this CPU pressure, observers abstain and the output differs from the page, so the step timeout is paused. */
 const OVERLOADED_PERCENT = 50;
 const LONGEST_STEP_MS = 300_000;
-const ASK_AGAIN_MS = 300;
+const RETRY_MS = 300;
 /** The exit code of duckctl when no coordinator responds. */
 const UNREACHABLE = 4;
 
-/** The example of `npm start` is ready when it says how to end it. */
+/** The demo that `npm start` runs is ready when it prints how to stop it. */
 const EXAMPLE: Run = {
   kind: "run",
   command: "npm start",
@@ -34,26 +35,30 @@ const EXAMPLE: Run = {
 const SKIPPED = /^npm (test|run )/;
 const STARTS_COORDINATOR =
   /^npm start\b|duck-coordinator( --dev| -d| -c)|duck-coordinator (run|init|status|validate)/;
-/** Certificates and contexts are files: nobody is asked for them. */
-const ASKS_COORDINATOR = /\bduckctl (?!tls |contexts )|:8484\b/;
-/** Commands that only look: what they show may need a moment to become true. */
-const LOOKS =
+/** The `tls` and `contexts` commands work on local files and need no coordinator. */
+const NEEDS_COORDINATOR = /\bduckctl (?!tls |contexts )|:8484\b/;
+/** Read-only commands. They are retried, because the documented state may take a moment to appear. */
+const READ_COMMANDS =
   /^(npx )?(duckctl|duck-coordinator (status|log)|duck-agent (status|log)|curl|dig|redis-cli -p \d+ SENTINEL get-master-addr-by-name|cat|grep|head|tail|ls)\b/;
-const CHANGES =
+const WRITE_COMMANDS =
   /^(npx )?duck\S* .*(?<!-|checks )\b(add|remove|rm|enable|disable|drain|undrain|maintenance|promote|apply|revert|edit|save|run|insert-node|delete-node)\b/;
 
 /**
- * Does what a page asks for, in order, in a clone of its own. A page that asks a coordinator before it starts one
- * counts on the example of `npm start`.
+ * Runs a page's steps in order, in a separate clone. If the page queries a coordinator before it starts one, the `npm
+ * start` demo is started first.
  */
-export async function followPage(t: TestContext, blocks: readonly Block[], page: string): Promise<void> {
+export async function followPage(
+  t: TestContext,
+  blocks: readonly FencedBlock[],
+  page: string,
+): Promise<void> {
   const bench = await Workbench.open();
   t.after(() => bench.close());
   const steps = blocks.flatMap((block) => stepsOf(block));
   const commands = steps.flatMap((step) => (step.kind === "run" ? [step.command] : []));
-  const firstWord =
-    commands.find((text) => ASKS_COORDINATOR.test(text) || STARTS_COORDINATOR.test(text)) ?? "";
-  const needsExample = ASKS_COORDINATOR.test(firstWord) && !STARTS_COORDINATOR.test(firstWord);
+  const firstUse =
+    commands.find((text) => NEEDS_COORDINATOR.test(text) || STARTS_COORDINATOR.test(text)) ?? "";
+  const needsExample = NEEDS_COORDINATOR.test(firstUse) && !STARTS_COORDINATOR.test(firstUse);
   let foreground: RunningCommand | null = null;
   if (needsExample) foreground = await start(bench, EXAMPLE, page);
   for (const step of steps) {
@@ -72,14 +77,14 @@ export async function followPage(t: TestContext, blocks: readonly Block[], page:
   }
 }
 
-/** Waits until a command has printed what the page shows, or has ended well. */
+/** Starts a foreground command, and waits until it prints the documented output or exits with the expected code. */
 async function start(bench: Workbench, step: Run, page: string): Promise<RunningCommand> {
   const isExample = step.command.trim() === EXAMPLE.command;
   const expected = isExample ? EXAMPLE.output : step.output;
   const running = bench.first.type(bench.localise(step.command));
   const describe = (): string =>
     failure(step, page, mismatch(expected, bench.generalise(running.output())) ?? "");
-  const isThere = (): true | null => {
+  const isReady = (): true | null => {
     const ended = running.finished();
     if (ended !== null) {
       assert.equal(ended.exitCode, step.exitCode, failure(step, page, ended.output));
@@ -89,7 +94,7 @@ async function start(bench: Workbench, step: Run, page: string): Promise<Running
       ? true
       : null;
   };
-  await until(isThere, describe, STEP_TIMEOUT_MS);
+  await until(isReady, describe, STEP_TIMEOUT_MS);
   return running;
 }
 
@@ -100,9 +105,9 @@ async function run(
   foreground: RunningCommand | null,
 ): Promise<void> {
   const startedAtMs = performance.now();
-  let patienceMs = STEP_TIMEOUT_MS;
+  let remainingMs = STEP_TIMEOUT_MS;
   for (;;) {
-    const turnAtMs = performance.now();
+    const attemptAtMs = performance.now();
     const running = bench.second.type(bench.localise(step.command));
     const { exitCode, output } = await until(
       running.finished,
@@ -119,15 +124,15 @@ async function run(
     const ended = exitCode === UNREACHABLE ? foreground?.finished() : null;
     if (ended)
       assert.fail(failure(step, page, `${problem}\nThe first terminal has exited:\n${ended.output}`));
-    const isLook = LOOKS.test(step.command) && !CHANGES.test(step.command);
-    const isOver = patienceMs <= 0 || turnAtMs - startedAtMs > LONGEST_STEP_MS;
-    if (!isLook || isOver) assert.fail(failure(step, page, problem));
-    await delay(ASK_AGAIN_MS);
-    if (!isOverloaded()) patienceMs -= performance.now() - turnAtMs;
+    const isReadOnly = READ_COMMANDS.test(step.command) && !WRITE_COMMANDS.test(step.command);
+    const isTimedOut = remainingMs <= 0 || attemptAtMs - startedAtMs > LONGEST_STEP_MS;
+    if (!isReadOnly || isTimedOut) assert.fail(failure(step, page, problem));
+    await delay(RETRY_MS);
+    if (!isOverloaded()) remainingMs -= performance.now() - attemptAtMs;
   }
 }
 
-/** By the kernel's own measure: the share of the last ten seconds in which somebody waited for a processor. */
+/** Uses the kernel's CPU pressure: the share of the last ten seconds in which a task waited for a CPU. */
 function isOverloaded(): boolean {
   try {
     const share = /^some avg10=([\d.]+)/.exec(readFileSync("/proc/pressure/cpu", "utf8"))?.[1];

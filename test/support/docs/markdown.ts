@@ -1,18 +1,18 @@
-/** The little of Markdown that the documentation's tests read: fenced blocks, headings and links. */
-export type Block = {
+/** A minimal Markdown parser for the documentation tests: fenced blocks, headings and links. */
+export type FencedBlock = {
   /** First word of the info string: `console`, `yaml`, … */
   readonly language: string;
-  /** The other words of it. */
+  /** The remaining words of the info string. */
   readonly words: readonly string[];
   readonly lines: readonly string[];
   /** Line number of the opening fence, from 1. */
   readonly lineNumber: number;
 };
 
-export type Link = { readonly target: string; readonly lineNumber: number };
+export type MarkdownLink = { readonly target: string; readonly lineNumber: number };
 
-export function blocksOf(text: string): readonly Block[] {
-  const blocks: Block[] = [];
+export function blocksOf(text: string): readonly FencedBlock[] {
+  const blocks: FencedBlock[] = [];
   let open: { fence: string; info: string; lines: string[]; lineNumber: number } | null = null;
   for (const [at, line] of text.split("\n").entries()) {
     const match = /^ {0,3}(`{3,})(.*)$/.exec(line);
@@ -32,7 +32,7 @@ export function blocksOf(text: string): readonly Block[] {
 }
 
 /** Links outside of blocks and code spans. */
-export function linksOf(text: string): readonly Link[] {
+export function linksOf(text: string): readonly MarkdownLink[] {
   return proseOf(text).flatMap(({ line, lineNumber }) =>
     [...line.replaceAll(/`[^`]*`/g, "").matchAll(/\]\(([^()\s]+)\)/g)].map((match) => ({
       target: match[1] ?? "",
@@ -41,7 +41,7 @@ export function linksOf(text: string): readonly Link[] {
   );
 }
 
-/** What a link's `#…` may name in a page, made as GitHub makes it. */
+/** The anchors of a page's headings, generated as on GitHub. */
 export function anchorsOf(text: string): ReadonlySet<string> {
   const headings = proseOf(text).flatMap(({ line }) => /^#{1,6}\s+(.*)$/.exec(line)?.[1] ?? []);
   return new Set(

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { mismatch } from "./output.js";
 
-test("what differs from run to run does not count, what the page is about does", () => {
+test("values that vary between runs are ignored, but other differences are not", () => {
   const page = ["web/127.0.0.1:8081 is down since 4s: process exited", "  cut 12 (term 1)"];
 
   assert.equal(
@@ -17,7 +17,7 @@ test("what differs from run to run does not count, what the page is about does",
   assert.notEqual(mismatch(page, "web/127.0.0.1:8081 is down since 4s: process exited\n"), null);
 });
 
-test("`...` stands for any number of lines and `…` for text within one", () => {
+test("`...` matches any number of lines, and `…` matches text within a line", () => {
   assert.equal(mismatch(["a", "...", "z"], "a\nz\n"), null);
   assert.equal(mismatch(["a", "...", "z"], "a\nb\nc\nz\n"), null);
   assert.notEqual(mismatch(["a", "...", "z"], "a\nb\n"), null);
@@ -26,7 +26,7 @@ test("`...` stands for any number of lines and `…` for text within one", () =>
   assert.notEqual(mismatch(["error: … refused"], "error:\nrefused\n"), null);
 });
 
-test("padding of tables and colours of ids do not count", () => {
+test("table padding and the values of hashes are ignored", () => {
   assert.equal(mismatch(["edge  0123abcd4567  local"], "edge   fedcba987654   local\n"), null);
   assert.notEqual(mismatch(["edge  0123abcd4567  local"], "edge   -   local\n"), null);
 });

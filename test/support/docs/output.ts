@@ -3,11 +3,11 @@ import { hostname } from "node:os";
 import { VERSION } from "../../../common/version.js";
 
 /*
- * Compares what a page shows with what a program printed. In a page, `...` alone stands for any number of
- * lines and `…` for any text within one. What differs from run to run is compared by its kind only.
+ * Compares documented output with actual output. On a page, a line `...` matches any number of lines, and `…` matches
+ * any text within a line. Values that vary between runs are replaced by placeholders on both sides.
  */
 
-const KINDS: readonly (readonly [pattern: RegExp, word: string])[] = [
+const PLACEHOLDERS: readonly (readonly [pattern: RegExp, word: string])[] = [
   [/\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, "<time>"],
   [/\b[0-9A-HJKMNP-TV-Z]{26}\b/g, "<id>"],
   [/\b(?=[0-9a-f]*\d)(?=[0-9a-f]*[a-f])[0-9a-f]{8,64}\b/g, "<hash>"],
@@ -18,22 +18,24 @@ const KINDS: readonly (readonly [pattern: RegExp, word: string])[] = [
   [/\b\d+ (bytes|entries)\b/g, "<number> $1"],
 ];
 
-/** Null: it fits. Otherwise both sides, as they were compared. */
+/** Null if the output matches. Otherwise a message with both sides, normalized. */
 export function mismatch(expected: readonly string[], actual: string): string | null {
-  const wanted = expected.map(tidy).filter((line) => line !== "");
-  const found = actual
+  const expectedLines = expected.map(normalize).filter((line) => line !== "");
+  const actualLines = actual
     .split("\n")
-    .map(tidy)
+    .map(normalize)
     .filter((line) => line !== "");
-  const pattern = wanted.map((line) => (line === "..." ? "(?:[^\\n]*\\n)*?" : `${escape(line)}\\n`)).join("");
-  if (new RegExp(`^${pattern}$`).test(found.map((line) => `${line}\n`).join(""))) return null;
-  return `the page shows:\n${indent(wanted)}\nit printed:\n${indent(found)}`;
+  const pattern = expectedLines
+    .map((line) => (line === "..." ? "(?:[^\\n]*\\n)*?" : `${escape(line)}\\n`))
+    .join("");
+  if (new RegExp(`^${pattern}$`).test(actualLines.map((line) => `${line}\n`).join(""))) return null;
+  return `the page shows:\n${indent(expectedLines)}\nit printed:\n${indent(actualLines)}`;
 }
 
-function tidy(line: string): string {
+function normalize(line: string): string {
   let text = line.replaceAll(VERSION, "<version>");
   text = text.replaceAll(new RegExp(`(?<![\\w-])${escape(hostname())}(?![\\w-])`, "g"), "myhost");
-  for (const [pattern, word] of KINDS) text = text.replaceAll(pattern, word);
+  for (const [pattern, word] of PLACEHOLDERS) text = text.replaceAll(pattern, word);
   return text.replaceAll(/\s+/g, " ").trim();
 }
 

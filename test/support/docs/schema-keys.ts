@@ -1,6 +1,6 @@
 import type { JsonObject, JsonValue } from "../../../common/config/model.js";
 
-/** Every key that a JSON Schema knows by name, wherever it stands. */
+/** All property names in a JSON Schema, at any depth. */
 export function keysOf(schema: JsonObject): ReadonlySet<string> {
   const keys = new Set<string>();
   const visit = (value: JsonValue): void => {
@@ -23,9 +23,9 @@ export function keysOf(schema: JsonObject): ReadonlySet<string> {
 }
 
 /**
- * The keys that may stand in one place: `the file`, or a path like `clusters.*.nodes` (`*`: any name; lists are
- * passed through). Where several forms are told apart by `type`, those that all of them share; with ` type=WORD`
- * behind it, those that only some have, of that one.
+ * The keys allowed at `place`, which is `the file` or a path such as `clusters.*.nodes` (`*` matches any name, and
+ * lists are transparent). For a union discriminated by `type`, returns the keys that all variants share. With the
+ * suffix ` type=NAME`, returns the other keys of that variant.
  */
 export function propertiesAt(schema: JsonObject, place: string): ReadonlyMap<string, JsonObject> {
   const [path = "", type] = place.split(" type=");
@@ -46,7 +46,7 @@ export function propertiesAt(schema: JsonObject, place: string): ReadonlyMap<str
   );
 }
 
-/** A default that a table can show; null: none, or none that is one word. */
+/** The default as a table shows it. Null if it is missing, empty or not a scalar. */
 export function defaultOf(property: JsonObject | undefined): string | null {
   const value = property?.["default"];
   if (value === "") return null;
@@ -60,7 +60,7 @@ function childrenOf(form: JsonObject, word: string): readonly JsonObject[] {
   return typeof child === "object" && child !== null && !Array.isArray(child) ? [child as JsonObject] : [];
 }
 
-/** The mappings that a schema allows, through references, choices and lists. */
+/** The object schemas that `form` allows, resolving references, unions and arrays. */
 function objectForms(form: JsonObject, schema: JsonObject): readonly JsonObject[] {
   const reference = form["$ref"];
   if (typeof reference === "string") {

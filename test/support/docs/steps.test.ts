@@ -3,15 +3,16 @@ import { test } from "node:test";
 
 import { blocksOf } from "./markdown.js";
 import { stepsOf } from "./steps.js";
-import type { Step } from "./steps.js";
+import type { PageStep } from "./steps.js";
 
-const steps = (...lines: readonly string[]): readonly Step[] => blocksOf(lines.join("\n")).flatMap(stepsOf);
+const steps = (...lines: readonly string[]): readonly PageStep[] =>
+  blocksOf(lines.join("\n")).flatMap(stepsOf);
 
-test("a console block is commands with what they print, in order", () => {
-  const found = steps("```console", "$ one \\", "  two", "out", "$ three  # exits with 3", "```");
+test("a console block is parsed into commands and their output, in order", () => {
+  const parsed = steps("```console", "$ one \\", "  two", "out", "$ three  # exits with 3", "```");
 
   assert.deepEqual(
-    found.map((step) => step.kind === "run" && [step.command, step.output, step.exitCode, step.lineNumber]),
+    parsed.map((step) => step.kind === "run" && [step.command, step.output, step.exitCode, step.lineNumber]),
     [
       ["one \\\n  two", ["out"], 0, 2],
       ["three  # exits with 3", [], 3, 5],
@@ -19,16 +20,24 @@ test("a console block is commands with what they print, in order", () => {
   );
 });
 
-test("npm start and marked blocks stay in the first terminal, and ^C ends them", () => {
-  const found = steps("```console", "$ npm start", "```", "```console first-terminal", "^C", "$ duck", "```");
+test("npm start and marked blocks run in the first terminal, and ^C interrupts them", () => {
+  const parsed = steps(
+    "```console",
+    "$ npm start",
+    "```",
+    "```console first-terminal",
+    "^C",
+    "$ duck",
+    "```",
+  );
 
   assert.deepEqual(
-    found.map((step) => (step.kind === "run" ? step.isInFirstTerminal : step.kind)),
+    parsed.map((step) => (step.kind === "run" ? step.isInFirstTerminal : step.kind)),
     [true, "interrupt", true],
   );
 });
 
-test("a block that begins with the comment of a relative path is a file", () => {
+test("a block that starts with a relative path in a comment is a file to write", () => {
   const [file] = steps("```sh", "#!/bin/sh", "# ~/a/b.sh", "echo", "```");
 
   assert.deepEqual(file, {

@@ -1,31 +1,31 @@
-import type { Block } from "./markdown.js";
+import type { FencedBlock } from "./markdown.js";
 
-/** One thing that a page has its reader do, in order. */
-export type Step =
+/** One action that a page tells its reader to perform. */
+export type PageStep =
   | {
       readonly kind: "run";
       readonly command: string;
       readonly exitCode: number;
-      /** Lines that the page shows below the command; empty: whatever. */
+      /** The lines that the page shows below the command. If empty, any output is accepted. */
       readonly output: readonly string[];
-      /** It stays in the foreground of a terminal of its own. */
+      /** Whether the command keeps running in the foreground of its own terminal. */
       readonly isInFirstTerminal: boolean;
       readonly lineNumber: number;
     }
   | { readonly kind: "interrupt"; readonly lineNumber: number }
   | { readonly kind: "write"; readonly path: string; readonly text: string; readonly lineNumber: number };
 
-/** Commands that never end, wherever a page shows them. */
+/** Commands that run until interrupted, even in a block that is not marked `first-terminal`. */
 const FOREGROUND = /^npm start$/;
-/** A comment that is a path and nothing else names the file that a block shows. */
+/** Matches a comment that contains only a path, which names the file that the block shows. */
 const FILE_COMMENT = /^(?:#|\/\/|<!--)\s+((?:~|\.{1,2})?[\w.~/-]*\/?[\w-]+\.[a-z]{1,4})\s*(?:-->)?$/;
 
 /**
- * What a block asks for: `console` blocks hold commands (`$ `, continued by `\` or `> `), what they print, and `^C`
- * for the first terminal; other blocks whose first or second line is a comment with a path are files to write.
- * Whatever else a page shows is not for the reader to do.
+ * Parses a block into steps. A `console` block contains commands (`$ `, continued by `\` or `> `), their output, and
+ * `^C` to interrupt the first terminal. Any other block is a file to write if its first or second line is a comment
+ * with a relative path. The remaining blocks have no steps.
  */
-export function stepsOf(block: Block): readonly Step[] {
+export function stepsOf(block: FencedBlock): readonly PageStep[] {
   if (block.language === "console") return consoleSteps(block);
   if (block.language === "text" || block.language === "") return [];
   const path = block.lines
@@ -36,8 +36,8 @@ export function stepsOf(block: Block): readonly Step[] {
   return [{ kind: "write", path, text: `${block.lines.join("\n")}\n`, lineNumber: block.lineNumber }];
 }
 
-function consoleSteps(block: Block): readonly Step[] {
-  const steps: Step[] = [];
+function consoleSteps(block: FencedBlock): readonly PageStep[] {
+  const steps: PageStep[] = [];
   let command: string[] = [];
   let output: string[] = [];
   let startedAt = 0;

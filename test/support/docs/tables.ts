@@ -1,13 +1,13 @@
 /** A table whose rows begin with a key: `| `key` | … |`. */
 export type KeyTable = {
-  /** What a comment above says that it lists; null: nothing. */
+  /** The schema location from the `<!-- keys of PLACE -->` comment above the table, or null without one. */
   readonly place: string | null;
-  /** Cells of each row by its key, the key's own cell first. */
+  /** The cells of each row by key, starting with the key's own cell. */
   readonly rows: ReadonlyMap<string, readonly string[]>;
   readonly lineNumber: number;
 };
 
-/** Tables of a page that lists keys: those with a heading `Key`. `<!-- keys of PLACE -->` above names the place. */
+/** Finds the tables of configuration keys on a page: those whose first column is headed `Key`. */
 export function tablesOf(text: string): readonly KeyTable[] {
   const tables: KeyTable[] = [];
   let place: string | null = null;

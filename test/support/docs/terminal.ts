@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import type { Readable, Writable } from "node:stream";
 
-export type Finished = { readonly exitCode: number; readonly output: string };
+export type FinishedCommand = { readonly exitCode: number; readonly output: string };
 
 /** A shell that keeps its directory, variables and background jobs from one command to the next. */
 export class Terminal {
@@ -18,11 +18,11 @@ export class Terminal {
     this.#shell.stdin.on("error", () => undefined);
   }
 
-  /** Types a command, and gives the means to watch it. */
+  /** Sends a command to the shell, and returns a handle to its output and exit code. */
   type(command: string): RunningCommand {
     const mark = `--- command ${++this.#commands} ended with`;
     const from = this.#output.length;
-    // Nobody types an answer: programs find their input closed instead of eating what comes next.
+    // Redirect stdin, so that a program that prompts does not consume the following commands.
     this.#shell.stdin.write(`{ ${command}\n} </dev/null 2>&1\nprintf '\\n%s %s\\n' '${mark}' "$?"\n`);
     return {
       output: () => this.#output.slice(from).split(`\n${mark}`)[0] ?? "",
@@ -35,7 +35,7 @@ export class Terminal {
     };
   }
 
-  /** Ctrl-C: for the command in the foreground, which is the shell's newest child. */
+  /** Simulates Ctrl-C by sending SIGINT to the foreground command, which is the shell's newest child. */
   interrupt(): void {
     const shell = this.#shell.pid ?? 0;
     const children = readFileSync(`/proc/${shell}/task/${shell}/children`, "utf8").trim().split(" ");
@@ -53,8 +53,8 @@ export class Terminal {
 }
 
 export type RunningCommand = {
-  /** What it has printed so far. */
+  /** The output so far. */
   readonly output: () => string;
-  /** Null: it still runs. */
-  readonly finished: () => Finished | null;
+  /** Null while the command is running. */
+  readonly finished: () => FinishedCommand | null;
 };

@@ -12,8 +12,8 @@ import { Terminal } from "./terminal.js";
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 
 /**
- * Ports that pages use, in rising order: each becomes a free one, so that a page can be followed beside whatever
- * runs here, and what is sorted by address stays so.
+ * The ports that pages use. Each is mapped to a free port, to avoid conflicts with other programs. Both lists are
+ * ascending, so output that is sorted by address keeps its order.
  */
 const PORTS = [
   6379, 6380, 6401, 6402, 6403, 6411, 6412, 6421, 6422, 7400, 7401, 7402, 7403, 8080, 8081, 8082, 8083, 8100,
@@ -23,8 +23,8 @@ const DNS_PORT = 8600;
 const PROGRAMS = ["duckctl", "duck-coordinator", "duck-agent"];
 
 /**
- * A clone of the repository to follow one page in: the built programs, the examples, a home directory,
- * ports of its own, and two terminals. `close` leaves no process and no file behind.
+ * A sandbox for running one page's commands: a copy of the built programs and the examples, a home directory, its own
+ * ports and two terminals. `close` removes all its processes and files.
  */
 export class Workbench {
   readonly #directory: string;
@@ -44,7 +44,7 @@ export class Workbench {
   }
 
   static async open(): Promise<Workbench> {
-    // Short: the paths of sockets below it may have 107 bytes.
+    // Keep the name short, because socket paths below it are limited to 107 bytes.
     const directory = await mkdtemp(join(tmpdir(), "dd-"));
     const free = await freePorts(PORTS.length);
     const ports = new Map(PORTS.map((port, at) => [port, free[at] ?? port]));
@@ -57,12 +57,12 @@ export class Workbench {
     }
   }
 
-  /** A page's text with the ports of this workbench. */
+  /** Replaces the documented ports with this workbench's ports. */
   localise(text: string): string {
     return text.replaceAll(/\b\d{4}\b/g, (word) => String(this.#ports.get(Number(word)) ?? word));
   }
 
-  /** What a program printed, with the ports that the page uses. */
+  /** Replaces this workbench's ports with the documented ports. */
   generalise(text: string): string {
     const back = new Map([...this.#ports].map(([page, here]) => [String(here), String(page)]));
     return text.replaceAll(/\b\d{2,5}\b/g, (word) => back.get(word) ?? word);
@@ -89,7 +89,7 @@ export class Workbench {
     return join(this.#directory, "clone");
   }
 
-  /** Pages rely on the default ports, which may be taken here. */
+  /** Sets the ports explicitly, because pages rely on the default ports, which may be in use here. */
   #withPorts(text: string): string {
     const document = parseDocument(text);
     const add = (path: readonly string[], value: unknown): void => {
@@ -125,7 +125,7 @@ function prepareClone(clone: string, localise: (text: string) => string): void {
   writeFileSync(ports, localise(readFileSync(ports, "utf8")));
 }
 
-/** `npx PROGRAM`, `npm start` and the installed names, without npm. */
+/** Creates scripts that stand in for `npx PROGRAM`, `npm start` and the installed commands, without running npm. */
 function makeShims(folder: string, clone: string): string {
   mkdirSync(folder);
   const add = (name: string, lines: readonly string[]): void => {

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../common/async/random.js";
-import { judge } from "./checker.js";
+import { checkLinearizability } from "./checker.js";
 import { formatHistory, parseHistory } from "./history.js";
-import type { Action, Operation } from "./history.js";
+import type { HistoryAction, HistoryOperation } from "./history.js";
 
 /** `[client, action, begin, end]`; without an end the outcome is unknown. */
-type Line = readonly [string, Action, number, number?];
+type Line = readonly [string, HistoryAction, number, number?];
 
-function history(...lines: readonly Line[]): readonly Operation[] {
+function history(...lines: readonly Line[]): readonly HistoryOperation[] {
   return lines.map(([client, action, begin, end]) => ({
     client,
     key: "x",
@@ -19,17 +19,17 @@ function history(...lines: readonly Line[]): readonly Operation[] {
   }));
 }
 
-const write = (value: string): Action => ({ op: "write", value });
-const read = (value: string | readonly string[] | null): Action => ({ op: "read", value });
-const append = (value: string): Action => ({ op: "append", value });
-const cas = (from: string | null, to: string): Action => ({ op: "cas", value: [from, to] });
+const write = (value: string): HistoryAction => ({ op: "write", value });
+const read = (value: string | readonly string[] | null): HistoryAction => ({ op: "read", value });
+const append = (value: string): HistoryAction => ({ op: "append", value });
+const cas = (from: string | null, to: string): HistoryAction => ({ op: "cas", value: [from, to] });
 
-const GOOD: Readonly<Record<string, readonly Operation[]>> = {
-  "nothing at all": [],
-  "one after the other": history(["a", write("1"), 0, 1], ["b", read("1"), 2, 3]),
-  "a read beside a write may see the old value": history(["a", write("1"), 0, 9], ["b", read(null), 1, 2]),
-  "a read beside a write may see the new value": history(["a", write("1"), 0, 9], ["b", read("1"), 1, 2]),
-  "two writes at once in either order": history(
+const GOOD: Readonly<Record<string, readonly HistoryOperation[]>> = {
+  "an empty history": [],
+  "sequential operations": history(["a", write("1"), 0, 1], ["b", read("1"), 2, 3]),
+  "a read during a write may see the old value": history(["a", write("1"), 0, 9], ["b", read(null), 1, 2]),
+  "a read during a write may see the new value": history(["a", write("1"), 0, 9], ["b", read("1"), 1, 2]),
+  "two concurrent writes in either order": history(
     ["a", write("1"), 0, 9],
     ["b", write("2"), 0, 9],
     ["c", read("2"), 10, 11],
@@ -57,10 +57,14 @@ const GOOD: Readonly<Record<string, readonly Operation[]>> = {
   ),
 };
 
-const BAD: Readonly<Record<string, readonly Operation[]>> = {
+const BAD: Readonly<Record<string, readonly HistoryOperation[]>> = {
   "a stale read": history(["a", write("1"), 0, 1], ["b", read(null), 2, 3]),
-  "a value that nobody wrote": history(["a", write("1"), 0, 1], ["b", read("7"), 2, 3]),
-  "a read that goes back": history(["a", write("1"), 0, 9], ["b", read("1"), 1, 2], ["c", read(null), 3, 4]),
+  "a value that was never written": history(["a", write("1"), 0, 1], ["b", read("7"), 2, 3]),
+  "a read older than an earlier read": history(
+    ["a", write("1"), 0, 9],
+    ["b", read("1"), 1, 2],
+    ["c", read(null), 3, 4],
+  ),
   "two readers that see two writes in different orders": history(
     ["a", write("1"), 0, 9],
     ["b", write("2"), 0, 9],
@@ -74,74 +78,78 @@ const BAD: Readonly<Record<string, readonly Operation[]>> = {
     ["a", append("2"), 2, 3],
     ["b", read(["2"]), 4, 5],
   ),
-  "an element twice": history(["a", append("1"), 0, 1], ["b", read(["1", "1"]), 4, 5]),
+  "a duplicated element": history(["a", append("1"), 0, 1], ["b", read(["1", "1"]), 4, 5]),
   "a list that swaps its elements": history(
     ["a", append("1"), 0, 9],
     ["b", append("2"), 0, 9],
     ["c", read(["1", "2"]), 10, 11],
     ["c", read(["2", "1"]), 12, 13],
   ),
-  "two that both compare and set from the same value": history(
+  "two successful compare-and-sets from the same value": history(
     ["a", cas(null, "1"), 0, 9],
     ["b", cas(null, "2"), 0, 9],
   ),
 };
 
 for (const [name, operations] of Object.entries(GOOD)) {
-  test(`linearizable: ${name}`, () => assert.deepEqual(judge(operations), { kind: "linearizable" }));
+  test(`linearizable: ${name}`, () =>
+    assert.deepEqual(checkLinearizability(operations), { kind: "linearizable" }));
 }
 
 for (const [name, operations] of Object.entries(BAD)) {
-  test(`not linearizable: ${name}`, () => assert.equal(judge(operations).kind, "notLinearizable"));
+  test(`not linearizable: ${name}`, () =>
+    assert.equal(checkLinearizability(operations).kind, "notLinearizable"));
 }
 
-test("a change that failed did not happen", () => {
+test("a failed write cannot be observed by a read", () => {
   const [failed] = history(["a", write("1"), 0, 1]);
   assert.ok(failed);
 
-  const judgement = judge([{ ...failed, outcome: "fail" }, ...history(["b", read("1"), 2, 3])]);
+  const result = checkLinearizability([{ ...failed, outcome: "fail" }, ...history(["b", read("1"), 2, 3])]);
 
-  assert.equal(judgement.kind, "notLinearizable");
+  assert.equal(result.kind, "notLinearizable");
 });
 
-test("keys are judged apart, and the bad one is named with the operation that does not fit", () => {
+test("keys are checked separately, and the result names the failing key and operation", () => {
   const good = history(["a", write("1"), 0, 1]);
   const bad = history(["a", write("1"), 0, 1], ["b", read("2"), 2, 3]).map((each) => ({ ...each, key: "y" }));
 
-  const judgement = judge([...good, ...bad]);
+  const result = checkLinearizability([...good, ...bad]);
 
-  assert.ok(judgement.kind === "notLinearizable");
-  assert.equal(judgement.key, "y");
-  assert.deepEqual(judgement.stuckAt, bad[1]);
+  assert.ok(result.kind === "notLinearizable");
+  assert.equal(result.key, "y");
+  assert.deepEqual(result.stuckAt, bad[1]);
 });
 
-test("histories made from an order are linearizable, and a swapped read in them is noticed", () => {
-  let noticed = 0;
+test("generated sequential histories are linearizable, and a corrupted read in them is detected", () => {
+  let detected = 0;
   for (let seed = 1; seed <= 200; seed++) {
-    const made = makeHistory(seed);
-    assert.equal(judge(made).kind, "linearizable", `seed ${seed}`);
-    const reads = made.filter(({ op, value }) => op === "read" && value !== null);
+    const generated = makeHistory(seed);
+    assert.equal(checkLinearizability(generated).kind, "linearizable", `seed ${seed}`);
+    const reads = generated.filter(({ op, value }) => op === "read" && value !== null);
     const last = reads.at(-1);
     if (last === undefined) continue;
-    const spoilt = made.map((each) => (each === last ? { ...last, value: "nobody wrote this" } : each));
-    if (judge(spoilt as readonly Operation[]).kind === "notLinearizable") noticed++;
+    const corrupted = generated.map((each) =>
+      each === last ? { ...last, value: "nobody wrote this" } : each,
+    );
+    if (checkLinearizability(corrupted as readonly HistoryOperation[]).kind === "notLinearizable") detected++;
   }
-  assert.ok(noticed > 150, `${noticed} of 200`);
+  assert.ok(detected > 150, `${detected} of 200`);
 });
 
-test("a search that takes too long says so", () => {
-  const judgement = judge(makeHistory(1), { maxSteps: 3 });
+test("a search that exceeds its step limit returns tooHard", () => {
+  const result = checkLinearizability(makeHistory(1), { maxSteps: 3 });
 
-  assert.equal(judgement.kind, "tooHard");
+  assert.equal(result.kind, "tooHard");
 });
 
-test("a history survives its lines", () => {
-  const made = makeHistory(3);
+test("a history round-trips through JSON lines", () => {
+  const generated = makeHistory(3);
 
-  assert.deepEqual(parseHistory(formatHistory(made)), made);
+  assert.deepEqual(parseHistory(formatHistory(generated)), generated);
 });
 
-test("a line that is no operation is refused with its number and what would work", () => {
+test("an invalid line is rejected with its line number and the expected format", () => {
   const good = formatHistory(history(["a", write("1"), 0, 1]));
 
   assert.throws(() => parseHistory(`${good}{"client":"a"}`), /Line 2: client and key must be strings/);
@@ -150,18 +158,18 @@ test("a line that is no operation is refused with its number and what would work
   assert.throws(() => parseHistory(good.replace('"1"', "1")), /value 1 does not fit op "write"/);
 });
 
-/** Forty operations of five clients around the moments at which they really happened; some answers are lost. */
-function makeHistory(seed: number): readonly Operation[] {
+/** Generates 40 operations of five clients, each with an interval around its real time. Some responses are lost. */
+function makeHistory(seed: number): readonly HistoryOperation[] {
   const random = seededRandom(seed);
   let value: string | null = null;
-  const operations: Operation[] = [];
+  const operations: HistoryOperation[] = [];
   for (let at = 0; at < 40; at++) {
     const moment = at * 10;
     const span = {
       invoke_ns: moment - Math.floor(random() * 60),
       return_ns: moment + Math.floor(random() * 60),
     };
-    const action: Action = random() < 0.5 ? write(`${at}`) : read(value);
+    const action: HistoryAction = random() < 0.5 ? write(`${at}`) : read(value);
     if (action.op === "write") value = action.value;
     const isLost = random() < 0.1;
     operations.push({

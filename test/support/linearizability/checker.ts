@@ -1,50 +1,53 @@
-import type { Action, Operation, Value } from "./history.js";
+import type { HistoryAction, HistoryOperation, HistoryValue } from "./history.js";
 
-export type Judgement =
+export type LinearizabilityResult =
   | { readonly kind: "linearizable" }
   | {
       readonly kind: "notLinearizable";
       readonly key: string;
-      /** The most operations that could be put in an order, and … */
-      readonly order: readonly Operation[];
-      /** … the first that had returned by then and that no order could hold. */
-      readonly stuckAt: Operation;
+      /** The longest valid order of operations that the search found. */
+      readonly order: readonly HistoryOperation[];
+      /** The first operation that had returned by then but could not be placed in that order. */
+      readonly stuckAt: HistoryOperation;
     }
-  /** The search was given up after this many steps: neither proved nor refuted. */
+  /** The search gave up after this many steps, without a result. */
   | { readonly kind: "tooHard"; readonly key: string; readonly steps: number };
 
-export type JudgeOptions = {
-  /** Per key. Raise it when a long history with many unknown outcomes is "too hard". */
+export type LinearizabilityOptions = {
+  /** The limit per key. Raise it if a long history with many unknown outcomes yields `tooHard`. */
   readonly maxSteps?: number;
 };
 const MAX_STEPS = 5_000_000;
 
 /**
- * Is there an order of the operations, each at one moment between its begin and its end, in which every
- * read gives what was there? Keys are judged one by one, for a history is linearizable if each of its
- * keys is.
- * Sources: Wing and Gong, "Testing and verifying concurrent objects", 1993; Lowe, "Testing for
- * linearizability", 2017 (remembers the configurations seen; parts by key).
+ * Searches for an order in which each operation takes effect at one instant between its invocation and its return, and
+ * every read returns the current value. Keys are checked separately, because a history is linearizable if it is
+ * linearizable for each key.
+ * Sources: Wing and Gong, "Testing and verifying concurrent objects", 1993; Lowe, "Testing for linearizability", 2017
+ * (caching visited configurations, partitioning by key).
  */
-export function judge(history: readonly Operation[], options: JudgeOptions = {}): Judgement {
-  const byKey = new Map<string, Operation[]>();
+export function checkLinearizability(
+  history: readonly HistoryOperation[],
+  options: LinearizabilityOptions = {},
+): LinearizabilityResult {
+  const byKey = new Map<string, HistoryOperation[]>();
   for (const operation of history) {
     const operations = byKey.get(operation.key);
     if (operations === undefined) byKey.set(operation.key, [operation]);
     else operations.push(operation);
   }
   for (const [key, operations] of [...byKey].sort(([a], [b]) => (a < b ? -1 : 1))) {
-    const judgement = judgeKey(key, relevant(operations), options.maxSteps ?? MAX_STEPS);
-    if (judgement.kind !== "linearizable") return judgement;
+    const result = checkKey(key, relevant(operations), options.maxSteps ?? MAX_STEPS);
+    if (result.kind !== "linearizable") return result;
   }
   return { kind: "linearizable" };
 }
 
 /**
- * Leaves out what can not matter: what did not happen, reads without an answer, and changes of unknown
- * outcome whose value nobody saw: if there is an order with one of them, there is one without it.
+ * Drops the operations that cannot affect the result: failed ones, reads without a response, and writes of unknown
+ * outcome whose value was never observed. Any valid order with such a write is also valid without it.
  */
-function relevant(operations: readonly Operation[]): readonly Operation[] {
+function relevant(operations: readonly HistoryOperation[]): readonly HistoryOperation[] {
   const seen = new Set<string>();
   for (const operation of operations) {
     if (operation.op === "read" && operation.outcome === "ok") {
@@ -60,50 +63,56 @@ function relevant(operations: readonly Operation[]): readonly Operation[] {
   });
 }
 
-/** A begin or an end in the order of time, linked so that one can be taken out and put back. */
+/**
+ * An invocation or a return. They form a doubly linked list in time order, so the search can remove and restore them.
+ */
 type Moment = {
   readonly at: number;
   readonly isBegin: boolean;
-  /** The end of a begin; null where there was none. */
+  /** For an invocation, its return. Null if the operation did not return. */
   readonly end: Moment | null;
   previous: Moment | null;
   next: Moment | null;
 };
 
-type Choice = { readonly moment: Moment; readonly before: Value };
+type Choice = { readonly moment: Moment; readonly before: HistoryValue };
 
-function judgeKey(key: string, operations: readonly Operation[], maxSteps: number): Judgement {
+function checkKey(
+  key: string,
+  operations: readonly HistoryOperation[],
+  maxSteps: number,
+): LinearizabilityResult {
   const head = momentsOf(operations);
-  const taken = new Taken(operations.length);
-  const known = new Set<string>();
+  const placed = new IndexSet(operations.length);
+  const visited = new Set<string>();
   const choices: Choice[] = [];
-  let best: { readonly order: readonly Operation[]; readonly stuckAt: Operation } | null = null;
-  let open = operations.filter((operation) => operation.outcome === "ok").length;
-  let state: Value = null;
+  let best: { readonly order: readonly HistoryOperation[]; readonly stuckAt: HistoryOperation } | null = null;
+  let remaining = operations.filter((operation) => operation.outcome === "ok").length;
+  let state: HistoryValue = null;
   let moment = head.next;
-  for (let steps = 0; open > 0; steps++) {
+  for (let steps = 0; remaining > 0; steps++) {
     if (steps > maxSteps) return { kind: "tooHard", key, steps };
     const operation = moment === null ? undefined : operations[moment.at];
     if (moment !== null && operation !== undefined && moment.isBegin) {
       const after = apply(state, operation);
       if (after !== undefined) {
-        taken.add(moment.at);
-        const configuration = `${taken.key()}|${JSON.stringify(after)}`;
-        if (!known.has(configuration)) {
-          known.add(configuration);
+        placed.add(moment.at);
+        const configuration = `${placed.key()}|${JSON.stringify(after)}`;
+        if (!visited.has(configuration)) {
+          visited.add(configuration);
           choices.push({ moment, before: state });
-          if (operation.outcome === "ok") open--;
+          if (operation.outcome === "ok") remaining--;
           state = after;
-          lift(moment);
+          unlink(moment);
           moment = head.next;
           continue;
         }
-        taken.delete(moment.at);
+        placed.delete(moment.at);
       }
       moment = moment.next;
       continue;
     }
-    // An end whose begin has no place yet, or nothing left to try: the last choice was wrong.
+    // Backtrack: this is the return of an operation that is not placed yet, or nothing is left to try.
     if (operation !== undefined && (best === null || choices.length > best.order.length)) {
       best = { order: choices.flatMap((choice) => operations[choice.moment.at] ?? []), stuckAt: operation };
     }
@@ -114,16 +123,18 @@ function judgeKey(key: string, operations: readonly Operation[], maxSteps: numbe
       return { kind: "notLinearizable", key, order: best?.order ?? [], stuckAt };
     }
     state = last.before;
-    taken.delete(last.moment.at);
-    if (operations[last.moment.at]?.outcome === "ok") open++;
-    putBack(last.moment);
+    placed.delete(last.moment.at);
+    if (operations[last.moment.at]?.outcome === "ok") remaining++;
+    relink(last.moment);
     moment = last.moment.next;
   }
   return { kind: "linearizable" };
 }
 
-/** @returns a head before the first moment. At one instant begins come first: such operations overlap. */
-function momentsOf(operations: readonly Operation[]): Moment {
+/**
+ * @returns The list's sentinel head. At equal times invocations sort first, so those operations count as overlapping.
+ */
+function momentsOf(operations: readonly HistoryOperation[]): Moment {
   const moments: { readonly moment: Moment; readonly ns: number }[] = [];
   for (const [at, operation] of operations.entries()) {
     const isEnding = operation.outcome === "ok" && operation.return_ns !== null;
@@ -144,22 +155,22 @@ function momentsOf(operations: readonly Operation[]): Moment {
   return head;
 }
 
-function lift(begin: Moment): void {
+function unlink(begin: Moment): void {
   for (const moment of begin.end === null ? [begin] : [begin, begin.end]) {
     if (moment.previous !== null) moment.previous.next = moment.next;
     if (moment.next !== null) moment.next.previous = moment.previous;
   }
 }
 
-function putBack(begin: Moment): void {
+function relink(begin: Moment): void {
   for (const moment of begin.end === null ? [begin] : [begin.end, begin]) {
     if (moment.previous !== null) moment.previous.next = moment;
     if (moment.next !== null) moment.next.previous = moment;
   }
 }
 
-/** A set of small numbers with a short name: all below some number, and a few above it. */
-class Taken {
+/** A set of indexes with a compact cache key: the length of its contiguous prefix, then the members above it. */
+class IndexSet {
   readonly #has: boolean[];
   #below = 0;
   #highest = -1;
@@ -186,8 +197,8 @@ class Taken {
   }
 }
 
-/** The value afterwards; undefined: this can not have happened here. */
-function apply(before: Value, action: Action): Value | undefined {
+/** The value after the action, or undefined if the action is impossible in this state. */
+function apply(before: HistoryValue, action: HistoryAction): HistoryValue | undefined {
   switch (action.op) {
     case "read":
       return isSame(before, action.value) ? before : undefined;
@@ -200,6 +211,6 @@ function apply(before: Value, action: Action): Value | undefined {
   }
 }
 
-function isSame(one: Value, other: Value): boolean {
+function isSame(one: HistoryValue, other: HistoryValue): boolean {
   return JSON.stringify(one ?? []) === JSON.stringify(other ?? []);
 }

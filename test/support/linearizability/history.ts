@@ -1,36 +1,36 @@
 /**
- * What clients saw, one operation per line of JSON, so that any checker can judge it:
+ * A history of client operations, stored as JSON lines so that other checkers can read it:
  * {"client":"a","op":"write","key":"x","value":"1","invoke_ns":10,"return_ns":25,"outcome":"ok"}
  */
-export type Operation = {
+export type HistoryOperation = {
   readonly client: string;
   readonly key: string;
-  /** Monotonic time of one clock for all clients, nanoseconds. */
+  /** Nanoseconds on a monotonic clock that all clients share. */
   readonly invoke_ns: number;
-  /** Null while there is no answer. */
+  /** Null if there was no response. */
   readonly return_ns: number | null;
-  /** `fail`: it certainly did not happen. `unknown`: it may happen at any time after its begin, or never. */
+  /** `fail`: definitely had no effect. `unknown`: may take effect at any time after its invocation, or never. */
   readonly outcome: "ok" | "fail" | "unknown";
-} & Action;
+} & HistoryAction;
 
-export type Action =
-  /** `value` is what was read; null: nothing was there. */
-  | { readonly op: "read"; readonly value: Value }
+export type HistoryAction =
+  /** `value` is the result of the read, or null if the key was absent. */
+  | { readonly op: "read"; readonly value: HistoryValue }
   | { readonly op: "write"; readonly value: string }
-  /** Sets [1] where [0] stands. One that found something else is a `fail`. */
+  /** Compare-and-set with `[expected, new]`. A mismatch has the outcome `fail`. */
   | { readonly op: "cas"; readonly value: readonly [string | null, string] }
   /** Adds one element to a list. */
   | { readonly op: "append"; readonly value: string };
 
-/** A register has a string, a list its elements. */
-export type Value = string | readonly string[] | null;
+/** A string for a register, an array for a list, or null for an absent key. */
+export type HistoryValue = string | readonly string[] | null;
 
-export function formatHistory(history: readonly Operation[]): string {
+export function formatHistory(history: readonly HistoryOperation[]): string {
   return history.map((operation) => `${JSON.stringify(operation)}\n`).join("");
 }
 
-/** @throws Error naming the line and what would work. */
-export function parseHistory(text: string): readonly Operation[] {
+/** @throws Error with the line number and the expected format. */
+export function parseHistory(text: string): readonly HistoryOperation[] {
   return text
     .split("\n")
     .map((line, at) => ({ line, number: at + 1 }))
@@ -38,7 +38,7 @@ export function parseHistory(text: string): readonly Operation[] {
     .map(({ line, number }) => parseOperation(line, number));
 }
 
-function parseOperation(line: string, number: number): Operation {
+function parseOperation(line: string, number: number): HistoryOperation {
   let raw: unknown;
   try {
     raw = JSON.parse(line);
@@ -47,7 +47,7 @@ function parseOperation(line: string, number: number): Operation {
   }
   const problem = problemOf((raw ?? {}) as Record<string, unknown>);
   if (problem !== null) throw new Error(`Line ${number}: ${problem}`);
-  return raw as Operation;
+  return raw as HistoryOperation;
 }
 
 function problemOf(raw: Readonly<Record<string, unknown>>): string | null {
@@ -63,7 +63,7 @@ function problemOf(raw: Readonly<Record<string, unknown>>): string | null {
   return isValueOf(op, value) ? null : `value ${JSON.stringify(value)} does not fit op "${op}"`;
 }
 
-function isValueOf(op: Action["op"], value: unknown): boolean {
+function isValueOf(op: HistoryAction["op"], value: unknown): boolean {
   const isText = (each: unknown): boolean => typeof each === "string";
   switch (op) {
     case "read":

@@ -1,14 +1,15 @@
+/** Formats Raft members, messages and events for the output of scripts (see script.ts). */
 import type { RaftEntry } from "../../../coordinator/log/raft/entry.js";
 import { decodeMembership } from "../../../coordinator/log/raft/membership.js";
 import type { Membership } from "../../../coordinator/log/raft/membership.js";
 import type { RaftMessage, RequestId } from "../../../coordinator/log/raft/message.js";
 import type { ForwardResult } from "../../../coordinator/log/raft/ready.js";
-import type { Happening, TierMember } from "./member.js";
+import type { CoreEvent, SteppedMember } from "./member.js";
 
 const TEXT = new TextDecoder();
 
-/** One line about a member: who it is, where its log stands. Entries are written index/term. */
-export function describeMember(member: TierMember): string {
+/** One line with a member's role and log. Entries are written as index/term. */
+export function describeMember(member: SteppedMember): string {
   if (member.isDown) return `${member.id}: down`;
   const { role, term, vote, leaderId, commit, persisted, last } = member.core.status();
   const parts = [`${role}, term ${term}`];
@@ -19,8 +20,8 @@ export function describeMember(member: TierMember): string {
   return `${member.id}: ${parts.join(", ")}`;
 }
 
-/** Neighbours of one term in one go: 1-3/1 4/2. What a snapshot has replaced comes first, in brackets. */
-function describeLog({ core }: TierMember): string {
+/** Groups consecutive entries of one term: `1-3/1 4/2`. The last compacted position comes first, in brackets. */
+function describeLog({ core }: SteppedMember): string {
   const parts: string[] = [];
   const { base, last } = core;
   if (base.index > 0) parts.push(`[${base.index}/${base.term}]`);
@@ -34,7 +35,7 @@ function describeLog({ core }: TierMember): string {
   return parts.length === 0 ? "empty" : parts.join(" ");
 }
 
-export function describePeers({ core }: TierMember): readonly string[] {
+export function describePeers({ core }: SteppedMember): readonly string[] {
   return core.status().peers.map((peer) => {
     const inflight = peer.inflightMessages === 0 ? "" : `, ${peer.inflightMessages} on the way`;
     const forgotten = peer.hasForgotten ? ", has forgotten what it acknowledged" : "";
@@ -42,19 +43,19 @@ export function describePeers({ core }: TierMember): readonly string[] {
   });
 }
 
-export function describeHappening(id: string, happening: Happening): string | null {
-  switch (happening.kind) {
+export function describeMemberEvent(id: string, event: CoreEvent): string | null {
+  switch (event.kind) {
     case "applied":
-      return `${id} applies ${describeEntry(happening.entry)}`;
+      return `${id} applies ${describeEntry(event.entry)}`;
     case "installed":
-      return `${id} installs the snapshot of ${happening.snapshot.last.index}`;
+      return `${id} installs the snapshot of ${event.snapshot.last.index}`;
     case "read": {
-      const { outcome } = happening;
+      const { outcome } = event;
       const name = `read ${describeRequest(outcome.request)}`;
       return outcome.kind === "failed" ? `${id}: ${name} failed` : `${id}: ${name} sees ${outcome.index}`;
     }
     case "forwarded":
-      return `${id}: ${describeForward(happening.result)}`;
+      return `${id}: ${describeForward(event.result)}`;
     case "leadership":
       return null;
   }
@@ -129,7 +130,7 @@ function describeEntry({ index, term, kind, payload }: RaftEntry): string {
   }
 }
 
-/** Learners in brackets. */
+/** Learners are in parentheses. */
 export function describeMembers(membership: Membership): string {
   return membership.map(({ id, role }) => (role === "voter" ? id : `(${id})`)).join(" ");
 }

@@ -12,36 +12,36 @@ import type {
   RaftWrite,
 } from "../../../coordinator/log/raft/ready.js";
 
-/** What the member's runner has learned from its core since it was last asked. */
-export type Happening =
+/** An output of the Raft core that the runner has collected for the test. */
+export type CoreEvent =
   | { readonly kind: "applied"; readonly entry: RaftEntry }
   | { readonly kind: "installed"; readonly snapshot: SnapshotMeta }
   | { readonly kind: "read"; readonly outcome: ReadOutcome }
   | { readonly kind: "forwarded"; readonly result: ForwardResult }
   | { readonly kind: "leadership"; readonly view: LeadershipView };
 
-export type TierMemberOptions = {
+export type SteppedMemberOptions = {
   readonly id: string;
   readonly membership: Membership;
-  /** Share of the chance part of its election timeouts, from 0 to below 1. */
+  /** The fixed value of `random()`, from 0 to below 1. It sets the jitter of the member's election timeout. */
   readonly patience: number;
   readonly config: Partial<RaftConfig>;
   readonly send: (message: RaftMessage) => void;
 };
 
-/** A core with a runner that follows the contract of `Ready`, and a disk in memory that survives a crash. */
-export class TierMember {
+/** A Raft core with a runner that follows the `Ready` contract, and an in-memory disk that survives a crash. */
+export class SteppedMember {
   readonly id: string;
-  readonly #options: TierMemberOptions;
+  readonly #options: SteppedMemberOptions;
   readonly disk: { hardState: HardState; base: SnapshotMeta; entries: readonly RaftEntry[] };
   #core: RaftCore;
   #write: RaftWrite | null = null;
-  #happenings: Happening[] = [];
-  /** A slow disk finishes a write only when it is told to. */
+  #events: CoreEvent[] = [];
+  /** If true, a write completes only when `persist` is called. */
   isDiskSlow = false;
   isDown = false;
 
-  constructor(options: TierMemberOptions) {
+  constructor(options: SteppedMemberOptions) {
     this.id = options.id;
     this.#options = options;
     this.disk = {
@@ -60,19 +60,19 @@ export class TierMember {
     return this.#write !== null;
   }
 
-  /** Does what the core wants, until it wants nothing more or the disk is slow. */
+  /** Processes the core's `Ready` output until there is none left, or until it has to wait for a slow disk. */
   run(): void {
     if (this.isDown) return;
     for (;;) {
       const ready = this.#core.ready();
       for (const message of ready.messages) this.#options.send(message);
-      for (const outcome of ready.reads) this.#happenings.push({ kind: "read", outcome });
-      for (const result of ready.forwarded) this.#happenings.push({ kind: "forwarded", result });
+      for (const outcome of ready.reads) this.#events.push({ kind: "read", outcome });
+      for (const result of ready.forwarded) this.#events.push({ kind: "forwarded", result });
       if (ready.leadership !== null) {
-        this.#happenings.push({ kind: "leadership", view: ready.leadership });
+        this.#events.push({ kind: "leadership", view: ready.leadership });
       }
       for (const entry of ready.committed) {
-        this.#happenings.push({ kind: "applied", entry });
+        this.#events.push({ kind: "applied", entry });
         this.#core.applied(entry.index);
       }
       if (ready.write !== null) this.#write = ready.write;
@@ -81,17 +81,17 @@ export class TierMember {
     }
   }
 
-  /** Ends the running write of a slow disk. */
+  /** Completes the pending write of a slow disk. */
   persist(): void {
     if (this.#write !== null) this.#finishWrite(this.#write);
     this.run();
   }
 
-  takeHappenings(): readonly Happening[] {
-    return this.#happenings.splice(0);
+  takeHappenings(): readonly CoreEvent[] {
+    return this.#events.splice(0);
   }
 
-  /** Takes a snapshot of what is applied, and keeps so many of the entries before. */
+  /** Takes a snapshot at the applied index, and keeps `keptEntries` entries before it in memory. */
   snapshot(keptEntries: number): void {
     const { applied } = this.#core.status();
     const mark = this.#core.snapshotMetaAt(applied);
@@ -100,11 +100,11 @@ export class TierMember {
     this.#core.compact(Math.max(this.#core.base.index, applied - keptEntries), mark.last);
   }
 
-  /** Whatever is not on the disk is gone. */
+  /** Loses all state that is not on disk. */
   crash(): void {
     this.isDown = true;
     this.#write = null;
-    this.#happenings = [];
+    this.#events = [];
   }
 
   restart(): void {
@@ -112,7 +112,7 @@ export class TierMember {
     this.#core = this.#start();
   }
 
-  /** Comes back with an empty disk, told `membership`. */
+  /** Restarts with an empty disk and this initial membership. */
   wipe(membership: Membership): void {
     this.disk.hardState = NO_HARD_STATE;
     this.disk.base = { last: ZERO_POSITION, membership };
@@ -131,7 +131,7 @@ export class TierMember {
     if (write.snapshot !== undefined) {
       this.disk.base = write.snapshot;
       this.disk.entries = [];
-      this.#happenings.push({ kind: "installed", snapshot: write.snapshot });
+      this.#events.push({ kind: "installed", snapshot: write.snapshot });
     }
     const kept = this.disk.entries.filter((entry) => entry.index <= (write.truncateAfter ?? Infinity));
     this.disk.entries = [...kept, ...write.entries];

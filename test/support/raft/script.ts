@@ -2,29 +2,29 @@ import assert from "node:assert/strict";
 import type { MembershipChange } from "../../../coordinator/log/raft/membership.js";
 import type { RaftMessage, MessageOf } from "../../../coordinator/log/raft/message.js";
 import {
-  describeHappening,
+  describeMemberEvent,
   describeMember,
   describeMembers,
   describeMessage,
   describePeers,
 } from "./describe.js";
-import { Tier } from "./tier.js";
-import type { TierOptions } from "./tier.js";
+import { SteppedTier } from "./tier.js";
+import type { SteppedTierOptions } from "./tier.js";
 
 /*
- * A script is a text for people with commands in it. A line that begins with "> " is a command; the lines
- * after it, up to an empty one, say what happened and how members that changed then stand. Everything else is
- * left as it is. See the scripts for the commands.
+ * Runs the Raft test scripts. A line that starts with "> " is a command. The lines after it, up to an empty line, are
+ * its output: what happened, and the new state of each member that changed. All other lines are commentary. See the
+ * scripts for the commands.
  */
 
-/** Runs a script and returns it with what really happened in the place of what was expected. */
+/** Runs a script and returns its text with the expected output replaced by the actual output. */
 export function runScript(text: string): string {
-  const stage = new Stage();
+  const runner = new ScriptRunner();
   const lines: string[] = [];
   let isOutput = false;
   for (const line of text.split("\n")) {
     if (line.startsWith("> ")) {
-      lines.push(line, ...stage.run(line.slice(2)));
+      lines.push(line, ...runner.run(line.slice(2)));
       isOutput = true;
     } else if (!isOutput || line.trim() === "") {
       lines.push(line);
@@ -34,25 +34,25 @@ export function runScript(text: string): string {
   return lines.join("\n");
 }
 
-class Stage {
-  #tier: Tier | null = null;
-  /** As last told, by member. */
-  readonly #told = new Map<string, string>();
+class ScriptRunner {
+  #tier: SteppedTier | null = null;
+  /** The last printed state of each member. */
+  readonly #printed = new Map<string, string>();
   #requests = 0;
 
   run(command: string): readonly string[] {
     const words = command.trim().split(/\s+/);
     const [verb = "", ...rest] = words;
-    const said = this.#act(verb, rest);
-    return [...said, ...this.#changes()];
+    const output = this.#execute(verb, rest);
+    return [...output, ...this.#changes()];
   }
 
-  get tier(): Tier {
+  get tier(): SteppedTier {
     assert(this.#tier !== null, 'A script begins with "tier"');
     return this.#tier;
   }
 
-  #act(verb: string, words: readonly string[]): readonly string[] {
+  #execute(verb: string, words: readonly string[]): readonly string[] {
     const [id = "", second = "", third = ""] = words;
     switch (verb) {
       case "tier":
@@ -147,11 +147,11 @@ class Stage {
     }
   }
 
-  /** `tier a b c learners d leader=a maxAppendBytes=100`: how the leader came about is not told. */
+  /** Handles `tier a b c learners d leader=a maxAppendBytes=100`. The initial election is not printed. */
   #setUp(words: readonly string[]): void {
     const { leader, ...options } = toOptions(words);
-    this.#tier = new Tier(options);
-    this.#told.clear();
+    this.#tier = new SteppedTier(options);
+    this.#printed.clear();
     if (leader === null) return;
     this.#tier.elect(leader);
     for (const member of this.#tier.members) member.takeHappenings();
@@ -173,16 +173,16 @@ class Stage {
 
   #changes(): readonly string[] {
     return this.tier.members.flatMap((member) => {
-      const happenings = member.takeHappenings().map((happening) => describeHappening(member.id, happening));
+      const events = member.takeHappenings().map((event) => describeMemberEvent(member.id, event));
       const state = describeMember(member);
-      const isNew = this.#told.get(member.id) !== state;
-      this.#told.set(member.id, state);
-      return [...happenings.filter((line) => line !== null), ...(isNew ? [state] : [])];
+      const isNew = this.#printed.get(member.id) !== state;
+      this.#printed.set(member.id, state);
+      return [...events.filter((line) => line !== null), ...(isNew ? [state] : [])];
     });
   }
 }
 
-function toOptions(words: readonly string[]): TierOptions & { readonly leader: string | null } {
+function toOptions(words: readonly string[]): SteppedTierOptions & { readonly leader: string | null } {
   const config: Record<string, number> = {};
   const ids: string[] = [];
   let leader: string | null = null;
@@ -196,12 +196,12 @@ function toOptions(words: readonly string[]): TierOptions & { readonly leader: s
   return { voters: ids.slice(0, split), learners: ids.slice(split + 1), config, leader };
 }
 
-/** Of `3/1` the 1; positions stand in order. */
+/** Returns the term of an `index/term` position. The index is ignored, because positions are listed in order. */
 function toTerm(position: string): number {
   return Number(position.split("/")[1]);
 }
 
-/** `vote term=2 last=1/1`: a message of long ago. */
+/** Parses a delayed vote request: `vote term=2 last=1/1`. */
 function toVote(words: readonly string[]): Pick<MessageOf<"vote">, "kind" | "term" | "last" | "isTransfer"> {
   const [kind, term, last] = words;
   assert(kind === "vote", "Only votes are ever late");
@@ -210,7 +210,7 @@ function toVote(words: readonly string[]): Pick<MessageOf<"vote">, "kind" | "ter
   return { kind, term: Number(term?.replace("term=", "")), last: position, isTransfer: false };
 }
 
-/** Words that all must fit: a member, `a→b`, or a kind of message. */
+/** Builds a message filter. Every word must match: a member, a direction such as `a→b`, or a message kind. */
 function toFilter(words: readonly string[]): (message: RaftMessage) => boolean {
   return ({ from, to, kind }) =>
     words.every((word) => [kind, from, to, `${from}→${to}`, `→${to}`, `${from}→`].includes(word));

@@ -3,28 +3,28 @@ import type { RaftConfig } from "../../../coordinator/log/raft/config.js";
 import type { RaftCore } from "../../../coordinator/log/raft/core.js";
 import type { Membership } from "../../../coordinator/log/raft/membership.js";
 import type { RaftMessage } from "../../../coordinator/log/raft/message.js";
-import { TierMember } from "./member.js";
+import { SteppedMember } from "./member.js";
 
-export type TierOptions = {
+export type SteppedTierOptions = {
   readonly voters: readonly string[];
   readonly learners?: readonly string[];
   readonly config?: Partial<RaftConfig>;
 };
 
-/** So many answers to answers are a conversation without an end. */
+/** After this many delivery rounds, the members are assumed to be in an endless exchange. */
 const MAX_ROUNDS = 1000;
 
 /**
- * Members and the network between them, under the hand of a test: nothing is delivered and no time passes
- * unless it says so. Messages between two members that are cut off from each other are lost.
+ * Raft members and their network, stepped by a test: messages are delivered and time passes only on request. Messages
+ * between partitioned members are lost.
  */
-export class Tier {
-  readonly #options: TierOptions;
-  readonly #members = new Map<string, TierMember>();
-  readonly #cuts = new Set<string>();
+export class SteppedTier {
+  readonly #options: SteppedTierOptions;
+  readonly #members = new Map<string, SteppedMember>();
+  readonly #partitions = new Set<string>();
   #queue: RaftMessage[] = [];
 
-  constructor(options: TierOptions) {
+  constructor(options: SteppedTierOptions) {
     this.#options = options;
     for (const { id } of this.founders) this.start(id, this.founders);
   }
@@ -37,7 +37,7 @@ export class Tier {
     ];
   }
 
-  get members(): readonly TierMember[] {
+  get members(): readonly SteppedMember[] {
     return [...this.#members.values()];
   }
 
@@ -45,9 +45,11 @@ export class Tier {
     return this.#queue;
   }
 
-  /** Starts another member; without `membership` it waits to be added. The first one is the least patient. */
-  start(id: string, membership: Membership = []): TierMember {
-    const member = new TierMember({
+  /**
+   * Starts another member. Without `membership` it waits to be added. Earlier members have shorter election timeouts.
+   */
+  start(id: string, membership: Membership = []): SteppedMember {
+    const member = new SteppedMember({
       id,
       membership,
       patience: Math.min(0.9, this.#members.size * 0.2),
@@ -59,7 +61,7 @@ export class Tier {
     return member;
   }
 
-  member(id: string): TierMember {
+  member(id: string): SteppedMember {
     const member = this.#members.get(id);
     assert(member !== undefined, `There is no member "${id}"`);
     return member;
@@ -69,7 +71,7 @@ export class Tier {
     return this.member(id).core;
   }
 
-  /** Calls into a core, then does what that wants. */
+  /** Calls a member's core, then processes its `Ready` output. */
   at<Result>(id: string, call: (core: RaftCore) => Result): Result {
     const member = this.member(id);
     const result = call(member.core);
@@ -77,14 +79,14 @@ export class Tier {
     return result;
   }
 
-  /** Time passes for members that are up, evenly. */
+  /** Ticks these members in turn, skipping those that are down. */
   tick(ids: readonly string[], ticks = 1): void {
     for (let count = 0; count < ticks; count++) {
       for (const id of ids) if (!this.member(id).isDown) this.at(id, (core) => core.tick());
     }
   }
 
-  /** Time passes for all, and every message arrives at once. */
+  /** Ticks all members, and delivers all messages after each tick. */
   pass(ticks: number): void {
     for (let count = 0; count < ticks; count++) {
       this.tick(this.members.map((member) => member.id));
@@ -92,14 +94,14 @@ export class Tier {
     }
   }
 
-  /** Delivers the messages that are under way now and wanted, and returns them. */
+  /** Delivers the queued messages that match, and returns those that arrived. */
   deliver(isWanted: (message: RaftMessage) => boolean = () => true): readonly RaftMessage[] {
     const wanted = this.#queue.filter(isWanted);
     this.#queue = this.#queue.filter((message) => !isWanted(message));
     return wanted.filter((message) => this.give(message));
   }
 
-  /** Delivers until nothing is under way; returns all. */
+  /** Delivers messages until the queue is empty, and returns those that arrived. */
   settle(): readonly RaftMessage[] {
     const delivered: RaftMessage[] = [];
     for (let rounds = 0; this.#queue.length > 0; rounds++) {
@@ -109,24 +111,25 @@ export class Tier {
     return delivered;
   }
 
-  /** Hands a message over as if it had just arrived, also a made-up or an old one. Returns whether it did. */
+  /** Delivers one message, which may be fabricated or old. Returns whether it arrived. */
   give(message: RaftMessage): boolean {
     const hasArrived =
-      !this.#cuts.has(`${message.from} ${message.to}`) && this.#members.get(message.to)?.isDown === false;
+      !this.#partitions.has(`${message.from} ${message.to}`) &&
+      this.#members.get(message.to)?.isDown === false;
     if (hasArrived) this.at(message.to, (core) => core.step(message));
-    this.#end(message, hasArrived);
+    this.#reportDelivery(message, hasArrived);
     return hasArrived;
   }
 
-  /** Loses messages that are under way. */
+  /** Drops the queued messages that match, and returns them. */
   drop(isLost: (message: RaftMessage) => boolean = () => true): readonly RaftMessage[] {
     const lost = this.#queue.filter(isLost);
     this.#queue = this.#queue.filter((message) => !isLost(message));
-    for (const message of lost) this.#end(message, false);
+    for (const message of lost) this.#reportDelivery(message, false);
     return lost;
   }
 
-  /** Restarts a member with this on its disk: `terms` are those of its entries, from the first on. */
+  /** Restarts a member with this state on disk. `terms` has the term of each log entry, from index 1. */
   given(id: string, term: number, terms: readonly number[], vote: string | null = null): void {
     const { disk } = this.member(id);
     disk.hardState = { term, vote, commit: 0 };
@@ -139,19 +142,19 @@ export class Tier {
     this.restart(id);
   }
 
-  /** Terms of a member's entries, from the first on; those that a snapshot replaced are missing. */
+  /** The term of each entry in a member's log, excluding compacted entries. */
   terms(id: string): readonly number[] {
     const { base, last } = this.core(id);
     const count = last.index - base.index;
     return Array.from({ length: count }, (_, at) => this.core(id).termAt(base.index + at + 1) ?? 0);
   }
 
-  /** What was sent last arrives first. */
+  /** Reverses the order of the queued messages. */
   reverse(): void {
     this.#queue.reverse();
   }
 
-  /** Campaigns and delivers until all is quiet. */
+  /** Starts an election and delivers messages until the queue is empty. Asserts that the member wins. */
   elect(id: string): void {
     this.at(id, (core) => core.campaign());
     this.settle();
@@ -163,16 +166,16 @@ export class Tier {
   }
 
   cut(one: string, other: string): void {
-    this.#cuts.add(`${one} ${other}`).add(`${other} ${one}`);
+    this.#partitions.add(`${one} ${other}`).add(`${other} ${one}`);
   }
 
-  /** Cuts a member off from all others. */
+  /** Partitions a member from all others. */
   isolate(id: string): void {
     for (const other of this.#members.keys()) if (other !== id) this.cut(id, other);
   }
 
   heal(): void {
-    this.#cuts.clear();
+    this.#partitions.clear();
   }
 
   crash(id: string): void {
@@ -184,8 +187,8 @@ export class Tier {
     this.member(id).run();
   }
 
-  /** Whoever sent a snapshot learns whether it arrived. */
-  #end(message: RaftMessage, hasArrived: boolean): void {
+  /** Reports to the sender of a snapshot whether it arrived. */
+  #reportDelivery(message: RaftMessage, hasArrived: boolean): void {
     if (message.kind !== "installSnapshot" || !this.#members.has(message.from)) return;
     const sender = this.member(message.from);
     if (!sender.isDown) this.at(message.from, (core) => core.reportSnapshot(message.to, hasArrived));

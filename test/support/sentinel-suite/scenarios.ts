@@ -1,30 +1,30 @@
 /**
- * The situations that Redis Sentinel's own suite tests, with clusterduck in Sentinel's place.
+ * The scenarios of Redis Sentinel's own test suite, with clusterduck in place of Sentinel.
  * Source of the names: https://github.com/redis/redis/tree/7.0/tests/sentinel/tests
  */
 import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
 
 import { until } from "../until.js";
-import { followed, leaderOf, led } from "./stage.js";
-import type { Scenario } from "./stage.js";
+import { waitForReplication, writableServer, waitForPrimary } from "./stage.js";
+import type { SentinelScenario } from "./stage.js";
 
-export const SCENARIOS: readonly Scenario[] = [
+export const SCENARIOS: readonly SentinelScenario[] = [
   {
     name: "basic failover: a crashed primary is replaced, the others are re-pointed, and it returns as a replica",
     play: async ({ servers: [old, ...others], client, restart }) => {
       await old.kill("SIGKILL");
-      await followed(client, others, others);
-      await followed(client, [await restart(old), ...others], others);
+      await waitForReplication(client, others, others);
+      await waitForReplication(client, [await restart(old), ...others], others);
     },
   },
   {
     name: "a primary that hangs is replaced",
     play: async ({ servers: [old, ...others], client }) => {
       await old.kill("SIGSTOP");
-      await led(client, others);
+      await waitForPrimary(client, others);
       await old.kill("SIGCONT");
-      await followed(client, [old, ...others], others);
+      await waitForReplication(client, [old, ...others], others);
     },
   },
   {
@@ -34,7 +34,7 @@ export const SCENARIOS: readonly Scenario[] = [
       const follower = tier.members.find((member) => member !== leader);
       await follower?.program().kill();
       await old.kill("SIGKILL");
-      await led(client, others);
+      await waitForPrimary(client, others);
       await follower?.start();
     },
   },
@@ -43,8 +43,12 @@ export const SCENARIOS: readonly Scenario[] = [
     play: async ({ servers: [old, one, two], client, restart }) => {
       await two.kill("SIGKILL");
       await old.kill("SIGKILL");
-      await led(client, [one]);
-      await followed(client, [await restart(two, { config: { replicaof: `127.0.0.1 ${old.port}` } })], [one]);
+      await waitForPrimary(client, [one]);
+      await waitForReplication(
+        client,
+        [await restart(two, { config: { replicaof: `127.0.0.1 ${old.port}` } })],
+        [one],
+      );
     },
   },
   {
@@ -52,12 +56,12 @@ export const SCENARIOS: readonly Scenario[] = [
     play: async ({ tier, cluster, servers: [old, ...others], client }) => {
       await tier.duckctl("nodes", "disable", cluster, old.addr, "--reason", "test");
       await old.kill("SIGKILL");
-      const isKept = async (): Promise<boolean> =>
+      const isDown = async (): Promise<boolean> =>
         /down/.test((await tier.duckctl("nodes", "get", cluster, old.addr)).out);
-      await until(isKept, "it is down, and nobody replaces what an operator has set aside");
-      assert.equal(await leaderOf(client, others), null);
+      await until(isDown, "it is down, and nobody replaces what an operator has set aside");
+      assert.equal(await writableServer(client, others), null);
       await tier.duckctl("nodes", "enable", cluster, old.addr);
-      await led(client, others);
+      await waitForPrimary(client, others);
     },
   },
   {
@@ -66,12 +70,12 @@ export const SCENARIOS: readonly Scenario[] = [
     check: ", password: [new, old]",
     play: async ({ servers: [old, one, two], client }) => {
       await client(one).config("SET", "requirepass", "new");
-      // A server that is fenced hangs up.
+      // Fencing closes the connection, so the client needs the new password to reconnect.
       client(one).options.password = "new";
       // The replica with the old password has to log in to the one with the new password.
       await client(two).config("SET", "replica-priority", "0");
       await old.kill("SIGKILL");
-      await followed(client, [one, two], [one]);
+      await waitForReplication(client, [one, two], [one]);
     },
   },
   {
@@ -79,7 +83,7 @@ export const SCENARIOS: readonly Scenario[] = [
     play: async ({ servers: [old, one, two], client }) => {
       await client(one).config("SET", "replica-priority", "0");
       await old.kill("SIGKILL");
-      assert.equal(await led(client, [one, two]), two);
+      assert.equal(await waitForPrimary(client, [one, two]), two);
     },
   },
   {
@@ -92,7 +96,7 @@ export const SCENARIOS: readonly Scenario[] = [
       if (err !== "") assert.match(err, /The primary was not changed/);
       if (err !== "") assert.equal((await promote()).err, "");
       assert.equal(await client(one).get("last"), "1");
-      await followed(client, [old, two], [one]);
+      await waitForReplication(client, [old, two], [one]);
     },
   },
   {
@@ -100,7 +104,7 @@ export const SCENARIOS: readonly Scenario[] = [
     play: async ({ servers, client }) => {
       const [old, one] = servers;
       await client(old).replicaof("127.0.0.1", one.port);
-      await followed(client, servers, servers);
+      await waitForReplication(client, servers, servers);
     },
   },
   {
@@ -119,15 +123,15 @@ export const SCENARIOS: readonly Scenario[] = [
           ),
         "it refuses writes",
       );
-      await led(client, others);
+      await waitForPrimary(client, others);
     },
   },
   {
     name: "a primary that starts again with PING renamed, so that nobody can follow it",
     play: async ({ servers: [old, ...others], client, restart }) => {
       await old.kill("SIGKILL");
-      const back = await restart(old, { config: { "rename-command": "PING NOBODY-KNOWS" } });
-      await followed(client, [back, ...others], others);
+      const restarted = await restart(old, { config: { "rename-command": "PING NOBODY-KNOWS" } });
+      await waitForReplication(client, [restarted, ...others], others);
     },
   },
   {
@@ -135,7 +139,7 @@ export const SCENARIOS: readonly Scenario[] = [
     host: "localhost",
     play: async ({ servers: [old, ...others], client }) => {
       await old.kill("SIGKILL");
-      await followed(client, others, others);
+      await waitForReplication(client, others, others);
     },
   },
   {
@@ -146,7 +150,7 @@ export const SCENARIOS: readonly Scenario[] = [
     check: ", username: duck, password: secret",
     play: async ({ servers: [old, ...others], client }) => {
       await old.kill("SIGKILL");
-      await followed(client, others, others);
+      await waitForReplication(client, others, others);
     },
   },
   {
@@ -163,32 +167,32 @@ export const SCENARIOS: readonly Scenario[] = [
         "it has saved",
       );
       await old.kill("SIGKILL");
-      const back = await restart(old, {
+      const restarted = await restart(old, {
         config: {
           appendonly: "yes",
           "key-load-delay": "100",
           "loading-process-events-interval-bytes": "1024",
         },
       });
-      const next = await led(client, others);
+      const next = await waitForPrimary(client, others);
       assert.equal(await client(next).get("last"), "1");
-      await client(back)
+      await client(restarted)
         .config("SET", "key-load-delay", "0")
         .catch(() => undefined);
-      await followed(client, [back], others);
+      await waitForReplication(client, [restarted], others);
     },
   },
   {
     name: "no failover without a majority, and at once when it is back",
     play: async ({ tier, servers: [old, ...others], client }) => {
-      const [, ...most] = tier.members;
-      await Promise.all(most.map((member) => member.program().kill()));
+      const [, ...majority] = tier.members;
+      await Promise.all(majority.map((member) => member.program().kill()));
       await old.kill("SIGKILL");
       await delay(5_000);
-      assert.equal(await leaderOf(client, others), null);
-      // The failover, and with it the next death of one of them, may come before it says that it has started.
-      for (const member of most) member.launch();
-      await led(client, others);
+      assert.equal(await writableServer(client, others), null);
+      // Do not wait for startup: the failover, and the next kill that it triggers, may come before the started event.
+      for (const member of majority) member.launch();
+      await waitForPrimary(client, others);
     },
   },
 ];

@@ -13,26 +13,26 @@ import { startRedis } from "../redis-server.js";
 import type { RedisServer, RedisServerOptions } from "../redis-server.js";
 import { until } from "../until.js";
 
-/** After a failover that a busy machine has caused, the next one waits for a minute. */
-const PATIENCE_MS = 120_000;
+/** Allows for the one-minute cooldown after a spurious failover on a busy machine. */
+const FAILOVER_TIMEOUT_MS = 120_000;
 
-export type Stage = {
+export type SentinelStage = {
   readonly tier: CoordinatorTier;
   readonly cluster: string;
   readonly servers: readonly [RedisServer, RedisServer, RedisServer];
-  /** One of `servers`, also after it was started again. */
+  /** Returns the client for one of `servers`. It reconnects after a restart. */
   readonly client: (server: RedisServer) => Redis;
   readonly restart: (server: RedisServer, options?: RedisServerOptions) => Promise<RedisServer>;
 };
 
-export type Scenario = {
+export type SentinelScenario = {
   readonly name: string;
-  /** Of all its servers. */
+  /** Redis directives for all servers. */
   readonly config?: NonNullable<RedisServerOptions["config"]>;
-  /** More of its cluster's check, in YAML's flow style. */
+  /** Extra keys for the cluster's health check, in YAML flow style with a leading comma. */
   readonly check?: string;
   readonly host?: string;
-  readonly play: (stage: Stage) => Promise<void>;
+  readonly play: (stage: SentinelStage) => Promise<void>;
 };
 
 /**
@@ -40,7 +40,7 @@ export type Scenario = {
  */
 export async function startStages(
   t: TestContext,
-): Promise<(scenario: Scenario, context: TestContext) => Promise<Stage>> {
+): Promise<(scenario: SentinelScenario, context: TestContext) => Promise<SentinelStage>> {
   const tier = await startCoordinatorTier(t, { yaml: "clusters: {}" });
   const file = join(tier.folder, "agent.yaml");
   const coordinators = JSON.stringify(tier.members.map(({ grpc }) => grpc));
@@ -51,14 +51,14 @@ export async function startStages(
 
   let count = 0;
   return async (scenario, context) => {
-    const stage = { ...(await cast(scenario, context)), tier, cluster: `s${count++}` };
+    const stage = { ...(await startServers(scenario, context)), tier, cluster: `s${count++}` };
     await prepare(stage, agent, scenario);
     return stage;
   };
 }
 
-/** Plays a scenario. A failure includes the cluster's events and status. */
-export async function play(scenario: Scenario, stage: Stage): Promise<void> {
+/** Runs a scenario. A failure includes the cluster's events and status. */
+export async function play(scenario: SentinelScenario, stage: SentinelStage): Promise<void> {
   try {
     await scenario.play(stage);
   } catch (cause) {
@@ -68,11 +68,14 @@ export async function play(scenario: Scenario, stage: Stage): Promise<void> {
   }
 }
 
-/** Its cluster is the only one, all is well with it, and the first server leads under the eyes of the agent. */
+/**
+ * Configures the scenario's cluster as the only one. Waits until all nodes are healthy, the agent has a lease, and the
+ * first server is the primary.
+ */
 async function prepare(
-  { tier, cluster, servers, client }: Stage,
+  { tier, cluster, servers, client }: SentinelStage,
   agent: RunningProgram,
-  { check = "", host = "127.0.0.1" }: Scenario,
+  { check = "", host = "127.0.0.1" }: SentinelScenario,
 ): Promise<void> {
   const addrs = servers.map(({ port }) => `${host}:${port}`);
   const [first = ""] = addrs;
@@ -85,32 +88,32 @@ async function prepare(
   const succeeds = async (...args: readonly string[]): Promise<boolean> =>
     (await tier.duckctl(...args)).code === 0;
   await eventually("the configuration", () => succeeds("config", "apply", file, "--yes"));
-  const isOurs = ({ event, addr }: LoggedEvent): boolean =>
+  const isLeaseGranted = ({ event, addr }: LoggedEvent): boolean =>
     event === "guard.granted" && addrs.includes(String(addr));
-  await agent.event(isOurs);
+  await agent.event(isLeaseGranted);
   await eventually("all are healthy", async () => {
-    const nodes = JSON.parse((await tier.duckctl("nodes", "list", "-o", "json")).out || "[]") as Listed[];
+    const nodes = JSON.parse((await tier.duckctl("nodes", "list", "-o", "json")).out || "[]") as ListedNode[];
     return nodes.filter(({ state }) => state === "healthy").length === servers.length;
   });
   const primary = client(servers[0]);
   await eventually(`${first} leads, and all have its data`, async () => {
-    // On a busy machine another one may have taken over meanwhile.
+    // On a busy machine, a failover may have promoted another server in the meantime.
     if (!(await succeeds("nodes", "promote", cluster, first))) return false;
     // In an empty cluster, a primary that restarts without data would be as good as its replicas.
-    const having = await primary
+    const replicaCount = await primary
       .set("first", "1")
       .then(() => primary.wait(2, 500))
       .catch(() => 0);
-    return having === 2;
+    return replicaCount === 2;
   });
 }
 
-type Listed = { readonly state: string };
+type ListedNode = { readonly state: string };
 
-async function cast(
-  { config = {}, host = "127.0.0.1" }: Scenario,
+async function startServers(
+  { config = {}, host = "127.0.0.1" }: SentinelScenario,
   context: TestContext,
-): Promise<Pick<Stage, "servers" | "client" | "restart">> {
+): Promise<Pick<SentinelStage, "servers" | "client" | "restart">> {
   const start = async (options: RedisServerOptions): Promise<RedisServer> => {
     const server = await startRedis(options);
     atEnd(context, () => server.stop());
@@ -123,48 +126,55 @@ async function cast(
   return {
     servers: [first, await start(replica), await start(replica)],
     client: ({ port }) => {
-      const known = clients.get(port);
-      if (known !== undefined) return known;
-      const made = new Redis(port, "127.0.0.1", {
+      const cached = clients.get(port);
+      if (cached !== undefined) return cached;
+      const redis = new Redis(port, "127.0.0.1", {
         maxRetriesPerRequest: null,
         commandTimeout: 2_000,
         retryStrategy: () => 50,
         ...(password === undefined ? {} : { password }),
       });
-      made.on("error", () => undefined);
-      atEnd(context, () => made.disconnect());
-      clients.set(port, made);
-      return made;
+      redis.on("error", () => undefined);
+      atEnd(context, () => redis.disconnect());
+      clients.set(port, redis);
+      return redis;
     },
     restart: (server, more = {}) => start({ port: server.port, dir: server.dir, ...more }),
   };
 }
 
-/** Who of them takes writes; null: nobody does now. */
-export async function leaderOf(
-  client: Stage["client"],
+/** The server that accepts a write now, or null if none does. */
+export async function writableServer(
+  client: SentinelStage["client"],
   among: readonly RedisServer[],
 ): Promise<RedisServer | null> {
-  const taken = await Promise.all(
+  const replies = await Promise.all(
     among.map((server) =>
       client(server)
         .set("taken", "1")
         .catch(() => ""),
     ),
   );
-  return among[taken.indexOf("OK")] ?? null;
+  return among[replies.indexOf("OK")] ?? null;
 }
 
-export function led(client: Stage["client"], among: readonly RedisServer[]): Promise<RedisServer> {
-  return until(async () => (await leaderOf(client, among)) ?? false, "one of them takes writes", PATIENCE_MS);
+export function waitForPrimary(
+  client: SentinelStage["client"],
+  among: readonly RedisServer[],
+): Promise<RedisServer> {
+  return until(
+    async () => (await writableServer(client, among)) ?? false,
+    "one of them takes writes",
+    FAILOVER_TIMEOUT_MS,
+  );
 }
 
 /**
- * Resolves with the one of `among` that takes writes and that all of `servers` follow. That need not be the first to take some:
- * one whose promotion a dying leader never confirms is fenced again.
+ * Resolves with the primary in `among` once all `servers` replicate from it. It need not be the first server that
+ * accepts writes: if the leader dies before it confirms a promotion, that server is fenced again.
  */
-export function followed(
-  client: Stage["client"],
+export function waitForReplication(
+  client: SentinelStage["client"],
   servers: readonly RedisServer[],
   among: readonly RedisServer[],
 ): Promise<RedisServer> {
@@ -172,7 +182,7 @@ export function followed(
   const roleOf = (server: RedisServer): Promise<string> => client(server).role().then(String, String);
   return until(
     async () => {
-      const primary = await leaderOf(client, among);
+      const primary = await writableServer(client, among);
       roles = await Promise.all(servers.map(roleOf));
       const following = new RegExp(`^slave,[^,]*,${primary?.port},connected`);
       return (
@@ -180,6 +190,6 @@ export function followed(
       );
     },
     () => `one leads and all follow it:\n${servers.map(({ addr }, at) => `${addr} ${roles[at]}`).join("\n")}`,
-    PATIENCE_MS,
+    FAILOVER_TIMEOUT_MS,
   );
 }

@@ -1,11 +1,11 @@
-/** Compares an answer of today's `duckctl` with the answer that a fixture recorded. */
+/** Compares the output of the current `duckctl` with the output that a fixture recorded. */
 import assert from "node:assert/strict";
 
 type Item = Readonly<Record<string, unknown>>;
 
-/** Observations and text for people: neither is a stored value that must stay the same. */
+/** Observations and human-readable text. They are not stored, so they may change. */
 const UNSTORED = new Set(["facts", "warnings", "latencyMs", "agent", "rotationReason"]);
-/** A running coordinator may check a node again. stored-state.test.ts compares these without one. */
+/** Fields that change if the running coordinator checks the node again. stored-state.test.ts compares them offline. */
 const VERDICT = new Set([
   "state",
   "cause",

@@ -1,4 +1,4 @@
-/** The keys of an etcd as JSON, through its HTTP gateway. Unlike etcd's own files, a dump opens in any etcd version. */
+/** Dumps and loads etcd's keys as JSON, through its HTTP gateway. Unlike data files, a dump works with any version. */
 
 /** Keys and values are base64, revisions are decimal. */
 type Key = {

@@ -35,8 +35,8 @@ export async function unpack(
 }
 
 /**
- * Signs each certificate again with dates that hold on any machine's clock, because `duckctl tls init` issues none for
- * more than ten years. Keys, names, serial numbers and extensions stay as the recorded program wrote them.
+ * Re-signs each certificate with dates that are valid on any machine's clock, because `duckctl tls init` issues them
+ * for at most ten years. Keys, names, serial numbers and extensions stay as recorded.
  */
 export async function extendCertificates(folder: string): Promise<void> {
   const key = createPrivateKey(readFileSync(join(folder, "ca.key"))).export({ type: "pkcs8", format: "der" });

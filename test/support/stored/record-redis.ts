@@ -11,7 +11,7 @@ coordinator: { id: c1, data_dir: coordinator }
 agent: { id: a1, state_dir: agent }
 `;
 
-/** Keeps a backup and an agent's state after a failover from port 6401 to 6402 and the return of the former primary. */
+/** Records a backup and an agent's state after a failover from port 6401 to 6402 and the former primary's return. */
 export async function recordRedisFailover(recorder: Recorder): Promise<void> {
   const redis = (port: string, ...more: readonly string[]): ChildProcess => {
     const dir = join(recorder.folder, port);

@@ -16,7 +16,7 @@ import {
 } from "./scenario.js";
 import type { Shown } from "./scenario.js";
 
-/** Longer than an incident waits before it is reported. */
+/** Longer than the delay before an incident is reported. */
 const QUIET_MS = 12_000;
 
 /**

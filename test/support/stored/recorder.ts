@@ -27,7 +27,7 @@ export class Recorder {
     writeFileSync(join(this.folder, file), text);
   }
 
-  /** @returns Its standard output. @throws Error unless it exits with 0. */
+  /** @returns The program's stdout. @throws Error unless it exits with 0. */
   async run(name: Daemon | "duckctl", ...args: readonly string[]): Promise<string> {
     const program = join(this.#checkout, "bin", `${name}.js`);
     const options = { cwd: this.folder, env: this.#env };

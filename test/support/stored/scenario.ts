@@ -133,7 +133,7 @@ export function connectionFlags(folder: string, { grpc }: Ports): readonly strin
 export type Shown = {
   /** Unix milliseconds. */
   readonly atMs: number;
-  /** By query. */
+  /** The JSON output of each query in `QUERIES`. */
   readonly answers: Readonly<Record<string, unknown>>;
   /** The `server` lines of the rendered HAProxy configuration. */
   readonly servers: readonly string[];

@@ -1,7 +1,7 @@
 /** Election bugs of other Raft implementations, replayed against ours. Each title starts with the bug's id. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Tier } from "../../../support/raft/tier.js";
+import { SteppedTier } from "../../../support/raft/tier.js";
 import { at, awaitLeader, commandEntry, from, messageKinds, leaderIds, tierWithLeader } from "./helpers.js";
 
 test("hashicorp-raft-695: a higher term that arrives during a write does not leak into the leader's entries", () => {
@@ -32,7 +32,7 @@ test("eliben-raft-13: a deposed leader sends no heartbeats or appends in the ter
 });
 
 test("nodedb-161: a vote is sent only after it is saved, and survives a restart", () => {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   tier.member("b").isDiskSlow = true;
   const requestVote = (candidate: string): boolean =>
     tier.give(from(candidate, "b", 1, { kind: "vote", last: at(0, 0), isTransfer: false }));
@@ -52,7 +52,7 @@ test("nodedb-161: a vote is sent only after it is saved, and survives a restart"
 });
 
 test("nodedb-161: a vote that was not saved before a crash is never sent", () => {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   tier.member("b").isDiskSlow = true;
 
   tier.give(from("a", "b", 1, { kind: "vote", last: at(0, 0), isTransfer: false }));
@@ -77,7 +77,7 @@ test("canonical-raft-386: a member refuses a second vote in a term, and stops if
 });
 
 test("databend-16175: a vote reply with a higher term does not count as a vote", () => {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   tier.at("a", (core) => core.campaign());
   tier.drop();
   tier.give(from("b", "a", 0, { kind: "preVoteReply", askedTerm: 0, isGranted: true }));
@@ -89,7 +89,7 @@ test("databend-16175: a vote reply with a higher term does not count as a vote",
 });
 
 test("nuraft-185: a candidate with a stale log is not elected, and nothing committed is rolled back", () => {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   tier.given("a", 9, [1, 1]);
   tier.given("b", 2, [1, 1, 2]);
   tier.given("c", 2, [1, 1, 2]);
@@ -104,7 +104,7 @@ test("nuraft-185: a candidate with a stale log is not elected, and nothing commi
 });
 
 test("tikv-9579: a member without a membership does not vote", () => {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   tier.start("d");
 
   tier.give(from("a", "d", 7, { kind: "preVote", last: at(9, 6) }));
@@ -115,7 +115,7 @@ test("tikv-9579: a member without a membership does not vote", () => {
 });
 
 test("tikv-9579: a candidate counts only votes from its own membership", () => {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   tier.at("a", (core) => core.campaign());
   tier.drop();
   tier.give(from("b", "a", 0, { kind: "preVoteReply", askedTerm: 0, isGranted: true }));
@@ -145,7 +145,7 @@ test("dragonboat-256: a wiped member with its old id does not help elect a leade
 });
 
 test("nebula-2419: a repeated vote request is granted again, because the first reply may be lost", () => {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   const requestVote = from("a", "b", 1, { kind: "vote", last: at(0, 0), isTransfer: false });
 
   tier.give(requestVote);
@@ -159,7 +159,7 @@ test("nebula-2419: a repeated vote request is granted again, because the first r
 });
 
 test("etcd-8243: a member with a lower term and a longer log learns the current term and is elected", () => {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   tier.given("a", 6, [1, 1], "c");
   tier.given("b", 5, [1, 1, 5, 5]);
   tier.crash("c");
@@ -170,7 +170,7 @@ test("etcd-8243: a member with a lower term and a longer log learns the current 
 });
 
 test("etcd-8501: a member that reached a high term without pre-vote does not block the election", () => {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   tier.given("a", 5, [1, 5]);
   tier.given("b", 5, [1, 5]);
   tier.given("c", 40, [1]);
@@ -184,7 +184,7 @@ test("etcd-8501: a member that reached a high term without pre-vote does not blo
 });
 
 test("openraft-1796: a long log with a low term and a short log with a high term do not block each other", () => {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   tier.given("a", 2, [1, 2, 2, 2, 2]);
   tier.given("b", 3, [1, 3]);
   tier.crash("c");

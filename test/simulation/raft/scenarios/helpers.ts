@@ -4,16 +4,16 @@ import { silentLogger } from "../../../../common/logging/logger.js";
 import { LogStorage } from "../../../../coordinator/log/storage/log-storage.js";
 import type { RaftEntry, Position } from "../../../../coordinator/log/raft/entry.js";
 import type { RaftMessage, MessageBody } from "../../../../coordinator/log/raft/message.js";
-import { Tier } from "../../../support/raft/tier.js";
-import type { TierOptions } from "../../../support/raft/tier.js";
+import { SteppedTier } from "../../../support/raft/tier.js";
+import type { SteppedTierOptions } from "../../../support/raft/tier.js";
 import type { SimulatedDisk } from "../../../support/simulated-disk.js";
 
 /** A group, by default of three voters, in which "a" is the leader of term 1 and its first entry is replicated. */
 export function tierWithLeader(
-  config: TierOptions["config"] = {},
+  config: SteppedTierOptions["config"] = {},
   voters: readonly string[] = ["a", "b", "c"],
-): Tier {
-  const tier = new Tier({ voters, config });
+): SteppedTier {
+  const tier = new SteppedTier({ voters, config });
   tier.elect("a");
   tier.pass(2);
   discardEvents(tier);
@@ -21,11 +21,11 @@ export function tierWithLeader(
 }
 
 /** Discards the events that the members have recorded so far. */
-export function discardEvents(tier: Tier): void {
+export function discardEvents(tier: SteppedTier): void {
   for (const member of tier.members) member.takeHappenings();
 }
 
-export function leaderIds(tier: Tier): readonly string[] {
+export function leaderIds(tier: SteppedTier): readonly string[] {
   return tier.members.filter(({ isDown, core }) => !isDown && core.role === "leader").map(({ id }) => id);
 }
 
@@ -35,7 +35,7 @@ export function messageKinds(messages: readonly RaftMessage[]): readonly string[
 
 /** Ticks until a leader is elected, and returns its id. Returns null after `ticks` ticks. */
 export function awaitLeader(
-  tier: Tier,
+  tier: SteppedTier,
   ticks: number,
   isWanted: (id: string) => boolean = () => true,
 ): string | null {
@@ -48,7 +48,7 @@ export function awaitLeader(
 }
 
 /** The payloads of the commands that a member has applied since its events were last taken. */
-export function takeAppliedCommands(tier: Tier, id: string): readonly string[] {
+export function takeAppliedCommands(tier: SteppedTier, id: string): readonly string[] {
   return tier
     .member(id)
     .takeHappenings()

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { voterIds } from "../../../../coordinator/log/raft/membership.js";
 import type { MembershipChange } from "../../../../coordinator/log/raft/membership.js";
-import { Tier as HandledTier } from "../../../support/raft/tier.js";
+import { SteppedTier as HandledTier } from "../../../support/raft/tier.js";
 import { SimulatedRaftGroup } from "../tier.js";
 import { awaitLeader, discardEvents, messageKinds, leaderIds, tierWithLeader } from "./helpers.js";
 

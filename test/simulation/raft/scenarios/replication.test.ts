@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Tier } from "../../../support/raft/tier.js";
+import { SteppedTier } from "../../../support/raft/tier.js";
 import {
   takeAppliedCommands,
   at,
@@ -17,7 +17,7 @@ import {
 } from "./helpers.js";
 
 test("logcabin-44: an entry of an earlier term is not committed by counting (figure 8)", () => {
-  const tier = new Tier({ voters: ["a", "b", "c", "d", "e"], config: { maxAppendBytes: 1 } });
+  const tier = new SteppedTier({ voters: ["a", "b", "c", "d", "e"], config: { maxAppendBytes: 1 } });
   tier.given("a", 3, [1, 2]);
   tier.given("b", 2, [1, 2]);
   tier.given("c", 1, [1]);
@@ -47,7 +47,7 @@ test("logcabin-44: an entry of an earlier term is not committed by counting (fig
 });
 
 test("etcd-14370: a single member acknowledges after its own sync", () => {
-  const tier = new Tier({ voters: ["a"] });
+  const tier = new SteppedTier({ voters: ["a"] });
   assert.deepEqual(leaderIds(tier), ["a"]);
   tier.member("a").isDiskSlow = true;
   discardEvents(tier);
@@ -100,7 +100,7 @@ test("canonical-raft-320: the index and term of a write in flight are not reused
 });
 
 test("scylladb-9965: a follower commits nothing beyond what the message has verified", () => {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   tier.given("c", 1, [1, 1, 1]);
 
   tier.give(from("a", "c", 2, { kind: "append", previous: at(1, 1), entries: [], commit: 3 }));
@@ -127,7 +127,7 @@ test("ra-508: an ex-leader acknowledges and commits only what it has compared wi
 });
 
 test("ccf-5674: a stale, shorter append does not truncate matching entries", () => {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   tier.given("a", 1, [1, 1, 1, 1]);
 
   tier.give(
@@ -138,7 +138,7 @@ test("ccf-5674: a stale, shorter append does not truncate matching entries", () 
 });
 
 test("camunda-6092: a stale snapshot keeps the entries after it", () => {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   const membership = tier.founders;
   tier.given("b", 1, [1, 1, 1, 1, 1]);
 
@@ -149,7 +149,7 @@ test("camunda-6092: a stale snapshot keeps the entries after it", () => {
 });
 
 test("yugabyte-32876: matching entries at the start of an append do not hide a later conflict", () => {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   tier.given("c", 1, [1, 1, 1, 1]);
 
   const entries = [commandEntry(2, 1), commandEntry(3, 2)];
@@ -159,7 +159,7 @@ test("yugabyte-32876: matching entries at the start of an append do not hide a l
 });
 
 test("hashicorp-raft-697: a snapshot replaces a conflicting log, and is sent only once", () => {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   for (const id of ["a", "c"]) tier.given(id, 2, [1, 2, 2, 2]);
   tier.given("b", 1, [1, 1, 1, 1, 1, 1, 1]);
   tier.isolate("b");
@@ -180,7 +180,7 @@ test("hashicorp-raft-697: a snapshot replaces a conflicting log, and is sent onl
 });
 
 test("camunda-10202: after a snapshot from the leader, the log continues at the snapshot's index", () => {
-  const tier = new Tier({ voters: ["a", "b", "c"] });
+  const tier = new SteppedTier({ voters: ["a", "b", "c"] });
   for (const id of ["a", "c"]) tier.given(id, 2, [1, 2, 2, 2, 2, 2]);
   tier.given("b", 1, [1, 1]);
   tier.isolate("b");
@@ -203,7 +203,7 @@ test("camunda-10202: after a snapshot from the leader, the log continues at the 
 });
 
 test("openraft-1246: a single member reapplies its committed entries after a restart", () => {
-  const tier = new Tier({ voters: ["a"] });
+  const tier = new SteppedTier({ voters: ["a"] });
   tier.propose("a", "x");
   tier.propose("a", "y");
   assert.deepEqual(takeAppliedCommands(tier, "a"), ["x", "y"]);

@@ -12,7 +12,7 @@ import type { ReplicatedLog } from "../../../../coordinator/log/replicated-log.j
 import { Snapshotter } from "../../../../coordinator/replica/replica-snapshots.js";
 import { StateMachine } from "../../../../coordinator/state/machine.js";
 import { SimulatedDisk } from "../../../support/simulated-disk.js";
-import { whole } from "../../../support/snapshots.js";
+import { concatPieces } from "../../../support/snapshots.js";
 import { commandEntry, openStorage } from "./helpers.js";
 
 const MEMBERS = [{ id: "c1", role: "voter", address: "" }] as const;
@@ -81,7 +81,7 @@ test("etcd-13766: a snapshot's index and data become durable atomically", async 
     const reopened = await openStorage(disk);
     const snapshot = await reopened.loadSnapshot();
 
-    const text = new TextDecoder().decode(await whole(snapshot?.data));
+    const text = new TextDecoder().decode(await concatPieces(snapshot?.data));
     assert.equal(text, snapshot === null ? "" : `as of ${snapshot.last.index}`, `seed ${seed}`);
     assert.equal(reopened.last.index, 20, `seed ${seed}`);
     for (let index = reopened.base.index + 1; index <= 20; index++)
