@@ -1,6 +1,6 @@
 /**
  * Measures how many agents the coordinators can handle. Emulated agents are added in steps, each with a TLS stream to
- * every coordinator. Next a real agent joins and its servers are stopped, to time a decision's way to its DNS answers.
+ * every coordinator. Next a real agent joins and its servers are stopped, to time how soon its DNS answers change.
  * Finally the leader is killed and restarted, to time the reconnection of all agents.
  * Run `npm run build`, then: node --import tsx bench/fleet.ts [--agents 2000] [--heartbeat 1] [--nodes 1] [--every 10]
  * [--members 3] [--workers 1] [--steps 2] [--seconds 10] [--kills 9] [--simulated 1] [--json]

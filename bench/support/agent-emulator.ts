@@ -1,7 +1,6 @@
 /**
  * A child process that emulates many agents, each with a certificate and a real stream to every coordinator. Each agent
- * periodically reports its nodes as healthy. The parent sends the agent list over IPC and receives the connection
- * counts.
+ * periodically reports its nodes as healthy. Receives the agent list and sends connection counts over IPC.
  */
 import { connect as connectTls, createSecureContext } from "node:tls";
 
